@@ -32,6 +32,7 @@ import { rivalTails } from "./rival-tails.ts";
 import { store } from "./store.ts";
 import { streamFailover } from "./stream-failover.ts";
 import { streamOperations } from "./stream-operations.ts";
+import { streamOutage } from "./stream-outage.ts";
 import { streamPartition } from "./stream-partition.ts";
 import { swarm } from "./swarm.ts";
 import { trim } from "./trim.ts";
@@ -70,6 +71,7 @@ export const scenarios: readonly Scenario[] = [
   ledgerRestore,
   streamOperations,
   streamFailover,
+  streamOutage,
   retention,
   checkpoint,
   trim,

@@ -44,6 +44,8 @@ interface Link {
   /** The route of each write in flight, by write id. */
   readonly inFlight: Map<number, Route>;
   isOpen: boolean;
+  /** When the proxy last responded to any write. */
+  heardAt: Micros;
 }
 
 export interface ProxyClientLimits {
@@ -51,8 +53,10 @@ export interface ProxyClientLimits {
   readonly pendingBytesMax: number;
   /** A record that no proxy has accepted within this time fails. It is certainly not written. */
   readonly acceptTimeout: Micros;
-  /** A proxy that does not respond within this time is abandoned. */
+  /** A proxy that responds to no record for this long is abandoned. */
   readonly responseTimeout: Micros;
+  /** The limit for one record while the proxy responds to others. It may have thousands of streams to open. */
+  readonly backlogTimeout: Micros;
   readonly connectTimeout: Micros;
 }
 
@@ -60,6 +64,7 @@ export const defaultProxyClientLimits: ProxyClientLimits = {
   pendingBytesMax: 64 * mebibyte,
   acceptTimeout: 30 * second,
   responseTimeout: 10 * second,
+  backlogTimeout: 300 * second,
   connectTimeout: 3 * second,
 };
 
@@ -68,6 +73,8 @@ const sweepEvery: Micros = 250 * millisecond;
 const avoidTime: Micros = 2 * second;
 const pauseMin: Micros = 20 * millisecond;
 const pauseMax: Micros = second;
+/** The client remembers the owners of this many streams without pending records. */
+const idleRoutesMax = 100_000;
 
 /**
  * Sends records to the proxy that owns their stream. The records of one stream are written in call order;
@@ -79,6 +86,10 @@ export class ProxyClient {
   private readonly network: ProxyNetwork;
   private readonly limits: ProxyClientLimits;
   private readonly routes = new Map<string, Route>();
+  /** The routes that had pending records at the last sweep, or since. Periodic work visits only these. */
+  private readonly active = new Set<Route>();
+  /** Above the attempts of all forgotten routes, which proxies may still remember. */
+  private firstAttempt = 0;
   private readonly links = new Map<string, Link>();
   private readonly avoided = new Map<string, Micros>();
   private proxies: readonly string[] = [];
@@ -97,7 +108,7 @@ export class ProxyClient {
   /** Sets the current list of proxies, each as `host:port`. */
   setProxies(proxies: readonly string[]): void {
     this.proxies = proxies;
-    for (const route of this.routes.values()) this.pump(route);
+    for (const route of this.active) this.pump(route);
   }
 
   /**
@@ -119,6 +130,7 @@ export class ProxyClient {
     this.pending += 1;
     this.pendingBytes += payload.length;
     const route = this.routeOf(stream);
+    this.active.add(route);
     route.waiting.push({ id: this.ids, payload, txid, startedAt: this.clock.monotonic(), sentAt: 0, done });
     this.sweepSoon();
     this.pump(route);
@@ -148,12 +160,13 @@ export class ProxyClient {
   private routeOf(stream: string): Route {
     const known = this.routes.get(stream);
     if (known !== undefined) return known;
+    if (this.routes.size - this.active.size >= idleRoutesMax) this.forgetIdleRoutes();
     const route: Route = {
       stream,
       waiting: [],
       sent: new Map(),
       rejected: [],
-      attempt: 0,
+      attempt: this.firstAttempt,
       redirects: 0,
       notBefore: 0,
       reason: "",
@@ -162,6 +175,14 @@ export class ProxyClient {
     };
     this.routes.set(stream, route);
     return route;
+  }
+
+  private forgetIdleRoutes(): void {
+    for (const route of this.routes.values()) {
+      if (this.active.has(route)) continue;
+      this.routes.delete(route.stream);
+      this.firstAttempt = Math.max(this.firstAttempt, route.attempt + 1);
+    }
   }
 
   private pump(route: Route): void {
@@ -205,10 +226,11 @@ export class ProxyClient {
       startedAt: this.clock.monotonic(),
       inFlight: new Map(),
       isOpen: false,
+      heardAt: 0,
       link: this.network.dial(address, {
         opened: () => {
           link.isOpen = true;
-          for (const route of this.routes.values()) if (route.link === link) this.pump(route);
+          for (const route of this.active) if (route.link === link) this.pump(route);
         },
         answered: (id, outcome) => this.handleResponse(link, id, outcome),
         lost: (reason) => this.lost(link, reason),
@@ -219,6 +241,7 @@ export class ProxyClient {
   }
 
   private handleResponse(link: Link, id: number, outcome: ProxyOutcome): void {
+    link.heardAt = this.clock.monotonic();
     const route = link.inFlight.get(id);
     const write = route?.sent.get(id);
     if (route === undefined || write === undefined) return;
@@ -259,6 +282,8 @@ export class ProxyClient {
     this.links.delete(link.address);
     link.link.close();
     this.avoid(link.address);
+    const why = `lost the connection to the proxy at ${link.address} before it responded: ${reason}`;
+    const fault = new StreamFault("outcome-unknown", `${why}; the record may or may not be in the stream`);
     for (const route of this.routes.values()) {
       if (route.link !== link) continue;
       route.link = undefined;
@@ -266,8 +291,6 @@ export class ProxyClient {
       route.reason = `: ${link.address}: ${reason}`;
       const unanswered = [...route.sent.values()];
       route.sent.clear();
-      const why = `lost the connection to the proxy at ${link.address} before it responded: ${reason}`;
-      const fault = new StreamFault("outcome-unknown", `${why}; the record may or may not be in the stream`);
       for (const write of unanswered) this.end(write, fault);
       this.pump(route);
     }
@@ -292,26 +315,34 @@ export class ProxyClient {
 
   private sweep(): void {
     const now = this.clock.monotonic();
-    const { connectTimeout, responseTimeout, acceptTimeout } = this.limits;
+    const { connectTimeout, acceptTimeout } = this.limits;
     for (const [address, until] of this.avoided) if (until <= now) this.avoided.delete(address);
     for (const link of [...this.links.values()])
       if (!link.isOpen && now - link.startedAt >= connectTimeout) this.lost(link, "it is unreachable");
-    for (const route of this.routes.values()) {
-      const [oldest] = route.sent.values();
-      if (route.link !== undefined && oldest !== undefined && now - oldest.sentAt >= responseTimeout)
+    for (const route of this.active) {
+      if (route.link !== undefined && this.isOverdue(route, route.link, now))
         this.lost(route.link, "it does not respond");
       const late = route.waiting.findLastIndex(({ startedAt }) => now - startedAt >= acceptTimeout);
-      const fault = new StreamFault("unavailable", this.whyNotAccepted(route));
-      for (const write of route.waiting.splice(0, late + 1)) this.end(write, fault);
+      if (late >= 0) {
+        const fault = new StreamFault("unavailable", this.whyNotAccepted(route));
+        for (const write of route.waiting.splice(0, late + 1)) this.end(write, fault);
+      }
       this.pump(route);
+      if (!hasPending(route)) this.active.delete(route);
     }
+  }
+
+  private isOverdue({ sent }: Route, { heardAt }: Link, now: Micros): boolean {
+    const [oldest] = sent.values();
+    if (oldest === undefined) return false;
+    const { responseTimeout, backlogTimeout } = this.limits;
+    return now - Math.max(oldest.sentAt, heardAt) >= responseTimeout || now - oldest.sentAt >= backlogTimeout;
   }
 
   /** The known reason why a stream's records are still unacknowledged; undefined if none is pending. */
   whyWaiting(stream: string): string | undefined {
     const route = this.routes.get(stream);
-    if (route === undefined || route.waiting.length + route.sent.size + route.rejected.length === 0)
-      return undefined;
+    if (route === undefined || !hasPending(route)) return undefined;
     if (this.proxies.length === 0) return "no proxy is available";
     return route.reason === "" ? "no proxy has responded" : route.reason.slice(": ".length);
   }
@@ -338,5 +369,10 @@ export class ProxyClient {
       for (const write of [...rejected.splice(0), ...waiting.splice(0)]) this.end(write, fault);
     }
     this.routes.clear();
+    this.active.clear();
   }
+}
+
+function hasPending({ waiting, sent, rejected }: Route): boolean {
+  return waiting.length + sent.size + rejected.length > 0;
 }

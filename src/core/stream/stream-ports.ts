@@ -1,3 +1,4 @@
+import type { ConcurrencyLimit } from "../base/concurrency-limit.ts";
 import type { Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
@@ -15,6 +16,8 @@ export interface StreamPorts {
   readonly store: StreamStore;
   readonly ledgers: Ledgers;
   readonly events?: Events;
+  /** Limits how many of a process's writers start or complete a segment at the same time. */
+  readonly segmentChanges?: ConcurrencyLimit;
 }
 
 /** Which completed segments the writer deletes, with their ledgers. Truncated segments are always deleted. */
@@ -72,6 +75,7 @@ export function* createLedger(
         ledgerId,
         ownEntryIds: false,
         deferredSync: false,
+        allowsAbsentBookies: true,
       },
       done,
     ),

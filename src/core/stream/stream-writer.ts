@@ -200,17 +200,27 @@ export class StreamWriter {
   private settled(): void {
     if (this.inFlight > 0) return;
     this.flush();
-    if (this.inFlight === 0 && this.waiting.length === 0 && !this.working)
-      for (const notify of this.onIdle.splice(0)) notify();
+    if (this.isIdle) for (const notify of this.onIdle.splice(0)) notify();
+  }
+
+  /** Every record has its result. */
+  get isIdle(): boolean {
+    return this.inFlight === 0 && this.waiting.length === 0 && !this.working;
   }
 
   private work(task: Task<void>): void {
     this.working = true;
-    runTask(task, (error) => {
+    this.changeSegment(task, true, (error) => {
       this.working = false;
       if (error !== undefined) this.fail(streamFaultOf(this.stream, error));
       this.settled();
     });
+  }
+
+  private changeSegment(task: Task<void>, isUrgent: boolean, done: (error: Error | undefined) => void): void {
+    const { segmentChanges } = this.ports;
+    if (segmentChanges === undefined) runTask(task, done);
+    else segmentChanges.run(task, done, isUrgent);
   }
 
   /** Completes the current segment, and starts the next one. */
@@ -291,14 +301,16 @@ export class StreamWriter {
   /** Waits for the records in flight, and completes the segment. */
   close(done: Done<void>): void {
     this.closing = true;
+    const { isIdle } = this;
     const end = (): void => {
       checkIdle(this.waitingBytes, this.pendingBytes);
       if (this.failure !== undefined) return done(this.failure, undefined);
-      runTask(this.complete(), (error) =>
+      // Clients are waiting to continue a busy stream at its next writer.
+      this.changeSegment(this.complete(), !isIdle, (error) =>
         done(error === undefined ? undefined : streamFaultOf(this.stream, error), undefined),
       );
     };
-    if (this.inFlight === 0 && this.waiting.length === 0 && !this.working) this.ports.clock.soon(end);
+    if (isIdle) this.ports.clock.soon(end);
     else this.onIdle.push(end);
   }
 }

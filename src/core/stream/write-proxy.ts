@@ -1,7 +1,9 @@
+import { ConcurrencyLimit } from "../base/concurrency-limit.ts";
 import type { Done, Task } from "../base/task.ts";
 import { runTask, wait } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import { second } from "../base/units.ts";
+import type { Timer } from "../io/clock.ts";
 import type { Metadata, Znode } from "../io/metadata.ts";
 import { anyVersion, isMetadataFault, MetadataFault } from "../io/metadata.ts";
 import { isFatal } from "../wire/containment.ts";
@@ -21,19 +23,35 @@ interface Write {
   readonly done: Done<Written>;
 }
 
-/** A stream at this proxy: either open, or being opened with writes queued. */
+/** A stream at this proxy: either open, or being opened or released, with writes queued. */
 interface Owned {
   writer: StreamWriter | undefined;
   /** This proxy's lock znode for the stream. */
   lock: string;
   readonly waiting: Write[];
+  lastWriteAt: Micros;
+  /** Set while an idle stream is being released. Called when that has finished. */
+  onReleased?: () => void;
 }
+
+export interface WriteProxyLimits {
+  /** A stream without a write for this long is released. Undefined keeps it. */
+  readonly idleTimeout: Micros | undefined;
+  /** How many streams are opened at a time, and how many start or complete a segment. The others wait. */
+  readonly concurrentStreamsMax: number;
+}
+
+export const defaultWriteProxyLimits: WriteProxyLimits = {
+  idleTimeout: 300 * second,
+  concurrentStreamsMax: 128,
+};
 
 export interface WriteProxyOptions {
   readonly ports: StreamPorts;
   readonly metadata: Metadata;
   readonly namespace: string;
   readonly config: StreamConfig;
+  readonly limits?: WriteProxyLimits;
   /** This proxy's address for clients: `host:port`. */
   readonly self: string;
   /** Receives an exception that kept one stream from being opened. Without it the exception is thrown again. */
@@ -42,6 +60,8 @@ export interface WriteProxyOptions {
 
 /** After losing a stream, the proxy defers to the new owner for this long. */
 const yieldTime: Micros = second;
+/** How often the proxy looks for idle streams, per idle timeout. */
+const sweepsPerIdleTimeout = 4;
 const watchRetryTime: Micros = second;
 /** The faults with which a writer reports that it has lost its stream. */
 const ownershipLostCodes: readonly StreamFaultCode[] = ["stream-taken", "outcome-unknown", "closed"];
@@ -57,11 +77,19 @@ export class WriteProxy {
   private readonly options: WriteProxyOptions;
   private readonly owned = new Map<string, Owned>();
   private readonly yieldedAt = new Map<string, Micros>();
+  private readonly writerPorts: StreamPorts;
+  private readonly opening: ConcurrencyLimit;
+  private readonly idleTimeout: Micros | undefined;
+  private sweeper: Timer | undefined;
   private closed = false;
   private readonly unsubscribe: () => void;
 
   constructor(options: WriteProxyOptions) {
     this.options = options;
+    const { idleTimeout, concurrentStreamsMax } = options.limits ?? defaultWriteProxyLimits;
+    this.idleTimeout = idleTimeout;
+    this.opening = new ConcurrencyLimit(concurrentStreamsMax);
+    this.writerPorts = { ...options.ports, segmentChanges: new ConcurrencyLimit(concurrentStreamsMax) };
     // The locks expired with the session. The next proxy to take a stream will fence this one.
     this.unsubscribe = options.metadata.onSession((state) => {
       if (state === "expired") for (const stream of [...this.owned.keys()]) this.release(stream);
@@ -79,6 +107,7 @@ export class WriteProxy {
     if (invalid !== undefined) return this.refuse(done, invalid);
     const write = { payload, txid, done };
     const owned = this.owned.get(stream);
+    if (owned !== undefined) owned.lastWriteAt = this.options.ports.clock.monotonic();
     if (owned?.writer !== undefined) return this.append(stream, owned.writer, write);
     if (owned !== undefined) {
       if (owned.waiting.length >= waitingMax)
@@ -86,9 +115,26 @@ export class WriteProxy {
       owned.waiting.push(write);
       return;
     }
-    const acquired: Owned = { writer: undefined, lock: "", waiting: [write] };
-    this.owned.set(stream, acquired);
-    runTask(this.acquire(stream, acquired), (error, owner) => this.acquired(stream, acquired, error, owner));
+    this.open(stream, [write]);
+  }
+
+  private open(stream: string, waiting: Write[]): void {
+    const lastWriteAt = this.options.ports.clock.monotonic();
+    const owned: Owned = { writer: undefined, lock: "", waiting, lastWriteAt };
+    this.owned.set(stream, owned);
+    this.scheduleSweep();
+    this.opening.enter((release) => {
+      const [first] = waiting;
+      // The proxy has stopped, and has refused the writes.
+      if (first === undefined) return release();
+      // Hold the slot until the first record has its result, so that it also covers starting a segment.
+      const done: Done<Written> = (error, written) => {
+        first.done(error, written);
+        release();
+      };
+      waiting[0] = { ...first, done };
+      runTask(this.acquire(stream, owned), (error, owner) => this.acquired(stream, owned, error, owner));
+    });
   }
 
   private refuse(done: Done<Written>, fault: StreamFault): void {
@@ -126,7 +172,9 @@ export class WriteProxy {
       return owner;
     }
     ports.events?.emit({ action: "locks", about: [`stream ${stream}`], isHandOver: true });
-    owned.writer = yield* wait<StreamWriter>((done) => StreamWriter.open(ports, stream, config, done));
+    owned.writer = yield* wait<StreamWriter>((done) =>
+      StreamWriter.open(this.writerPorts, stream, config, done),
+    );
     return undefined;
   }
 
@@ -217,11 +265,39 @@ export class WriteProxy {
     writer.close(() => runTask(this.unlock(owned), () => undefined));
   }
 
-  /** Completes the segments of its streams, and releases their locks. */
+  private scheduleSweep(): void {
+    const { idleTimeout } = this;
+    const { clock } = this.options.ports;
+    if (idleTimeout === undefined || this.owned.size === 0) return;
+    this.sweeper ??= clock.at(clock.monotonic() + Math.ceil(idleTimeout / sweepsPerIdleTimeout), () => {
+      this.sweeper = undefined;
+      const now = clock.monotonic();
+      for (const [stream, at] of this.yieldedAt) if (now - at >= yieldTime) this.yieldedAt.delete(stream);
+      for (const [stream, owned] of this.owned)
+        if (owned.writer?.isIdle === true && now - owned.lastWriteAt >= idleTimeout)
+          this.releaseIdle(stream, owned, owned.writer);
+      this.scheduleSweep();
+    });
+  }
+
+  /** Writes that arrive meanwhile wait and then reopen the stream. Otherwise the proxy would fence itself. */
+  private releaseIdle(stream: string, { lock, lastWriteAt }: Owned, writer: StreamWriter): void {
+    const releasing: Owned = { writer: undefined, lock, waiting: [], lastWriteAt };
+    this.owned.set(stream, releasing);
+    this.options.ports.events?.emit({ action: "releases the idle", about: [`stream ${stream}`] });
+    releasing.onReleased = () => {
+      this.owned.delete(stream);
+      if (releasing.waiting.length > 0) this.open(stream, releasing.waiting);
+    };
+    writer.close(() => runTask(this.unlock(releasing), () => releasing.onReleased?.()));
+  }
+
+  /** Completes the segments of its streams and releases their locks, starting with the most recently written. */
   close(done: () => void): void {
     this.closed = true;
     this.unsubscribe();
-    const writers = [...this.owned.values()];
+    this.sweeper?.cancel();
+    const writers = [...this.owned.values()].sort((a, b) => b.lastWriteAt - a.lastWriteAt);
     this.owned.clear();
     let left = writers.length;
     if (left === 0) return this.options.ports.clock.soon(done);
@@ -233,7 +309,8 @@ export class WriteProxy {
       // Queued records have not been written. Report that now, while the client is still connected.
       for (const write of owned.waiting.splice(0))
         this.refuse(write.done, new StreamFault("closed", "the proxy is stopping"));
-      if (owned.writer === undefined) onClosed();
+      if (owned.onReleased !== undefined) owned.onReleased = onClosed;
+      else if (owned.writer === undefined) onClosed();
       else owned.writer.close(() => runTask(this.unlock(owned), onClosed));
     }
   }

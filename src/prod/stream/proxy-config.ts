@@ -1,6 +1,8 @@
 import { mebibyte, second } from "../../core/base/units.ts";
 import type { StreamConfig } from "../../core/stream/stream-ports.ts";
 import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
+import type { WriteProxyLimits } from "../../core/stream/write-proxy.ts";
+import { defaultWriteProxyLimits } from "../../core/stream/write-proxy.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
 import type { Environment } from "../config/environment.ts";
 import { KeyClassifier } from "../config/key-table.ts";
@@ -16,6 +18,7 @@ import type { ServerTls } from "../tls/tls-files.ts";
  */
 export interface ProxySettings {
   readonly streams: StreamConfig;
+  readonly limits: WriteProxyLimits;
   readonly host: string;
   readonly tls: ServerTls | undefined;
   readonly zkTimeoutMs: number;
@@ -50,6 +53,7 @@ const rules = {
   bpsHardServiceLimit: anyText("-1"),
   explicitTruncationByApp: trueOrFalse(false),
   zkSessionTimeoutSeconds: wholeNumber(1, 600, 10),
+  idleStreamTimeoutSeconds: wholeNumber(0, 1_000_000, (defaultWriteProxyLimits.idleTimeout ?? 0) / second),
   listenHost: hostName("127.0.0.1"),
   ...tlsRules,
   ...logRules,
@@ -107,6 +111,11 @@ export function loadProxySettings(file: string, environment: Environment = proce
   const tls = readServerTls(config, servingOn([{ key: "listenHost", host }], undefined, false));
   const zkTimeoutMs = config.get("zkSessionTimeoutSeconds") * 1_000;
   const logLevel = config.get("logLevel");
+  const idleSeconds = config.get("idleStreamTimeoutSeconds");
+  const limits = {
+    ...defaultWriteProxyLimits,
+    idleTimeout: idleSeconds > 0 ? idleSeconds * second : undefined,
+  };
   config.check();
-  return { streams, host, tls, zkTimeoutMs, logLevel, warnings: config.warnings };
+  return { streams, limits, host, tls, zkTimeoutMs, logLevel, warnings: config.warnings };
 }

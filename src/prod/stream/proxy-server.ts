@@ -134,7 +134,7 @@ export class ProxyServer {
   async start(onWaiting: (reason: string) => void = () => undefined): Promise<void> {
     const { settings, proxyOptions, cluster, wait } = this;
     wait.onLongWait = onWaiting;
-    const { host, streams: config } = settings;
+    const { host, streams: config, limits } = settings;
     for (const warning of settings.warnings) this.logger.warn(warning);
     try {
       await this.monitor.start();
@@ -145,7 +145,7 @@ export class ProxyServer {
       const self = joinAddress(host, proxyOptions.port);
       const contained = logContained(this.logger);
       const report = (error: unknown): void => contained(error, "the write proxy's gRPC service");
-      const proxy = new WriteProxy({ ports, metadata, namespace, config, self, report });
+      const proxy = new WriteProxy({ ports, metadata, namespace, config, limits, self, report });
       this.proxy = proxy;
       this.grpc.addService(streamsService, {
         Write: (call: WriteCall) => {
@@ -237,7 +237,7 @@ export class ProxyServer {
     this.readiness?.stop();
     if (!(await completesWithin(handOverMsMax, this.handOver())))
       this.logger.warn(
-        "stopping without completing every segment, because bookies or metadata servers did not respond in time; the next writer of each stream recovers it",
+        "stopping without completing every segment, because there are too many, or bookies or metadata servers did not respond in time; the next writer of each stream recovers it",
       );
     this.port.close();
     await new Promise<void>((done) => {

@@ -40,7 +40,8 @@ class ProxyMachine implements SimNode {
     this.member = encodeMember({ service, stats: service, shard: 1 });
     const { self, stream } = this;
     const { metadata } = stream;
-    this.proxy = new WriteProxy({ ports: stream, metadata, namespace, config: run.settings.config, self });
+    const { config, proxy: limits } = run.settings;
+    this.proxy = new WriteProxy({ ports: stream, metadata, namespace, config, limits, self });
     this.monitor = new ProxyMonitor(stream, self, this.proxy, calmSince);
     metadata.onSession((state) => {
       if (state !== "expired") return;

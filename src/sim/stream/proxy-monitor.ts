@@ -1,5 +1,6 @@
 import type { Micros } from "../../core/base/units.ts";
 import { millisecond, second } from "../../core/base/units.ts";
+import { LedgerFault } from "../../core/ledger/fault.ts";
 import type { StreamFault } from "../../core/stream/fault.ts";
 import type { WriteProxy } from "../../core/stream/write-proxy.ts";
 import { sessionTimeout } from "../ledger/ledger-cluster.ts";
@@ -27,11 +28,14 @@ interface PendingWrite {
 export class ProxyMonitor {
   private readonly process: StreamProcess;
   private readonly self: string;
+  private readonly proxy: WriteProxy;
   private readonly calmSince: (proxy: string) => Micros;
   private readonly pending = new Set<PendingWrite>();
   /** When it last held the oldest lock of each stream, and last acknowledged a record of it. */
   private readonly ownedUntil = new Map<string, Micros>();
   private readonly ackedAt = new Map<StreamModel, Micros>();
+  /** When it last acknowledged a record of each stream that it has not lost since. */
+  private readonly servedAt = new Map<string, Micros>();
   /** Since when its metadata session has been connected, and whether it has been from the start. */
   private connectedSince: Micros = 0;
   private wasDisconnected = false;
@@ -46,6 +50,7 @@ export class ProxyMonitor {
   constructor(process: StreamProcess, self: string, proxy: WriteProxy, calmSince: (proxy: string) => Micros) {
     this.process = process;
     this.self = self;
+    this.proxy = proxy;
     this.calmSince = calmSince;
     const { world, models, settings } = process.run;
     process.metadata.onSession((state) => {
@@ -81,6 +86,9 @@ export class ProxyMonitor {
         if (!servedResults.includes(result) && latest.get(stream) === one && !this.isStopping)
           locks.expectRelease(model, result);
         this.checkProgress(one, ackedAt, result);
+        if (error !== undefined) this.checkShortage(one, error);
+        if (result === "ok") this.servedAt.set(stream, world.now());
+        else if (!servedResults.includes(result)) this.servedAt.delete(stream);
         done(error, written);
       });
     };
@@ -129,6 +137,21 @@ export class ProxyMonitor {
     });
   }
 
+  /** While an ack quorum of bookies is undisturbed, no roll, takeover or first write fails for lack of bookies. */
+  private checkShortage(one: PendingWrite, error: Error): void {
+    let cause: unknown = error;
+    while (cause instanceof Error && !(cause instanceof LedgerFault)) cause = cause.cause;
+    if (
+      !(cause instanceof LedgerFault) ||
+      !["not-enough-bookies", "bookies-unavailable"].includes(cause.code)
+    )
+      return;
+    const calmSince = Math.max(this.connectedSince, this.calmSince(this.process.host.process.id));
+    // A writer that an earlier fault has stopped reports that to the first write after it.
+    if (calmSince < (this.servedAt.get(one.model.name) ?? one.since) - sessionTimeout)
+      this.fail(one, "stream-progress", `fails although an ack quorum is available: ${error.message}`);
+  }
+
   stopping(): void {
     this.isStopping = true;
   }
@@ -152,6 +175,8 @@ export class ProxyMonitor {
   get waitingFor(): string | undefined {
     const { name, run } = this.process;
     for (const { text } of this.pending) return `${name} has not responded to ${recordName(text)}`;
+    if (run.settings.proxy.idleTimeout !== undefined && this.proxy.streams > 0)
+      return `${name} keeps ${this.proxy.streams} idle streams`;
     // A lost response can leave a lock until the session ends.
     if (this.wasDisconnected || this.isStopping) return undefined;
     for (const stream of run.models.streams.keys())

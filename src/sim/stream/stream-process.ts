@@ -14,6 +14,7 @@ import { StreamStore } from "../../core/stream/stream-store.ts";
 import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
 import type { ClientHost, MachinePorts } from "../scenario.ts";
 import type { ServiceWorld } from "../service.ts";
+import type { EnsembleMonitor } from "./ensemble-monitor.ts";
 import type { NamespaceModel } from "./namespace-model.ts";
 import type { Slot } from "./stream-formats.ts";
 import { envelopeBytes, parseEntry } from "./stream-formats.ts";
@@ -27,6 +28,7 @@ export interface StreamRun {
   readonly world: ServiceWorld;
   readonly cluster: LedgerCluster;
   readonly models: NamespaceModel;
+  readonly ensembles: EnsembleMonitor;
   readonly settings: StreamSettings;
   /** The streams whose creation has been acknowledged. */
   readonly created: Set<StreamModel>;
@@ -103,12 +105,17 @@ export class StreamProcess implements StreamPorts {
 
   private observed(ledgers: Ledgers): Ledgers {
     const [create, metadataOf] = [ledgers.create.bind(ledgers), ledgers.metadataOf.bind(ledgers)];
-    const { models } = this.run;
-    ledgers.create = (options, done) =>
+    const { models, ensembles, world } = this.run;
+    ledgers.create = (options, done) => {
+      const startedAt = world.now();
       create(options, (error, writer) => {
-        if (error === undefined) this.observeWriter(writer);
+        if (error === undefined) {
+          ensembles.checkCreated(writer.ledgerId, writer.metadata, startedAt);
+          this.observeWriter(writer);
+        }
         done(error, writer);
       });
+    };
     ledgers.metadataOf = function* (ledgerId) {
       const found = yield* metadataOf(ledgerId);
       if (found === undefined && models.ownerOf(ledgerId) === undefined) models.overlooked.add(ledgerId);

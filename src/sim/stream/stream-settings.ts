@@ -1,8 +1,9 @@
-import { kibibyte, second } from "../../core/base/units.ts";
+import { kibibyte, millisecond, second } from "../../core/base/units.ts";
 import type { ProxyClientLimits } from "../../core/stream/proxy-client.ts";
 import { defaultProxyClientLimits } from "../../core/stream/proxy-client.ts";
 import type { StreamConfig } from "../../core/stream/stream-ports.ts";
 import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
+import type { WriteProxyLimits } from "../../core/stream/write-proxy.ts";
 import type { ServiceWorld } from "../service.ts";
 
 export const namespace = "/messaging/streams";
@@ -31,6 +32,7 @@ export const plans: readonly StreamPlan[] = [
 export interface StreamSettings {
   readonly config: StreamConfig & { readonly entryBytesTarget: number };
   readonly client: ProxyClientLimits;
+  readonly proxy: WriteProxyLimits;
   /** The lowest transaction id that clients choose. */
   readonly firstTxid: bigint;
 }
@@ -39,6 +41,7 @@ export interface StreamSettings {
 export function drawSettings({ draw }: ServiceWorld): StreamSettings {
   const pick = <T>(name: string, values: readonly T[]): T =>
     values[draw(`stream.${name}`, 0) % values.length] as T;
+  const responseTimeout = pick("responseTimeout", [2, 5]) * second;
   return {
     config: {
       ...defaultStreamConfig,
@@ -56,8 +59,13 @@ export function drawSettings({ draw }: ServiceWorld): StreamSettings {
       ...defaultProxyClientLimits,
       pendingBytesMax: pick("clientBytes", [2_000, 16 * kibibyte]),
       acceptTimeout: pick("acceptTimeout", [3, 8]) * second,
-      responseTimeout: pick("responseTimeout", [2, 5]) * second,
+      responseTimeout,
+      backlogTimeout: responseTimeout + second,
       connectTimeout: second,
+    },
+    proxy: {
+      idleTimeout: pick("idleTimeout", [undefined, 400 * millisecond, 2 * second]),
+      concurrentStreamsMax: pick("concurrentStreams", [1, 2, 128]),
     },
     firstTxid: pick("firstTxid", [0n, 2n ** 31n - 50n, 2n ** 32n - 50n, 2n ** 62n]),
   };

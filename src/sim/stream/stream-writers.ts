@@ -135,7 +135,7 @@ export class StreamWriterClient {
     const { process, client } = this;
     const { model } = target;
     const { clock, run } = process;
-    const { pendingBytesMax, acceptTimeout, responseTimeout } = run.settings.client;
+    const { pendingBytesMax, acceptTimeout, backlogTimeout } = run.settings.client;
     const text = `${this.name}#${this.written++}${padding(process)}`;
     const txid = process.pickTxid(target);
     const [startedAt, since] = [clock.monotonic(), run.world.now()];
@@ -148,7 +148,7 @@ export class StreamWriterClient {
     };
     const id = client.write(model.name, bytesOf(text), txid, (error, dlsn) => {
       const elapsed = clock.monotonic() - startedAt;
-      const isLate = elapsed > acceptTimeout + 2 * responseTimeout + 2 * second;
+      const isLate = elapsed > acceptTimeout + 2 * backlogTimeout + 2 * second;
       if (isLate && run.world.undisturbedSince([process.host.process.id]) <= since)
         fail("stream-progress", `has its result only after ${elapsed} microseconds`);
       if (id !== undefined && !this.pending.has(text)) fail("written-once", "has a second result");

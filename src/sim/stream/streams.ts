@@ -7,6 +7,7 @@ import { LedgerRegistry } from "../ledger/ledger-registry.ts";
 import type { MachinePorts, SimNode } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { DirectWriters } from "./direct-writers.ts";
+import { addRetiredBookie, EnsembleMonitor } from "./ensemble-monitor.ts";
 import { FinalChecks } from "./final-checks.ts";
 import { NamespaceModel } from "./namespace-model.ts";
 import { proxies } from "./proxies.ts";
@@ -41,14 +42,14 @@ class Streams implements SimService {
   private readonly registry: LedgerRegistry;
   /** The clients of each machine since its last restart. */
   private readonly clients = new Map<string, Waiting[]>();
-  /** The bookies that are registered as writable, and since when that set is unchanged. */
-  private readonly registered = new Set<string>();
-  private registeredSince: Micros = 0;
   private admin: StreamAdmin | undefined;
   private final: FinalChecks | undefined;
 
   constructor(world: ServiceWorld, checksProgress: boolean) {
-    const cluster = new StreamCluster(world, prepareNamespace);
+    const cluster = new StreamCluster(world, function* (metadata) {
+      yield* prepareNamespace(metadata);
+      yield* addRetiredBookie(metadata, "/ledgers");
+    });
     cluster.hangsOneIn = checksProgress ? 0 : 11;
     const settings = drawSettings(world);
     const models = new NamespaceModel(world, cluster, settings.config.retention);
@@ -56,6 +57,7 @@ class Streams implements SimService {
       world,
       cluster,
       models,
+      ensembles: new EnsembleMonitor(cluster, settings.config),
       settings,
       created: new Set(),
       deletedAt: new Map(),
@@ -63,12 +65,11 @@ class Streams implements SimService {
       acked: 0,
     };
     this.registry = new LedgerRegistry(world, cluster);
-    if (checksProgress) this.observeBookies();
     this.roles = {
       metadata: cluster.metadataServers,
       bookie: bookies(cluster),
       proxy: proxies(this.run, (proxy) =>
-        checksProgress ? this.calmSince(proxy) : Number.POSITIVE_INFINITY,
+        checksProgress ? this.run.ensembles.calmSince(proxy) : Number.POSITIVE_INFINITY,
       ),
       writer: { createNode: ({ node }, ports) => this.program(node, ports, write) },
       reader: { createNode: ({ node }, ports) => this.program(node, ports, read) },
@@ -77,26 +78,6 @@ class Streams implements SimService {
 
   get acked(): number {
     return this.run.acked;
-  }
-
-  private observeBookies(): void {
-    const { world, cluster } = this.run;
-    cluster.ensemble.observe((path) => {
-      if (!path.startsWith(`${cluster.root}/available/`) || path.includes("readonly")) return;
-      if (cluster.ensemble.view(path) === undefined) this.registered.delete(path);
-      else this.registered.add(path);
-      this.registeredSince = world.now();
-    });
-  }
-
-  /** Since when no fault has affected a proxy, the bookies or the metadata servers. */
-  private calmSince(proxy: string): Micros {
-    const { world } = this.run;
-    if (this.registered.size < (world.machines["bookie"]?.length ?? 0)) return Number.POSITIVE_INFINITY;
-    const servers = Object.entries(world.machines)
-      .filter(([kind]) => !["proxy", "writer", "reader"].includes(kind))
-      .flatMap(([, machines]) => machines.map(({ node }) => node));
-    return Math.max(this.registeredSince, world.undisturbedSince([proxy, ...servers]));
   }
 
   private program(

@@ -146,7 +146,7 @@ describe("a client of write proxies", function () {
 
   it("reports why a record is waiting, until it is written", () => {
     const rig = new StreamRig();
-    rig.crashBookie(2, "kill");
+    for (const n of [1, 2]) rig.crashBookie(n, "kill");
     rig.pass(30 * second);
     rig.run(rig.ports().store.create("s"));
     const proxies = new Proxies(rig);
@@ -157,7 +157,7 @@ describe("a client of write proxies", function () {
       isWritten = true;
     });
     rig.settle(
-      () => client.whyWaiting("s")?.endsWith("3 bookies are needed, but only 2 are writable") === true,
+      () => client.whyWaiting("s")?.includes("3 bookies are needed, but only 1 are writable") === true,
     );
     rig.startBookie(2);
     rig.settle(() => isWritten);

@@ -110,8 +110,9 @@ describe("e2e: the cluster guide, Write Proxy", function () {
   });
 
   it("reports why writes are blocked while there are too few bookies", async () => {
-    await type(`SERVICE_PORT=3183 ./${service}/bin/dlog-daemon.sh stop bookie`);
-    const reason = "3 bookies are needed, but only 2 are writable";
+    for (const port of [3182, 3183])
+      await type(`SERVICE_PORT=${port} ./${service}/bin/dlog-daemon.sh stop bookie`);
+    const reason = "3 bookies are needed, but only 1 are writable";
     await startWriter("stream-3");
     await until(`grep "^waiting: .*${reason}" stream-3.err`);
     await type("kill -9 $(cat stream-3.pid)");

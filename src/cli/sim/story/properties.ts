@@ -281,6 +281,11 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "Writers and their clients enforce their limits exactly.",
   },
+  "segment-keeps-its-quorums": {
+    subject: "service",
+    sentence:
+      "A new segment has the configured quorums, an ack quorum of registered bookies, and no bookie that is being decommissioned.",
+  },
   "stream-progress": {
     subject: "service",
     sentence: "An undisturbed proxy keeps acknowledging records, and every write has a result in time.",

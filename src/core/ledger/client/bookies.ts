@@ -16,6 +16,7 @@ import type { ResponseHandler } from "./bookie-link.ts";
 import { BookieLink } from "./bookie-link.ts";
 import type { LedgerClientLimits } from "./limits.ts";
 import { chooseBookies } from "./placement.ts";
+import { Replacements } from "./replacements.ts";
 
 export interface LedgerPorts {
   readonly clock: Clock;
@@ -41,6 +42,7 @@ function isAddress(text: string): boolean {
 
 /** A client's connections to bookies, and what it knows of their health. */
 export class Bookies {
+  readonly replacements: Replacements;
   private readonly ports: LedgerPorts;
   private readonly root: string;
   private readonly limits: LedgerClientLimits;
@@ -55,6 +57,7 @@ export class Bookies {
     this.ports = ports;
     this.root = root;
     this.limits = limits;
+    this.replacements = new Replacements(ports.clock, ports.metadata, root);
   }
 
   /**
@@ -142,6 +145,11 @@ export class Bookies {
         `${count} bookies are needed, but only ${candidates.length} are writable${others}`,
       );
     }
+    return this.choose(candidates, count, beside);
+  }
+
+  /** Like `pick`, among these candidates. */
+  choose(candidates: readonly BookieId[], count: number, beside: readonly BookieId[]): readonly BookieId[] {
     const nextRandom = (): number => this.ports.random.draw("ledger.placement", this.draws++);
     return chooseBookies(candidates, { count, beside, isSuspect: (id) => this.isSuspect(id), nextRandom });
   }

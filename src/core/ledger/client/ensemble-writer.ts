@@ -1,10 +1,9 @@
 import { assert } from "../../base/assert.ts";
-import { SlabAllocator } from "../../base/bytes.ts";
 import { NumberMap } from "../../base/number-map.ts";
 import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
-import { millisecond, second } from "../../base/units.ts";
+import { millisecond } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Events } from "../../io/events.ts";
 import { MetadataFault } from "../../io/metadata.ts";
@@ -16,9 +15,11 @@ import { encodePart } from "../protocol/frames.ts";
 import { deferredSync, highPriority } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 import type { Bookies } from "./bookies.ts";
+import { EntrySpace } from "./entry-space.ts";
 import { forceAt, hasEntries, UnsyncedEntries } from "./force.ts";
 import type { LedgerClientLimits } from "./limits.ts";
-import { entrySpaceBytes, portableRequestBytes } from "./limits.ts";
+import { portableRequestBytes } from "./limits.ts";
+import { hasAckQuorums } from "./placement.ts";
 import type { Quorums } from "./schedule.ts";
 import { positionInWriteSet, writeSet } from "./schedule.ts";
 
@@ -27,6 +28,8 @@ export interface EnsembleWriterOptions {
   readonly masterKey: Uint8Array;
   readonly quorums: Quorums;
   readonly bookies: readonly BookieId[];
+  /** Those that are known to be down. They receive entries once they have registered. */
+  readonly absent?: readonly BookieId[];
   /** The last entry that is already on an ack quorum; -1 for none. */
   readonly lastStored: number;
   /** Send recovery adds, which bookies accept on a fenced ledger. */
@@ -74,9 +77,10 @@ interface PendingEntry {
 
 /** Delay before retrying an overloaded bookie. */
 const busyDelay: Micros = 50 * millisecond;
-/** Interval between attempts to replace a failed bookie. The replacement may be the same bookie. */
-const replacementDelay: Micros = 2 * second;
-/** The shorter interval that applies while entries are blocked for lack of an ack quorum. */
+/**
+ * Interval between attempts to replace a failed bookie while entries are blocked for lack of an ack quorum.
+ * The replacement may be the same bookie.
+ */
 const urgentDelay: Micros = 250 * millisecond;
 
 /**
@@ -92,7 +96,7 @@ export class EnsembleWriter {
   private slots: Slot[];
   /** Entries that are unacknowledged or still have a request in flight. */
   private readonly entries = new NumberMap<PendingEntry>();
-  private readonly space = new SlabAllocator(entrySpaceBytes);
+  private readonly space = new EntrySpace();
   private last: number;
   /** With deferred sync: the last entry that a force has made durable. */
   private lastForced = -1;
@@ -104,7 +108,7 @@ export class EnsembleWriter {
   private isChanging = false;
   /** A search for replacement bookies is in progress. */
   private isReplacing = false;
-  private replacement: Timer | undefined;
+  private replacement: Pick<Timer, "cancel"> | undefined;
   /** When entries stopped being able to reach an ack quorum. */
   private stuckSince: Micros | undefined;
   /** Why the writer has stopped. */
@@ -119,6 +123,8 @@ export class EnsembleWriter {
     this.slots = options.bookies.map(slotOf);
     this.last = options.lastStored;
     this.head = this.addRequestOf(0, new Uint8Array(0));
+    for (const slot of this.slots) slot.failed = options.absent?.includes(slot.bookie) === true;
+    if (this.slots.some(({ failed }) => failed)) this.continueDegraded();
   }
 
   /** This entry and all earlier ones are stored on ack quorums. */
@@ -150,7 +156,7 @@ export class EnsembleWriter {
       return this.ports.clock.soon(() => stored(failure, undefined));
     }
     const since = this.ports.clock.monotonic();
-    const part = encodePart(this.addRequestOf(entryId, body), this.space);
+    const part = encodePart(this.addRequestOf(entryId, body), this.space.allocator(this.entries.size));
     const entry: PendingEntry = { entryId, part, since, acked: 0, outstanding: 0, stored };
     this.entries.set(entryId, entry);
     this.bytes += part.length;
@@ -254,6 +260,7 @@ export class EnsembleWriter {
   private settle(entry: PendingEntry): void {
     if (entry.stored !== undefined || entry.outstanding !== 0 || !this.entries.delete(entry.entryId)) return;
     this.bytes -= entry.part.length;
+    if (this.entries.size === 0) this.space.release();
     const waiting = this.settled;
     this.settled = [];
     for (const notify of waiting) notify();
@@ -279,7 +286,7 @@ export class EnsembleWriter {
     this.replacement = undefined;
     if (this.options.deferredSync) return this.continueDegraded();
     this.isReplacing = true;
-    runTask(this.replaceFailed(), (error) => {
+    this.ports.bookies.replacements.ensembleChanges.run(this.replaceFailed(), (error) => {
       this.isReplacing = false;
       if (error !== undefined) return this.end(error);
       if (this.slots.some(({ failed }) => failed)) this.continueDegraded();
@@ -289,7 +296,7 @@ export class EnsembleWriter {
 
   /** A bookie that fails during an ensemble change causes another change afterwards. */
   private *replaceFailed(): Task<void> {
-    for (;;) {
+    while (this.failure === undefined) {
       this.checkNotTooLarge();
       const failed = this.slots.flatMap((slot, index) => (slot.failed ? [index] : []));
       const found = yield* this.replacementsFor(failed);
@@ -366,7 +373,7 @@ export class EnsembleWriter {
    */
   private continueDegraded(): void {
     const { deferredSync, ledgerId } = this.options;
-    const { clock, limits } = this.ports;
+    const { bookies, clock, limits } = this.ports;
     const now = clock.monotonic();
     this.stuckSince = this.hasAckQuorums() ? undefined : (this.stuckSince ?? now);
     if (this.stuckSince !== undefined && (deferredSync || now - this.stuckSince >= limits.addTimeout)) {
@@ -374,17 +381,18 @@ export class EnsembleWriter {
       const text = `ledger ${ledgerId} has lost ${down.join(", ")}, and no replacement bookie is available`;
       return this.end(new LedgerFault("not-enough-bookies", text));
     }
-    if (deferredSync) return;
-    const delay = this.stuckSince === undefined ? replacementDelay : urgentDelay;
-    this.replacement = clock.at(now + delay, () => this.startChange());
+    if (deferredSync || this.failure !== undefined) return;
+    const retry = (): void => this.startChange();
+    const inUse = this.slots.filter(({ failed }) => !failed).map(({ bookie }) => bookie);
+    this.replacement =
+      this.stuckSince === undefined
+        ? bookies.replacements.whenAvailable(inUse, retry)
+        : clock.at(now + urgentDelay, retry);
   }
 
   private hasAckQuorums(): boolean {
-    const { quorums } = this.options;
-    return this.slots.every((_, first) => {
-      const left = writeSet(quorums, first).filter((index) => this.slots[index]?.failed === false);
-      return left.length >= quorums.ackQuorumSize;
-    });
+    const isUsable = this.slots.map(({ failed }) => !failed);
+    return hasAckQuorums(this.options.quorums, isUsable);
   }
 
   // ---- Force and shutdown
@@ -439,6 +447,7 @@ export class EnsembleWriter {
     const waiting = [...this.entries.values()].sort((a, b) => a.entryId - b.entryId);
     for (const { entryId } of waiting) this.entries.delete(entryId);
     this.bytes = 0;
+    this.space.release();
     const { failure, settled } = this;
     this.settled = [];
     for (const { stored } of waiting) stored?.(failure, undefined);

@@ -1,4 +1,3 @@
-import { SlabAllocator } from "../../base/bytes.ts";
 import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Timer } from "../../io/clock.ts";
@@ -6,21 +5,23 @@ import { isMetadataFault } from "../../io/metadata.ts";
 import { handOverEvent, ledgerEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import { checkConfirmed, checkEnsemble, checkNewFragment } from "../invariants.ts";
-import type { Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
+import type { BookieId, Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { fragmentsMax, lastFragment } from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
 import { encodeEntry, encodeLac, payloadBytesMax } from "../protocol/entry.ts";
 import type { ClientContext, LedgerKeys } from "./context.ts";
 import { ledgerFaultOf, writeFaultOf } from "./context.ts";
 import { EnsembleWriter } from "./ensemble-writer.ts";
+import { EntrySpace } from "./entry-space.ts";
 import { LedgerReader } from "./ledger-reader.ts";
-import { entrySpaceBytes } from "./limits.ts";
 
 export interface WriterOptions {
   /** The caller assigns entry ids. They may arrive in any order, but must eventually have no gaps. */
   readonly ownEntryIds: boolean;
   /** Appends are acknowledged before bookies have synced them; `force` makes them durable. */
   readonly deferredSync: boolean;
+  /** Bookies of the ensemble that are known to be down. */
+  readonly absent: readonly BookieId[];
 }
 
 /** The single writer of a ledger that this client created. */
@@ -34,7 +35,7 @@ export class LedgerWriter {
   private readonly keys: LedgerKeys;
   private readonly options: WriterOptions;
   private readonly entries: EnsembleWriter;
-  private readonly space = new SlabAllocator(entrySpaceBytes);
+  private readonly space = new EntrySpace();
   private current: VersionedMetadata;
   private nextEntryId = 0;
   /** Total payload bytes appended. */
@@ -65,12 +66,14 @@ export class LedgerWriter {
       masterKey: keys.masterKey,
       quorums: metadata,
       bookies: lastFragment(metadata).bookies,
+      absent: options.absent,
       lastStored: -1,
       recovery: false,
       deferredSync: options.deferredSync,
       publish: (fragment) => this.publishEnsemble(fragment),
       onCapacity: () => {
         if (this.entries.fault !== undefined) context.writers.delete(this);
+        if (this.entries.pendingEntries === 0) this.space.release();
         this.onCapacity();
       },
     });
@@ -108,7 +111,8 @@ export class LedgerWriter {
     this.bytes += payload.length;
     const length = this.bytes;
     const head = { ledgerId: this.ledgerId, entryId, lastAddConfirmed: this.confirmed, length };
-    this.entries.add(entryId, encodeEntry(this.keys.digest, head, payload, this.space), (error) => {
+    const space = this.space.allocator(this.entries.pendingEntries);
+    this.entries.add(entryId, encodeEntry(this.keys.digest, head, payload, space), (error) => {
       if (error === undefined) {
         this.storedBytes = Math.max(this.storedBytes, length);
         if (!this.options.deferredSync) this.confirm(entryId, this.storedBytes);

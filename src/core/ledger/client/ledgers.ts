@@ -5,12 +5,13 @@ import type { ZnodeStat } from "../../io/metadata.ts";
 import { ledgerEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import { readLayout } from "../metadata/cluster.ts";
-import type { LedgerMetadata } from "../metadata/ledger-metadata.ts";
+import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { ledgerIdMax } from "../metadata/ledger-path.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
 import { LedgerStore } from "../metadata/ledger-store.ts";
 import type { DigestType } from "../protocol/digest.ts";
 import { digestOf, masterKeyOf } from "../protocol/digest.ts";
+import { readAttendance } from "./absent-bookies.ts";
 import type { LedgerPorts } from "./bookies.ts";
 import { Bookies } from "./bookies.ts";
 import type { ClientContext, LedgerKeys } from "./context.ts";
@@ -19,6 +20,7 @@ import { LedgerReader } from "./ledger-reader.ts";
 import { LedgerWriter } from "./ledger-writer.ts";
 import type { LedgerClientLimits } from "./limits.ts";
 import { defaultLedgerClientLimits, writeQuorumMax } from "./limits.ts";
+import { arrangeEnsemble } from "./placement.ts";
 import { recoverLedger } from "./recovery.ts";
 
 export interface CreateLedger {
@@ -32,6 +34,17 @@ export interface CreateLedger {
   readonly ledgerId?: bigint | undefined;
   readonly ownEntryIds: boolean;
   readonly deferredSync: boolean;
+  /**
+   * If too few bookies are writable, fill the ensemble with absent ones, as long as every entry can reach an
+   * ack quorum. The ledger is under-replicated until they return or are replaced.
+   */
+  readonly allowsAbsentBookies?: boolean;
+}
+
+interface Ensemble {
+  readonly bookies: readonly BookieId[];
+  /** Those of them that are not registered. */
+  readonly absent: readonly BookieId[];
 }
 
 export interface OpenLedger {
@@ -110,12 +123,13 @@ export class Ledgers {
     if (flaw !== undefined) throw new LedgerFault("bad-arguments", flaw);
     const context = yield* this.begin();
     const { ensembleSize, writeQuorumSize, ackQuorumSize, digestType, password, customMetadata } = options;
-    let bookies: readonly string[];
+    let ensemble: Ensemble;
     try {
-      bookies = yield* this.bookies.pick(ensembleSize, new Set(), []);
+      ensemble = yield* this.pickEnsemble(options);
     } catch (error) {
       throw ledgerFaultOf(options.ledgerId ?? -1n, error);
     }
+    const { bookies, absent } = ensemble;
     const metadata: LedgerMetadata = {
       formatVersion: 3,
       ensembleSize,
@@ -134,7 +148,29 @@ export class Ledgers {
     context.events?.emit(
       ledgerEvent("creates", ledgerId, { ensemble: bookies.join(" "), writeQuorumSize, ackQuorumSize }),
     );
-    return new LedgerWriter(context, keysOf(ledgerId, digestType, password), created, options);
+    const { ownEntryIds, deferredSync } = options;
+    const keys = keysOf(ledgerId, digestType, password);
+    return new LedgerWriter(context, keys, created, { ownEntryIds, deferredSync, absent });
+  }
+
+  private *pickEnsemble(options: CreateLedger): Task<Ensemble> {
+    const { ensembleSize, ackQuorumSize } = options;
+    try {
+      return { bookies: yield* this.bookies.pick(ensembleSize, new Set(), []), absent: [] };
+    } catch (error) {
+      const isShortage = error instanceof LedgerFault && error.code === "not-enough-bookies";
+      if (!isShortage || options.allowsAbsentBookies !== true) throw error;
+    }
+    const { writable, absent: candidates } = yield* readAttendance(this.ports.metadata, this.root);
+    const present = this.bookies.choose(writable, Math.min(ensembleSize, writable.length), []);
+    const missing = ensembleSize - present.length;
+    const shortage = `${ensembleSize} bookies are needed, but only ${writable.length} are writable`;
+    if (candidates.length < missing) throw new LedgerFault("not-enough-bookies", shortage);
+    const absent = this.bookies.choose(candidates, missing, present);
+    const bookies = arrangeEnsemble(options, present, absent);
+    if (bookies !== undefined) return { bookies, absent };
+    const why = `too few for every entry to reach an ack quorum of ${ackQuorumSize}`;
+    throw new LedgerFault("not-enough-bookies", `${shortage}: ${why}`);
   }
 
   private *register(

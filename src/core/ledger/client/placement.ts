@@ -1,4 +1,6 @@
 import type { BookieId } from "../metadata/ledger-metadata.ts";
+import type { Quorums } from "./schedule.ts";
+import { writeSet } from "./schedule.ts";
 
 export interface Placement {
   readonly count: number;
@@ -31,6 +33,29 @@ export function chooseBookies(
     chosen.push(next);
   }
   return chosen;
+}
+
+/** Whether every write set has an ack quorum of usable bookies. @param isUsable by ensemble index. */
+export function hasAckQuorums(quorums: Quorums, isUsable: readonly boolean[]): boolean {
+  return isUsable.every(
+    (_, first) => writeSet(quorums, first).filter((index) => isUsable[index]).length >= quorums.ackQuorumSize,
+  );
+}
+
+/**
+ * Orders an ensemble so that the absent bookies are evenly spaced, which puts the fewest into any write set.
+ * @returns undefined if some entries could still not reach an ack quorum.
+ */
+export function arrangeEnsemble(
+  quorums: Quorums,
+  present: readonly BookieId[],
+  absent: readonly BookieId[],
+): readonly BookieId[] | undefined {
+  const ensemble = [...present];
+  for (const [at, id] of absent.entries())
+    ensemble.splice(Math.floor((at * quorums.ensembleSize) / absent.length), 0, id);
+  const isPresent = ensemble.map((id) => !absent.includes(id));
+  return hasAckQuorums(quorums, isPresent) ? ensemble : undefined;
 }
 
 /** A bookie whose id is not an address counts as a separate host. */

@@ -1,0 +1,36 @@
+import { millisecond, second } from "#core/base/units";
+import type { FaultControls } from "#sim/nemesis/fault-controls";
+import type { Scenario } from "#sim/scenario";
+import { streamsWithProgress } from "#sim/stream/streams";
+import { bookieScenario } from "./support/service-scenario.ts";
+
+/** Lasts until the bookie counts as lost, and streams have rolled and changed their owners without it. */
+function bookieOutage(world: FaultControls): void {
+  const kind = "bookie-outage";
+  world.after(2 * second, () => {
+    const bookies = world.machines.filter((node) => node.startsWith("bookie") && world.isUp(node));
+    const chosen = world.decide({ kind, key: kind }, () => bookies[world.draw(kind, 0) % bookies.length]);
+    const node = bookies.find((one) => one === chosen);
+    if (node !== undefined) world.crash(node, { how: "kill", downFor: 16 * second });
+  });
+}
+
+/** One of three bookies stays down, and streams must keep accepting records on the other two. */
+export const streamOutage: Scenario = bookieScenario({
+  name: "stream-outage",
+  summary: "streams continue while one of three bookies is down",
+  roles: { bookie: 3, proxy: 2, writer: 2, reader: 1 },
+  rolesMin: { bookie: 3, proxy: 1, writer: 1, reader: 1 },
+  createService: streamsWithProgress,
+  duration: 24 * second,
+  faults: {
+    "network.latencyMax": [500, 5 * millisecond],
+    "disk.syncMax": [1 * millisecond, 10 * millisecond],
+    "process.downMax": [100 * millisecond, 500 * millisecond],
+  },
+  disturbances: {
+    interruptHandOver: { first: 14 * second, min: 4 * second, max: 10 * second },
+    laneLag: { min: 10 * second, max: 40 * second },
+  },
+  nemesis: bookieOutage,
+});

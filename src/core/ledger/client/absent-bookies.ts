@@ -1,0 +1,27 @@
+import type { Task } from "../../base/task.ts";
+import { wait } from "../../base/task.ts";
+import type { Metadata } from "../../io/metadata.ts";
+import type { BookieId } from "../metadata/ledger-metadata.ts";
+import { bookieIds } from "../metadata/registration.ts";
+import { unlessMissing } from "../metadata/unless-missing.ts";
+
+export interface Attendance {
+  readonly writable: readonly BookieId[];
+  /** Bookies that have a cookie but are not registered, and are expected to return. */
+  readonly absent: readonly BookieId[];
+}
+
+export function* readAttendance(metadata: Metadata, root: string): Task<Attendance> {
+  function* names(directory: string): Task<readonly string[]> {
+    const path = `${root}/${directory}`;
+    return (yield* unlessMissing<readonly string[]>((done) => metadata.children(path, done))) ?? [];
+  }
+  yield* wait<void>((done) => metadata.sync(root, done));
+  // Decommissioning starts with the marker and ends by deleting the cookie. In this order, one of the two
+  // reads excludes the bookie.
+  const leaving = yield* names("decommissioning");
+  const cookies = yield* names("cookies");
+  const { writable, readOnly } = yield* bookieIds(metadata, root);
+  const excluded = new Set([...leaving, ...writable, ...readOnly]);
+  return { writable, absent: cookies.filter((id) => !excluded.has(id)) };
+}
