@@ -6,6 +6,7 @@ import type {
   ReadResponse,
 } from "../../core/ledger/protocol/response.ts";
 import type { Status } from "../../core/ledger/protocol/status.ts";
+import { protocolLimits } from "./bookie-refusals.ts";
 import type { Facts, LedgerBounds } from "./bookie-state.ts";
 import { headerOf } from "./bookie-state.ts";
 import type { BatchLimits } from "./protocol-v2.ts";
@@ -112,8 +113,9 @@ export function flawOfPoll(
 export function flawOfBatch(
   read: Read,
   { entryId: first }: ReadRequest,
-  { entries, entriesMax, bytesMax }: BatchLimits & { readonly entries: readonly Uint8Array[] },
+  { entries, entriesMax, ...requested }: BatchLimits & { readonly entries: readonly Uint8Array[] },
 ): Flaw | undefined {
+  const bytesMax = Math.min(requested.bytesMax, protocolLimits.batchBytesMax);
   const count = entries.length;
   if (count === 0) return undefined;
   const countMax = first < 0 ? 1 : entriesMax > 0 ? entriesMax : Number.POSITIVE_INFINITY;

@@ -11,6 +11,8 @@ export const protocolLimits = {
   lacBytesMin: 16,
   lacBytesMax: 256,
   overheadBytesMax: 16_384,
+  /** The default frame limit of BookKeeper's clients. It applies even if a batch read asks for more. */
+  batchBytesMax: 5_242_880,
   urgentPriority: 100,
 } as const;
 
