@@ -11,6 +11,7 @@ import { failover } from "./failover.ts";
 import { idle } from "./idle.ts";
 import { killLeader } from "./kill-leader.ts";
 import { ledger } from "./ledger.ts";
+import { ledgerCorruption } from "./ledger-corruption.ts";
 import { ledgerDiskFull } from "./ledger-disk-full.ts";
 import { ledgerFailover } from "./ledger-failover.ts";
 import { ledgerLostDisk } from "./ledger-lost-disk.ts";
@@ -65,6 +66,7 @@ export const scenarios: readonly Scenario[] = [
   ledgerFailover,
   ledgerReadonly,
   ledgerDiskFull,
+  ledgerCorruption,
   ledgerPartition,
   ledgerLostDisk,
   ledgerOutage,

@@ -39,6 +39,9 @@ export interface BookieSettings extends MetadataLocation {
   readonly httpPort: number;
   readonly collectIntervalMs: number;
   readonly checkpointIntervalMs: number;
+  /** 0 disables the scrub. */
+  readonly scrubIntervalSeconds: number;
+  readonly scrubBytesPerSecond: number;
   readonly readOnly: boolean;
   /** Whether this bookie re-replicates entries that other bookies have lost. */
   readonly repairs: boolean;
@@ -78,6 +81,8 @@ const rules = {
   codahaleStatsHttpPort: wholeNumber(0, 65_535, 0),
   gcWaitTime: wholeNumber(100, 2_000_000_000, 900_000),
   flushInterval: wholeNumber(10, 2_000_000_000, 10_000),
+  localScrubInterval: wholeNumber(0, 100_000_000, 86_400),
+  scrubBytesPerSecond: wholeNumber(65_536, 10_000_000_000, 8_388_608),
   forceReadOnlyBookie: trueOrFalse(false),
   autoRecoveryDaemonEnabled: trueOrFalse(true),
   lostBookieRecoveryDelay: wholeNumber(0, 10_000_000, 300),
@@ -114,6 +119,8 @@ export function loadBookieSettings(
     httpPort: config.get("codahaleStatsHttpPort"),
     collectIntervalMs: config.get("gcWaitTime"),
     checkpointIntervalMs: config.get("flushInterval"),
+    scrubIntervalSeconds: config.get("localScrubInterval"),
+    scrubBytesPerSecond: config.get("scrubBytesPerSecond"),
     readOnly: config.get("forceReadOnlyBookie") || readOnly,
     repairs: config.get("autoRecoveryDaemonEnabled"),
     lostAfterSeconds: config.get("lostBookieRecoveryDelay"),

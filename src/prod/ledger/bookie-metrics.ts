@@ -8,6 +8,7 @@ import { ProcessMetrics } from "../metrics/process-metrics.ts";
 /** A bookie's metrics. */
 export class BookieMetrics extends ProcessMetrics {
   readonly disk: DiskCounts = new DiskCounts();
+  readonly corruptions: LabelledCounts = new LabelledCounts();
   private readonly refusals = new Map<string, LabelledCounts>();
 
   /** @param node undefined until a metadata server has responded. */
@@ -74,6 +75,30 @@ export class BookieMetrics extends ProcessMetrics {
       registry.counter(name, help, [], (add) => add(value()));
     counter("quorumlog_disk_written_bytes_total", "Bytes written to files", () => disk.bytesWritten);
     counter("quorumlog_disk_read_bytes_total", "Bytes read from files", () => disk.bytesRead);
+    gauge(
+      "quorumlog_bookie_corrupt_ledgers",
+      "Ledgers with corrupt copies on this bookie that are not repaired yet",
+      ({ entries }) => entries?.corrupt.all.size,
+    );
+    registry.counter(
+      "quorumlog_bookie_corruptions_total",
+      "Corrupt parts of entry logs found",
+      ["part"],
+      (add) => {
+        const counts = new Map(this.corruptions.entries());
+        for (const part of ["record", "index", "footer"]) add(counts.get(part) ?? 0, { part });
+      },
+    );
+    counter(
+      "quorumlog_bookie_scrubbed_bytes_total",
+      "Bytes read by the scrub",
+      () => node()?.scrubber?.bytesRead ?? 0,
+    );
+    counter(
+      "quorumlog_bookie_scrubs_total",
+      "Completed passes of the scrub",
+      () => node()?.scrubber?.passes ?? 0,
+    );
     const waiting = "How long syncs have been in flight without any completing";
     registry.gauge("quorumlog_disk_sync_waiting_seconds", waiting, [], (add) => add(disk.waitingSeconds));
     registry.histogram("quorumlog_disk_sync_seconds", "Duration of a sync", (add) => add(disk.syncSeconds));

@@ -24,6 +24,7 @@ import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BookieSettings } from "./bookie-config.ts";
 import { BookieMetrics } from "./bookie-metrics.ts";
+import { logCorruption } from "./corruption-log.ts";
 import { withOwnCluster } from "./former-metadata.ts";
 import { logAutoRecovery, rejoinWaitingText } from "./recovery-log.ts";
 import { logRefusals } from "./refusal-log.ts";
@@ -31,6 +32,7 @@ import { logRefusals } from "./refusal-log.ts";
 const connectionsMax = 4_096;
 /** The interval between checks for lost bookies. */
 const repairInterval = 5 * second;
+const scrubTick = 5 * second;
 /** The minimum interval between checks of free disk space. */
 const capacityMs = 1_000;
 
@@ -72,6 +74,7 @@ export class BookieServer {
     const { settings, logger, turns, metrics } = this;
     const logged = logAutoRecovery(logger);
     const logRefusal = logRefusals(logger);
+    const logCorrupt = logCorruption(logger);
     return new BookieNode(
       configOf(settings),
       {
@@ -99,6 +102,10 @@ export class BookieServer {
         refused: (operation, status, why) => {
           metrics.refused(operation, status);
           logRefusal(operation, status, why);
+        },
+        corruptionFound: (data) => {
+          metrics.corruptions.add(data.part);
+          logCorrupt(data);
         },
         collected: (ledgers) => logger.info(`garbage collection forgot ${ledgers} deleted ledgers`),
         ...logged,
@@ -244,6 +251,14 @@ function configOf(settings: BookieSettings): BookieConfig {
     limits: defaultBookieLimits,
     collectInterval: settings.collectIntervalMs * millisecond,
     checkpointInterval: settings.checkpointIntervalMs * millisecond,
+    scrub:
+      settings.scrubIntervalSeconds === 0
+        ? undefined
+        : {
+            interval: settings.scrubIntervalSeconds * second,
+            bytesPerSecond: settings.scrubBytesPerSecond,
+            tick: scrubTick,
+          },
     repair: settings.repairs
       ? { interval: repairInterval, lostAfter: settings.lostAfterSeconds * second }
       : undefined,

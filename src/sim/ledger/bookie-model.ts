@@ -70,6 +70,10 @@ export class BookieModel {
     for (const ledger of this.ledgers.values()) ledger.restarted();
   }
 
+  corrupted(ledgerId: bigint, entryIds: readonly number[]): void {
+    for (const entryId of entryIds) this.boundsOf(ledgerId).corrupt.set(entryId, ++this.ticks);
+  }
+
   arrive(request: BookieRequest, conditions: Conditions, limits: BookieLimits, now: Micros): Exchange {
     const ledger = "ledgerId" in request ? this.boundsOf(request.ledgerId) : new LedgerBounds();
     const { known, possible } = ledger;
@@ -210,6 +214,7 @@ export class BookieModel {
     const isDurable = (writeFlags & 1) === 0;
     const version = ledger.entries.get(entryId)?.findLast((one) => sameBytes(one.body, body));
     if (version !== undefined) ledger.confirm(version, at, isDurable);
+    if (isDurable && tick > (ledger.corrupt.get(entryId) ?? never)) ledger.corrupt.delete(entryId);
     if (ledger.durable.key === undefined) ledger.learn({ key: request.masterKey.slice() }, isDurable);
     return undefined;
   }

@@ -2,6 +2,7 @@ import { sameBytes } from "../../core/base/bytes.ts";
 import type { Bookie } from "../../core/ledger/bookie/bookie.ts";
 import type { BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
 import type { EntryStore } from "../../core/ledger/bookie/entry-store.ts";
+import type { CorruptData } from "../../core/ledger/bookie/findings.ts";
 import { ledgerName } from "../../core/ledger/events.ts";
 import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
@@ -60,6 +61,39 @@ export class BookieMonitor {
     return this.model.ledgers.get(ledgerId)?.isDurable(entryId) === true;
   }
 
+  /** Whether it still has the entry, and no fault has corrupted that copy. */
+  holdsIntact(ledgerId: bigint, entryId: number): boolean {
+    return this.holds(ledgerId, entryId) && !this.model.boundsOf(ledgerId).corrupt.has(entryId);
+  }
+
+  corrupted(ledgerId: bigint, entryIds: readonly number[]): void {
+    this.model.corrupted(ledgerId, entryIds);
+  }
+
+  /** @param hasCause its disk has returned errors or corrupt data. */
+  corruptionFound(data: CorruptData, hasCause: boolean): void {
+    if (!hasCause)
+      this.fail(
+        "bookie-refuses-with-cause",
+        `reports a corrupt ${data.part} in ${data.path}, which is intact`,
+      );
+    if (data.part === "footer") return;
+    const { entries, reported } = this.model.boundsOf(data.ledgerId);
+    for (const entryId of entries.keys())
+      if (entryId >= data.firstEntryId && entryId <= data.lastEntryId) reported.add(entryId);
+  }
+
+  /** Once a ledger is resolved, the bookie may drop the corrupt entries that repair has not replaced. */
+  private watchResolutions({ corrupt }: EntryStore): void {
+    const resolve = corrupt.resolve.bind(corrupt);
+    corrupt.resolve = (ledgerId, repaired) => {
+      const bounds = this.model.boundsOf(ledgerId);
+      if (corrupt.all.get(ledgerId) === repaired)
+        for (const entryId of bounds.reported) if (bounds.corrupt.has(entryId)) bounds.dropped.add(entryId);
+      resolve(ledgerId, repaired);
+    };
+  }
+
   /** The disk was wiped, so the bookie's earlier responses no longer bind it. */
   lostDisk(): void {
     this.isLost = true;
@@ -77,6 +111,7 @@ export class BookieMonitor {
     this.checkEntries(entries, checkedEntriesMax);
     this.checkSyncs(bookie, entries);
     this.watchDeletions(node, bookie);
+    this.watchResolutions(entries);
   }
 
   /** A bookie whose disk has failed keeps serving reads, so it must not have dropped anything. */
@@ -117,7 +152,7 @@ export class BookieMonitor {
       store.read(ledgerId, entryId, (error, body) => {
         const isIntact =
           body !== undefined && versions.slice(oldest).some((one) => sameBytes(one.body, body));
-        if (error === undefined && !isIntact && !bounds.isCollected)
+        if (error === undefined && !isIntact && !bounds.isCollected && !bounds.dropped.has(entryId))
           lost("stored-entry-stays", `entry ${entryId}`);
       });
     }

@@ -31,13 +31,13 @@ const wrong = (why: string): Flaw => ["bookie-response", why];
 const lost = (what: string): Flaw => ["stored-entry-stays", `it has acknowledged or served ${what}`];
 
 function mustHave({ ledger, tick }: Read, entryId: number): boolean {
-  return !ledger.isCollected && ledger.versionAt(entryId, tick) !== undefined;
+  return !ledger.isCollected && !ledger.dropped.has(entryId) && ledger.versionAt(entryId, tick) !== undefined;
 }
 
 /** @param entryId -1 for the last entry. */
 function flawOfEntry(read: Read, entryId: number, body: Uint8Array | undefined): Flaw | undefined {
   const { ledger, known } = read;
-  const last = ledger.isCollected ? -1 : known.lastEntryId;
+  const last = ledger.isCollected || ledger.dropped.size > 0 ? -1 : known.lastEntryId;
   if (body === undefined) {
     if (entryId < 0) return last < 0 ? undefined : lost(`entry ${last}`);
     return mustHave(read, entryId) ? lost(`entry ${entryId}`) : undefined;
@@ -156,7 +156,8 @@ export function flawOfList(read: Read, { status, availability }: ListEntriesResp
   if (status !== "EOK" || availability === undefined) return wrong("expected a list");
   const listed = listedIn(availability, ledger.entries.size);
   for (const entryId of ledger.entries.keys())
-    if (!listed.has(entryId) && mustHave(read, entryId)) return lost(`entry ${entryId}`);
+    if (!listed.has(entryId) && !ledger.reported.has(entryId) && mustHave(read, entryId))
+      return lost(`entry ${entryId}`);
   for (const entryId of listed) {
     const version = ledger.entries.get(entryId)?.[0];
     if (version === undefined) return wrong(`it lists entry ${entryId}, which it never accepted`);

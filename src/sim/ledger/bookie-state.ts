@@ -62,6 +62,15 @@ export class LedgerBounds {
   deniedAbove: number = never;
   /** The bookie has deleted the ledger. A restart may bring back parts of it, so no lower bound holds. */
   isCollected = false;
+  /**
+   * Entries of which a copy is corrupt, and the tick at which that happened. They leave this map when the
+   * bookie proves to have another copy.
+   */
+  readonly corrupt: Map<number, number> = new Map();
+  /** Entries that the bookie has reported as corrupt, and so may omit from its list. */
+  readonly reported: Set<number> = new Set();
+  /** Corrupt entries that repair did not need. The bookie may deny them, or serve an older copy. */
+  readonly dropped: Set<number> = new Set();
   /** The adds that it has received, and their size. Each may be in another entry log. */
   addCount = 0;
   addedBytes = 0;
@@ -79,7 +88,10 @@ export class LedgerBounds {
   /** The version with this content, unless a newer one was known before the tick. */
   match(entryId: number, body: Uint8Array, tick: number): Version | undefined {
     const versions = this.entries.get(entryId) ?? [];
-    const oldest = this.isCollected ? 0 : versions.findLastIndex(({ knownAt }) => knownAt < tick);
+    const oldest =
+      this.isCollected || this.dropped.has(entryId)
+        ? 0
+        : versions.findLastIndex(({ knownAt }) => knownAt < tick);
     return versions.find((version, at) => at >= oldest && sameBytes(version.body, body));
   }
 

@@ -1,13 +1,14 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Micros } from "../../core/base/units.ts";
-import { kibibyte, millisecond, second } from "../../core/base/units.ts";
+import { kibibyte, mebibyte, millisecond, second } from "../../core/base/units.ts";
 import { DiskFault } from "../../core/io/disk.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { MetadataFault } from "../../core/io/metadata.ts";
 import type { WireNetwork } from "../../core/io/wire.ts";
 import type { BookieEvents } from "../../core/ledger/bookie/bookie-node.ts";
 import { BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
+import type { CorruptData } from "../../core/ledger/bookie/findings.ts";
 import type { BookieLimits } from "../../core/ledger/bookie/limits.ts";
 import { defaultBookieLimits } from "../../core/ledger/bookie/limits.ts";
 import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
@@ -58,6 +59,8 @@ export const repair: {
   openLedgerGrace: 2 * second,
 };
 
+const scrub = { interval: 8 * second, bytesPerSecond: 16 * mebibyte, tick: 1 * second };
+
 const statusInterval: Micros = 100 * millisecond;
 /** A bookie whose disk has failed keeps serving reads for at most this long before it is restarted. */
 const failedForMax: Micros = 1_500 * millisecond;
@@ -86,6 +89,7 @@ export interface BookieObserver {
   refused?(bookie: BookieProcess, error: Error): boolean;
   /** Whether this observer has corrupted its files since it started. */
   hasCorrupted?(bookie: BookieProcess): boolean;
+  corruptionFound?(bookie: BookieProcess, data: CorruptData): void;
   /** Called regularly, as an operator's monitoring would be. */
   status?(bookie: BookieProcess): void;
   /** @returns a frame to send instead. */
@@ -265,6 +269,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
         limits: this.limits,
         collectInterval: 5 * second,
         checkpointInterval: 1 * second,
+        scrub,
         clientLimits: shortTimeouts,
         repair,
       },
@@ -290,6 +295,15 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
           if (!this.isStopping) monitor.failed(this.node);
         });
         this.exitAfter(this.ports.random.draw("bookie.failedFor", 0) % failedForMax);
+      },
+      corruptionFound: (data) => {
+        this.ports.events.emit({
+          action: "finds corruption on",
+          about: [`bookie ${this.id}`],
+          values: { part: data.part, path: data.path },
+        });
+        monitor.corruptionFound(data, disk.hadError || this.isCorrupt);
+        for (const observer of this.options.observers) observer.corruptionFound?.(this, data);
       },
       readOnly: (readOnly, reason) => report("changes the mode of", reason, disk.wasFull || !readOnly),
       metadataProblem: (problem) =>

@@ -7,6 +7,7 @@ import type { DiskWorld } from "../world/disk.ts";
 import { SimDirectory } from "../world/sim-directory.ts";
 import { SimFile } from "../world/sim-file.ts";
 import type { BookieObserver, BookieProcess } from "./bookies.ts";
+import { regionsOf } from "./entry-log-layout.ts";
 import type { LedgerCluster } from "./ledger-cluster.ts";
 
 const kind = "disk-accident";
@@ -276,7 +277,10 @@ function isReady({ isRunning, node }: BookieProcess): boolean {
 function flip(accident: Accident, directory: SimDirectory, name: string): string | undefined {
   const file = directory.entries.get(name);
   if (!(file instanceof SimFile) || file.length === 0 || !file.isClean(0, file.length)) return undefined;
-  const bit = (accident.drawn >>> 4) % (8 * file.length);
+  // Compaction would copy a corrupt entry beyond the reach of `undo`, so those are left to `EntryCorruption`.
+  const from = name.startsWith("entries-") ? regionsOf(file).at(-1)?.from : 0;
+  if (from === undefined) return undefined;
+  const bit = 8 * from + ((accident.drawn >>> 4) % (8 * (file.length - from)));
   file.flip(bit);
   accident.undo = () => {
     // A corrupt watermark is replaced when the operator accepts the metadata.

@@ -12,6 +12,7 @@ import { CorruptResponses } from "./corrupt-responses.ts";
 import { DiskAccidents } from "./disk-accidents.ts";
 import { Disturbances } from "./disturbances.ts";
 import { Draws } from "./draws.ts";
+import { EntryCorruption } from "./entry-corruption.ts";
 import { FailedCopies } from "./failed-copies.ts";
 import { FinalState } from "./final-state.ts";
 import { JournalCrashes } from "./journal-crashes.ts";
@@ -41,6 +42,8 @@ export interface LedgerFaults {
   readonly losesDisks?: boolean;
   /** Whether files are corrupted, lost and mixed up. Default: in two runs of three. */
   readonly hasDiskAccidents?: boolean;
+  /** Records and indexes of entry logs are corrupted permanently. */
+  readonly corruptsEntries?: boolean;
 }
 
 class LedgerService implements SimService {
@@ -51,6 +54,7 @@ class LedgerService implements SimService {
   private readonly workload: Workload;
   private readonly finalState: FinalState;
   private readonly accidents: DiskAccidents | undefined;
+  private readonly corruption: EntryCorruption | undefined;
   private readonly clients = new Map<string, LedgerClient>();
   private readonly unread = new Set<LedgerModel>();
   private readonly startProbe: () => void;
@@ -85,6 +89,7 @@ class LedgerService implements SimService {
     };
     this.finalState = new FinalState(cluster, registry, this.workload.models);
     this.accidents = hasDiskAccidents ? new DiskAccidents(cluster, hasWrongMetadata) : undefined;
+    this.corruption = faults.corruptsEntries ? new EntryCorruption(cluster, registry) : undefined;
     if (hasWrongMetadata) new MetadataAccidents(world, cluster);
     const observers = [
       new RepairMonitor(world, cluster, registry),
@@ -95,6 +100,7 @@ class LedgerService implements SimService {
       new LateAcknowledgements(this.workload),
       ...(hasDiskAccidents ? [new CheckpointCrashes(cluster)] : []),
       this.finalState,
+      ...(this.corruption ? [this.corruption] : []),
       ...(this.accidents ? [this.accidents] : []),
     ];
     this.startProbe = () => void new BookieProbe(cluster, limits);
@@ -187,7 +193,12 @@ class LedgerService implements SimService {
       const call = client.waitingFor();
       if (call !== undefined) return call;
     }
-    return this.accidents?.waitingFor() ?? this.finalState.waitingFor() ?? this.underReplicatedEntry();
+    return (
+      this.accidents?.waitingFor() ??
+      this.corruption?.waitingFor() ??
+      this.finalState.waitingFor() ??
+      this.underReplicatedEntry()
+    );
   }
 }
 

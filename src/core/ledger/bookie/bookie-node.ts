@@ -21,6 +21,7 @@ import { BookieConnection } from "./bookie-connection.ts";
 import type { BookieDirectories } from "./directories.ts";
 import { bindJournal, inspectDirectories, withRemedy } from "./directories.ts";
 import { EntryStore } from "./entry-store.ts";
+import type { CorruptData } from "./findings.ts";
 import { GarbageCollector } from "./garbage-collector.ts";
 import { checkIdentity, finishRejoin } from "./identity.ts";
 import type { BookieLimits } from "./limits.ts";
@@ -28,6 +29,8 @@ import { MetadataGuard } from "./metadata-guard.ts";
 import type { Availability } from "./registrar.ts";
 import { Registrar } from "./registrar.ts";
 import { RequestGate } from "./request-gate.ts";
+import type { ScrubLimits } from "./scrubber.ts";
+import { Scrubber } from "./scrubber.ts";
 
 export interface BookieConfig extends AutoRecoveryOptions, BookieDirectories {
   readonly listen: Address;
@@ -41,6 +44,8 @@ export interface BookieConfig extends AutoRecoveryOptions, BookieDirectories {
   readonly collectInterval: Micros;
   /** Interval between checks whether the memtable is large enough to flush to an entry log. */
   readonly checkpointInterval: Micros;
+  /** Undefined disables the scrub. */
+  readonly scrub?: ScrubLimits | undefined;
 }
 
 export interface BookiePorts {
@@ -61,6 +66,7 @@ export interface BookieEvents extends AutoRecoveryEvents {
   readOnly(readOnly: boolean, reason: string): void;
   refused?(operation: string, status: Status, why?: string): void;
   collected?(ledgers: number): void;
+  corruptionFound?(data: CorruptData): void;
   /** The metadata is foreign or was restored; undefined when it is verified again. */
   metadataProblem?(problem: string | undefined): void;
 }
@@ -73,6 +79,7 @@ const diskSpaceInterval: Micros = second;
  * class.
  */
 export class BookieNode {
+  scrubber: Scrubber | undefined;
   private readonly config: BookieConfig;
   private readonly ports: BookiePorts;
   private readonly events: BookieEvents;
@@ -181,6 +188,8 @@ export class BookieNode {
       },
     });
     if (guard.verdict.state === "verified") autoRecovery.begin(disk);
+    const scrubbed = { clock, disk, directory: config.ledgerDirectory, logs: () => store.entryLogs };
+    this.scrubber = config.scrub && new Scrubber({ ...config.scrub, ...scrubbed });
     this.repeat("checkpoint", config.checkpointInterval, () => store.checkpointIfDue());
     this.repeat("mark", idleMarkDelay, () => void store.journal.markIdle());
     this.repeat("room", diskSpaceInterval, () => {
@@ -210,6 +219,7 @@ export class BookieNode {
       failed: (error: Error): void => this.failed(error),
       spaceChanged: (): void => this.checkDiskSpace(),
       ledgerAdded: (ledgerId: bigint): void => this.guard?.ledgerAdded(ledgerId),
+      corruptionFound: (data: CorruptData): void => events.corruptionFound?.(data),
     };
     const store = yield* wait<EntryStore>((done) => EntryStore.open(ports, config, storeEvents, done));
     this.store = store;
@@ -320,6 +330,7 @@ export class BookieNode {
   stop(done: () => void): void {
     this.stopped = true;
     this.registrar.stop();
+    this.scrubber?.stop();
     this.collector?.stop();
     this.guard?.stop();
     this.autoRecovery?.stop();

@@ -294,7 +294,7 @@ export class Bookie {
       return this.refuse(request, "ENOENTRY", respond);
     if (ledger.lastEntryId < 0) return notify("EOK", undefined);
     this.store.read(ledgerId, ledger.lastEntryId, (error, body) =>
-      notify(error === undefined ? "EOK" : "EIO", body),
+      notify(error !== undefined ? "EIO" : (body ?? lacBody) === undefined ? "ENOENTRY" : "EOK", body),
     );
   }
 

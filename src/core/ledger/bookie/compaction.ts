@@ -1,8 +1,12 @@
 import { getU32 } from "../../base/bytes.ts";
+import { crc32c } from "../../base/crc32c.ts";
+import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import type { EntryLocation, EntryLog } from "./entry-log.ts";
 import { recordHeadBytes } from "./entry-log.ts";
 import type { EntryLogWriter } from "./entry-log-writer.ts";
+import type { Finding } from "./findings.ts";
+import { RecordReader } from "./record-reader.ts";
 
 /** The fixed cost of a file, as a fraction of the size limit of a compacted log. */
 const fileCostRatio = 1 / 64;
@@ -30,7 +34,7 @@ export function selectForCompaction(logs: readonly EntryLog[], bytesMax: number)
     }
     liveBytes += log.liveBytes;
     gain += log.bytes - 2 * log.liveBytes + fileBytes;
-    if (log.isCorrupt || liveBytes > bytesMax) gain = -fileBytes;
+    if (log.isPinned || liveBytes > bytesMax) gain = -fileBytes;
     else if (gain > best.gain) best = { from, to: at + 1, gain };
   }
   return logs.slice(best.from, best.to);
@@ -40,50 +44,48 @@ interface Source extends EntryLocation {
   readonly log: EntryLog;
 }
 
+/** A corrupt record that compaction has copied. */
+export interface CarriedRecord {
+  readonly ledgerId: bigint;
+  readonly entryId: number;
+  readonly finding: Finding;
+}
+
 /**
- * Copies the live entries of adjacent logs.
+ * Copies the live entries of adjacent logs. A corrupt record stays corrupt in the copy until it is resolved:
+ * without it, the bookie would report that the entry does not exist.
  * @param logs oldest first. If several logs hold an entry, the newest copy wins.
  * @param shouldContinue returns false to abort with an error.
+ * @throws LogError damaged if one of the logs turns out to be pinned.
  */
 export function* copyEntries(
   logs: readonly EntryLog[],
   writer: EntryLogWriter,
   shouldContinue: () => boolean,
+  carried: (record: CarriedRecord) => void,
 ): Task<void> {
   const ledgerIds = new Set(logs.flatMap((log) => [...log.ledgers]));
   const records = new RecordReader();
   for (const ledgerId of [...ledgerIds].sort((a, b) => (a < b ? -1 : 1))) {
     const sources = new Map<number, Source>();
-    for (const log of logs)
-      for (const location of yield* log.locations(ledgerId))
-        sources.set(location.entryId, { ...location, log });
+    for (const log of logs) {
+      const locations = yield* log.locations(ledgerId);
+      if (locations === undefined) throw pinnedError(log);
+      for (const location of locations) sources.set(location.entryId, { ...location, log });
+    }
     for (const source of [...sources.values()].sort((a, b) => a.entryId - b.entryId)) {
       if (!shouldContinue()) throw new Error("the compaction was cancelled");
-      const record = yield* records.read(source);
-      const entry = source.log.entryOf(record, ledgerId, source);
-      yield* writer.add(ledgerId, source.entryId, entry, getU32(record, 4));
+      const { log, entryId } = source;
+      const { isIntact, bytes } = yield* records.read(log, ledgerId, source);
+      if (bytes === undefined) throw pinnedError(log);
+      const entry = bytes.subarray(recordHeadBytes);
+      yield* writer.add(ledgerId, entryId, entry, isIntact ? getU32(bytes, 4) : ~crc32c(entry) >>> 0);
+      const finding = isIntact ? undefined : log.findingOf(ledgerId, entryId);
+      if (finding !== undefined) carried({ ledgerId, entryId, finding });
     }
   }
 }
 
-const windowBytes = 262_144;
-
-/** Reads records through a window, because they are mostly contiguous. */
-class RecordReader {
-  private log: EntryLog | undefined;
-  private start = 0;
-  private window: Uint8Array = new Uint8Array(0);
-
-  *read({ log, offset, length }: Source): Task<Uint8Array> {
-    const bytes = recordHeadBytes + length;
-    const isInside =
-      log === this.log && offset >= this.start && offset + bytes <= this.start + this.window.length;
-    if (!isInside) {
-      this.window = yield* log.readAt(offset, Math.max(bytes, windowBytes));
-      this.log = log;
-      this.start = offset;
-    }
-    const from = offset - this.start;
-    return this.window.subarray(from, from + bytes);
-  }
+function pinnedError({ path }: EntryLog): LogError {
+  return new LogError("damaged", `${path} cannot be compacted until its corrupt entries are repaired`);
 }

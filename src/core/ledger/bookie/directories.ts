@@ -33,6 +33,8 @@ export const ledgerFiles = {
   watermark: "watermark",
   /** Exists once a bookie that started with an empty disk has all of its entries. */
   refilled: "refilled",
+  /** Where the scrub resumes after a restart. */
+  scrub: "scrub",
 } as const;
 
 /** Apache BookKeeper keeps everything in this subdirectory. */

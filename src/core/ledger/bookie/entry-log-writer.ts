@@ -5,7 +5,7 @@ import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import { mebibyte } from "../../base/units.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
-import type { EntryLogPart } from "./entry-log.ts";
+import type { EntryLogFile, EntryLogPart } from "./entry-log.ts";
 import { footerBytes, indexRowBytes, magic, recordHeadBytes, tableRowBytes } from "./entry-log.ts";
 import { putId } from "./ledger-state.ts";
 import type { Memtable } from "./memtable.ts";
@@ -20,12 +20,6 @@ interface Ledger {
   first: number;
   last: number;
   bytes: number;
-}
-
-export interface WrittenLog {
-  readonly file: DiskFile;
-  readonly parts: Map<bigint, EntryLogPart>;
-  readonly bytes: number;
 }
 
 /**
@@ -92,7 +86,7 @@ export class EntryLogWriter {
   }
 
   /** When this returns, the file's content is durable but its directory entry is not. */
-  *finish(): Task<WrittenLog> {
+  *finish(): Task<EntryLogFile> {
     const parts = new Map<bigint, EntryLogPart>();
     const table = new ByteWriter();
     for (const { ledgerId, index, count, first, last, bytes } of this.ledgers) {
@@ -128,7 +122,7 @@ export function* writeFile(
   disk: Disk,
   path: string,
   fill: (writer: EntryLogWriter) => Task<void>,
-): Task<WrittenLog> {
+): Task<EntryLogFile> {
   const file = yield* wait<DiskFile>((done) => disk.open(path, "new", done));
   try {
     const writer = new EntryLogWriter(file);

@@ -4,10 +4,13 @@ import { runTask, wait } from "../../base/task.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { isFull } from "../../io/disk.ts";
 import { OpenFiles, openSegmentsDefault } from "../../storage/open-files.ts";
+import type { CarriedRecord } from "./compaction.ts";
 import { copyEntries, selectForCompaction } from "./compaction.ts";
+import type { EntryLogHome } from "./entry-log.ts";
 import { EntryLog, entryLogName, isEntryLogName, readEntryLog } from "./entry-log.ts";
 import type { EntryLogWriter } from "./entry-log-writer.ts";
 import { addMemtable, writeFile } from "./entry-log-writer.ts";
+import type { Findings } from "./findings.ts";
 import type { Memtable } from "./memtable.ts";
 import { ReadCache } from "./read-cache.ts";
 import { isMissing, removeFile } from "./small-file.ts";
@@ -19,6 +22,7 @@ export interface EntryLogsOptions {
   readonly readCacheBytesMax: number;
   /** The ledgers that have not been deleted. */
   readonly ledgers: { has(ledgerId: bigint): boolean };
+  readonly findings: Findings;
 }
 
 /** A set of logs that compaction replaces with a single one. */
@@ -67,7 +71,7 @@ export class EntryLogs {
     const logs: EntryLog[] = [];
     for (const number of numbers) {
       const path = all.pathOf(number);
-      logs.push(yield* readEntryLog(number, all.files.adopt(path, yield* openListed(disk, path))));
+      logs.push(yield* readEntryLog(number, all.files.adopt(path, yield* openListed(disk, path)), all.home));
     }
     for (const log of logs) all.forgetDeleted(log);
     all.logs = logs;
@@ -84,6 +88,16 @@ export class EntryLogs {
     const names = new Set(this.logs.map(({ number }) => entryLogName(number)));
     for (const name of yield* wait<readonly string[]>((done) => this.disk.list(directory, done)))
       if (isEntryLogName(name) && !names.has(name)) yield* removeFile(this.disk, `${directory}/${name}`);
+  }
+
+  private get home(): EntryLogHome {
+    const { directory, findings } = this.options;
+    return { directory, report: (data) => findings.report(data) };
+  }
+
+  /** Oldest first. */
+  get all(): readonly EntryLog[] {
+    return this.logs;
   }
 
   private pathOf(number: number): string {
@@ -123,11 +137,18 @@ export class EntryLogs {
     });
   }
 
+  /** Omits the entries that cannot be read because their newest copy is, or may be, corrupt. */
   *entryIds(ledgerId: bigint): Task<ReadonlySet<number>> {
     const { logs } = this;
     return yield* holding(logs, function* () {
       const ids = new Set<number>();
-      for (const log of logs) for (const { entryId } of yield* log.locations(ledgerId)) ids.add(entryId);
+      for (const log of logs) {
+        const locations = yield* log.locations(ledgerId);
+        if (locations === undefined) for (const id of ids) if (log.mayHold(ledgerId, id)) ids.delete(id);
+        for (const { entryId } of locations ?? [])
+          if (log.findingOf(ledgerId, entryId) === undefined) ids.add(entryId);
+          else ids.delete(entryId);
+      }
       return ids;
     });
   }
@@ -194,10 +215,10 @@ export class EntryLogs {
     const path = this.pathOf(number);
     try {
       const { file, ...written } = yield* writeFile(this.disk, path, fill);
-      return new EntryLog(number, { ...written, file: this.files.adopt(path, file) });
+      return new EntryLog(number, { ...written, file: this.files.adopt(path, file) }, this.home);
     } catch (error) {
       // Delete the partial file to free its disk space.
-      if (isFull(error)) yield* removeFile(this.disk, path);
+      if (isFull(error) || error instanceof LogError) yield* removeFile(this.disk, path);
       throw error;
     }
   }
@@ -214,7 +235,9 @@ export class EntryLogs {
    */
   compactIfWorthwhile(done: (error: Error | undefined) => void): void {
     if (this.compaction !== undefined || this.isClosing) return;
-    const from = selectForCompaction(this.logs, this.compactedBytesMax);
+    const corrupt = this.logs.find((log) => log.needsRewrite && !log.isPinned && !log.isEmpty);
+    const mayRewrite = corrupt !== undefined && this.compactedBytesMax === this.options.bytesMax;
+    const from = mayRewrite ? [corrupt] : selectForCompaction(this.logs, this.compactedBytesMax);
     if (from.length === 0) {
       this.compactedBytesMax = this.options.bytesMax;
       return;
@@ -228,15 +251,20 @@ export class EntryLogs {
       this.onCompacted?.();
       if (this.isClosing) return;
       if (isFull(error)) this.compactedBytesMax /= 2;
-      else if (log !== undefined || !from.some(({ isCorrupt }) => isCorrupt)) done(error);
+      else if (!(error instanceof LogError)) done(error);
     });
   }
 
-  private compacted(from: readonly EntryLog[]): Task<EntryLog> {
+  private *compacted(from: readonly EntryLog[]): Task<EntryLog> {
     const shouldContinue = (): boolean => !this.isClosing;
-    return holding(from, () =>
-      this.write(this.newNumber(), (writer) => copyEntries(from, writer, shouldContinue)),
+    const carried: CarriedRecord[] = [];
+    const log = yield* holding(from, () =>
+      this.write(this.newNumber(), (writer) =>
+        copyEntries(from, writer, shouldContinue, (record) => carried.push(record)),
+      ),
     );
+    for (const { ledgerId, entryId, finding } of carried) log.inherit(ledgerId, entryId, finding);
+    return log;
   }
 
   *close(): Task<void> {
@@ -252,7 +280,7 @@ export class EntryLogs {
 }
 
 /** Keeps these logs open until the task finishes. */
-function* holding<T>(logs: readonly EntryLog[], task: () => Task<T>): Task<T> {
+export function* holding<T>(logs: readonly EntryLog[], task: () => Task<T>): Task<T> {
   for (const log of logs) log.hold();
   try {
     return yield* task();

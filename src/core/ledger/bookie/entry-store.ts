@@ -11,9 +11,12 @@ import { checkMark } from "../invariants.ts";
 import type { EntryHead } from "../protocol/entry.ts";
 import { entryHeadOf } from "../protocol/entry.ts";
 import { encodeCheckpoint, readCheckpoint, writeCheckpoint } from "./checkpoint.ts";
-import { CorruptLedgers } from "./corrupt-ledgers.ts";
+import type { CorruptLedgers } from "./corrupt-ledgers.ts";
+import type { EntryLog } from "./entry-log.ts";
 import type { LogsChange } from "./entry-logs.ts";
 import { EntryLogs } from "./entry-logs.ts";
+import type { CorruptData } from "./findings.ts";
+import { Findings } from "./findings.ts";
 import type { JournalRecord } from "./journal.ts";
 import { Journal } from "./journal.ts";
 import type { LedgerState } from "./ledger-state.ts";
@@ -32,6 +35,7 @@ export interface EntryStoreEvents {
   failed(error: Error): void;
   spaceChanged(): void;
   ledgerAdded?(id: bigint): void;
+  corruptionFound?(data: CorruptData): void;
 }
 
 interface Ports {
@@ -45,7 +49,8 @@ interface Ports {
  */
 export class EntryStore {
   readonly ledgers: Map<bigint, LedgerState>;
-  readonly corrupt: CorruptLedgers = new CorruptLedgers(() => undefined);
+  readonly corrupt: CorruptLedgers;
+  private readonly findings: Findings;
   private readonly disk: Disk;
   private readonly options: EntryStoreOptions;
   private readonly events: EntryStoreEvents;
@@ -66,13 +71,15 @@ export class EntryStore {
     ports: Ports,
     options: EntryStoreOptions,
     events: EntryStoreEvents,
-    { mark, ledgers, logs }: Recovered,
+    { mark, ledgers, logs, findings }: Recovered,
   ) {
     this.disk = ports.disk;
     this.options = options;
     this.events = events;
     this.ledgers = ledgers;
     this.logs = logs;
+    this.findings = findings;
+    this.corrupt = findings.ledgers;
     this.mark = mark;
   }
 
@@ -97,9 +104,15 @@ export class EntryStore {
     const checkpoint = yield* readCheckpoint(disk, ledgerDirectory);
     const ledgers = new Map(checkpoint?.ledgers.map((ledger) => [ledger.id, ledger]));
     const { memtableBytesMax: bytesMax, readCacheBytesMax } = options.limits;
-    const logsOptions = { directory: ledgerDirectory, bytesMax, readCacheBytesMax, ledgers };
+    const findings = new Findings((data) => events.corruptionFound?.(data));
+    const logsOptions = { directory: ledgerDirectory, bytesMax, readCacheBytesMax, ledgers, findings };
     const logs = yield* EntryLogs.open(disk, logsOptions, checkpoint?.entryLogs ?? []);
-    const store = new EntryStore(ports, options, events, { mark: checkpoint?.mark ?? -1, ledgers, logs });
+    const store = new EntryStore(ports, options, events, {
+      mark: checkpoint?.mark ?? -1,
+      ledgers,
+      logs,
+      findings,
+    });
     const journalEvents = {
       failed: (error: Error): void => store.fail(error),
       spaceChanged: (): void => events.spaceChanged(),
@@ -177,7 +190,7 @@ export class EntryStore {
     this.ledgers.delete(id);
     this.active.forget(id);
     this.logs.forget(id);
-    this.corrupt.forget(id);
+    this.findings.forget(id);
   }
 
   /** Bytes of entries in memory. */
@@ -190,6 +203,10 @@ export class EntryStore {
     return this.logs.size;
   }
 
+  get entryLogs(): readonly EntryLog[] {
+    return this.logs.all;
+  }
+
   // ---- Reads
 
   /** Passes undefined to `done` if there is no such entry. An entry is returned only once it is durable. */
@@ -197,10 +214,17 @@ export class EntryStore {
     const stored = this.active.get(ledgerId, entryId) ?? this.frozen?.get(ledgerId, entryId);
     if (stored !== undefined)
       return this.journal.whenDurable(stored.index, () => done(undefined, bodyOf(stored)));
-    runTask(this.logs.read(ledgerId, entryId), (error, entry) => done(error, entry));
+    const { resolutions } = this.findings;
+    runTask(this.logs.read(ledgerId, entryId), (error, entry) => {
+      // A repair may have added the entry to the memtable, and dropped its corrupt copy, during this read.
+      const isOutdated =
+        error === undefined && entry === undefined && resolutions !== this.findings.resolutions;
+      if (isOutdated) this.read(ledgerId, entryId, done);
+      else done(error, entry);
+    });
   }
 
-  /** Ids of a ledger's durable entries, in order. */
+  /** Ids of a ledger's durable entries, in order, except those that are known to be corrupt. */
   entryIds(ledgerId: bigint, done: Done<readonly number[]>): void {
     // Read the memtables now, because a checkpoint may flush them while we wait.
     const ids = new Set(
@@ -314,6 +338,7 @@ interface Recovered {
   readonly mark: number;
   readonly ledgers: Map<bigint, LedgerState>;
   readonly logs: EntryLogs;
+  readonly findings: Findings;
 }
 
 interface PendingCheckpoint {

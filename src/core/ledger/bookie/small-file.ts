@@ -12,8 +12,14 @@ export function* replaceFile(disk: Disk, directory: string, name: string, bytes:
   const temporary = `${directory}/${name}.new`;
   yield* removeFile(disk, temporary);
   const file = yield* wait<DiskFile>((done) => disk.open(temporary, "new", done));
-  yield* wait<void>((done) => file.write(0, [bytes], done));
-  yield* wait<void>((done) => file.sync(done));
+  try {
+    yield* wait<void>((done) => file.write(0, [bytes], done));
+    yield* wait<void>((done) => file.sync(done));
+  } catch (error) {
+    // Callers retry on a full disk, so the descriptor must not leak.
+    yield* wait<void>((done) => file.close(() => done(undefined, undefined)));
+    throw error;
+  }
   yield* wait<void>((done) => file.close(done));
   yield* wait<void>((done) => disk.rename(temporary, `${directory}/${name}`, done));
   yield* wait<void>((done) => disk.syncDirectory(directory, done));

@@ -142,7 +142,7 @@ export const bookkeeperKeys: KeyTable = {
     journalQueueSize journalRemoveFromPageCache journalReuseFiles journalSyncData journalWriteBufferSizeKB
     journalWriteData ledgerIdFormatterClass ledgerManagerFactoryDisableClassCheck ledgerMetadataRocksdbConf
     ledgerMetadataVersion ledgerStorageClass limitStatsLogging localConsistencyCheckOnStartup
-    localScrubInterval localScrubRateLimit lockReleaseOfFailedLedgerGracePeriod logSizeLimit
+    localScrubRateLimit lockReleaseOfFailedLedgerGracePeriod logSizeLimit
     majorCompactionInterval majorCompactionMaxTimeMillis majorCompactionThreshold maxAddsInProgressLimit
     maxBatchReadSize maximumNumberOfActiveEntryLogs maxNumEnsembleChanges
     maxOperationNumbersInSingleRocksdbWriteBatch maxPendingAddRequestsPerThread

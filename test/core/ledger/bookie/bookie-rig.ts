@@ -1,11 +1,13 @@
 import type { Clock } from "#core/io/clock";
 import { Bookie } from "#core/ledger/bookie/bookie";
 import { EntryStore } from "#core/ledger/bookie/entry-store";
+import type { CorruptData } from "#core/ledger/bookie/findings";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
 import { digestOf } from "#core/ledger/protocol/digest";
 import { encodeEntry } from "#core/ledger/protocol/entry";
 import type { BookieRequest } from "#core/ledger/protocol/request";
 import type { BookieResponse } from "#core/ledger/protocol/response";
+import { listedIn } from "#sim/ledger/bookie-reads";
 import { calmSettings } from "#sim/settings";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
 import { World } from "#sim/world/world";
@@ -44,6 +46,7 @@ export class BookieRig {
   readonly disk: DiskWorld;
   /** The rejections that the bookie has reported for logging. */
   readonly refusals: string[] = [];
+  readonly found: CorruptData[] = [];
   private readonly process;
   private readonly memtableBytesMax: number;
   private transactions = 0n;
@@ -71,6 +74,7 @@ export class BookieRig {
     const events = {
       failed: (error: Error): void => this.onFailure(error),
       spaceChanged: (): void => undefined,
+      corruptionFound: (data: CorruptData): void => void this.found.push(data),
     };
     let opened: EntryStore | undefined;
     let failure: Error | undefined;
@@ -133,6 +137,27 @@ export class BookieRig {
 
   fence(ledgerId: bigint): BookieResponse {
     return this.ask({ type: "read", ledgerId, entryId: -1, masterKey: key, flag: "FENCE_LEDGER" });
+  }
+
+  /** The ids in the bookie's list of entries. */
+  list(ledgerId: bigint): number[] {
+    const answer = this.ask({ type: "list-entries", ledgerId });
+    if (answer.type !== "list-entries" || answer.availability === undefined) throw new Error(answer.status);
+    return [...listedIn(answer.availability, 10_000)];
+  }
+
+  /** Flushes the memtable to an entry log. */
+  flush(): void {
+    this.store.checkpoint();
+    this.pass(second);
+  }
+
+  /** Runs checkpoints and compactions until they have nothing left to do. */
+  compact(): void {
+    for (let n = 0; n < 10; n++) {
+      this.store.checkpointIfDue();
+      this.pass(second);
+    }
   }
 
   /** The payload as text, or the status. */

@@ -192,7 +192,7 @@ describe("a bookie", () => {
     }
   });
 
-  it("does not compact entry logs that are partly unreadable", () => {
+  it("compacts entry logs that are partly corrupt, and still fails the reads of that part", () => {
     const rig = new BookieRig(1, 64 * 1_024);
     const logs = (): readonly string[] =>
       rig.disk.tree.list("ledgers").filter((name) => name.startsWith("entries-"));
@@ -207,11 +207,8 @@ describe("a bookie", () => {
     rig.disk.tree.find(`ledgers/${first}`)?.flip(20 * 8);
     rig.store.checkpointIfDue();
     rig.pass(1_000_000);
-    expect(logs()).to.include(first);
-    expect(() => rig.read(1n, 0)).to.not.throw();
-    rig.store.checkpointIfDue();
-    rig.pass(1_000_000);
-    expect(logs()).to.include(first).and.have.length.below(4);
+    expect(logs()).to.have.length(1).and.not.include(first);
+    expect(rig.read(1n, 0)).to.equal("EIO");
     for (let round = 1; round < 10; round++) expect(rig.read(1n, round)).to.equal(`1/${round}`);
   });
 

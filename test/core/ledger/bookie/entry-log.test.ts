@@ -20,9 +20,12 @@ function fileOf(bytes: Uint8Array): DiskFile {
 
 function open(bytes: Uint8Array): EntryLog | Error | undefined {
   let found: EntryLog | Error | undefined;
-  runTask(readEntryLog(0, fileOf(bytes)), (error, log) => {
-    found = error ?? log;
-  });
+  runTask(
+    readEntryLog(0, fileOf(bytes), { directory: "", report: () => ({ isResolved: false }) }),
+    (error, log) => {
+      found = error ?? log;
+    },
+  );
   return found;
 }
 

@@ -1,0 +1,21 @@
+import { millisecond, second } from "#core/base/units";
+import type { Scenario } from "#sim/scenario";
+import { ledgerScenario } from "./support/ledger-scenario.ts";
+
+/** Entry logs are corrupted while bookies serve, compact and restart. Every entry keeps an intact copy. */
+export const ledgerCorruption: Scenario = ledgerScenario(
+  {
+    name: "ledger-corruption",
+    summary: "entry logs are corrupted, and bookies find and repair that",
+    faults: {
+      "process.powerLoss": [0, 0.6],
+      "process.downMax": [100 * millisecond, 3 * second],
+    },
+    disturbances: {
+      crashNode: { first: 3 * second, min: 2 * second, max: 8 * second },
+      orderlyRestart: { min: 5 * second, max: 20 * second },
+      slowDisk: { min: 8 * second, max: 25 * second },
+    },
+  },
+  { corruptsEntries: true, hasDiskAccidents: false },
+);
