@@ -41,6 +41,8 @@ export type Permission = "read" | "append" | "admin" | "node";
 /** One side of a connection. `send`, `queuedBytes` and `close` are inherited from `Connection`. */
 export interface WireConnection extends Connection {
   readonly remote: RemoteEnd;
+  /** The subject of the client's verified certificate, in the form of RFC 2253. */
+  readonly subject?: string | undefined;
   /**
    * Stops delivering frames until `resume`, including those already received. Backpressure soon blocks the
    * sender. A broken connection may be reported only after `resume`.

@@ -8,6 +8,25 @@ export interface Identity {
   readonly id: string;
 }
 
+/** The schemes that a server supports only if its configuration enables them. */
+export type ProvidedScheme = "sasl" | "x509";
+
+export const isProvided = (scheme: string | null): scheme is ProvidedScheme =>
+  scheme === "sasl" || scheme === "x509";
+
+/** Whether an identity is a user, and so is included in `auth`. */
+export const isUser = ({ scheme }: Identity): boolean => scheme === "digest" || isProvided(scheme);
+
+/**
+ * Among the identities of a write in the log, this marks a scheme as valid in its ACLs. Servers therefore apply the
+ * write identically whatever their own configuration, and a write from before the scheme existed still fails on replay.
+ */
+export const providerOf = (scheme: ProvidedScheme): Identity => ({ scheme: "provider", id: scheme });
+
+function isEnabled(scheme: string | null, identities: readonly Identity[]): boolean {
+  return !isProvided(scheme) || identities.some((one) => one.scheme === "provider" && one.id === scheme);
+}
+
 /** Grants everything to everyone. The initial znodes have this ACL. */
 export const openAcl: readonly Acl[] = [{ perms: permissions.all, id: { scheme: "world", id: "anyone" } }];
 
@@ -63,10 +82,10 @@ export function storedAcl(
   const add = ({ perms, id }: Acl): void => void stored.set(`${perms} ${id.scheme} ${id.id}`, { perms, id });
   for (const entry of requested ?? []) {
     if (entry.id.scheme === "auth") {
-      const users = identities.filter(({ scheme }) => scheme === "digest");
+      const users = identities.filter((one) => isUser(one) && isEnabled(one.scheme, identities));
       if (users.length === 0) return undefined;
       for (const { scheme, id } of users) add({ perms: entry.perms, id: { scheme, id } });
-    } else if (isId(entry.id)) add(entry);
+    } else if (isId(entry.id) && isEnabled(entry.id.scheme, identities)) add(entry);
     else return undefined;
   }
   return stored.size === 0 ? undefined : [...stored.values()];
@@ -76,7 +95,15 @@ function isId({ scheme, id }: Id): boolean {
   if (scheme === "world") return id === "anyone";
   if (id === null) return false;
   if (scheme === "digest") return id.split(":").length === 2;
+  if (scheme === "sasl") return id !== "";
+  if (scheme === "x509") return isDistinguishedName(id);
   return scheme === "ip" && networkOf(id) !== undefined;
+}
+
+/** Whether the text has the form `CN=alice,O=example`. */
+export function isDistinguishedName(text: string): boolean {
+  const attributes = text.replace(/\\./gs, "_").split(/[,+]/);
+  return attributes.every((attribute) => /^ *[\w.]+ *=/.test(attribute));
 }
 
 /** Masks the digests, which only clients with permission to change the ACL may see. */

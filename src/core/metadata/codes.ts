@@ -58,6 +58,8 @@ export const errors = {
   authFailed: -115,
   noWatcher: -121,
   reconfigDisabled: -123,
+  /** The server requires a login, and the client has none. */
+  authRequired: -124,
 } as const;
 
 export type ErrorName = keyof typeof errors;

@@ -4,7 +4,7 @@ import type { Micros } from "../base/units.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
 import { contain } from "../wire/containment.ts";
 import type { Identity } from "./acl.ts";
-import { authenticated, expandsBeyond } from "./authentication.ts";
+import { Authenticator, expandsBeyond } from "./authentication.ts";
 import type { ErrorCode, EventType } from "./codes.ts";
 import { errors, operations, reservedXids, syncConnected } from "./codes.ts";
 import { runFourLetterWord } from "./four-letter-words.ts";
@@ -57,7 +57,6 @@ const records = new ByteWriter(64 * 1_024);
 
 /** One client connection. Decodes its requests, and responds in request order. */
 export class ClientConnection implements AcceptedEvents, Watcher {
-  identities: readonly Identity[];
   heardAt: Micros;
   readonly openedAt: Micros;
   readonly openedAtMs: number;
@@ -75,6 +74,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   lastXid = 0;
   readonly responses: ResponseQueue;
   private readonly server: MetadataServer;
+  private readonly authenticator: Authenticator;
   private phase: "greeting" | "connecting" | "open" | "leaving" | "closed" = "greeting";
   private readOnlyFlag = false;
   private sequence = 0;
@@ -88,11 +88,15 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   constructor(socket: WireConnection, server: MetadataServer) {
     this.socket = socket;
     this.server = server;
-    this.identities = [{ scheme: "ip", id: socket.remote.host }];
+    this.authenticator = new Authenticator(socket, server.authentication);
     this.openedAt = server.now;
     this.openedAtMs = server.wallMs;
     this.heardAt = server.now;
     this.responses = new ResponseQueue(socket);
+  }
+
+  get identities(): readonly Identity[] {
+    return this.authenticator.identities;
   }
 
   get inFlight(): number {
@@ -207,7 +211,9 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     this.lastXid = call.xid;
     this.calls.push(call);
     this.callBytes += call.bytes;
-    if (this.socket.refusal(permissionOf(type)) !== undefined) this.settleAs(call, errors.noAuth);
+    if (type !== operations.auth && type !== operations.sasl && !this.authenticator.admits())
+      this.closeWith(call, errors.authRequired, 0);
+    else if (this.socket.refusal(permissionOf(type)) !== undefined) this.settleAs(call, errors.noAuth);
     else if (isWrite(type) && readable(() => setsHardQuota(type, frame)))
       this.settleAs(call, errors.unimplemented);
     else if (isWrite(type) || type === operations.closeSession) this.propose(call, r);
@@ -219,7 +225,9 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   private propose(call: Call, record: ByteReader): void {
     const { session, index } = this.attachment as Attachment;
     const { type } = call;
-    const { identities } = this;
+    const identities = this.authenticator.identitiesFor(type, record, () => this.server.requireAclFormat());
+    // Clients retry after a lost connection. A new ensemble needs only a moment to switch its format.
+    if (identities === undefined) return this.end();
     if (expandsBeyond(this.server.limits.expandedAclBytesMax, { type, record, identities }))
       return this.settleAs(call, errors.invalidAcl);
     this.sequence += 1;
@@ -246,11 +254,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     if (isRead(type)) call.settle = (to) => this.read(type, r, identities, to);
     else if (type === operations.ping) this.settleAs(call, errors.ok);
     else if (type === operations.auth) this.authenticate(call, r);
-    else if (type === operations.sasl)
-      call.settle = (to) => {
-        buffer.put(to, null);
-        return { err: errors.ok, zxid: 0 };
-      };
+    else if (type === operations.sasl) this.logIn(call, r);
     else this.closeWith(call, errors.unimplemented, -1);
   }
 
@@ -269,10 +273,18 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   /** The new identity applies immediately to later requests, but not to earlier ones. */
   private authenticate(call: Call, r: ByteReader): void {
     const packet = readable(() => authPacket.get(r));
-    const identities = packet && authenticated(this.identities, packet, this.server);
-    if (identities === undefined) return this.closeWith(call, errors.authFailed, 0);
-    this.identities = identities;
+    if (packet === undefined || !this.authenticator.auth(packet))
+      return this.closeWith(call, errors.authFailed, 0);
     call.settle = () => ({ err: errors.ok, zxid: 0 });
+  }
+
+  private logIn(call: Call, r: ByteReader): void {
+    const token = this.authenticator.sasl(readable(() => buffer.get(r)));
+    if (token === undefined) return this.closeWith(call, this.authenticator.saslError, 0);
+    call.settle = (to) => {
+      buffer.put(to, token);
+      return { err: errors.ok, zxid: 0 };
+    };
   }
 
   private read(type: number, r: ByteReader, identities: readonly Identity[], to: ByteWriter): Settled {

@@ -14,6 +14,7 @@ export interface LocalGroup {
   readonly leader: NodeId | "";
   status(): { readonly standing: Standing };
   append(batch: AppendBatch, done: Done<unknown>): void;
+  requireFormat(version: number): boolean;
 }
 
 interface QueuedEntry {
@@ -66,6 +67,10 @@ export class GroupLog implements MetadataLog {
 
   propose(body: Uint8Array): void {
     if (this.leads) this.group()?.append({ session: 0, firstSequence: 0, bodies: [body] }, () => undefined);
+  }
+
+  requireFormat(version: number): boolean {
+    return this.group()?.requireFormat(version) === true;
   }
 
   /** @returns false if the client's pending limit is reached. */

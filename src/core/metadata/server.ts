@@ -4,6 +4,8 @@ import { millisecond } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
 import type { WireConnection } from "../io/wire.ts";
+import { providedAclFormatVersion } from "../storage/format/format.ts";
+import type { AuthenticationOptions } from "./authentication.ts";
 import type { Attachment, Call } from "./connection.ts";
 import { ClientConnection } from "./connection.ts";
 import { changeEvent, sessionEvent } from "./events.ts";
@@ -33,23 +35,20 @@ export interface MetadataLog {
   append(body: Uint8Array, failed: () => void): void;
   /** Appends an entry if this node is the leader, and drops it otherwise. */
   propose(body: Uint8Array): void;
+  /** Whether the group has a directory format. If not, its leader proposes it once all members support it. */
+  requireFormat(version: number): boolean;
 }
 
-export interface MetadataServerOptions {
+export interface MetadataServerOptions extends AuthenticationOptions {
   readonly state: MetadataState;
   readonly log: MetadataLog;
   readonly clock: Clock;
-  /** Cryptographically random bytes. */
-  secret(bytes: number): Uint8Array;
   /** This server's id in its ensemble, from 1 to 255. */
   readonly serverId: number;
-  readonly limits: MetadataLimits;
   /** Whether this server is the only one. */
   readonly isStandalone: boolean;
   /** Whether clients may create TTL znodes. ZooKeeper also refuses them by default. */
   readonly extendedTypes: boolean;
-  /** The digest of the superuser, as `name:hash`; empty for none. */
-  readonly superDigest: string;
   /** The enabled four-letter words. */
   readonly words: ReadonlySet<string>;
   /** What `envi` prints: `zookeeper.version` and facts about the host. */
@@ -124,8 +123,14 @@ export class MetadataServer implements StateListener {
     return this.options.about;
   }
 
-  get superDigest(): string {
-    return this.options.superDigest;
+  get authentication(): AuthenticationOptions {
+    return this.options;
+  }
+
+  /** Whether `sasl` and `x509` ACLs may enter the log. A server that enables neither leaves the format as it is. */
+  requireAclFormat(): boolean {
+    const { authentication, log } = this.options;
+    return (authentication?.schemes.length ?? 0) > 0 && log.requireFormat(providedAclFormatVersion);
   }
 
   /** Without a leader nothing can be written. A server that does not count towards the quorum must not appear as a follower. */
@@ -166,6 +171,7 @@ export class MetadataServer implements StateListener {
   private tick(): void {
     checkReleased(this.connections.size, this.attached.size, this.watches);
     this.sessionTracker.step();
+    this.requireAclFormat();
     for (const connection of [...this.connections])
       if (connection.attachment === undefined && this.now - connection.openedAt > this.limits.greetingTimeout)
         connection.end();
@@ -214,6 +220,8 @@ export class MetadataServer implements StateListener {
   }
 
   connect(connection: ClientConnection, request: ConnectRequest): void {
+    // Do not wait for the next tick: the first client of a new server may set an ACL at once.
+    this.requireAclFormat();
     const resumes = request.sessionId !== 0n;
     if (!resumes && this.state.sessions.size >= this.limits.sessionsMax) return connection.end();
     const { sessionTimeoutMin, sessionTimeoutMax } = this.limits;

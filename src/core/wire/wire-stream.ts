@@ -72,11 +72,13 @@ export interface WireStreamOptions {
   readonly contained?: ((error: unknown) => void) | undefined;
   /** Checks a permission against the client's certificate. If absent, everything is allowed. */
   readonly refusal?: ((needs: Permission) => string | undefined) | undefined;
+  readonly subject?: string | undefined;
 }
 
 /** Length-prefixed framing over a byte pipe. Shared by production and the simulator. */
 export class WireStream implements OutboundWire, PipeEvents {
   readonly remote: RemoteEnd;
+  readonly subject: string | undefined;
   private readonly protocol: WireProtocol;
   private readonly limits: SendLimits;
   private readonly pipe: BytePipe;
@@ -116,6 +118,7 @@ export class WireStream implements OutboundWire, PipeEvents {
     this.pipe = pipe;
     this.protocol = protocol;
     this.remote = remote;
+    this.subject = options.subject;
     this.limits = limits;
     this.isUp = accepting;
     this.reader = new WireReader(protocol, accepting, budget);

@@ -12,6 +12,7 @@ import type { PeerAddress } from "../../core/node/config.ts";
 import { defaultLimits } from "../../core/node/config.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
 import { version } from "../base/version.ts";
+import { LogRateLimiter } from "../service/logging.ts";
 import { peersOnly } from "../service/peers-only.ts";
 import { RaftNode } from "../service/raft-node.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
@@ -22,6 +23,7 @@ import type { ZookeeperConfig } from "./zookeeper-config.ts";
 const group = groupId("metadata");
 /** The placeholder address of a standalone node, which does not listen for peers. */
 const standaloneAddress = "127.0.0.1:0";
+const refusalLogMs = 1_000;
 
 /** A metadata server in this process, with its Raft node. */
 export class MetadataNode {
@@ -51,6 +53,7 @@ export class MetadataNode {
     });
     const { turns, clock, random, tcp, contained, metrics, monitor } = this.raft;
     const network = new InProcessNetwork(own, clock, peers.length > 1 ? tcp : undefined);
+    const refusals = new LogRateLimiter();
     this.service = new MetadataService({
       self,
       group,
@@ -71,6 +74,11 @@ export class MetadataNode {
       serverId: config.serverId,
       extendedTypes: config.extendedTypes,
       superDigest: config.superDigest,
+      authentication: config.authentication,
+      onUnauthenticated: (host, why) => {
+        const skipped = refusals.admit("unauthenticated", refusalLogMs);
+        if (skipped !== undefined) logger.warn({ host, skipped }, `disconnected a client: ${why}`);
+      },
       words: config.words,
       about: environment(),
       limits: limitsOf(config),

@@ -2,6 +2,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { nodeId } from "../../core/base/brand.ts";
 import type { Address } from "../../core/io/network.ts";
+import type { AuthenticationPolicy } from "../../core/metadata/authentication.ts";
 import { fourLetterWords } from "../../core/metadata/codes.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
 import { isHost, joinAddress } from "../base/address.ts";
@@ -17,6 +18,7 @@ import type { ServiceSettings } from "../config/service-keys.ts";
 import { httpRules, logRules, serviceSettingsOf } from "../config/service-keys.ts";
 import { readServerTls, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
+import { authenticationRules, readAuthentication } from "./authentication-config.ts";
 
 /** The supported settings of a ZooKeeper configuration file. */
 export interface ZookeeperConfig extends ServiceSettings {
@@ -36,6 +38,7 @@ export interface ZookeeperConfig extends ServiceSettings {
   readonly connectionsMax: number;
   readonly extendedTypes: boolean;
   readonly superDigest: string;
+  readonly authentication: AuthenticationPolicy;
   /** The enabled four-letter words. */
   readonly words: ReadonlySet<string>;
   /** This server's id; 1 for a standalone server without one. */
@@ -71,6 +74,7 @@ const rules = {
   "4lw.commands.whitelist": anyText("srvr"),
   extendedTypesEnabled: trueOrFalse(false),
   "DigestAuthenticationProvider.superDigest": anyText(),
+  ...authenticationRules,
   ...tlsRules,
   ...logRules,
   ...httpRules,
@@ -129,6 +133,7 @@ export function loadZookeeperConfig(file: string, environment: Environment = pro
     connectionsMax: config.get("maxCnxns"),
     extendedTypes: config.get("extendedTypesEnabled"),
     superDigest: config.get("DigestAuthenticationProvider.superDigest"),
+    authentication: readAuthentication(config, config.has("secureClientPort")),
     words: new Set(words.includes("*") ? fourLetterWords : words),
     serverId,
     servers,

@@ -15,6 +15,8 @@ import { authoriseByRole, describe } from "./tls-identity.ts";
 /** The certificate that the remote end presented: verified, rejected, or none. */
 export interface Presented {
   readonly identity?: Identity;
+  /** The verified certificate's whole subject, in the form of RFC 2253. */
+  readonly subject?: string | undefined;
   /** Why all its requests are rejected. */
   readonly fault?: string;
 }

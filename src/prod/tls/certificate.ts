@@ -108,7 +108,7 @@ function nameOf({ name, units }: CertificatePlan): Buffer {
 }
 
 /** The subject of a certificate, byte for byte: the sixth field of its body. */
-function subjectOf(certificate: X509Certificate): Buffer {
+export function subjectOf(certificate: X509Certificate): Buffer {
   const der = certificate.raw;
   const body = contentsAt(der, contentsAt(der, 0).start);
   let at = body.start;

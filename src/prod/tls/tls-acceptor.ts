@@ -1,8 +1,9 @@
-import { constants } from "node:crypto";
+import { constants, X509Certificate } from "node:crypto";
 import type * as net from "node:net";
 import type { Server, TLSSocket } from "node:tls";
 import { createServer } from "node:tls";
 import type { Presented } from "./access-control.ts";
+import { distinguishedName } from "./distinguished-name.ts";
 import type { TlsMaterial } from "./tls-files.ts";
 import { identityOf } from "./tls-identity.ts";
 
@@ -119,7 +120,11 @@ function presentedBy(socket: TLSSocket): Presented {
   const certificate = socket.getPeerCertificate() ?? {};
   const { subject } = certificate as Partial<typeof certificate>;
   if (subject === undefined) return {};
-  if (socket.authorized) return { identity: identityOf(subject) };
+  if (socket.authorized)
+    return {
+      identity: identityOf(subject),
+      subject: distinguishedName(new X509Certificate(certificate.raw)),
+    };
   const error = socket.authorizationError as unknown;
   return { fault: `the presented certificate was rejected: ${refusalText(error)}` };
 }

@@ -52,7 +52,7 @@ export class WireAcceptor {
   }
 
   /** @param refusal checks a permission against the client's certificate. */
-  adopt(socket: net.Socket, refusal?: WireConnection["refusal"]): void {
+  adopt(socket: net.Socket, refusal?: WireConnection["refusal"], subject?: string): void {
     // The socket has already closed.
     if (socket.remoteAddress === undefined) return void socket.destroy();
     const pipe = new SocketPipe(socket, this.turns);
@@ -68,6 +68,7 @@ export class WireAcceptor {
       budget,
       contained,
       refusal,
+      subject,
     });
     pipe.attach(stream);
     const client: ClientConnection = { pipe, stream, received: -1 };

@@ -131,10 +131,10 @@ function tlsAcceptorOf(
 ): TlsAcceptor {
   const failed = (why: string, from: string): void => options.turnedAway?.(from, why);
   const secured = (socket: net.Socket): void => {
-    const { identity } = handshakes.of(addressOf(socket));
+    const { identity, subject } = handshakes.of(addressOf(socket));
     const refusal = (needs: Permission): string | undefined => clientRefusal(identity, clientAuth, needs);
     const why = refusal("read");
-    if (why === undefined) return acceptor.adopt(socket, refusal);
+    if (why === undefined) return acceptor.adopt(socket, refusal, subject);
     failed(`its certificate was rejected: ${why}`, socket.remoteAddress ?? "");
     socket.destroy();
   };

@@ -1,5 +1,7 @@
 import type { Micros } from "../../core/base/units.ts";
 import { kibibyte, millisecond, second } from "../../core/base/units.ts";
+import type { AuthenticationPolicy } from "../../core/metadata/authentication.ts";
+import { nonceBytes } from "../../core/metadata/digest-md5.ts";
 import type { ClientHost, CreateNode } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { Dice } from "./clients/dice.ts";
@@ -7,7 +9,7 @@ import type { ClientWorld } from "./clients/link.ts";
 import type { Temperament } from "./clients/participant.ts";
 import { Participant } from "./clients/participant.ts";
 import { Prober } from "./clients/prober.ts";
-import { superDigest } from "./model/acls.ts";
+import { passwords, subjects, superDigest, superUsers } from "./model/acls.ts";
 import { sessionName } from "./model/requests.ts";
 import type { ClientProfile } from "./monitor/connection-monitor.ts";
 import { MetadataHistory } from "./monitor/history.ts";
@@ -47,6 +49,9 @@ export const metadataClients: CreateService = (world): SimService => {
   const disabledWord = dice.pick([...statusWords, "", ""]);
   const words = new Set(statusWords.filter((word) => word !== disabledWord));
   const serverWithoutTtl = dice.below(8);
+  const serverWithoutProviders = dice.below(12);
+  const required = dice.oneIn(3) ? ["sasl", "x509"] : [];
+  const upgradeAt = dice.pick([0, 0, dice.below(10 * second)]);
   const fail = failIn(world);
   const now = (): Micros => world.now();
   const history = new MetadataHistory(fail, now, (count) => dice.below(count));
@@ -61,10 +66,16 @@ export const metadataClients: CreateService = (world): SimService => {
   };
   const participants = Array.from({ length: world.clients || temperaments.length }, (_, at) => {
     const temperament = temperaments[at % temperaments.length] ?? "busy";
-    const host = client({ access: at === 7 ? "read" : at === 3 ? "append" : "admin" });
-    return new Participant(shared, host, { temperament, hasLargeZnodes, tick: limits.tick });
+    const subject = at % 3 === 0 ? undefined : dice.pick(subjects);
+    const host = client({ access: at === 7 ? "read" : at === 3 ? "append" : "admin", subject });
+    const needsLogin = required.length > 0 && subject === undefined;
+    return new Participant(shared, host, { temperament, hasLargeZnodes, tick: limits.tick, needsLogin });
   });
-  const prober = new Prober(shared, client({}), client({ sendsOversized: true }));
+  const prober = new Prober(
+    shared,
+    client({ subject: subjects[0] }),
+    client({ sendsOversized: true, subject: subjects[0] }),
+  );
   const clients = [...participants, prober];
   const cues: Cues = {
     expiryCheckIn: (span) => {
@@ -80,7 +91,21 @@ export const metadataClients: CreateService = (world): SimService => {
     const serverId = peers.findIndex((peer) => peer.node === node) + 1;
     const hasTtl = serverId !== serverWithoutTtl;
     const profileOf = (host: string): ClientProfile => profiles.get(host) ?? administrator;
+    const authentication: AuthenticationPolicy =
+      serverId === serverWithoutProviders
+        ? { schemes: [], passwords: new Map(), superUsers: [], required: [] }
+        : { schemes: ["sasl", "x509"], passwords, superUsers, required };
+    let draws = 0;
+    const secret = (bytes: number): Uint8Array =>
+      new Uint8Array(bytes).map(() => ports.random.draw("metadata/secret", draws++));
+    let nonce: Uint8Array = new Uint8Array(nonceBytes);
     const monitor = new ServerMonitor({
+      authentication,
+      upgradeAt,
+      drawNonce: () => {
+        nonce = secret(nonceBytes);
+        return nonce;
+      },
       node,
       serverId,
       isStandalone: peers.length === 1,
@@ -106,6 +131,8 @@ export const metadataClients: CreateService = (world): SimService => {
         limits,
         words,
         superDigest,
+        authentication,
+        secret: (bytes) => (bytes === nonceBytes ? nonce : secret(bytes)),
         events: ports.events,
         extendedTypes: hasTtl,
         about: new Map([["zookeeper.version", serverVersion]]),

@@ -132,9 +132,9 @@ describe("storage codecs", () => {
   });
 
   it("of a later version are rejected with wrong-version, not treated as corrupt", () => {
-    const later = encodeIdentity({ ...identity, formatVersion: 4 });
+    const later = encodeIdentity({ ...identity, formatVersion: 5 });
     expect(() => decodeIdentity(later))
-      .to.throw(LogError, "version 4")
+      .to.throw(LogError, "version 5")
       .with.property("code", "wrong-version");
     const bytes = encodeBatchHeader(
       {

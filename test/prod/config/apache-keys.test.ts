@@ -35,7 +35,13 @@ const tls = { "tlsCert=a": "tlsKey", "tlsKey=a": "tlsCert", "tlsCa=a": "tlsCert"
 const logging = { "logLevel=WARNING": { logLevel: "warn" } };
 const http = { "httpPort=9100": { httpPort: 9_100 }, "httpHost=127.0.0.2": { httpHost: "127.0.0.2" } };
 /** These only take effect with other keys, and are tested with those. */
-const dependent = ["allowInsecure", "tlsClientAuth", "secureClientPortAddress"];
+const dependent = [
+  "allowInsecure",
+  "tlsClientAuth",
+  "secureClientPortAddress",
+  "sasl.serverconfig",
+  "enforce.auth.schemes",
+];
 
 const servers: { readonly [server in Server]: Expected } = {
   metadata: {
@@ -61,6 +67,16 @@ const servers: { readonly [server in Server]: Expected } = {
       "4lw.commands.whitelist=ruok": { words: new Set(["ruok"]) },
       "extendedTypesEnabled=TRUE": { extendedTypes: true },
       "DigestAuthenticationProvider.superDigest=a:b": { superDigest: "a:b" },
+      "authProvider.1=org.apache.zookeeper.server.auth.X509AuthenticationProvider": "secureClientPort",
+      "authProvider.x509=x509": "secureClientPort",
+      "authProvider.sasl=sasl": "SASL needs users",
+      "java.security.auth.login.config=/srv/none": "cannot read",
+      "superUser=a": "SASL is not enabled",
+      "superUser.1=a": "SASL is not enabled",
+      "X509AuthenticationProvider.superUser=CN=a": "are not enabled",
+      "sessionRequireClientSASLAuth=true": "SASL is not enabled",
+      "requireClientAuthScheme=digest": { "authentication.required": ["digest"] },
+      "enforce.auth.enabled=true": "Set enforce.auth.schemes",
       ...tls,
     },
     unsafe: `dynamicConfigFile=/a reconfigEnabled=true peerType=observer group.1=1:2:3 weight.1=2 oraclePath=/a

@@ -46,7 +46,10 @@ describe("the acceptor of a TLS port", () => {
     const sockets = [connect(authority.client("read")), connect(undefined)];
     await until("two handshakes", () => secured.length === 2);
     const shown = secured.map((socket) => door.of(`${socket.remoteAddress}:${socket.remotePort}`));
-    expect(shown).to.have.deep.members([{ identity: { name: "alice", roles: ["read"] } }, {}]);
+    expect(shown).to.have.deep.members([
+      { identity: { name: "alice", roles: ["read"] }, subject: "CN=alice,OU=read,O=quorumlog" },
+      {},
+    ]);
     for (const socket of sockets) socket.destroy();
     await until("both forgotten", () => door.size === 0);
     expect(door.of("127.0.0.1:1")).to.deep.equal({ fault: "this connection is closed" });

@@ -16,6 +16,8 @@ export const trimmedFormatVersion = 2;
  * version 2, but older builds would misread the entries and snapshots in them.
  */
 export const indexedBrokerFormatVersion = 3;
+/** The same for a metadata group whose ACLs may have the schemes `sasl` and `x509`, which older builds reject. */
+export const providedAclFormatVersion = 4;
 
 /**
  * Frames start at multiples of this, so a header never crosses a 512-byte sector. After a crash it is either

@@ -6,7 +6,12 @@ import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { decodeOrCorrupt } from "../decode-or-corrupt.ts";
-import { formatVersion, indexedBrokerFormatVersion, trimmedFormatVersion } from "./format.ts";
+import {
+  formatVersion,
+  indexedBrokerFormatVersion,
+  providedAclFormatVersion,
+  trimmedFormatVersion,
+} from "./format.ts";
 
 /** A directory's bootstrap stage. The rules are in `bootstrap.ts` under `core/node`. */
 export type Stage = "empty" | "adopted" | "active" | "wiped";
@@ -62,13 +67,16 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
     if (equals > 0) fields.set(line.slice(0, equals), line.slice(equals + 1));
   }
   const field = (name: string): string => fields.get(name) ?? "";
-  const version = [formatVersion, trimmedFormatVersion, indexedBrokerFormatVersion].find(
-    (one) => field("formatVersion") === String(one),
-  );
+  const version = [
+    formatVersion,
+    trimmedFormatVersion,
+    indexedBrokerFormatVersion,
+    providedAclFormatVersion,
+  ].find((one) => field("formatVersion") === String(one));
   if (first !== firstLine || version === undefined) {
     throw new LogError(
       "wrong-version",
-      `the identity file has format version ${field("formatVersion")}; this build reads ${formatVersion} to ${indexedBrokerFormatVersion}`,
+      `the identity file has format version ${field("formatVersion")}; this build reads ${formatVersion} to ${providedAclFormatVersion}`,
     );
   }
   const voters = field("voters");

@@ -1,9 +1,6 @@
 import type { KeyTable } from "../key-table.ts";
 import { restrict, words } from "../key-table.ts";
 
-const noSasl =
-  "This server has no SASL, Kerberos or authentication plug-ins. Require client certificates " +
-  "(secureClientPort with tlsCert, tlsKey and tlsCa, and no clientPort), or use digest ACLs.";
 const pemFiles =
   "TLS is configured with PEM files: set tlsCert, tlsKey and tlsCa instead. They protect " +
   "secureClientPort and the connections between servers.";
@@ -42,17 +39,19 @@ export const zookeeperKeys: KeyTable = {
       "Clients cannot ask for an ensemble by name. Give each ensemble its own CA (tlsCa).",
     ),
     restrict(
-      `sessionRequireClientSASLAuth enforce.auth.enabled quorum.auth.enableSasl
-      quorum.auth.learnerRequireSasl quorum.auth.serverRequireSasl`,
+      "quorum.auth.enableSasl quorum.auth.learnerRequireSasl quorum.auth.serverRequireSasl",
       ["false"],
-      noSasl,
+      "Servers authenticate each other with certificates, not with SASL or Kerberos. Set tlsCert, tlsKey and tlsCa.",
     ),
     restrict(
-      `authProvider.* requireClientAuthScheme enforce.auth.schemes superUser letAnySaslUserDoX
-      SASLAuthenticationProvider.superPassword X509AuthenticationProvider.superUser
-      java.security.auth.login.config`,
+      "authProvider.*",
       [],
-      noSasl,
+      "Name this key authProvider.1, authProvider.sasl or authProvider.x509. Plug-ins cannot be loaded.",
+    ),
+    restrict(
+      "letAnySaslUserDoX SASLAuthenticationProvider.superPassword",
+      [],
+      "List each SASL user in the JAAS file (java.security.auth.login.config), and in the ACLs that apply to it.",
     ),
     restrict("sslQuorum portUnification client.portUnification", ["false"], pemFiles),
     restrict("ssl.*", [], pemFiles),
@@ -116,7 +115,7 @@ export const zookeeperKeys: KeyTable = {
     quorum.auth.server.saslLoginContext quorum.cnxn.threads.size quorumCnxnTimeoutMs quorumListenOnAllIPs
     readonlymode.enabled request_stale_connection_check request_stale_latency_check
     request_throttle_drop_stale request_throttle_max_requests request_throttle_stall_time
-    request_throttler.shutdownTimeout sasl.serverconfig serializeLastProcessedZxid.enabled serverCnxnFactory
+    request_throttler.shutdownTimeout serializeLastProcessedZxid.enabled serverCnxnFactory
     snapCount snapshot.compression.method snapshot.trust.empty snapshotSizeFactor snapSizeLimitInKb
     sslQuorumReloadCertFiles syncEnabled tcpKeepAlive throttled_op_wait_time traceFile txnLogSizeLimitInKb
     version watcherCleanIntervalInSeconds watcherCleanThreadsNum watcherCleanThreshold watchManagerName

@@ -52,7 +52,8 @@ export function connectFrame(
 export interface LinkEvents {
   /** @param session undefined if it has expired. */
   connected(session: Credentials | undefined, timeoutMs: number): void;
-  responded(request: Request, zxid: number): void;
+  /** @param record what follows the header; undefined after an error. */
+  responded(request: Request, zxid: number, record: ByteReader | undefined): void;
   closed(): void;
 }
 
@@ -154,6 +155,6 @@ export class Link {
     if (about.length > 0)
       host.events.emit({ action: `completes ${request.op} of`, about, values: { xid, zxid, error } });
     if (request.op !== "closeSession") world.history.promised(session, sentAt + this.lease);
-    this.events.responded(request, zxid);
+    this.events.responded(request, zxid, error === 0 ? r : undefined);
   }
 }

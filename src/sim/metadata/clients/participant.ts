@@ -4,7 +4,8 @@ import type { Timer } from "../../../core/io/clock.ts";
 import type { Address } from "../../../core/io/network.ts";
 import type { ClientHost } from "../../scenario.ts";
 import { superCredentials } from "../model/acls.ts";
-import type { Request } from "../model/requests.ts";
+import { readBytes } from "../model/fields.ts";
+import type { Request, Sasl } from "../model/requests.ts";
 import { sessionName } from "../model/requests.ts";
 import { Dice } from "./dice.ts";
 import type { ClientWorld, Credentials } from "./link.ts";
@@ -23,6 +24,8 @@ export interface ParticipantOptions {
   readonly temperament: Temperament;
   readonly hasLargeZnodes: boolean;
   readonly tick: Micros;
+  /** Servers disconnect it unless it logs in first. */
+  readonly needsLogin: boolean;
 }
 
 const inFlightMax = 48;
@@ -50,6 +53,7 @@ export class Participant {
   private racesExpiryFrom: Micros | undefined;
   /** What an idle client does after its silence, if it is still connected. */
   private planned: ((link: Link) => Micros) | undefined;
+  private afterLogin: (() => void) | undefined;
   private leavesOnceConnected = false;
   private isEnding = false;
 
@@ -263,6 +267,7 @@ export class Participant {
   private connect(address: Address): Micros {
     const { dice, lastZxid } = this;
     this.leavesOnceConnected = false;
+    this.afterLogin = undefined;
     if (this.session === noSession) this.requestedMs = dice.pick(timeoutsMs);
     const frame = connectFrame(this.session, {
       lastZxid,
@@ -277,8 +282,11 @@ export class Participant {
         connected: (session, timeoutMs) => {
           if (link === this.link) this.connected(link, session, timeoutMs);
         },
-        responded: ({ op }, zxid) => {
+        responded: (request, zxid, record) => {
+          const { op } = request;
           this.lastZxid = Math.max(this.lastZxid, zxid);
+          if (op === "sasl" && record !== undefined && link === this.link)
+            this.continueLogin(link, request, readBytes(record));
           if (op !== "closeSession" || link !== this.link) return;
           this.session = noSession;
           this.hasEnded = this.isEnding;
@@ -298,7 +306,7 @@ export class Participant {
   }
 
   private connected(link: Link, session: Credentials | undefined, timeoutMs: number): void {
-    const { dice, requests } = this;
+    const { dice } = this;
     const isResumed = this.session !== noSession;
     this.session = session ?? noSession;
     if (session === undefined) return this.actAfter(this.disconnect(0));
@@ -306,6 +314,21 @@ export class Participant {
     if (this.leavesOnceConnected && !this.isEnding) return this.actAfter(this.disconnect(0.9 * this.timeout));
     if (this.options.temperament === "idle" && isResumed && !this.isEnding && dice.oneIn(2))
       return this.actAfter(this.fallSilent(dice.between(0.7 * this.timeout, 1.1 * this.timeout)));
+    if (this.options.needsLogin ? dice.oneIn(8) : !dice.oneIn(3)) return this.begin(link, isResumed);
+    this.afterLogin = () => this.begin(link, isResumed);
+    link.send({ op: "sasl" });
+    this.actAfter(this.timeout / 3);
+  }
+
+  private continueLogin(link: Link, { response }: Sasl, token: Uint8Array | null): void {
+    if (token !== null && response === undefined) return link.send(this.requests.saslResponse(token));
+    const { afterLogin } = this;
+    this.afterLogin = undefined;
+    afterLogin?.();
+  }
+
+  private begin(link: Link, isResumed: boolean): void {
+    const { dice, requests } = this;
     // The superuser also removes the znodes that no other client may.
     if (dice.oneIn(4)) link.send({ op: "auth", scheme: "digest", credentials: superCredentials });
     for (const request of dice.list(2, () => requests.auth())) link.send(request);

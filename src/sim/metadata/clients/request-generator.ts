@@ -1,6 +1,7 @@
 import { kibibyte } from "../../../core/base/units.ts";
+import { respondTo } from "../../../core/metadata/digest-md5.ts";
 import type { AclEntry } from "../model/acls.ts";
-import { digests, everyone, invalidNetworks, networks } from "../model/acls.ts";
+import { digests, everyone, invalidNetworks, networks, passwords, subjects } from "../model/acls.ts";
 import { utf8 } from "../model/fields.ts";
 import type { Create, Path, PathRead, Request, SetWatches, Update } from "../model/requests.ts";
 import type { ModelState } from "../model/state.ts";
@@ -60,6 +61,7 @@ export class RequestGenerator {
   private readonly dice: Dice;
   private readonly state: () => ModelState;
   private readonly hasLargeZnodes: boolean;
+  private lastChallenge: Uint8Array | undefined;
   private recent: string[] = ["/a"];
 
   constructor(dice: Dice, state: () => ModelState, hasLargeZnodes: boolean) {
@@ -143,8 +145,21 @@ export class RequestGenerator {
 
   auth(): Request {
     const { dice } = this;
-    const scheme = dice.oneIn(8) ? dice.pick(["ip", "ip", "world", "super"]) : "digest";
+    const scheme = dice.oneIn(8) ? dice.pick(["ip", "ip", "world", "super", "x509", "sasl"]) : "digest";
     return this.maybeTruncated({ op: "auth", scheme, credentials: dice.pick([...digests.keys()]) });
+  }
+
+  /** Sometimes the user or the password is wrong, or it answers an earlier challenge, as an eavesdropper would. */
+  saslResponse(received: Uint8Array): Request {
+    const { dice } = this;
+    const challenge = dice.oneIn(16) ? (this.lastChallenge ?? received) : received;
+    this.lastChallenge = received;
+    const user = dice.oneIn(16) ? "mallory" : dice.pick([...passwords.keys()]);
+    const password = dice.oneIn(16) ? "guess" : (passwords.get(user) ?? "");
+    const tokens = respondTo(challenge, { user, password }, this.bytes(8));
+    return tokens === undefined
+      ? { op: "sasl" }
+      : { op: "sasl", response: { user, password, challenge, ...tokens } };
   }
 
   /** @param lastZxid the client's. Half of the requests instead have a zxid at or just before a znode's last change. */
@@ -260,6 +275,8 @@ export class RequestGenerator {
         [3, () => ({ perms: perms(), scheme: "world", id: "anyone" })],
         [3, () => ({ perms: perms(), scheme: "digest", id: dice.pick([...digests.values()]) })],
         [3, () => ({ perms: perms(), scheme: "ip", id: dice.pick([...networks.keys()]) })],
+        [2, () => ({ perms: perms(), scheme: "sasl", id: dice.pick([...passwords.keys(), "CN=alice,O=a"]) })],
+        [2, () => ({ perms: perms(), scheme: "x509", id: dice.pick(subjects) })],
         [2, () => ({ perms: perms(), scheme: "auth", id: dice.pick(["", null, "ignored"]) })],
       ]);
     const invalid = (): AclEntry => {
@@ -269,7 +286,9 @@ export class RequestGenerator {
         ["digest", "a:b:c"],
         ["digest", null],
         ["super", ""],
-        ["sasl", "alice"],
+        ["sasl", ""],
+        ["x509", "alice"],
+        ["provider", "sasl"],
         ["ip", null],
         ...invalidNetworks.map((network) => ["ip", network] as const),
       ] as const);

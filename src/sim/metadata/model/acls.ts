@@ -27,6 +27,19 @@ export const digests: ReadonlyMap<string, string> = new Map([
   ["zoë-with-a-rather-long-user-name:x", "zoë-with-a-rather-long-user-name:pIjkc8O5HNtq3qEOfdeE2Y5MNz8="],
 ]);
 
+/** The SASL users, with their passwords. */
+export const passwords: ReadonlyMap<string, string> = new Map([
+  ["alice", "secret"],
+  ['zoë "z"', "pässword"],
+  ["root", "鍵"],
+]);
+/** The subjects of the clients' certificates. */
+export const subjects: readonly string[] = ["CN=alice,O=a", "CN=alice,O=b", "CN=b\\,c", "CN=root"];
+export const superUsers: readonly Identity[] = [
+  { scheme: "sasl", id: "root" },
+  { scheme: "x509", id: "CN=root" },
+];
+
 /** The ids of the scheme `ip` that clients use, each with the IPv4 addresses that it matches. */
 export const networks: ReadonlyMap<string, RegExp> = new Map([
   ["0.0.0.0/0", /^/],
@@ -70,18 +83,24 @@ export function allows(acl: readonly AclEntry[], perms: number, identities: read
 }
 
 const usersOf = (identities: readonly Identity[]): Identity[] =>
-  identities.filter(({ scheme }) => scheme === "digest");
+  identities.filter(({ scheme }) => ["digest", "sasl", "x509"].includes(scheme));
 
-/** @returns the ACL with `auth` expanded and duplicates removed; undefined if it is invalid. */
+/**
+ * @param schemes which of `sasl` and `x509` are available.
+ * @returns the ACL with `auth` expanded and duplicates removed; undefined if it is invalid.
+ */
 export function resolveAcl(
   acl: readonly AclEntry[] | null,
   identities: readonly Identity[],
+  schemes: readonly string[] = [],
 ): AclEntry[] | undefined {
-  const users = usersOf(identities);
+  const users = usersOf(identities).filter(({ scheme }) => scheme === "digest" || schemes.includes(scheme));
   const isValid = ({ scheme, id }: AclEntry): boolean =>
     (scheme === "auth" && users.length > 0) ||
     (scheme === "world" && id === "anyone") ||
     (scheme === "digest" && /^[^:]*:[^:]*$/.test(id ?? "")) ||
+    (scheme === "sasl" && schemes.includes(scheme) && id !== null && id !== "") ||
+    (scheme === "x509" && schemes.includes(scheme) && subjects.includes(id ?? "")) ||
     (scheme === "ip" && networks.has(id ?? ""));
   if (acl === null || acl.length === 0 || !acl.every(isValid)) return undefined;
   const all = acl.flatMap((entry) =>
@@ -95,13 +114,14 @@ export const aclEntryText = ({ perms, scheme, id }: AclEntry): string => `${sche
 
 /** The size of an ACL with one entry for each user. */
 export function userBytes(identities: readonly Identity[]): number {
-  return usersOf(identities).reduce((sum, { id }) => sum + 18 + textBytes(id), 0);
+  return usersOf(identities).reduce((sum, { scheme, id }) => sum + 12 + scheme.length + textBytes(id), 0);
 }
 
-/** @returns the identities after a digest authentication. */
-export function withUser(identities: readonly Identity[], credentials: string): readonly Identity[] {
-  const id = digests.get(credentials) ?? "";
-  if (identities.some((known) => known.id === id)) return identities;
-  const user = { scheme: "digest", id };
-  return id === superDigest ? [...identities, user, { scheme: "super", id: "" }] : [...identities, user];
+/** @returns the identities after a user has authenticated. */
+export function withUser(identities: readonly Identity[], user: Identity): readonly Identity[] {
+  const has = (list: readonly Identity[], { scheme, id }: Identity): boolean =>
+    list.some((known) => known.scheme === scheme && known.id === id);
+  const isSuper = has([...superUsers, { scheme: "digest", id: superDigest }], user);
+  const proved = isSuper ? [user, { scheme: "super", id: "" }] : [user];
+  return [...identities, ...proved.filter((one) => !has(identities, one))];
 }

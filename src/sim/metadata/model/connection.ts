@@ -1,17 +1,17 @@
-import { ByteReader } from "../../../core/base/bytes.ts";
+import { ByteReader, sameBytes } from "../../../core/base/bytes.ts";
 import type { Micros } from "../../../core/base/units.ts";
 import { millisecond } from "../../../core/base/units.ts";
 import type { MetadataLimits } from "../../../core/metadata/limits.ts";
 import type { Identity } from "./acls.ts";
-import { allows, may, userBytes, withUser } from "./acls.ts";
+import { allows, digests, may, passwords, userBytes, withUser } from "./acls.ts";
 import type { Field } from "./fields.ts";
-import { readBytes, readInt, readLong, sizeOf } from "./fields.ts";
+import { readBytes, readInt, readLong, sizeOf, utf8 } from "./fields.ts";
 import { read } from "./reads.ts";
-import type { Request } from "./requests.ts";
+import type { Request, Sasl } from "./requests.ts";
 import { adminOps, codes, eventXid, writeOps, znodeName, znodesOf } from "./requests.ts";
 import type { ConnectCommand, ModelCommand, ModelState, Step } from "./state.ts";
 import { ModelWatches } from "./watches.ts";
-import { authEntries, setsHardQuota } from "./writes.ts";
+import { aclEntries, setsHardQuota } from "./writes.ts";
 import type { Result, Trigger } from "./znodes.ts";
 import { events } from "./znodes.ts";
 
@@ -24,6 +24,12 @@ export interface ServerView {
   readonly limits: MetadataLimits;
   readonly hasTtl: boolean;
   readonly wallMs: number;
+  /** Which of `sasl` and `x509` it enables, and of which schemes a client must have an identity. */
+  readonly authentication: { readonly schemes: readonly string[]; readonly required: readonly string[] };
+  /** Whether its group has the format that these schemes need. */
+  readonly isUpgraded: boolean;
+  /** Draws the random bytes that the server will get for its next challenge. */
+  drawNonce(): Uint8Array;
   now(): Micros;
   /** Called after each response, which may have set watches. */
   limitWatches(): void;
@@ -75,14 +81,17 @@ export class ModelConnection {
   private readonly server: ServerView;
   private readonly access: Access;
   private identities: readonly Identity[];
+  private challenge: Uint8Array | undefined;
   private hasReadOnlyFlag = false;
   private attachment = 0;
   private sequence = 0;
 
-  constructor(server: ServerView, host: string, access: Access) {
+  constructor(server: ServerView, host: string, access: Access, subject?: string) {
     this.server = server;
     this.access = access;
     this.identities = [{ scheme: "ip", id: host }];
+    if (subject !== undefined && server.authentication.schemes.includes("x509"))
+      this.add({ scheme: "x509", id: subject });
   }
 
   connect(frame: Uint8Array): void {
@@ -124,11 +133,14 @@ export class ModelConnection {
 
   private admit(request: Request): Call["outcome"] {
     const { op } = request;
-    const { limits, wallMs, hasTtl } = this.server;
+    const { limits, wallMs, hasTtl, authentication, isUpgraded } = this.server;
+    const { required } = authentication;
+    const isAdmitted = required.length === 0 || required.some((scheme) => this.has(scheme));
+    if (!isAdmitted && op !== "auth" && op !== "sasl") return this.refuse(codes.authRequired, 0);
     if (adminOps.has(op) ? this.access !== "admin" : writeOps.has(op) && this.access === "read")
       return { result: codes.noAuth };
     if (op === "unknown") return this.refuse(codes.unimplemented, -1);
-    if (op === "sasl") return { result: [["token", "bytes", null]], zxid: 0 };
+    if (op === "sasl") return this.logIn(request);
     if (op === "auth")
       return request.isTruncated === true
         ? this.refuse(codes.authFailed, 0)
@@ -137,7 +149,14 @@ export class ModelConnection {
     if (!writeOps.has(op) && !adminOps.has(op) && op !== "closeSession") return undefined;
     const { session, attachment, identities } = this;
     if (setsHardQuota(request)) return { result: codes.unimplemented };
-    if (authEntries(request) * userBytes(identities) > limits.expandedAclBytesMax)
+    if (!isUpgraded && authentication.schemes.length > 0 && this.needsUpgrade(request)) {
+      this.mustClose = "an older server would apply its write differently";
+      return undefined;
+    }
+    if (
+      aclEntries(request).filter(({ scheme }) => scheme === "auth").length * userBytes(identities) >
+      limits.expandedAclBytesMax
+    )
       return { result: codes.invalidAcl };
     if (op === "closeSession") this.phase = "closing";
     this.sequence += 1;
@@ -148,6 +167,7 @@ export class ModelConnection {
       attachment,
       sequence: this.sequence,
       identities,
+      schemes: isUpgraded ? authentication.schemes : [],
       timeMs: wallMs,
       hasTtl,
     };
@@ -158,13 +178,52 @@ export class ModelConnection {
     return { result: err, zxid, isLast: true };
   }
 
-  private authenticate(scheme: string, credentials: string): Reply {
+  private has(scheme: string): boolean {
+    return this.identities.some((identity) => identity.scheme === scheme);
+  }
+
+  private needsUpgrade(request: Request): boolean {
+    const isNew = (scheme: string): boolean =>
+      ["sasl", "x509"].some((one) => scheme === one || (scheme === "auth" && this.has(one)));
+    return aclEntries(request).some(({ scheme }) => isNew(scheme));
+  }
+
+  /** @returns false if the connection would have too many identities. */
+  private add(user: Identity): boolean {
     const { identitiesMax, identityBytesMax } = this.server.limits;
-    const identities = scheme === "digest" ? withUser(this.identities, credentials) : this.identities;
+    const identities = withUser(this.identities, user);
     const fits = identities.length <= identitiesMax && userBytes(identities) <= identityBytesMax;
-    if (!fits || (scheme !== "digest" && scheme !== "ip")) return this.refuse(codes.authFailed, 0);
-    this.identities = identities;
-    return { result: [], zxid: 0 };
+    if (fits) this.identities = identities;
+    return fits;
+  }
+
+  private authenticate(scheme: string, credentials: string): Reply {
+    const succeeds =
+      scheme === "digest"
+        ? this.add({ scheme, id: digests.get(credentials) ?? "" })
+        : ["ip", "x509"].includes(scheme) && this.has(scheme);
+    return succeeds ? { result: [], zxid: 0 } : this.refuse(codes.authFailed, 0);
+  }
+
+  private logIn({ response }: Sasl): Reply {
+    const { schemes, required } = this.server.authentication;
+    const reply = (token: Uint8Array | null): Reply => ({ result: [["token", "bytes", token]], zxid: 0 });
+    if (!schemes.includes("sasl")) return reply(null);
+    const { challenge } = this;
+    this.challenge = undefined;
+    if (challenge === undefined || response === undefined) {
+      const nonce = Array.from(this.server.drawNonce(), (byte) => (256 + byte).toString(16).slice(1)).join(
+        "",
+      );
+      this.challenge = utf8(
+        `realm="zk-sasl-md5",nonce="${nonce}",qop="auth",charset=utf-8,algorithm=md5-sess`,
+      );
+      return reply(this.challenge);
+    }
+    const isRight =
+      sameBytes(response.challenge, challenge) && passwords.get(response.user) === response.password;
+    if (isRight && this.add({ scheme: "sasl", id: response.user })) return reply(response.expected);
+    return this.refuse(required.includes("sasl") ? codes.authRequired : codes.authFailed, 0);
   }
 
   /** The first half of an entry, for every connection of the server: its events, and the sessions that it affects. */

@@ -54,6 +54,7 @@ export const codes = {
   authFailed: -115,
   noWatcher: -121,
   reconfigDisabled: -123,
+  authRequired: -124,
 } as const;
 
 export const eventXid = -1;
@@ -104,6 +105,20 @@ export interface SetWatches {
   readonly recursive: readonly string[];
 }
 
+/** One step of a login. The first has no `response`. */
+export interface Sasl {
+  readonly op: "sasl";
+  readonly response?: {
+    readonly user: string;
+    readonly password: string;
+    /** The challenge that it answers, which may be that of another connection. */
+    readonly challenge: Uint8Array;
+    readonly token: Uint8Array;
+    /** The server's final token, if the password is right. */
+    readonly expected: Uint8Array;
+  };
+}
+
 export type Request = (
   | Update
   | PathRead
@@ -113,11 +128,11 @@ export type Request = (
   | { readonly op: "getACL" | "getAllChildrenNumber" | "getEphemerals" | "sync"; readonly path: Path }
   | { readonly op: "addWatch" | "checkWatches" | "removeWatches"; readonly path: Path; readonly type: number }
   | { readonly op: "auth"; readonly scheme: string; readonly credentials: string }
+  | Sasl
   | {
       readonly op:
         | "ping"
         | "whoAmI"
-        | "sasl"
         | "closeSession"
         | "reconfig"
         | "deleteContainer"
@@ -186,6 +201,7 @@ function recordOf(request: Request): Field[] {
       ["scheme", "text", request.scheme],
       ["auth", "bytes", utf8(request.credentials)],
     ];
+  if (request.op === "sasl") return [["token", "bytes", request.response?.token ?? new Uint8Array(0)]];
   const fields: Field[] = [];
   if ("path" in request) fields.push(["path", "text", request.path]);
   if ("data" in request) fields.push(["data", "bytes", request.data]);

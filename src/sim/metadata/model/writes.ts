@@ -1,4 +1,4 @@
-import type { Identity } from "./acls.ts";
+import type { AclEntry, Identity } from "./acls.ts";
 import { allows, may, resolveAcl } from "./acls.ts";
 import type { Field } from "./fields.ts";
 import type { Create, Path, Request, Update } from "./requests.ts";
@@ -9,6 +9,8 @@ import { baseName, blank, initialZnodes, isValidPath, parentPath, statFields } f
 export interface Writer {
   readonly session: bigint;
   readonly identities: readonly Identity[];
+  /** Which of `sasl` and `x509` its ACLs may have. */
+  readonly schemes?: readonly string[];
   readonly timeMs: number;
   /** Whether its server has TTL znodes enabled. */
   readonly hasTtl: boolean;
@@ -88,7 +90,7 @@ export class ModelTransaction {
     if (prefix === null) return codes.marshalling;
     if (!isTtl && (flags < 0 || flags > 4)) return codes.badArguments;
     if (!prefix.includes("/") || prefix.includes("\0")) return codes.badArguments;
-    const acl = resolveAcl(requested, by.identities);
+    const acl = resolveAcl(requested, by.identities, by.schemes);
     if (acl === undefined) return codes.invalidAcl;
     const above = parentPath(prefix);
     const parent = this.znodes.get(above);
@@ -144,7 +146,7 @@ export class ModelTransaction {
   private update(request: Exclude<Update, Create>, by: Writer): Result {
     const { op, path, version } = request;
     if (path === null || !isValidPath(path)) return codes.badArguments;
-    const acl = op === "setACL" ? resolveAcl(request.acl, by.identities) : [];
+    const acl = op === "setACL" ? resolveAcl(request.acl, by.identities, by.schemes) : [];
     if (acl === undefined) return codes.invalidAcl;
     const znode = this.znodes.get(path);
     if (znode === undefined) return codes.noNode;
@@ -169,10 +171,9 @@ function updatesOf(request: Request): readonly Request[] {
   return request.parts.some(({ op }) => op === "setACL") ? [] : request.parts;
 }
 
-/** The number of `auth` entries in the ACLs of a well-formed write. */
-export function authEntries(request: Request): number {
-  const entries = updatesOf(request).flatMap((update) => ("acl" in update ? (update.acl ?? []) : []));
-  return entries.filter(({ scheme }) => scheme === "auth").length;
+/** The entries of the ACLs of a well-formed write. */
+export function aclEntries(request: Request): readonly AclEntry[] {
+  return updatesOf(request).flatMap((update) => ("acl" in update ? (update.acl ?? []) : []));
 }
 
 export function setsHardQuota(request: Request): boolean {

@@ -17,6 +17,8 @@ export const firstFrameBytesMax = 1_024;
 /** How the simulation treats the connections from one address. */
 export interface ClientProfile {
   readonly access: Access;
+  /** Of its certificate. */
+  readonly subject?: string | undefined;
   /** Whether it sends frames beyond the protocol's limits. */
   readonly sendsOversized: boolean;
 }
@@ -52,7 +54,7 @@ export class ConnectionMonitor {
     this.profile = profile;
     this.host = socket.remote.host;
     this.openedAt = server.clock.monotonic();
-    this.model = new ModelConnection(server, this.host, profile.access);
+    this.model = new ModelConnection(server, this.host, profile.access, profile.subject);
     const granted = {
       read: ["read"],
       append: ["read", "append"],
@@ -60,6 +62,7 @@ export class ConnectionMonitor {
     }[profile.access];
     this.socket = {
       remote: socket.remote,
+      subject: profile.subject,
       queuedBytes: () => socket.queuedBytes(),
       report: (error) => socket.report(error),
       refusal: (needs) => (granted.includes(needs) ? undefined : `the certificate lacks the role ${needs}`),

@@ -11,6 +11,7 @@ import type { MetadataEntry } from "../../../core/metadata/log-entry.ts";
 import { decodeEntry } from "../../../core/metadata/log-entry.ts";
 import type { MetadataLog } from "../../../core/metadata/server.ts";
 import type { MetadataState } from "../../../core/metadata/state.ts";
+import { providedAclFormatVersion } from "../../../core/storage/format/format.ts";
 import type { ServerView } from "../model/connection.ts";
 import { sessionName } from "../model/requests.ts";
 import type { ModelCommand, ModelState } from "../model/state.ts";
@@ -40,6 +41,10 @@ export interface ServerMonitorOptions {
   readonly clock: Clock;
   readonly limits: MetadataLimits;
   readonly hasTtl: boolean;
+  readonly authentication: ServerView["authentication"];
+  /** Until then, the group acts as if one member ran an older version. */
+  readonly upgradeAt: Micros;
+  drawNonce(): Uint8Array;
   readonly words: ReadonlySet<string>;
   readonly history: MetadataHistory;
   readonly fail: Fail;
@@ -92,6 +97,22 @@ export class ServerMonitor implements ServerView {
 
   now(): Micros {
     return this.options.now();
+  }
+
+  get authentication(): ServerView["authentication"] {
+    return this.options.authentication;
+  }
+
+  get isUpgraded(): boolean {
+    return this.requireFormat(providedAclFormatVersion);
+  }
+
+  private requireFormat(version: number): boolean {
+    return this.now() >= this.options.upgradeAt && this.group()?.requireFormat(version) === true;
+  }
+
+  drawNonce(): Uint8Array {
+    return this.options.drawNonce();
   }
 
   get wallMs(): number {
@@ -196,6 +217,7 @@ export class ServerMonitor implements ServerView {
         observeLeader();
         return log.hasLeader;
       },
+      requireFormat: (version) => this.requireFormat(version),
       propose: (body) => {
         const entry = decodeEntry(body);
         for (const connection of this.connections)

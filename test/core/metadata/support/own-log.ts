@@ -4,6 +4,7 @@ import { second } from "#core/base/units";
 import type { Clock } from "#core/io/clock";
 import type { AcceptedEvents } from "#core/io/wire";
 import { digestIdentity } from "#core/metadata/acl";
+import type { AuthenticationPolicy } from "#core/metadata/authentication";
 import { zookeeperProtocol } from "#core/metadata/codes";
 import type { MetadataLimits } from "#core/metadata/limits";
 import { defaultMetadataLimits } from "#core/metadata/limits";
@@ -16,6 +17,8 @@ import { WireStream } from "#core/wire/wire-stream";
 /** A log that commits each entry a moment after its append, and applies it to every state. */
 export class InProcessLog {
   readonly bodies: Uint8Array[] = [];
+  /** Whether every member supports the latest format. */
+  isUpgraded = true;
   private readonly clock: Clock;
   private readonly states: MetadataState[] = [];
   /** Entries held until the log is reachable again. */
@@ -59,6 +62,7 @@ export class InProcessLog {
       },
       hasLeader: true,
       isMember: true,
+      requireFormat: () => this.isUpgraded,
       append: (body) => this.append(body),
       propose: (body) => {
         if (leads()) this.append(body);
@@ -81,6 +85,7 @@ export function serverOn(
     readonly leads?: () => boolean;
     readonly sweepInterval?: Micros;
     readonly extendedTypes?: boolean;
+    readonly authentication?: AuthenticationPolicy;
     readonly limits?: Partial<MetadataLimits>;
   } = {},
 ): TestServer {
@@ -106,6 +111,7 @@ export function serverOn(
     },
     serverId: more.serverId ?? 1,
     isStandalone: true,
+    authentication: more.authentication,
     extendedTypes: more.extendedTypes ?? true,
     superDigest: digestIdentity(new TextEncoder().encode("super:admin")).id,
     words: new Set(zookeeperProtocol.words),
@@ -125,7 +131,7 @@ export class RawClient {
   private bytes = new Uint8Array(0);
   private readonly stream: WireStream;
 
-  constructor(server: MetadataServer, clock: Clock) {
+  constructor(server: MetadataServer, clock: Clock, subject?: string) {
     const pipe: BytePipe = {
       write: (pieces) => {
         if (this.reads) for (const piece of pieces) this.receive(piece);
@@ -145,7 +151,7 @@ export class RawClient {
     };
     const remote = { host: "127.0.0.1", port: 40_000, isLoopback: true };
     const limits = { bufferBytesMax: 4 << 20, bufferFramesMax: 4_096 };
-    this.stream = new WireStream(pipe, true, { protocol: zookeeperProtocol, remote, limits });
+    this.stream = new WireStream(pipe, true, { protocol: zookeeperProtocol, remote, limits, subject });
     const events: AcceptedEvents | undefined = server.accept(this.stream);
     if (events === undefined) this.stream.close();
     else this.stream.accept(events);
