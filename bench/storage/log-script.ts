@@ -1,6 +1,7 @@
 import { groupId, nodeId } from "#core/base/brand";
 import type { Entry, EntryContent, LogEnd } from "#core/base/entry";
 import { encodeEntries, endOf } from "#core/base/entry";
+import type { Restorer } from "#core/commitlog/application";
 import type { Identity } from "#core/storage/format/identity";
 import type { ReadResult } from "#core/storage/log-reader";
 import type { LogStore, StoreOptions } from "#core/storage/log-store";
@@ -59,7 +60,7 @@ export class TestLog {
       failed: (error: Error, operation: string): number =>
         this.failures.push(`${operation}: ${error.message}`),
       corruptionFound: (range: { first: number; last: number }): number => this.damagedRanges.push(range),
-      ...(restore !== undefined && { restore }),
+      ...(restore !== undefined && { restorer: () => collecting(restore) }),
     };
     openStore(
       disk,
@@ -145,4 +146,10 @@ export function endOfAll(entries: readonly Entry[], fallback: LogEnd): LogEnd {
 /** A record's bytes, for comparing. */
 export function recordOf(entry: Entry): string {
   return Buffer.from(entry.block.subarray(entry.offset, entry.offset + entry.size)).toString("hex");
+}
+
+/** A restorer that hands over all chunks at once. */
+function collecting(restore: (chunks: readonly Uint8Array[]) => void): Restorer {
+  const chunks: Uint8Array[] = [];
+  return { add: (chunk) => void chunks.push(chunk), install: () => restore(chunks) };
 }

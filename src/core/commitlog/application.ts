@@ -41,6 +41,11 @@ export interface Application {
    * @param index the last entry that the snapshot covers. A node always supplies it.
    */
   restore(chunks: Iterable<Uint8Array>, index?: number): void;
+  /**
+   * For a program with a large state: starts a restore in steps, which a node then uses instead of `restore`.
+   * Commands may be applied between the steps, and the restore may be abandoned.
+   */
+  restorer?(): Restorer;
   /** For a program whose commands are never retried: how many outcomes to keep. At least 1,024. */
   readonly keptOutcomesMax?: number;
   /** For a program that keeps data derived from the log in files of its own. */
@@ -50,6 +55,14 @@ export interface Application {
    * changes. The replicated state must not depend on it.
    */
   roleChanged?(): void;
+}
+
+/** Builds a new state beside the current one, which is not affected until `install`. */
+export interface Restorer {
+  /** Takes the snapshot's next chunk. It is a view into a larger block: copy what must be kept. */
+  add(chunk: Uint8Array): void;
+  /** Replaces the state, after the last chunk. */
+  install(): void;
 }
 
 /** Local files that a program can rebuild from the log. Their errors are its own: they never fail the node. */

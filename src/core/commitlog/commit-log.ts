@@ -4,11 +4,12 @@ import { bodyOf, emptyLogEnd, endOf, sequenceOf, sessionOf } from "../base/entry
 import type { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
 import type { MembersAt } from "../raft/members.ts";
-import type { Application } from "./application.ts";
+import type { Application, Restorer } from "./application.ts";
 import { changeOf } from "./group-entry.ts";
 import { HostedProgram } from "./hosted-program.ts";
 import type { SessionLimits } from "./limits.ts";
-import { readSnapshot, writeSnapshot } from "./log-snapshot.ts";
+import type { GroupState } from "./log-snapshot.ts";
+import { SnapshotReader, writeSnapshot } from "./log-snapshot.ts";
 import { sessionsMaxOf } from "./session-entry.ts";
 import { SessionTable } from "./session-table.ts";
 import type { StateMachine } from "./state-machine.ts";
@@ -18,6 +19,12 @@ export interface CommitLogEvents {
   session(session: number, change: "opened" | "evicted"): void;
   /** A snapshot marker was applied: take a snapshot of the current state. */
   snapshotMarker?(at: Micros): void;
+}
+
+/** Each step throws LogError damaged if the snapshot is corrupt. */
+export interface LogRestorer extends Restorer {
+  /** Checks that the last chunk has been added. */
+  checkComplete(): void;
 }
 
 /** The format of a group that was never upgraded. */
@@ -153,9 +160,28 @@ export class CommitLog implements StateMachine {
   }
 
   restore(chunks: Iterable<Uint8Array>): void {
-    const { state, sessions, program } = readSnapshot(chunks);
-    const table = SessionTable.from(this.limits, sessions);
-    this.program?.restore(program, state.end.index);
+    const restorer = this.restorer();
+    for (const chunk of chunks) restorer.add(chunk);
+    restorer.install();
+  }
+
+  /** Starts a restore in steps. Entries may be applied between them. */
+  restorer(): LogRestorer {
+    const program = this.program?.restorer();
+    const reader = new SnapshotReader((chunk) => program?.add(chunk));
+    return {
+      add: (chunk) => reader.add(chunk),
+      checkComplete: () => void reader.finish(),
+      install: () => {
+        const { state, sessions, outcomes } = reader.finish();
+        const table = SessionTable.from(this.limits, sessions);
+        program?.install(outcomes, state.end.index);
+        this.install(state, table);
+      },
+    };
+  }
+
+  private install(state: GroupState, table: SessionTable): void {
     this.table = table;
     this.end = state.end;
     this.lastConfiguration = state.configuration;

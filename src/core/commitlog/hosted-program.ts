@@ -8,6 +8,13 @@ import { defaultOutcomeLimits } from "./limits.ts";
 import type { ProgramSnapshot } from "./log-snapshot.ts";
 import { Outcomes } from "./outcomes.ts";
 
+export interface ProgramRestorer {
+  /** Takes the next of the program's own chunks. */
+  add(chunk: Uint8Array): void;
+  /** @param index the last index that the snapshot covers. */
+  install(outcomes: readonly Uint8Array[], index: number): void;
+}
+
 /** Runs the program on a log, and keeps the outcomes of its latest commands. */
 export class HostedProgram {
   private readonly application: Application;
@@ -105,11 +112,33 @@ export class HostedProgram {
     return { outcomes, state: { next, return: end } };
   }
 
-  /** @param index the last index that the snapshot covers. */
-  restore({ outcomes, state }: ProgramSnapshot<readonly Uint8Array[]>, index: number): void {
+  restorer(): ProgramRestorer {
+    const stepwise = this.application.restorer?.();
+    const state: Uint8Array[] = [];
+    // Reported by `install`, so that a program fails in the same way whether or not it restores in steps.
+    let failure: { readonly cause: unknown } | undefined;
+    return {
+      add: (chunk) => {
+        try {
+          if (stepwise === undefined) state.push(chunk.slice());
+          else if (failure === undefined) stepwise.add(chunk);
+        } catch (cause) {
+          failure = { cause };
+        }
+      },
+      install: (outcomes, index) =>
+        this.restore(outcomes, index, () => {
+          if (failure !== undefined) throw failure.cause;
+          if (stepwise === undefined) this.application.restore(state, index);
+          else stepwise.install();
+        }),
+    };
+  }
+
+  private restore(outcomes: readonly Uint8Array[], index: number, install: () => void): void {
     const kept = Outcomes.from(this.limits, outcomes);
     try {
-      if (this.persistedIndex < index) this.application.restore(state, index);
+      if (this.persistedIndex < index) install();
     } catch (cause) {
       // A program that finds its snapshot corrupt throws a LogError, and is then given an older one.
       throw cause instanceof LogError ? cause : this.failed("as it read its snapshot", cause);

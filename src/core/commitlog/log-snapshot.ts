@@ -94,32 +94,53 @@ function* chunksOf(
 
 /** @throws LogError `damaged` unless the chunks form one complete snapshot, in order; `wrong-version`. */
 export function readSnapshot(chunks: Iterable<Uint8Array>): LogSnapshot {
-  let state: GroupState | undefined;
-  const sessions: SessionRecord[] = [];
-  const program = { outcomes: [] as Uint8Array[], state: [] as Uint8Array[] };
-  let number = 0;
-  let ended = false;
-  for (const chunk of chunks) {
-    if (ended) throw corruptSnapshot("a snapshot has chunks after its end");
-    const { kind, content } = openChunk(chunk, number);
-    if ((number === 0) !== (kind === chunkKinds.head))
+  const own: Uint8Array[] = [];
+  const reader = new SnapshotReader((chunk) => own.push(chunk.slice()));
+  for (const chunk of chunks) reader.add(chunk);
+  const { state, sessions, outcomes } = reader.finish();
+  return { state, sessions, program: { outcomes, state: own } };
+}
+
+/** Verifies and decodes a snapshot one chunk at a time. It throws as `readSnapshot` does. */
+export class SnapshotReader {
+  private readonly toProgram: (chunk: Uint8Array) => void;
+  private state: GroupState | undefined;
+  private readonly sessions: SessionRecord[] = [];
+  private readonly outcomes: Uint8Array[] = [];
+  private number = 0;
+  private ended = false;
+
+  /** @param toProgram receives a view of each of the program's own chunks. */
+  constructor(toProgram: (chunk: Uint8Array) => void) {
+    this.toProgram = toProgram;
+  }
+
+  add(chunk: Uint8Array): void {
+    const { sessions } = this;
+    if (this.ended) throw corruptSnapshot("a snapshot has chunks after its end");
+    const { kind, content } = openChunk(chunk, this.number);
+    if ((this.number === 0) !== (kind === chunkKinds.head))
       throw corruptSnapshot("a snapshot must start with its only head chunk");
-    number += 1;
-    if (kind === chunkKinds.head) state = decodeFields(() => readHead(content));
+    this.number += 1;
+    if (kind === chunkKinds.head) this.state = decodeFields(() => readHead(content));
     else if (kind === chunkKinds.sessions) {
       while (content.remaining > 0) sessions.push(decodeFields(() => readSession(content)));
     } else if (kind === chunkKinds.application || kind === chunkKinds.outcomes) {
-      if (content.remaining > snapshotChunkBytesMax)
-        throw corruptSnapshot("a chunk of a snapshot is too large");
-      const part = kind === chunkKinds.outcomes ? program.outcomes : program.state;
-      part.push(content.raw(content.remaining));
+      const { position, remaining } = content;
+      if (remaining > snapshotChunkBytesMax) throw corruptSnapshot("a chunk of a snapshot is too large");
+      if (kind === chunkKinds.outcomes) this.outcomes.push(content.raw(remaining));
+      else this.toProgram(chunk.subarray(position, position + remaining));
     } else if (kind === chunkKinds.end) {
-      ended = decodeFields(() => content.u32()) === sessions.length;
-      if (!ended) throw corruptSnapshot("a snapshot's session count is wrong");
+      this.ended = decodeFields(() => content.u32()) === sessions.length;
+      if (!this.ended) throw corruptSnapshot("a snapshot's session count is wrong");
     } else throw corruptSnapshot(`a snapshot has a chunk of kind ${kind}`);
   }
-  if (state === undefined || !ended) throw corruptSnapshot("a snapshot ends before its last chunk");
-  return { state, sessions, program };
+
+  finish(): Omit<LogSnapshot, "program"> & { readonly outcomes: readonly Uint8Array[] } {
+    const { state, sessions, outcomes } = this;
+    if (state === undefined || !this.ended) throw corruptSnapshot("a snapshot ends before its last chunk");
+    return { state, sessions, outcomes };
+  }
 }
 
 function readHead(r: ByteReader): GroupState {

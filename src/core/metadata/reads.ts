@@ -4,7 +4,6 @@ import { permits, withoutDigests } from "./acl.ts";
 import type { ErrorCode } from "./codes.ts";
 import { errors, eventTypes, operations, permissions } from "./codes.ts";
 import { buffer, ustring } from "./jute.ts";
-import { childOf } from "./path.ts";
 import type { SetWatches } from "./records.ts";
 import {
   aclVector,
@@ -99,7 +98,7 @@ function getChildren(context: ReadContext, r: ByteReader, w: ByteWriter, withSta
   const { path, watch } = pathWatch.get(r);
   const seen = find(context, path, permissions.read);
   if (typeof seen === "number") return seen;
-  if (!putNames(context, w, context.tree.childrenOf(path as string))) return errors.marshalling;
+  if (!context.tree.childrenOf(path as string).put(w, context.bytesMax)) return errors.marshalling;
   if (watch) context.watches.add("children", path as string, context.watcher);
   if (withStat) putStat(w, seen);
   return errors.ok;
@@ -128,14 +127,7 @@ function getAllChildrenNumber(context: ReadContext, r: ByteReader, w: ByteWriter
   const path = ustring.get(r);
   const seen = find(context, path, permissions.read);
   if (typeof seen === "number") return seen;
-  let count = 0;
-  const unvisited = [path as string];
-  for (let next = unvisited.pop(); next !== undefined; next = unvisited.pop()) {
-    const names = context.tree.childrenOf(next);
-    count += names.size;
-    for (const name of names) unvisited.push(childOf(next, name));
-  }
-  w.u32(count);
+  w.u32(context.tree.descendantCount(path as string));
   return errors.ok;
 }
 
@@ -168,7 +160,7 @@ function multiRead(context: ReadContext, r: ByteReader, w: ByteWriter): ErrorCod
     else if (type === operations.getData) {
       buffer.put(w, seen.znode.data);
       putStat(w, seen);
-    } else putNames(context, w, context.tree.childrenOf(path as string));
+    } else context.tree.childrenOf(path as string).put(w, context.bytesMax);
     if (w.position > context.bytesMax) return errors.marshalling;
   }
   multiHeader.put(w, multiEnd);

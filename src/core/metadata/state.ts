@@ -1,14 +1,14 @@
 import { unreachable } from "../base/assert.ts";
 import { sameBytes } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
-import type { Application, Command } from "../commitlog/application.ts";
+import type { Application, Command, Restorer } from "../commitlog/application.ts";
 import { noOutcome } from "../commitlog/application.ts";
 import { errors, operations } from "./codes.ts";
 import { checkSessionEnded, checkZxid } from "./invariants.ts";
 import type { ConnectEntry, ExpireEntry, MetadataEntry, RequestEntry, SweepEntry } from "./log-entry.ts";
 import { decodeEntry, hasUnknownVersion } from "./log-entry.ts";
 import type { Session } from "./session.ts";
-import { restoreSnapshot, snapshotChunks } from "./snapshot.ts";
+import { SnapshotDecoder, snapshotChunks } from "./snapshot.ts";
 import type { Change } from "./transaction.ts";
 import { Transaction } from "./transaction.ts";
 import { Tree } from "./tree.ts";
@@ -186,12 +186,24 @@ export class MetadataState implements Application {
   }
 
   restore(chunks: Iterable<Uint8Array>): void {
-    const { tree, sessions, zxid, index } = restoreSnapshot(chunks);
-    this.tree = tree;
-    this.sessions = sessions;
-    this.zxid = zxid;
-    this.index = index;
-    this.listener?.restored();
+    const restorer = this.restorer();
+    for (const chunk of chunks) restorer.add(chunk);
+    restorer.install();
+  }
+
+  restorer(): Restorer {
+    const decoder = new SnapshotDecoder();
+    return {
+      add: (chunk) => decoder.add(chunk),
+      install: () => {
+        const { tree, sessions, zxid, index } = decoder.finish();
+        this.tree = tree;
+        this.sessions = sessions;
+        this.zxid = zxid;
+        this.index = index;
+        this.listener?.restored();
+      },
+    };
   }
 }
 

@@ -103,7 +103,7 @@ export class Group implements LinkGroup {
     const storeEvents = {
       identified:
         derived && ((owner: number, opened: () => void) => derived.open({ ...place, owner }, opened)),
-      restore: (chunks: readonly Uint8Array[]): void => commitLog.restore(chunks),
+      restorer: () => commitLog.restorer(),
       replay: (entry: Entry): boolean => replayed.take(entry),
       progress: (readBytes: number, bytes: number): void => this.health.opening(readBytes, bytes),
       trimmed: (start: LogEnd): void => replica?.runner.step({ type: "trimmed", now: this.now, start }),

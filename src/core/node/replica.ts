@@ -2,6 +2,7 @@ import type { GroupId, NodeId } from "../base/brand.ts";
 import type { LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
+import type { Restorer } from "../commitlog/application.ts";
 import type { CommitLog } from "../commitlog/commit-log.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
 import { commandsMax } from "../commitlog/limits.ts";
@@ -284,7 +285,8 @@ export class Replica {
       send: (to, frame) => void links().send(to, group, "bulk", frame),
       failed: (error) => this.snapshotFailed(error),
       ignoreCorruptionUpTo: (end) => this.ignoreCorruptionUpTo(end),
-      arrived: (snapshot, chunks) => this.restore(snapshot.end, chunks),
+      restorer: () => this.commitLog.restorer(),
+      arrived: (snapshot, restorer) => this.restore(snapshot.end, restorer),
     });
   }
 
@@ -305,9 +307,9 @@ export class Replica {
   }
 
   /** Replaces the state with a leader's snapshot that is already on disk. */
-  private restore(end: LogEnd, chunks: readonly Uint8Array[]): void {
+  private restore(end: LogEnd, restorer: Restorer): void {
     if (this.opened.raft.view.role === "leader") return;
-    this.commitLog.restore(chunks);
+    restorer.install();
     const { members } = this.commitLog;
     this.runner.step({ type: "restored", now: this.now, end, ...(members !== undefined && { members }) });
     this.ignoreCorruptionUpTo(end);

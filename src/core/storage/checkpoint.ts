@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from "../base/bytes.ts";
+import { ByteReader, ByteWriter, getU32 } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
 import type { LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
@@ -18,11 +18,12 @@ const manifestVersion = 1;
 /** The size of the first chunk, which holds the manifest's length and checksum. */
 const headBytes = 16;
 
-/** A decoded checkpoint: the segment manifest, and the state in snapshot format. */
+/** A checkpoint whose segment manifest has been read. */
 export interface ReadCheckpoint {
   readonly end: LogEnd;
   readonly manifest: SegmentManifest;
-  readonly chunks: readonly Uint8Array[];
+  /** Reads the state, in snapshot format. @throws LogError damaged, DiskFault. */
+  stream(take: (chunk: Uint8Array) => void): Task<void>;
 }
 
 /**
@@ -59,11 +60,19 @@ export class Checkpoint {
       const known = yield* readStateHeader(disk, this.path(checkpointName));
       if (known === undefined) return undefined;
       const { end } = known.header;
-      const [head, ...chunks] = yield* readState(disk, this.path(checkpointName), {
+      const [path, state] = [this.path(checkpointName), { end, bytes: known.bytes }];
+      const first: Uint8Array[] = [];
+      const isEnough = (): boolean => hasManifest(first);
+      const from = yield* readState(disk, path, state, (chunk) => first.push(chunk), { isEnough });
+      const { manifest, chunks } = this.decode(first[0] ?? new Uint8Array(0), first.slice(1));
+      return {
         end,
-        bytes: known.bytes,
-      });
-      return { end, ...this.decode(head ?? new Uint8Array(0), chunks) };
+        manifest,
+        *stream(take) {
+          for (const chunk of chunks) take(chunk);
+          if (from < state.bytes) yield* readState(disk, path, state, take, { from });
+        },
+      };
     } catch (error) {
       // It is from a later version, corrupt, or owned by another user. The log has all the same information.
       if (error instanceof LogError || error instanceof DiskFault) return undefined;
@@ -71,7 +80,10 @@ export class Checkpoint {
     }
   }
 
-  private decode(head: Uint8Array, chunks: readonly Uint8Array[]): Omit<ReadCheckpoint, "end"> {
+  private decode(
+    head: Uint8Array,
+    chunks: readonly Uint8Array[],
+  ): { manifest: SegmentManifest; chunks: readonly Uint8Array[] } {
     return decodeOrCorrupt("a checkpoint", () => {
       const r = new ByteReader(head);
       const [version, seed, bytes, checksum] = [r.u32(), r.u32(), r.u32(), r.u32()];
@@ -177,4 +189,9 @@ export class Checkpoint {
     this.exists = false;
     yield* this.files.syncDirectory();
   }
+}
+
+/** Whether the first chunks of a checkpoint include its whole manifest. */
+function hasManifest([head, ...rest]: readonly Uint8Array[]): boolean {
+  return head !== undefined && rest.reduce((sum, { length }) => sum + length, 0) >= getU32(head, 8);
 }

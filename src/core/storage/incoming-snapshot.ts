@@ -10,7 +10,7 @@ export interface SnapshotStaging {
   /** Creates an empty file under a temporary name. */
   open(): Task<DiskFile>;
   /** @throws LogError damaged unless it is the snapshot that was offered. */
-  read(offer: SnapshotFile): Task<Uint8Array[]>;
+  read(offer: SnapshotFile, take: (chunk: Uint8Array) => void): Task<void>;
   publish(offer: SnapshotFile): Task<SnapshotFile>;
 }
 
@@ -39,21 +39,20 @@ export class IncomingSnapshot {
 
   /**
    * Syncs and verifies the complete file, then gives it its final name.
-   * @param check throws if the chunks do not form one valid snapshot.
+   * @param reader receives the chunks, and throws if they do not form one valid snapshot.
    */
-  *finish(check: (chunks: readonly Uint8Array[]) => void): Task<readonly Uint8Array[]> {
+  *finish(reader: { add(chunk: Uint8Array): void; checkComplete(): void }): Task<void> {
     yield* wait<void>((done) => this.file?.sync(done));
     this.close();
-    const chunks = yield* this.readBack();
-    check(chunks);
+    yield* this.readBack((chunk) => reader.add(chunk));
+    reader.checkComplete();
     yield* this.staging.publish(this.offer);
-    return chunks;
   }
 
   /** A failed read here does not imply that the log is bad. The snapshot is simply fetched again. */
-  private *readBack(): Task<Uint8Array[]> {
+  private *readBack(take: (chunk: Uint8Array) => void): Task<void> {
     try {
-      return yield* this.staging.read(this.offer);
+      yield* this.staging.read(this.offer, take);
     } catch (cause) {
       if (!(cause instanceof DiskFault)) throw cause;
       throw new LogError("damaged", `the snapshot that was fetched cannot be read: ${cause.message}`, {

@@ -19,6 +19,8 @@ export interface StoreLimits {
   readonly readBytesMax: number;
   /** The distance between positions in the sparse index. */
   readonly indexIntervalBytes: number;
+  /** Bytes of a snapshot that one step of a restore reads and decodes, unless a chunk is larger. Default: 1 MiB. */
+  readonly snapshotReadBytes?: number;
 }
 
 export interface StoreOptions extends StoreLimits {

@@ -29,12 +29,15 @@ function nameOf({ index }: LogEnd): string {
 export class SnapshotFiles {
   private readonly disk: Disk;
   private readonly directory: string;
+  private readonly readBytes: number | undefined;
   /** Ascending. */
   private files: SnapshotFile[] = [];
   /** The names of corrupt snapshots. They stay on disk until a later snapshot makes them obsolete. */
   private readonly corrupt = new Set<string>();
 
-  constructor(disk: Disk, directory: string) {
+  /** @param readBytes the size of one read when a snapshot is restored. */
+  constructor(disk: Disk, directory: string, readBytes?: number) {
+    this.readBytes = readBytes;
     this.disk = disk;
     this.directory = directory;
   }
@@ -87,7 +90,7 @@ export class SnapshotFiles {
   receive(offer: SnapshotFile): IncomingSnapshot {
     return new IncomingSnapshot(offer, {
       open: () => createEmpty(this.disk, this.directory, incomingName),
-      read: (snapshot) => readState(this.disk, `${this.directory}/${incomingName}`, snapshot),
+      read: (snapshot, take) => this.stream(snapshot, take, `${this.directory}/${incomingName}`),
       publish: (snapshot) => this.name(incomingName, snapshot),
     });
   }
@@ -112,8 +115,19 @@ export class SnapshotFiles {
     }
   }
 
-  read(snapshot: SnapshotFile): Task<Uint8Array[]> {
-    return readState(this.disk, this.path(snapshot), snapshot);
+  *read(snapshot: SnapshotFile): Task<Uint8Array[]> {
+    const chunks: Uint8Array[] = [];
+    yield* this.stream(snapshot, (chunk) => chunks.push(chunk));
+    return chunks;
+  }
+
+  /** Passes the chunks to `take` as they are read. */
+  *stream(
+    snapshot: SnapshotFile,
+    take: (chunk: Uint8Array) => void,
+    path: string = this.path(snapshot),
+  ): Task<void> {
+    yield* readState(this.disk, path, snapshot, take, { readBytes: this.readBytes });
   }
 
   *remove(snapshot: SnapshotFile): Task<void> {

@@ -28,7 +28,6 @@ export const stateHeaderBytes = 64;
  * at most 65,536 indexes.
  */
 export const chunkBytesMax: number = mebibyte;
-const readBytes = mebibyte;
 
 /** Retries a call on a full disk for as long as more space can be released. */
 function* retryWhenFull(call: Call<void>, releaseSpace: Call<boolean>): Task<void> {
@@ -97,7 +96,18 @@ export function* readStateHeader(
   return header && { header, bytes };
 }
 
+export interface StateReading {
+  /** The size of one read, unless a chunk is larger. The chunks of one read are delivered in one turn. */
+  readonly readBytes?: number | undefined;
+  /** The offset at which an earlier call stopped. */
+  readonly from?: number;
+  /** Asked after each read. */
+  readonly isEnough?: () => boolean;
+}
+
 /**
+ * Passes a state's chunks to `take` as they are read, so the file is never in memory as a whole.
+ * @returns the offset after the last chunk that was read.
  * @throws LogError damaged if the file holds a different state or has an invalid length. The caller checks
  * the chunks' content.
  */
@@ -105,23 +115,29 @@ export function* readState(
   disk: Disk,
   path: string,
   state: { readonly end: LogEnd; readonly bytes: number },
-): Task<Uint8Array[]> {
+  take: (chunk: Uint8Array) => void,
+  { readBytes = chunkBytesMax, from = stateHeaderBytes, isEnough }: StateReading = {},
+): Task<number> {
   const file = yield* wait<DiskFile>((done) => disk.open(path, "existing", done));
-  const chunks: Uint8Array[] = [];
+  const read = (offset: number, bytes: number) => wait<Uint8Array>((done) => file.read(offset, bytes, done));
+  let at = from;
   try {
-    if (!isHeaderOf(yield* wait<Uint8Array>((done) => file.read(0, stateHeaderBytes, done)), state.end))
+    if (!isHeaderOf(yield* read(0, stateHeaderBytes), state.end))
       throw new LogError("damaged", `${path} is not the expected snapshot`);
-    for (let at = stateHeaderBytes; at < state.bytes; ) {
-      const offset = at;
-      const buffer = yield* wait<Uint8Array>((done) => file.read(offset, readBytes + 4, done));
+    while (at < state.bytes && isEnough?.() !== true) {
+      let buffer = yield* read(at, readBytes + 4);
+      const first = buffer.length > 4 ? getU32(buffer, 0) : 0;
+      if (first > readBytes && first <= chunkBytesMax) buffer = yield* read(at, first + 4);
+      const chunks: Uint8Array[] = [];
       const taken = takeChunks(buffer, chunks);
       if (taken === 0) throw new LogError("damaged", `${path} has no valid chunk at offset ${at}`);
+      for (const chunk of chunks) take(chunk);
       at += taken;
     }
   } finally {
     file.close(() => undefined);
   }
-  return chunks;
+  return at;
 }
 
 /** Whether the bytes are the intact header of the state at `end`. */

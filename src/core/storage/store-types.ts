@@ -22,10 +22,10 @@ export interface StoreEvents {
   /** During recovery, once the directory's identity is checked. @param seed is derived from the directory id. */
   readonly identified?: ((seed: number, done: () => void) => void) | undefined;
   /**
-   * During recovery, before replay: receives the chunks of the latest snapshot. Throws LogError damaged if
-   * they are corrupt.
+   * During recovery, before replay: starts restoring a snapshot. If a step throws LogError damaged, that
+   * restore is abandoned and an older snapshot is tried.
    */
-  readonly restore?: (chunks: readonly Uint8Array[]) => void;
+  readonly restorer?: () => { add(chunk: Uint8Array): void; install(): void };
   /**
    * During recovery: receives each entry known to be committed, in order. Returning false stops the replay.
    */

@@ -15,7 +15,7 @@ import {
 } from "../config/rules.ts";
 import { logRules } from "../config/service-keys.ts";
 
-type LimitName = keyof NodeLimits & string;
+type LimitName = Exclude<keyof NodeLimits, "snapshotReadBytes"> & string;
 
 /** One configuration key: its sources, its allowed values and its description. */
 export interface ConfigKey {

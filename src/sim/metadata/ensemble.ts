@@ -73,7 +73,7 @@ export class SimEnsemble implements EnsembleView {
   copy(keeps: (path: string) => boolean = () => true): SimEnsemble {
     const copy = new SimEnsemble(this.world, this.faults);
     copy.zxid = this.zxid;
-    for (const [path, znode] of this.tree.snapshot())
+    for (const [path, znode] of this.tree.entries())
       if (znode.owner === 0n && keeps(path)) copy.tree.put(path, znode);
     return copy;
   }

@@ -2,6 +2,7 @@ import type { Micros } from "../../core/base/units.ts";
 import { kibibyte, millisecond, second } from "../../core/base/units.ts";
 import type { AuthenticationPolicy } from "../../core/metadata/authentication.ts";
 import { nonceBytes } from "../../core/metadata/digest-md5.ts";
+import { simulatedLimits } from "../log/core-node.ts";
 import type { ClientHost, CreateNode } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { Dice } from "./clients/dice.ts";
@@ -32,6 +33,9 @@ const temperaments: readonly Temperament[] = [
   "idle",
 ];
 const checkInterval: Micros = 250 * millisecond;
+const restoreStepsPerCrash = 32;
+/** Each chunk of a snapshot is then a disk read of its own, and other events come between them. */
+const snapshotReadBytes = 64;
 /** Entries of a log client that is not a metadata server. The last has an unknown version, and must be refused. */
 const foreignEntries = [
   [1],
@@ -82,6 +86,10 @@ export const metadataClients: CreateService = (world): SimService => {
       for (const one of participants) one.expiryCheckIn(span);
     },
     recovering: (serverId) => prober.askStatus(servers[serverId - 1] ?? ""),
+    restoring: (node) => {
+      if (isFinishing || !dice.oneIn(restoreStepsPerCrash)) return;
+      world.at(world.now(), () => world.restart(node, dice.oneIn(2) ? "kill" : "power"));
+    },
   };
 
   const monitors = new Map<string, ServerMonitor>();
@@ -138,6 +146,7 @@ export const metadataClients: CreateService = (world): SimService => {
         about: new Map([["zookeeper.version", serverVersion]]),
         wrapLog: (log) => monitor.wrapLog(log),
       },
+      { ...simulatedLimits, snapshotReadBytes },
     );
     monitor.group = server.group;
     const appendForeign = (): void => {

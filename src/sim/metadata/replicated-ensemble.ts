@@ -60,7 +60,7 @@ export class ReplicatedEnsemble implements EnsembleView {
 
   /** Creates the persistent znodes of `source` in one transaction, which is repeated until it has committed. */
   load(host: SessionHost, source: EnsembleView, done: () => void): void {
-    const creates = [...source.tree.snapshot()]
+    const creates = [...source.tree.entries()]
       .filter(([path]) => this.view(path) === undefined)
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([path, { data }]): MetadataOperation => {
@@ -85,6 +85,7 @@ export class ReplicatedEnsemble implements EnsembleView {
       whyNotAppendable: (body) => state.whyNotAppendable(body),
       snapshot: () => state.snapshot(),
       restore: (chunks) => state.restore(chunks),
+      restorer: () => state.restorer(),
     };
   }
 }

@@ -7,6 +7,7 @@ import { defaultMetadataLimits } from "../../core/metadata/limits.ts";
 import type { MetadataServiceOptions } from "../../core/metadata/service.ts";
 import { MetadataService } from "../../core/metadata/service.ts";
 import type { MetadataState } from "../../core/metadata/state.ts";
+import type { NodeLimits } from "../../core/node/config.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
 import { coreNode } from "../log/core-node.ts";
 import type { MachinePorts, NodeSpec, SimNode } from "../scenario.ts";
@@ -24,6 +25,7 @@ export function metadataServer(
   ports: MachinePorts,
   observe: (state: MetadataState) => Application,
   options: Partial<MetadataServiceOptions> = {},
+  nodeLimits?: NodeLimits,
 ): SimNode & { readonly group: () => LocalGroup | undefined } {
   const { clock, random, wire } = ports;
   const network = new InProcessNetwork(spec.address, clock, ports.network);
@@ -46,7 +48,7 @@ export function metadataServer(
     ...options,
   });
   const application = observe(service.state);
-  const node = coreNode(spec, { ...ports, network }, () => application);
+  const node = coreNode(spec, { ...ports, network }, () => application, nodeLimits);
   return {
     group,
     start: (done) =>

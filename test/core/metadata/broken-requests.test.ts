@@ -34,7 +34,7 @@ function frameOf({
 }
 
 function dump(state: MetadataState): unknown {
-  return [...state.tree.snapshot()].sort(([a], [b]) => (a < b ? -1 : 1));
+  return [...state.tree.entries()].sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
 describe("requests with flipped and missing bytes", () => {

@@ -78,7 +78,7 @@ class Driver {
   dump(state = this.state): Record<string, unknown> {
     const all: Record<string, unknown> = {};
     const paths: string[] = [];
-    for (const [path] of state.tree.snapshot()) if (!path.startsWith("/zookeeper")) paths.push(path);
+    for (const [path] of state.tree.entries()) if (!path.startsWith("/zookeeper")) paths.push(path);
     for (const path of paths.sort()) {
       const znode = state.tree.get(path);
       all[path] = {

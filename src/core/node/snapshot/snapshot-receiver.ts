@@ -4,7 +4,8 @@ import type { Task } from "../../base/task.ts";
 import { runTask } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { second } from "../../base/units.ts";
-import { readSnapshot } from "../../commitlog/log-snapshot.ts";
+import type { Restorer } from "../../commitlog/application.ts";
+import type { LogRestorer } from "../../commitlog/commit-log.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { IncomingSnapshot } from "../../storage/incoming-snapshot.ts";
 import type { LogStore } from "../../storage/log-store.ts";
@@ -22,8 +23,9 @@ export interface SnapshotReceiverOptions {
   failed(error: Error): void;
   /** The entries up to `end` are obsolete. */
   ignoreCorruptionUpTo(end: LogEnd): void;
-  /** The complete snapshot is on disk under its final name. */
-  arrived(snapshot: SnapshotFile, chunks: readonly Uint8Array[]): void;
+  restorer(): LogRestorer;
+  /** The complete snapshot is on disk under its final name, and `restorer` is ready to install it. */
+  arrived(snapshot: SnapshotFile, restorer: Restorer): void;
 }
 
 /** A download that has received nothing for this long gives way to another peer's offer. */
@@ -95,9 +97,11 @@ export class SnapshotReceiver {
   }
 
   private finish({ part, offer }: Download): void {
-    this.run(part.finish(readSnapshot), (chunks) => {
+    // The state is built while the file is read back. Meanwhile the node keeps serving from the current one.
+    const restorer = this.options.restorer();
+    this.run(part.finish(restorer), () => {
       this.download = undefined;
-      if (offer.end.index > this.options.appliedIndex()) this.options.arrived(offer, chunks);
+      if (offer.end.index > this.options.appliedIndex()) this.options.arrived(offer, restorer);
     });
   }
 

@@ -4,7 +4,7 @@ import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import type { Disk } from "../../io/disk.ts";
-import { isFull } from "../../io/disk.ts";
+import { DiskFault, isFull } from "../../io/disk.ts";
 import type { ReadCheckpoint } from "../checkpoint.ts";
 import { Checkpoint } from "../checkpoint.ts";
 import { toFilePosition } from "../format/format.ts";
@@ -28,7 +28,7 @@ import { Replay } from "./replay.ts";
 import { scanLog } from "./scan-log.ts";
 
 /** The callbacks used during recovery. */
-type OpeningEvents = Pick<StoreEvents, "identified" | "replay" | "restore" | "configured" | "progress">;
+type OpeningEvents = Pick<StoreEvents, "identified" | "replay" | "restorer" | "configured" | "progress">;
 
 /**
  * Opens or creates a log directory. Creation writes the identity, the first segment and the meta file, in
@@ -97,11 +97,11 @@ function* readDirectory(
     files.start = { filePosition: toFilePosition(start.position), end: start.previous };
     yield* files.removeTrimmed();
   }
-  const snapshots = new SnapshotFiles(disk, directory);
+  const snapshots = new SnapshotFiles(disk, directory, options.snapshotReadBytes);
   yield* snapshots.open(names);
   const checkpoint = new Checkpoint(files);
   const stored = { files, snapshots, checkpoint, names };
-  const { restored, manifest } = yield* restoreState(stored, meta.record, events.restore);
+  const { restored, manifest } = yield* restoreState(stored, meta.record, events.restorer);
   // Never apply a log that is known to have diverged.
   const replayTo = known.divergedAt === undefined ? committed?.previous : undefined;
   const replay = new Replay(replayTo, events.replay, restored, events.configured);
@@ -142,12 +142,12 @@ interface Stored {
 function* restoreState(
   { files, snapshots, checkpoint, names }: Stored,
   record: MetaRecord,
-  restore: StoreEvents["restore"],
+  restorer: StoreEvents["restorer"],
 ): Task<{ readonly restored: LogEnd; readonly manifest: SegmentManifest | undefined }> {
   const first = files.start.end;
-  if (restore === undefined) return { restored: first, manifest: undefined };
+  if (restorer === undefined) return { restored: first, manifest: undefined };
   const savedCheckpoint = yield* checkpoint.read(names);
-  const restored = yield* restoreLatest(savedCheckpoint, first, snapshots, restore);
+  const restored = yield* restoreLatest(savedCheckpoint, first, snapshots, restorer);
   const isUsable =
     savedCheckpoint !== undefined &&
     record.meta.divergedAt === undefined &&
@@ -160,18 +160,22 @@ function* restoreLatest(
   checkpoint: ReadCheckpoint | undefined,
   first: LogEnd,
   snapshots: SnapshotFiles,
-  restore: NonNullable<StoreEvents["restore"]>,
+  newRestorer: NonNullable<StoreEvents["restorer"]>,
 ): Task<LogEnd> {
   const latest = Math.max(first.index, snapshots.all.at(-1)?.end.index ?? -1);
   const ahead = checkpoint !== undefined && checkpoint.end.index > latest;
   for (const state of [...snapshots.all, ...(ahead ? [checkpoint] : [])].reverse()) {
     if (state.end.index < first.index) break;
-    const isCheckpoint = "chunks" in state;
+    const isCheckpoint = "manifest" in state;
     try {
-      restore(isCheckpoint ? state.chunks : yield* snapshots.read(state));
+      const restorer = newRestorer();
+      const take = (chunk: Uint8Array): void => restorer.add(chunk);
+      yield* isCheckpoint ? state.stream(take) : snapshots.stream(state, take);
+      restorer.install();
       return state.end;
     } catch (error) {
-      // Ignore a checkpoint from a later version.
+      // Ignore a checkpoint that is unreadable or from a later version.
+      if (isCheckpoint && error instanceof DiskFault) continue;
       if (!(error instanceof LogError) || (error.code !== "damaged" && !isCheckpoint)) throw error;
       if (!isCheckpoint) snapshots.markCorrupt(state);
     }

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../../core/base/brand.ts";
 import type { Micros } from "../../../core/base/units.ts";
 import { millisecond } from "../../../core/base/units.ts";
-import type { Application, Command } from "../../../core/commitlog/application.ts";
+import type { Application, Command, Restorer } from "../../../core/commitlog/application.ts";
 import { noOutcome } from "../../../core/commitlog/application.ts";
 import type { Clock } from "../../../core/io/clock.ts";
 import type { AcceptedEvents, WireConnection, WireNetwork } from "../../../core/io/wire.ts";
@@ -19,6 +19,7 @@ import { initialState } from "../model/state.ts";
 import type { ClientProfile } from "./connection-monitor.ts";
 import { ConnectionMonitor } from "./connection-monitor.ts";
 import type { MetadataHistory } from "./history.ts";
+import { inSmallChunks } from "./small-chunks.ts";
 import { stateDifference } from "./state-difference.ts";
 import type { Fail } from "./violations.ts";
 
@@ -31,6 +32,8 @@ export interface Cues {
   expiryCheckIn(span: Micros): void;
   /** The server knows a leader, but does not count towards the quorum. */
   recovering(serverId: number): void;
+  /** The server is between two steps of restoring a snapshot. */
+  restoring(node: NodeId): void;
 }
 
 export interface ServerMonitorOptions {
@@ -301,21 +304,33 @@ export class ServerMonitor implements ServerView {
     return {
       apply: (command) => this.apply(machine, command),
       whyNotAppendable: (body) => machine.whyNotAppendable(body),
-      snapshot: () => machine.snapshot(),
-      restore: (chunks) => {
-        this.closeAll("a snapshot has replaced the state");
-        this.turn(undefined, () => machine.restore(chunks));
-        const state = this.history.stateAt(machine.index);
-        if (state === undefined)
-          this.fail(
-            "metadata-snapshots",
-            [],
-            `${this.node} restored a snapshot at ${machine.index}, which is not an entry`,
-          );
-        this.state = state ?? this.state;
-        this.compare();
+      snapshot: () => inSmallChunks(machine.snapshot()),
+      restore: () => this.fail("metadata-snapshots", [], `${this.node} restores a snapshot in one step`),
+      restorer: () => {
+        const restorer = machine.restorer();
+        return {
+          add: (chunk) => {
+            restorer.add(chunk);
+            // Clients still read the state, and entries are still applied to it.
+            this.compare([]);
+            this.options.cues.restoring(this.node);
+          },
+          install: () => this.install(machine, restorer),
+        };
       },
     };
+  }
+
+  private install(machine: MetadataState, restorer: Restorer): void {
+    this.closeAll("a snapshot has replaced the state");
+    this.turn(undefined, () => restorer.install());
+    const state = this.history.stateAt(machine.index);
+    const fail = (text: string): void =>
+      this.fail("metadata-snapshots", [], `${this.node} restored a snapshot at ${machine.index}, ${text}`);
+    if (state === undefined) fail("which is not an entry");
+    else if (state.index < this.state.index) fail(`although it had applied entry ${this.state.index}`);
+    this.state = state ?? this.state;
+    this.compare();
   }
 
   private apply(machine: MetadataState, command: Command): Uint8Array {

@@ -75,6 +75,9 @@ export class SnapshotChecker {
     if (restores(new MetadataState(), cut)) return fail("can be restored although it is truncated");
     // Half of the time the snapshot replaces a later state.
     if (this.draw(2) === 0) this.replica = new MetadataState();
+    const { size } = this.replica.tree;
+    this.replica.restorer().add(chunks[0] ?? last);
+    if (this.replica.tree.size !== size) return fail("changes the state before it is installed");
     if (!restores(this.replica, chunks)) return fail("cannot be restored");
     const { tree, index } = this.replica;
     if (index !== model.index) return fail(`has the index ${index}`);

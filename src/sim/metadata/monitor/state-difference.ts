@@ -76,7 +76,10 @@ export function stateDifference(
 function totalsDifference({ tree }: MetadataState, { znodes }: ModelState): string | undefined {
   const { ephemerals, bytes, expirable } = totalsOf(znodes);
   const owners = new Set([...znodes.values()].map(({ owner }) => owner).filter((owner) => owner !== 0n));
+  const acls = new Set([...znodes.values()].map(({ acl }) => acl.map(aclEntryText).join()));
   return (
+    unless("the number of distinct ACLs", tree.aclCount, acls.size) ??
+    unless("the number of znodes below the root", tree.descendantCount("/"), znodes.size - 1) ??
     unless("the number of ephemeral znodes", tree.ephemeralCount, ephemerals) ??
     unless("the number of their owners", [...tree.owners()].length, owners.size) ??
     unless("the number of containers and TTL znodes", tree.expirable.size, expirable) ??
