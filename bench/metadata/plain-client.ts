@@ -17,6 +17,7 @@ export interface PlainClientOptions {
   readonly timeOut: number;
   /** The session to resume. By default a new session is opened. */
   readonly session?: Pick<ConnectResponse, "sessionId" | "passwd"> | undefined;
+  readonly lastZxidSeen?: bigint;
   readonly onEvent?: (event: WatcherEvent) => void;
 }
 
@@ -58,9 +59,9 @@ export class PlainClient {
     const answer = new Promise<ByteReader | undefined>((resolve) => {
       client.onHandshake = resolve;
     });
-    const { timeOut, session = newSession } = options;
+    const { timeOut, session = newSession, lastZxidSeen = 0n } = options;
     const { sessionId, passwd } = session;
-    connectRequest.put(client.w, { protocolVersion: 0, lastZxidSeen: 0n, timeOut, sessionId, passwd });
+    connectRequest.put(client.w, { protocolVersion: 0, lastZxidSeen, timeOut, sessionId, passwd });
     client.send();
     const frame = await answer;
     if (frame === undefined)
@@ -75,6 +76,15 @@ export class PlainClient {
     put(this.w);
     this.waiting.push(onReply);
     this.send();
+  }
+
+  /** Like `request`, but rejects if the connection closes first. */
+  call(type: number, put: (w: ByteWriter) => void): Promise<Reply> {
+    return new Promise((resolve, reject) =>
+      this.request(type, put, (reply) =>
+        reply ? resolve(reply) : reject(new Error("the connection closed")),
+      ),
+    );
   }
 
   /** Coalesces the frames of one event loop turn into one write. */

@@ -1,12 +1,14 @@
 import * as fs from "node:fs";
 import * as net from "node:net";
 import * as path from "node:path";
-import { fileURLToPath } from "node:url";
 import { freePorts } from "../support/free-ports.ts";
 import { classPathOf, missingJava } from "../support/java.ts";
 import { Children, retry } from "../support/processes.ts";
+import { cacheDirectory, compiledProgram, projectRoot } from "../support/project.ts";
 
-const program = fileURLToPath(new URL("../../cli/dlog.js", import.meta.url));
+const program = compiledProgram("dlog");
+
+const startMsMax = 180_000;
 
 /** A ZooKeeper-compatible server that reads a ZooKeeper configuration file. */
 export interface MetadataSystem {
@@ -38,19 +40,43 @@ export const apacheZookeeper: MetadataSystem = {
   missing: missingJava,
 };
 
+/** The class path of a release of Apache ZooKeeper. Maven downloads it on first use. */
+export function apacheClassPath(version: string): Promise<string> {
+  const pom = fs.readFileSync(path.join(projectRoot, "bench/peers/zookeeper/pom.xml"), "utf8");
+  const directory = path.join(cacheDirectory, "java", `zookeeper-${version}`);
+  fs.mkdirSync(directory, { recursive: true });
+  const release = /(?<=<artifactId>zookeeper<\/artifactId>\s*<version>)3[\d.]+/;
+  fs.writeFileSync(path.join(directory, "pom.xml"), pom.replace(release, version));
+  return classPathOf(directory);
+}
+
+/** A release of Apache ZooKeeper, with options for its JVM. */
+export function apacheRelease(version: string, jvm: readonly string[]): MetadataSystem {
+  const main = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
+  const args = async (): Promise<string[]> => [...jvm, "-cp", await apacheClassPath(version), main];
+  return { ...apacheZookeeper, name: `Apache ZooKeeper ${version}`, args };
+}
+
 export interface RunningSystem {
   readonly name: string;
   /** The leader's client port. */
   readonly port: number;
+  /** The leader's data directory. */
+  readonly dataDir: string;
   /** Its processes, the leader first. */
   readonly pids: readonly number[];
   stop(): Promise<void>;
 }
 
+/**
+ * Server N has its data in `directory/N`, which may exist.
+ * @param more further lines of each configuration file.
+ */
 export async function startSystem(
   { name, program: file, args }: MetadataSystem,
   directory: string,
   servers: number,
+  more: readonly string[] = [],
 ): Promise<RunningSystem> {
   const children = new Children();
   const ports = await freePorts(3 * servers);
@@ -68,15 +94,19 @@ export async function startSystem(
     const times = ["tickTime=2000", "initLimit=10", "syncLimit=5"];
     // The default: a write is on the disk before it is acknowledged.
     const rest = ["forceSync=yes", "admin.enableServer=false", "4lw.commands.whitelist=srvr"];
-    fs.writeFileSync(config, [...own, ...times, ...rest, ...(servers > 1 ? peers : []), ""].join("\n"));
+    fs.writeFileSync(
+      config,
+      [...own, ...times, ...rest, ...more, ...(servers > 1 ? peers : []), ""].join("\n"),
+    );
     children.start(file, [...(await args()), config], "ignore");
   }
   const stop = (): Promise<void> => children.stop();
   try {
-    const leader = await retry(name, () => leaderOf(clientPorts), 60_000);
+    const leader = await retry(name, () => leaderOf(clientPorts), startMsMax);
     const { pids } = children;
     const followers = pids.filter((_, at) => at !== leader);
-    return { name, port: clientPorts[leader] ?? 0, pids: [pids[leader] ?? 0, ...followers], stop };
+    const dataDir = path.join(directory, `${leader + 1}`);
+    return { name, dataDir, port: clientPorts[leader] ?? 0, pids: [pids[leader] ?? 0, ...followers], stop };
   } catch (error) {
     await stop();
     throw error;

@@ -100,6 +100,13 @@ const commands: readonly Command[] = [
     syntax: async () => (await import("./recover/recover.ts")).recoverProgram(),
   },
   {
+    name: "import",
+    section: operate,
+    summary: "create metadata servers from the data of Apache ZooKeeper",
+    load: async () => (await import("./import/import.ts")).importCommand,
+    syntax: async () => (await import("./import/import.ts")).importProgram(),
+  },
+  {
     name: "completion",
     section: operate,
     summary: "print a completion script for bash, zsh or fish",

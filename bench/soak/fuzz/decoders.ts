@@ -5,10 +5,11 @@ import type { Decoder } from "./decoder.ts";
 import { frameDecoders } from "./frame-decoders.ts";
 import { storageDecoders } from "./storage-decoders.ts";
 import { textDecoders } from "./text-decoders.ts";
+import { zookeeperDecoders } from "./zookeeper-decoders.ts";
 
 /** Every decoder of external input. */
 export function allDecoders(folder: string): readonly Decoder[] {
-  return [...storageDecoders, ...frameDecoders, ...textDecoders(folder)];
+  return [...storageDecoders, ...frameDecoders, ...textDecoders(folder), ...zookeeperDecoders];
 }
 
 /** A folder for the files that decoders read, on a memory file system if one exists. */

@@ -21,10 +21,13 @@ export function setsHardQuota(type: number, frame: Uint8Array): boolean {
   return hasHardLimit(readWrite(type, new ByteReader(frame, recordAt), true));
 }
 
-/** The data is `count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=3`, where -1 is no limit. */
 function hasHardLimit(write: Write): boolean {
   if (write.op === "multi") return write.parts.some(hasHardLimit);
-  if (!("data" in write) || write.data === null || write.path === null) return false;
-  if (!write.path.startsWith(quotaRoot) || !write.path.endsWith("/zookeeper_limits")) return false;
-  return /(?:byte|count)HardLimit=\d/.test(new TextDecoder().decode(write.data));
+  return "data" in write && write.path !== null && setsHardLimit(write.path, write.data);
+}
+
+/** The data is `count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=3`, where -1 is no limit. */
+export function setsHardLimit(path: string, data: Uint8Array | null): boolean {
+  if (data === null || !path.startsWith(quotaRoot) || !path.endsWith("/zookeeper_limits")) return false;
+  return /(?:byte|count)HardLimit=\d/.test(new TextDecoder().decode(data));
 }

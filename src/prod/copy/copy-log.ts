@@ -1,23 +1,17 @@
 import { randomBytes } from "node:crypto";
-import type { Entry, EntryContent, LogEnd } from "../../core/base/entry.ts";
-import { encodeEntries, endOf } from "../../core/base/entry.ts";
+import type { EntryContent } from "../../core/base/entry.ts";
+import { encodeEntries } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
-import { mebibyte } from "../../core/base/units.ts";
 import type { GroupState } from "../../core/commitlog/log-snapshot.ts";
 import { readSnapshot } from "../../core/commitlog/log-snapshot.ts";
 import type { Member } from "../../core/raft/members.ts";
 import { membersOf } from "../../core/raft/members.ts";
 import type { Identity } from "../../core/storage/format/identity.ts";
-import type { LogStore } from "../../core/storage/log-store.ts";
-import { defaultStoreLimits } from "../../core/storage/options.ts";
-import type { Opened } from "../../core/storage/recovery/open-store.ts";
-import { openStore } from "../../core/storage/recovery/open-store.ts";
 import type { SnapshotFile } from "../../core/storage/snapshot-files.ts";
-import { promised, promisedTask } from "../base/promised.ts";
-import { Turns } from "../base/turn.ts";
-import { FileDisk } from "../ports/disk.ts";
+import { promisedTask } from "../base/promised.ts";
+import { LogBuilder } from "./log-builder.ts";
 import type { ReadableLog } from "./open-to-read.ts";
-import { faultOf, readEntries } from "./open-to-read.ts";
+import { readEntries } from "./open-to-read.ts";
 
 /** The destination of a copy: a new directory, written record by record. */
 export interface CopyTarget {
@@ -73,65 +67,12 @@ export async function snapshotBefore({
  * @throws LogError damaged, disk-full, disk-error.
  */
 export async function copyLog(log: ReadableLog, target: CopyTarget): Promise<void> {
-  const copy = new Copy(target);
-  try {
-    await copy.open(log);
-    await copy.write(log);
-  } catch (error) {
-    throw faultOf(target.root, error as Error);
-  } finally {
-    await copy.close();
-  }
-}
-
-class Copy {
-  private readonly target: CopyTarget;
-  private store: LogStore | undefined;
-  private synced = -1;
-  private failure: Error | undefined;
-  /** Re-evaluates the condition that `until` is waiting for. */
-  private changed: () => void = () => undefined;
-
-  constructor(target: CopyTarget) {
-    this.target = target;
-  }
-
-  async open({ identity, recovered }: ReadableLog): Promise<void> {
-    const { root, name, small } = this.target;
-    const disk = new FileDisk(root, new Turns());
-    await promised<void>((done) => disk.makeDirectory("", done));
-    const fresh: Identity = {
-      ...identity,
-      ...this.target.identity,
-      directoryId: randomBytes(8).toString("hex"),
-      cluster: "",
-      stage: "empty",
-    };
-    const events = {
-      synced: (index: number): void => {
-        this.synced = index;
-        this.changed();
-      },
-      saved: (): void => this.changed(),
-      failed: (error: Error): void => this.fail(error),
-      // Fail now, because an append would wait until space is freed.
-      spaceChanged: (): void => {
-        if (this.store?.preallocator.full === true)
-          this.fail(new LogError("disk-full", `the disk of ${root} has no space for the copy`));
-      },
-    };
-    const bytes = recovered.end.pos - recovered.start.pos;
-    const sizes = small ? smallLimits(bytes) : defaultStoreLimits;
-    const { group, node } = fresh;
-    const options = { ...sizes, directory: name, group, node };
-    const { store } = await promised<Opened>((done) => openStore(disk, options, () => fresh, events, done));
-    this.store = store;
-  }
-
-  async write(log: ReadableLog): Promise<void> {
-    const { last, identity, ending } = this.target;
-    const store = this.store as LogStore;
-    const { start } = log.recovered;
+  const { root, name, small, last, identity, ending } = target;
+  const { start, end: logEnd } = log.recovered;
+  const directoryId = randomBytes(8).toString("hex");
+  const fresh = { ...log.identity, ...identity, directoryId };
+  const smallFor = small ? logEnd.pos - start.pos : undefined;
+  await LogBuilder.build({ root, name, identity: fresh, smallFor }, async (copy) => {
     const before = await snapshotBefore(log);
     if (before !== undefined) {
       const { snapshot, chunks } = before;
@@ -140,63 +81,16 @@ class Copy {
         const text = `the log cannot end at ${last}: its earliest usable snapshot is at entry ${first}`;
         throw new LogError("damaged", text, { retry: "never" });
       }
-      const ready = (done: (error: undefined, value: undefined) => void): void => done(undefined, undefined);
-      await promisedTask(store.snapshots.write(snapshot, chunks.values(), ready));
-      store.replace(start);
+      await copy.startAfter(start, snapshot, chunks.values());
     }
     let end = start;
     let members = before?.state.members?.members;
     for await (const entries of readEntries(log, start.index + 1, last)) {
       for (const entry of entries) members = membersOf(entry) ?? members;
-      end = await this.append(entries);
+      end = await copy.append(entries);
     }
-    const contents = ending?.({ incarnation: store.identity.directoryId, members }) ?? [];
-    if (contents.length > 0) end = await this.append(encodeEntries(end, end.term + 1, contents));
-    const { committed = end.index } = this.target;
-    const { term } = end;
-    store.committed(committed);
-    store.saveMeta({ term, votedFor: "", peers: [] });
-    await this.until(() => store.meta.record.meta.term >= term);
-    // Until this write, the copy counts as an empty directory.
-    const whole = { ...store.identity, ...identity };
-    await promised<void>((done) => store.saveIdentity(whole, done));
-  }
-
-  /** @returns the log's end, once it is durable. */
-  private async append(entries: readonly Entry[]): Promise<LogEnd> {
-    const end = endOf(entries[entries.length - 1] as Entry);
-    this.store?.append(entries);
-    await this.until(() => this.synced >= end.index);
-    return end;
-  }
-
-  private until(condition: () => boolean): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.changed = (): void => {
-        if (this.failure !== undefined) reject(this.failure);
-        else if (condition()) resolve();
-      };
-      this.changed();
-    });
-  }
-
-  private fail(error: Error): void {
-    this.failure ??= error;
-    this.changed();
-  }
-
-  async close(): Promise<void> {
-    const { store } = this;
-    if (store !== undefined) await new Promise<void>((resolve) => store.close(resolve));
-  }
-}
-
-/**
- * Small segments for a log that will not be appended to: the last segment and the preallocated one are mostly
- * zeros.
- */
-function smallLimits(bytes: number): typeof defaultStoreLimits {
-  let segmentBytes = mebibyte;
-  while (segmentBytes < defaultStoreLimits.segmentBytes && segmentBytes < bytes) segmentBytes *= 2;
-  return { ...defaultStoreLimits, segmentBytes, reserveBytes: 0 };
+    const contents = ending?.({ incarnation: directoryId, members }) ?? [];
+    if (contents.length > 0) end = await copy.append(encodeEntries(end, end.term + 1, contents));
+    await copy.finish({ committed: target.committed ?? end.index, term: end.term }, identity);
+  });
 }

@@ -1,12 +1,19 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
+import type { GroupId } from "../../core/base/brand.ts";
+import { groupId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { namesIn } from "../base/read-file.ts";
 
 /** Our files, within dataLogDir. */
 export const ownDirectory = "quorumlog";
+/** The Raft group of the servers, and its log within `ownDirectory`. */
+export const metadataGroup: GroupId = groupId("metadata");
+export const logDirectory = "metadata";
+/** What `quorumlog import zookeeper` is writing, or left behind when it was killed. */
+export const unfinishedImport = "import.unfinished";
 /** Apache ZooKeeper's files. */
-const apacheDirectory = "version-2";
+export const apacheDirectory = "version-2";
 const apacheFile = /^(snapshot|log)\.[0-9a-f]+(\.\w+)?$/;
 
 /**
@@ -21,6 +28,7 @@ export function refuseUnaccountedData({
   readonly dataLogDir: string;
 }): void {
   const hasOwn = namesIn(path.join(dataLogDir, ownDirectory)).length > 0;
+  const fromLog = dataLogDir === dataDir ? "" : ` --from-log ${dataLogDir}`;
   for (const directory of [dataDir, dataLogDir]) {
     const inner = path.join(directory, apacheDirectory);
     const isApaches = (at: string): boolean => namesIn(at).some((name) => apacheFile.test(name));
@@ -28,7 +36,23 @@ export function refuseUnaccountedData({
     if (found !== undefined)
       throw refusal(
         `${found} has data of Apache ZooKeeper, which this server does not read`,
-        "Set a different dataDir, or move those files away if they are obsolete",
+        `To keep that data, run "quorumlog import zookeeper --from ${dataDir}${fromLog} --to NEW_DIRECTORY". ` +
+          "Then set dataDir to the new directory",
+      );
+    const unfinished = path.join(directory, unfinishedImport);
+    if (!hasOwn && fs.existsSync(unfinished))
+      throw refusal(
+        `${unfinished} is from an import that has not finished`,
+        'Run "quorumlog import zookeeper" again',
+      );
+    const forEnsemble = namesIn(directory).find(
+      (name) =>
+        fs.existsSync(path.join(directory, name, ownDirectory, logDirectory)) && /^server\.\d+$/.test(name),
+    );
+    if (!hasOwn && forEnsemble !== undefined)
+      throw refusal(
+        `${directory} holds imported directories such as ${forEnsemble}`,
+        "Set dataDir to the one for this server",
       );
   }
   const former = path.join(dataDir, ownDirectory);

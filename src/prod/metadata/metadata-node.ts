@@ -3,7 +3,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import type { Logger } from "pino";
 import type { NodeId } from "../../core/base/brand.ts";
-import { groupId, nodeId } from "../../core/base/brand.ts";
+import { nodeId } from "../../core/base/brand.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { MetadataLimits } from "../../core/metadata/limits.ts";
 import { defaultMetadataLimits, keptLog } from "../../core/metadata/limits.ts";
@@ -16,11 +16,15 @@ import { LogRateLimiter } from "../service/logging.ts";
 import { peersOnly } from "../service/peers-only.ts";
 import { RaftNode } from "../service/raft-node.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
-import { ownDirectory, refuseUnaccountedData } from "./data-directory.ts";
+import {
+  metadataGroup as group,
+  logDirectory,
+  ownDirectory,
+  refuseUnaccountedData,
+} from "./data-directory.ts";
 import { defineMetadataMetrics } from "./metadata-metrics.ts";
 import type { ZookeeperConfig } from "./zookeeper-config.ts";
 
-const group = groupId("metadata");
 /** The placeholder address of a standalone node, which does not listen for peers. */
 const standaloneAddress = "127.0.0.1:0";
 const refusalLogMs = 1_000;
@@ -85,7 +89,7 @@ export class MetadataNode {
     });
     const application = this.service.state;
     const keeping = keptLog;
-    const groups = [{ group, peers, directory: "metadata", forceBootstrap: false, application, keeping }];
+    const groups = [{ group, peers, directory: logDirectory, forceBootstrap: false, application, keeping }];
     const nodeConfig = {
       self,
       processId: process.pid,

@@ -8,7 +8,13 @@ const own = "quorumlog/metadata/identity";
 
 describe("a metadata server's directories", () => {
   const cases: [string, string[], RegExp | undefined][] = [
-    ["Apache's snapshot", ["data/version-2/snapshot.0"], /Apache ZooKeeper/],
+    [
+      "Apache's snapshot",
+      ["data/version-2/snapshot.0"],
+      /"quorumlog import zookeeper --from \S+data --from-log \S+log --to/,
+    ],
+    ["an import that was killed", ["data/import.unfinished/myid"], /has not finished/],
+    ["the whole import of an ensemble", [`data/server.2/${own}`], /the one for this server/],
     ["Apache's log", ["log/version-2/log.100000001"], /Apache ZooKeeper/],
     ["Apache's own subdirectory as dataDir", ["data/snapshot.1f.gz"], /Apache ZooKeeper/],
     ["Apache's data beside ours", [`log/${own}`, "data/version-2/snapshot.2a"], /Apache ZooKeeper/],

@@ -1,0 +1,128 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { LogError } from "../../../core/base/errors.ts";
+import { parseLog } from "../../../core/metadata/import/apache-log.ts";
+import { parseSnapshot } from "../../../core/metadata/import/apache-snapshot.ts";
+import { digestsOf } from "../../../core/metadata/import/apache-znode.ts";
+import { corrupt } from "../../../core/metadata/import/input.ts";
+import { Replay } from "../../../core/metadata/import/replay.ts";
+import { epochOf, startOfEpoch, zxidText } from "../../../core/metadata/import/zxid.ts";
+import type { State } from "../../../core/metadata/snapshot.ts";
+import type { ApacheFile, ApacheFiles } from "./apache-files.ts";
+import type { Progress } from "./parse-file.ts";
+import { parseFile } from "./parse-file.ts";
+
+export interface ReadOptions {
+  /** The transaction logs may be missing. */
+  readonly snapshotOnly: boolean;
+  /** A digest that differs is only a warning. */
+  readonly ignoreDigest: boolean;
+  readonly progress: Progress;
+}
+
+/** The state of a server of Apache ZooKeeper, and where it came from. */
+export interface ApacheState {
+  readonly state: State;
+  readonly snapshot: string;
+  /** The transactions after the snapshot. */
+  readonly transactions: number;
+  readonly lastZxid: number;
+  /** The comparison with the digest that ZooKeeper recorded. */
+  readonly digest: "matches" | "differs" | "absent";
+  readonly warnings: readonly string[];
+}
+
+const znodesPerTurn = 10_000;
+
+/** @throws LogError damaged unless the files hold the server's whole state; bad-configuration. */
+export async function readApacheState(files: ApacheFiles, options: ReadOptions): Promise<ApacheState> {
+  const { snapshotOnly, ignoreDigest, progress } = options;
+  const warnings: string[] = [];
+  if (files.logs.length === 0 && !snapshotOnly)
+    throw new LogError(
+      "bad-configuration",
+      "there is no transaction log, so the changes after the last snapshot would be lost. " +
+        "Set --from-log to the dataLogDir in zoo.cfg, or use --snapshot-only if there are no logs",
+    );
+  const { replay, snapshot } = await loadSnapshot(files.snapshots, warnings, progress);
+  const logEnd = await replayLogs(files.logs, replay, warnings, progress);
+  const newest = (files.snapshots.at(-1) as ApacheFile).zxid;
+  const ends = `the log ends at ${zxidText(logEnd)}, but there is a snapshot at ${zxidText(newest)}`;
+  if (replay.zxid < newest && newest !== startOfEpoch(epochOf(newest)))
+    throw corrupt(`${ends}, which is invalid`);
+  // A follower that was sent a snapshot has no log for it. A standalone server always has.
+  if (logEnd < snapshot.zxid && files.epoch === undefined && !snapshotOnly)
+    throw corrupt(`${ends}. Check --from-log, or use --snapshot-only if there are no later logs`);
+  replay.checkComplete();
+  const digest = await compareDigest(replay, progress);
+  if (digest === "differs") {
+    const text = `the tree at ${zxidText(replay.zxid)} does not match the digest that ZooKeeper recorded`;
+    if (!ignoreDigest)
+      throw corrupt(
+        `${text}, so a file is missing or foreign. If ZooKeeper reported digest mismatches itself, use --ignore-digest`,
+      );
+    warnings.push(text);
+  }
+  const { transactions, zxid: lastZxid } = replay;
+  const state = replay.finish(Math.max(files.epoch ?? 0, epochOf(newest)));
+  return { state, snapshot: snapshot.path, transactions, lastZxid, digest, warnings };
+}
+
+/** Loads the newest valid snapshot. A server that was killed may have left an incomplete one. */
+async function loadSnapshot(
+  snapshots: readonly ApacheFile[],
+  warnings: string[],
+  progress: Progress,
+): Promise<{ readonly replay: Replay; readonly snapshot: ApacheFile }> {
+  const problems: string[] = [];
+  for (const snapshot of snapshots.toReversed()) {
+    try {
+      const replay = new Replay(await parseFile(snapshot, parseSnapshot(), progress), snapshot.zxid);
+      warnings.push(
+        ...problems.map((problem) => `${problem}; an older snapshot and the log were used instead`),
+      );
+      return { replay, snapshot };
+    } catch (error) {
+      if (!(error instanceof LogError) || error.code !== "damaged") throw error;
+      problems.push(error.message);
+    }
+  }
+  throw corrupt(`no snapshot is valid: ${problems.join("; ")}`);
+}
+
+/** @returns the last zxid in the logs that were read; 0 if they have none. */
+async function replayLogs(
+  logs: readonly ApacheFile[],
+  replay: Replay,
+  warnings: string[],
+  progress: Progress,
+): Promise<number> {
+  const first = logs.findLastIndex(({ zxid }) => zxid <= replay.zxid + 1);
+  let last = 0;
+  for (const log of logs.slice(Math.max(first, 0))) {
+    // Even an empty file proves that the transactions before its name exist.
+    replay.checkNoGapBefore(log.zxid);
+    last = Math.max(last, log.zxid - 1);
+    const parser = parseLog((transaction) => {
+      replay.apply(transaction);
+      last = Math.max(last, transaction.zxid);
+    });
+    const tornAt = await parseFile(log, parser, progress);
+    if (tornAt !== undefined)
+      warnings.push(
+        `${log.path} ends with an incomplete record at offset ${tornAt}, as after a crash. It was ignored`,
+      );
+  }
+  return last;
+}
+
+async function compareDigest({ tree, digest }: Replay, progress: Progress): Promise<ApacheState["digest"]> {
+  if (digest === undefined) return "absent";
+  const digests = digestsOf(tree);
+  for (let done = 0; ; done++) {
+    const step = digests.next();
+    if (step.done === true) return step.value.includes(digest) ? "matches" : "differs";
+    if (done % znodesPerTurn !== 0) continue;
+    progress("verifying the digest", done, tree.size);
+    await nextTurn();
+  }
+}

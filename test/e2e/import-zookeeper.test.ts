@@ -1,0 +1,69 @@
+import * as fs from "node:fs";
+import * as path from "node:path";
+import { expect } from "chai";
+import { operations } from "#core/metadata/codes";
+import { setDataRequest } from "#core/metadata/records";
+import { projectRoot } from "../support/sources.ts";
+import { Ensemble } from "./support/ensemble.ts";
+import { quorumlog } from "./support/run.ts";
+import { connectAsSuper, readAllZnodes, superLine } from "./support/znodes.ts";
+
+/** The files of a server of ZooKeeper 3.9.3, and what its last client saw. */
+const source = path.join(projectRoot, "test/golden/zookeeper-files");
+const seen = JSON.parse(fs.readFileSync(path.join(source, "client.json"), "utf8"));
+const session = { sessionId: BigInt(seen.session), passwd: Buffer.from(seen.password, "hex") };
+
+describe("e2e: quorumlog import zookeeper", function () {
+  this.timeout(120_000);
+  let ensemble: Ensemble;
+  before(async () => {
+    ensemble = await Ensemble.create(3, [superLine]);
+  });
+  after(() => ensemble.dispose());
+
+  it("creates an ensemble that serves with a majority, keeps sessions, and refills a lost disk", async () => {
+    const to = path.join(ensemble.root, "imported");
+    // What a killed import leaves behind.
+    fs.mkdirSync(path.join(to, "import.unfinished/server.1/quorumlog/metadata"), { recursive: true });
+    const run = await quorumlog(["import", "zookeeper", "--from", source, "--to", to, "--servers", "3,1,2"]);
+    expect(run.code, run.stderr).to.equal(0);
+    expect(run.stdout.toString()).to.match(/digest +matches/);
+    expect(fs.readdirSync(to)).to.deep.equal(["server.1", "server.2", "server.3"]);
+    const [first, second, third] = ensemble.servers;
+    for (const { id } of [first, second]) {
+      const dataDir = path.join(ensemble.root, `data${id}`);
+      fs.rmSync(dataDir, { recursive: true });
+      fs.renameSync(path.join(to, `server.${id}`), dataDir);
+    }
+    await Promise.all([first, second].map((server) => ensemble.start(server)));
+    const resumed = await connectAsSuper(second.port, { session, lastZxidSeen: BigInt(seen.zxid) });
+    expect(resumed.session.sessionId).to.equal(session.sessionId);
+    expect(await readAllZnodes(resumed.client)).to.deep.equal(seen.znodes);
+    const { zxid } = await resumed.client.call(operations.setData, (w) =>
+      setDataRequest.put(w, { path: "/", data: null, version: -1 }),
+    );
+    expect(zxid).to.equal(BigInt(seen.zxid) + 1n);
+    const expected = await readAllZnodes(resumed.client);
+
+    await ensemble.start(third);
+    const { client } = await connectAsSuper(third.port);
+    expect(await readAllZnodes(client)).to.deep.equal(expected);
+  });
+
+  it("reports invalid arguments and a missing source", async () => {
+    for (const args of [[], ["--to", ""], ["--to", "x", "--servers", "1,1"], ["--to", "x", "--servers", "0"]])
+      expect(
+        (await quorumlog(["import", "zookeeper", "--from", source, ...args])).code,
+        args.join(),
+      ).to.equal(64);
+    const run = await quorumlog([
+      "import",
+      "zookeeper",
+      "--from",
+      path.join(ensemble.root, "none"),
+      "--dry-run",
+      "--json",
+    ]);
+    expect([run.code, JSON.parse(run.stderr).error.code]).to.deep.equal([78, "bad-configuration"]);
+  });
+});
