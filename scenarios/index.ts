@@ -12,6 +12,7 @@ import { idle } from "./idle.ts";
 import { killLeader } from "./kill-leader.ts";
 import { ledger } from "./ledger.ts";
 import { ledgerCorruption } from "./ledger-corruption.ts";
+import { ledgerDecommission } from "./ledger-decommission.ts";
 import { ledgerDiskFull } from "./ledger-disk-full.ts";
 import { ledgerFailover } from "./ledger-failover.ts";
 import { ledgerLostDisk } from "./ledger-lost-disk.ts";
@@ -70,6 +71,7 @@ export const scenarios: readonly Scenario[] = [
   ledgerPartition,
   ledgerLostDisk,
   ledgerOutage,
+  ledgerDecommission,
   ledgerRestore,
   streamOperations,
   streamFailover,

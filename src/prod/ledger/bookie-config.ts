@@ -1,4 +1,5 @@
 import * as os from "node:os";
+import { isBookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { joinAddress } from "../base/address.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
 import { checkExposure } from "../config/exposure.ts";
@@ -7,15 +8,7 @@ import type { Machine } from "../config/machine.ts";
 import { thisMachine } from "../config/machine.ts";
 import type { ConfigReader } from "../config/reader.ts";
 import type { Rules, ValuesOf } from "../config/rules.ts";
-import {
-  anyText,
-  hostName,
-  oneDirectory,
-  serverList,
-  textThat,
-  trueOrFalse,
-  wholeNumber,
-} from "../config/rules.ts";
+import { hostName, oneDirectory, serverList, textThat, trueOrFalse, wholeNumber } from "../config/rules.ts";
 import { logRules } from "../config/service-keys.ts";
 import { bookieDirectories } from "./bookie-directories.ts";
 
@@ -30,6 +23,8 @@ export interface BookieSettings extends MetadataLocation {
   readonly zkTimeoutMs: number;
   /** Where a release that ignored `metadataServiceUri` may have registered this bookie, and the cluster id in its cookie. */
   readonly formerMetadata?: (MetadataLocation & { readonly instanceId: string }) | undefined;
+  /** The name of the bookie in the metadata: `bookieId`, or its advertised address. */
+  readonly id: string;
   readonly host: string;
   readonly port: number;
   readonly advertised: string;
@@ -47,6 +42,10 @@ export interface BookieSettings extends MetadataLocation {
   readonly repairs: boolean;
   /** A bookie that is down for longer is considered lost. */
   readonly lostAfterSeconds: number;
+  /** How long an idle writer has to replace a lost bookie before its ledger is closed. */
+  readonly openLedgerGraceMs: number;
+  /** The interval between audits of all ledgers, including those that were verified before. 0 disables them. */
+  readonly fullAuditSeconds: number;
   readonly logLevel: string;
   readonly warnings: readonly string[];
 }
@@ -71,7 +70,7 @@ const rules = {
   zkTimeout: wholeNumber(100, 600_000, 10_000),
   zkLedgersRootPath: textThat(isZnode, "the path of a znode", "/ledgers"),
   bookiePort: wholeNumber(1, 65_535, 3_181),
-  bookieId: anyText(),
+  bookieId: textThat((text) => text === "" || isBookieId(text), "up to 255 letters, digits and . : _ -", ""),
   advertisedAddress: hostName(),
   listenHost: hostName(),
   journalDirectory: oneDirectory,
@@ -86,6 +85,8 @@ const rules = {
   forceReadOnlyBookie: trueOrFalse(false),
   autoRecoveryDaemonEnabled: trueOrFalse(true),
   lostBookieRecoveryDelay: wholeNumber(0, 10_000_000, 300),
+  openLedgerRereplicationGracePeriod: wholeNumber(0, 2_000_000_000, 30_000),
+  auditorPeriodicCheckInterval: wholeNumber(0, 1_000_000_000, 604_800),
   allowInsecure: trueOrFalse(false),
   ...logRules,
 } satisfies Rules;
@@ -105,13 +106,12 @@ export function loadBookieSettings(
   const advertised = config.get("advertisedAddress") || os.hostname();
   const host = config.get("listenHost") || advertised;
   const port = config.get("bookiePort");
-  const id = joinAddress(advertised, port);
-  if (![id, ""].includes(config.get("bookieId")))
-    config.refuse("bookieId", `A bookie's id is advertisedAddress:bookiePort, here ${id}. Remove this line.`);
-  const { cookie, ...directories } = bookieDirectories(config, id, machine);
+  const address = joinAddress(advertised, port);
+  const { cookie, ...directories } = bookieDirectories(config, address, machine);
   const settings: BookieSettings = {
     ...metadataOf(config, cookie?.instanceId),
     ...directories,
+    id: idOf(config, address, cookie?.bookieHost),
     zkTimeoutMs: config.get("zkTimeout"),
     host,
     port,
@@ -124,6 +124,8 @@ export function loadBookieSettings(
     readOnly: config.get("forceReadOnlyBookie") || readOnly,
     repairs: config.get("autoRecoveryDaemonEnabled"),
     lostAfterSeconds: config.get("lostBookieRecoveryDelay"),
+    openLedgerGraceMs: config.get("openLedgerRereplicationGracePeriod"),
+    fullAuditSeconds: config.get("auditorPeriodicCheckInterval"),
     logLevel: config.get("logLevel"),
     warnings: config.warnings,
   };
@@ -131,6 +133,17 @@ export function loadBookieSettings(
   if (config.valid(hostKey) !== undefined) checkExposure(config, { key: hostKey, host }, false);
   config.check();
   return settings;
+}
+
+/** Earlier releases ignored `bookieId`, and ledgers know such a bookie by its address. */
+function idOf(config: Config, address: string, recorded: string | undefined): string {
+  const wanted = config.get("bookieId") || address;
+  if (wanted === address || recorded !== address) return wanted;
+  const remedy = "To rename it, decommission it and start it with empty directories";
+  config.warn(
+    `${config.named("bookieId")}, but this bookie joined the cluster as ${address} and keeps that id. ${remedy}`,
+  );
+  return address;
 }
 
 /** As in BookKeeper, `metadataServiceUri` overrides the two older keys. */

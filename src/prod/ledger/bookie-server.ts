@@ -19,14 +19,14 @@ import { SystemClock } from "../ports/clock.ts";
 import { FileDisk } from "../ports/disk.ts";
 import { HostRandom } from "../ports/random.ts";
 import { Monitor } from "../service/monitor.ts";
-import { isOutage, parentNoticeMs, StartupWait } from "../service/startup-wait.ts";
+import { isOutage, StartupWait } from "../service/startup-wait.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BookieSettings } from "./bookie-config.ts";
 import { BookieMetrics } from "./bookie-metrics.ts";
 import { logCorruption } from "./corruption-log.ts";
 import { withOwnCluster } from "./former-metadata.ts";
-import { logAutoRecovery, rejoinWaitingText } from "./recovery-log.ts";
+import { logAutoRecovery } from "./recovery-log.ts";
 import { logRefusals } from "./refusal-log.ts";
 
 const connectionsMax = 4_096;
@@ -47,11 +47,8 @@ export class BookieServer {
   private readonly wait: StartupWait;
   private metadata: ZookeeperMetadata | undefined;
   private node: BookieNode | undefined;
-  /** Why a bookie with an empty disk cannot rejoin yet. */
-  private rejoinWait: string | undefined;
   private unwatch = (): void => undefined;
   private capacity = { total: 0, free: 0 };
-  private startedAt = 0;
   private capacityAt = Number.NEGATIVE_INFINITY;
 
   constructor(settings: BookieSettings, logger: Logger) {
@@ -72,7 +69,6 @@ export class BookieServer {
 
   private createNode(metadata: ZookeeperMetadata): BookieNode {
     const { settings, logger, turns, metrics } = this;
-    const logged = logAutoRecovery(logger);
     const logRefusal = logRefusals(logger);
     const logCorrupt = logCorruption(logger);
     return new BookieNode(
@@ -108,29 +104,18 @@ export class BookieServer {
           logCorrupt(data);
         },
         collected: (ledgers) => logger.info(`garbage collection forgot ${ledgers} deleted ledgers`),
-        ...logged,
-        rejoinBlocked: (reason) => {
-          logged.rejoinBlocked(reason);
-          this.noteRejoinWait(rejoinWaitingText(reason));
-        },
+        ...logAutoRecovery(logger),
       },
     );
   }
 
   get id(): string {
-    return configOf(this.settings).id;
+    return this.settings.id;
   }
 
   private notReady(): readonly string[] {
     if (this.wait.reason !== undefined) return [this.wait.reason];
-    return this.node?.bookie === undefined
-      ? [this.rejoinWait ?? "the bookie is starting"]
-      : this.node.notReady;
-  }
-
-  private noteRejoinWait(reason: string): void {
-    this.rejoinWait = reason;
-    if (performance.now() - this.startedAt > parentNoticeMs) this.wait.onLongWait(reason);
+    return this.node?.bookie === undefined ? ["the bookie is starting"] : this.node.notReady;
   }
 
   private diskCapacity(): { readonly total: number; readonly free: number } {
@@ -145,14 +130,13 @@ export class BookieServer {
   }
 
   /**
-   * Waits for the metadata servers, and with an empty disk for the other bookies, for as long as it takes.
+   * Waits for the metadata servers for as long as it takes.
    * @param onWaiting receives the reason, possibly more than once, if that takes long.
    * @throws LogError
    */
   async start(onWaiting: (reason: string) => void = () => undefined): Promise<void> {
     const { wait, logger } = this;
     wait.onLongWait = onWaiting;
-    this.startedAt = performance.now();
     const { warnings, ledgerDirectory, zkServers } = this.settings;
     for (const warning of warnings) logger.warn(warning);
     const { blocks, bavail, bsize } = await statFileSystem(ledgerDirectory);
@@ -203,7 +187,6 @@ export class BookieServer {
   private async stopNode(): Promise<void> {
     const { node } = this;
     this.node = undefined;
-    this.rejoinWait = undefined;
     if (node !== undefined) await new Promise<void>((resolve) => node.stop(resolve));
   }
 
@@ -237,7 +220,7 @@ function configOf(settings: BookieSettings): BookieConfig {
   if (httpPort !== 0)
     endpoints.push({ id: "httpserver", host: advertised, port: httpPort, protocol: "http" });
   return {
-    id: joinAddress(advertised, port),
+    id: settings.id,
     root: settings.ledgersRoot,
     listen: joinAddress(host, port),
     journalDirectory: directories.journalDirectory.slice(1),
@@ -260,7 +243,12 @@ function configOf(settings: BookieSettings): BookieConfig {
             tick: scrubTick,
           },
     repair: settings.repairs
-      ? { interval: repairInterval, lostAfter: settings.lostAfterSeconds * second }
+      ? {
+          interval: repairInterval,
+          lostAfter: settings.lostAfterSeconds * second,
+          openLedgerGrace: settings.openLedgerGraceMs * millisecond,
+          fullAuditInterval: settings.fullAuditSeconds * second || Number.POSITIVE_INFINITY,
+        }
       : undefined,
   };
 }

@@ -6,12 +6,12 @@ import type { Task } from "../../core/base/task.ts";
 import { wait } from "../../core/base/task.ts";
 import type { DiskLock } from "../../core/io/disk.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
-import { anyVersion, isMetadataFault } from "../../core/io/metadata.ts";
+import { anyVersion, isMetadataFault, MetadataFault } from "../../core/io/metadata.ts";
 import { apacheDirectory, isBookieFile, ledgerFiles } from "../../core/ledger/bookie/directories.ts";
 import { recreateCookie } from "../../core/ledger/bookie/identity.ts";
 import { formatCluster } from "../../core/ledger/metadata/cluster.ts";
+import { ensureNode } from "../../core/ledger/metadata/ledger-ids.ts";
 import { bookieIds } from "../../core/ledger/metadata/registration.ts";
-import { joinAddress } from "../base/address.ts";
 import { promised, promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
 import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
@@ -83,12 +83,22 @@ export function* formatMetadata(metadata: Metadata, root: string): Task<void> {
   if (registered.length > 0)
     throw new LogError("bad-configuration", `stop the bookies first: ${registered.join(", ")}`);
   yield* removeAll(metadata, root);
+  if ((yield* initCluster(metadata, root)) === undefined) throw new MetadataFault("node-exists", root);
+}
+
+/** Creates a cluster, and the ancestors of its root. @returns its instance id; undefined if the root exists. */
+export function* initCluster(metadata: Metadata, root: string): Task<string | undefined> {
+  const parent = root.slice(1, Math.max(1, root.lastIndexOf("/")));
+  if (parent !== "") yield* ensureNode(metadata, "", parent);
+  const instanceId = randomUUID();
   try {
-    yield* formatCluster(metadata, root, { layout: "hierarchical", instanceId: randomUUID() });
+    yield* formatCluster(metadata, root, { layout: "hierarchical", instanceId });
   } catch (fault) {
+    if (!isMetadataFault(fault, "node-exists")) throw fault;
     // A bookie that was waiting for the cluster may create the same layout first.
-    if (!isMetadataFault(fault, "node-exists") || fault.path !== `${root}/LAYOUT`) throw fault;
+    if (fault.path !== `${root}/LAYOUT`) return undefined;
   }
+  return instanceId;
 }
 
 /** A bookie's journal and ledger directories, as absolute paths. */
@@ -123,10 +133,9 @@ export async function formatBookie(settings: BookieSettings): Promise<void> {
 
 /** Recreates the cluster's copy of a bookie's cookie from its directory. @throws LogError */
 export async function restoreCookie(metadata: Metadata, settings: BookieSettings): Promise<void> {
-  const { ledgerDirectory, ledgersRoot: root } = settings;
+  const { id, ledgerDirectory, ledgersRoot: root } = settings;
   const file = path.join(ledgerDirectory, ledgerFiles.cookie);
   if (!fs.existsSync(file))
     throw new LogError("wrong-directory", `${file} does not exist. Run this command on the bookie's machine`);
-  const id = joinAddress(settings.advertised, settings.port);
   await promisedTask(recreateCookie(metadata, { id, root, ledgerDirectory }, fs.readFileSync(file)));
 }

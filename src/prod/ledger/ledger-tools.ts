@@ -2,6 +2,7 @@ import type { Task } from "../../core/base/task.ts";
 import { wait } from "../../core/base/task.ts";
 import type { LedgerPorts } from "../../core/ledger/client/bookies.ts";
 import { Bookies } from "../../core/ledger/client/bookies.ts";
+import type { ClientContext } from "../../core/ledger/client/context.ts";
 import { EntryStream } from "../../core/ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../../core/ledger/client/ledger-reader.ts";
 import { Ledgers } from "../../core/ledger/client/ledgers.ts";
@@ -42,6 +43,7 @@ export interface ReadRange {
 export class LedgerTools {
   readonly ledgers: Ledgers;
   readonly store: LedgerStore;
+  readonly context: ClientContext;
   private readonly bookies: Bookies;
   private readonly turns: Turns;
 
@@ -49,6 +51,13 @@ export class LedgerTools {
     this.ledgers = new Ledgers(ports, { root: store.root });
     this.bookies = new Bookies(ports, store.root, this.ledgers.limits);
     this.store = store;
+    this.context = {
+      clock: ports.clock,
+      bookies: this.bookies,
+      store,
+      limits: this.ledgers.limits,
+      writers: new Set(),
+    };
     this.turns = turns;
   }
 

@@ -46,13 +46,10 @@ export class AdminWorkload {
 
   private options(): CreateLedger {
     const { draws } = this;
-    const { cluster, losesDisks, registry } = this.client.workload;
-    const bookies = cluster.bookieIds.length;
-    // A bookie that has lost its disk can rejoin only if the others can complete an ack quorum without it.
-    const usable = quorums.filter(
-      ([size, write, ack]) =>
-        size <= bookies && (!losesDisks || (ack > 1 && (ack < write || size < bookies))),
-    );
+    const { cluster, losesDisks, spareBookies, registry } = this.client.workload;
+    const bookies = cluster.bookieIds.length - spareBookies;
+    // With an ack quorum of 1, a lost disk may take the only copy of an entry.
+    const usable = quorums.filter(([size, , ack]) => size <= bookies && (!losesDisks || ack > 1));
     const [ensembleSize, writeQuorumSize, ackQuorumSize] = draws.of(usable);
     return {
       ensembleSize,

@@ -113,7 +113,7 @@ export class BookieModel {
     if (invalid !== undefined) return status === invalid ? undefined : wrong(`expected ${invalid}`);
     if (response.type === "read-lac" && status === "EIO" && response.lacBody !== undefined)
       return wrong("with an explicit LAC, readers take that for a ledger without entries");
-    if (status === "EREADONLY" || status === "EIO" || status === "ETOOMANYREQUESTS") {
+    if (["EREADONLY", "EIO", "ETOOMANYREQUESTS", "EUNKNOWNLEDGERSTATE"].includes(status)) {
       const isJustified =
         mayRefuse(request, status, conditions) || mayRefuse(request, status, outcome.conditions);
       return isJustified ? undefined : ["bookie-refuses-with-cause", "nothing prevents it from serving"];

@@ -26,6 +26,11 @@ export class BookieMonitor {
   model: BookieModel = this.newModel();
   /** It has lost its disk, and has not served since. */
   isLost = false;
+  /** The ledgers that it had fenced when it first served from a new disk. */
+  readonly fencedByRejoin: Set<bigint> = new Set();
+  hasLimbo: () => boolean = () => false;
+  /** An operator has begun to decommission it. */
+  isLeaving = false;
   /** It has had a reason to distrust its metadata, so an operator may have accepted a restore. */
   mayBeRestored = false;
   /** Orphans that an operator has told it to keep. */
@@ -44,6 +49,7 @@ export class BookieMonitor {
 
   private newModel(): BookieModel {
     return new BookieModel((ledgerId) => {
+      if (this.fencedByRejoin.has(ledgerId)) return true;
       const znode = this.znodeOf(ledgerId);
       if (znode === undefined) return this.mayBeRestored || this.former.length > 0;
       return decodeLedgerMetadata(dataOf(znode)).state !== "OPEN";
@@ -106,7 +112,10 @@ export class BookieMonitor {
   started(node: BookieNode): void {
     const { bookie, entries } = node;
     if (bookie === undefined || entries === undefined) return;
+    if (this.isLost || node.limbo.all.size > 0)
+      for (const { id, fenced } of entries.ledgers.values()) if (fenced) this.fencedByRejoin.add(id);
     this.isLost = false;
+    this.hasLimbo = () => node.limbo.all.size > 0;
     this.model.restarted();
     this.checkEntries(entries, checkedEntriesMax);
     this.checkSyncs(bookie, entries);

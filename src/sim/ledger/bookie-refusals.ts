@@ -25,6 +25,8 @@ export interface Conditions {
   readonly mayFailReads: boolean;
   readonly hasFailed: boolean;
   readonly metadata: "verified" | "restored" | "foreign";
+  /** The request's ledger is in limbo. */
+  readonly isInLimbo: boolean;
   readonly isOverloaded: boolean;
   readonly hasPollsMax: boolean;
   /** Requests are held back, so they are executed under other conditions than those at their arrival. */
@@ -83,6 +85,8 @@ export function mayRefuse(request: BookieRequest, status: Status, conditions: Co
       );
     case "EIO":
       return conditions.mayFailReads || (distrustsMetadata && isWrite(request));
+    case "EUNKNOWNLEDGERSTATE":
+      return conditions.isInLimbo && (request.type === "read" || request.type === "read-lac");
     case "ETOOMANYREQUESTS":
       return isAdd ? conditions.isOverloaded : isLongPoll(request) && conditions.hasPollsMax;
     default:

@@ -53,10 +53,15 @@ export const repair: {
   readonly interval: Micros;
   readonly lostAfter: Micros;
   readonly openLedgerGrace: Micros;
+  readonly fullAuditInterval: Micros;
+  readonly ledgersInFlightMax: number;
 } = {
   interval: 1 * second,
   lostAfter: 6 * second,
   openLedgerGrace: 2 * second,
+  // No run lasts that long, so a full audit cannot hide what the regular ones miss.
+  fullAuditInterval: 3_600 * second,
+  ledgersInFlightMax: 4,
 };
 
 const scrub = { interval: 8 * second, bytesPerSecond: 16 * mebibyte, tick: 1 * second };
@@ -178,7 +183,8 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     const { disturbances, observers } = this.options;
     const isSlowed = this.isHanging() || this.hasFailed || disturbances.diskOf(machine).isFull;
     if (isSlowed) this.slowedAt = world.now();
-    if (isSlowed || node.notReady.length > 0 || this.isReadOnly) disturbances.disturb(machine);
+    if (isSlowed || node.notReady.length > 0 || this.isReadOnly || node.isLeaving)
+      disturbances.disturb(machine);
     const calmFor = world.now() - Math.max(this.slowedAt, world.undisturbedSince([machine]));
     this.connections = this.connections.filter(({ isOpen }) => isOpen);
     // A journal that has run out of space looks for more once per second.
@@ -188,17 +194,18 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     clock.at(clock.monotonic() + statusInterval, () => this.pollStatus());
   }
 
-  conditions(): Conditions {
+  conditions(request?: BookieRequest): Conditions {
     const { node, limits } = this;
     const { hadError, wasFull } = this.options.disturbances.diskOf(this.machine);
     const problem = node.metadataProblem;
     return {
-      isReadOnly: this.isReadOnly || (wasFull && node.bookie?.readOnly === true),
+      isReadOnly: this.isReadOnly || ((wasFull || this.monitor.isLeaving) && node.bookie?.readOnly === true),
       wasFull,
       mayFailReads: hadError || this.hasFailed || this.isStopping || this.isCorrupt,
       hasFailed: this.hasFailed,
       metadata:
         problem === undefined ? "verified" : problem.startsWith("Refusing writes") ? "foreign" : "restored",
+      isInLimbo: request !== undefined && "ledgerId" in request && node.limbo.all.has(request.ledgerId),
       isOverloaded:
         (node.entries?.journal.unsyncedBytes ?? 0) > limits.unsyncedBytesMax ||
         (node.entries?.memoryBytes ?? 0) > 3 * limits.memtableBytesMax,
@@ -305,12 +312,13 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
         monitor.corruptionFound(data, disk.hadError || this.isCorrupt);
         for (const observer of this.options.observers) observer.corruptionFound?.(this, data);
       },
-      readOnly: (readOnly, reason) => report("changes the mode of", reason, disk.wasFull || !readOnly),
+      readOnly: (readOnly, reason) =>
+        report("changes the mode of", reason, disk.wasFull || monitor.isLeaving || !readOnly),
       metadataProblem: (problem) =>
         report(
           "checks the metadata of",
           problem ?? "verified",
-          cluster.hadWrongMetadata || monitor.mayBeRestored,
+          cluster.hadWrongMetadata || monitor.mayBeRestored || monitor.isLeaving,
         ),
     };
   }

@@ -22,7 +22,7 @@ export interface MonitoredBookie {
   readonly monitor: BookieMonitor;
   readonly limits: BookieLimits;
   readonly clock: Clock;
-  conditions(): Conditions;
+  conditions(request?: BookieRequest): Conditions;
   /** Sees each response before it is sent. @returns the frame to send, which may be corrupt. */
   sending(frame: Uint8Array, request: BookieRequest, response: BookieResponse): Uint8Array;
 }
@@ -92,7 +92,12 @@ export class ConnectionMonitor {
     const isBloated = request.type !== "auth" && overhead > protocolLimits.overheadBytesMax;
     const isExcess = this.pending.size >= limits.connectionRequestsMax;
     const refusal = isExcess ? "ETOOMANYREQUESTS" : isBloated ? "EBADREQ" : undefined;
-    const exchange = monitor.model.arrive(request, this.bookie.conditions(), limits, clock.monotonic());
+    const exchange = monitor.model.arrive(
+      request,
+      this.bookie.conditions(request),
+      limits,
+      clock.monotonic(),
+    );
     this.arriving = { exchange, batch: v2?.batch, refusal, dueAt: exchange.deadline };
     this.pending.set(v2 === undefined ? request.txnId : keyOfV2Call(v2), this.arriving);
   }
@@ -122,7 +127,11 @@ export class ConnectionMonitor {
     if (status !== refusal) {
       if (refusal !== undefined && !this.wasBlocked)
         return this.fail(pending, "bookie-response", `with ${status}, but expected ${refusal}`);
-      const outcome = { response, conditions: this.bookie.conditions(), now: clock.monotonic() };
+      const outcome = {
+        response,
+        conditions: this.bookie.conditions(exchange.request),
+        now: clock.monotonic(),
+      };
       const flaw = monitor.model.respond(
         exchange,
         batch ? { ...outcome, batch: { ...batch, entries } } : outcome,
@@ -140,7 +149,8 @@ export class ConnectionMonitor {
       exchange.request.type !== "force"
     ) {
       // A read can fail after its fence has taken effect.
-      if (status !== "EIO" || exchange.request.type !== "read") monitor.model.retract(exchange);
+      const isFailedRead = status === "EIO" || status === "EUNKNOWNLEDGERSTATE";
+      if (!isFailedRead || exchange.request.type !== "read") monitor.model.retract(exchange);
     }
   }
 

@@ -31,6 +31,8 @@ export interface Workload {
   readonly entryBytesMax: number;
   /** Whether bookies may lose their disks. */
   readonly losesDisks: boolean;
+  /** How many bookies every ensemble leaves unused. */
+  readonly spareBookies: number;
   /** In the order of their creation. */
   readonly models: LedgerModel[];
   /** The ledgers of which a bookie has returned a corrupt entry. */
@@ -247,6 +249,8 @@ export class LedgerClient {
     if (isFault(error, "metadata-unavailable", "bookies-unavailable", "not-enough-bookies")) return;
     if (model?.isDeleted === true || (code === "client-closed" && this.isClosed)) return;
     if (code === "ledger-fenced" && model?.metadata?.state !== "OPEN") return;
+    // A bookie with a new disk fences its open ledgers before it marks them as in recovery.
+    if (code === "ledger-fenced" && this.workload.cluster.isFencedByRejoin(model?.ledgerId)) return;
     if (code === "damaged" && model !== undefined && this.workload.corrupted.has(model.ledgerId)) return;
     const checker = code === "no-such-entry" || code === "damaged" ? "ledgers-stay-whole" : "ledger-errors";
     this.fail(checker, model, `${what} failed with ${code}: ${message}`);

@@ -42,6 +42,7 @@ export class LedgerCluster {
   readonly metadataServers: Role;
   readonly singleTree: SimEnsemble;
   private readonly servers: ReplicatedEnsemble | undefined;
+  /** Called while the bookie's model still describes the lost disk. */
   onLostDisk: (bookie: BookieId) => void = () => undefined;
   readonly world: ServiceWorld;
   /** The session of each process since its last restart. */
@@ -89,8 +90,7 @@ export class LedgerCluster {
             ? this.bookies.get(event.node as NodeId)
             : undefined;
         if (bookie === undefined) return;
-        this.watch(bookie).lostDisk();
-        this.onLostDisk(bookie);
+        this.loseDisk(bookie);
       },
     });
     const { clock, process } = client();
@@ -165,6 +165,11 @@ export class LedgerCluster {
     clock.at(clock.monotonic() + 10 * millisecond, () => this.whenFormatted(clock, run));
   }
 
+  loseDisk(bookie: BookieId): void {
+    this.onLostDisk(bookie);
+    this.watch(bookie).lostDisk();
+  }
+
   /** Records which machine a bookie runs on. */
   assignNode(bookie: BookieId, node: NodeId): void {
     this.bookies.set(node, bookie);
@@ -183,10 +188,14 @@ export class LedgerCluster {
     for (const node of this.bookies.keys()) this.sessions.get(node)?.moveTo(ensemble);
   }
 
-  /** Whether the bookie on this machine has served since it lost its disk. */
+  /** Whether the bookie on this machine has served since it lost its disk, and has no ledger in limbo. */
   hasRejoined(node: NodeId): boolean {
     const bookie = this.bookies.get(node);
-    return bookie !== undefined && !this.watch(bookie).isLost;
+    return bookie !== undefined && !this.watch(bookie).isLost && !this.watch(bookie).hasLimbo();
+  }
+
+  isFencedByRejoin(ledgerId: bigint | undefined): boolean {
+    return [...this.watches.values()].some(({ fencedByRejoin }) => fencedByRejoin.has(ledgerId ?? -1n));
   }
 
   /** The bookie's monitor, which outlives its processes. */

@@ -144,7 +144,14 @@ export class LedgerRegistry {
       if (new Set(bookies).size < bookies.length)
         this.fail("each-copy-elsewhere", ledgerId, `has the ensemble ${bookies.join(", ")}`);
     if (before === undefined) return this.added(ledgerId, creatorOf(now));
-    if (before.state === "IN_RECOVERY" && now.state !== "CLOSED")
+    // Repair may replace a bookie of an earlier fragment, because a recovery that cannot finish must not block it.
+    const current = (one: LedgerMetadata): string =>
+      JSON.stringify([one.state, one.fragments.length, lastFragment(one)]);
+    if (
+      before.state === "IN_RECOVERY" &&
+      now.state !== "CLOSED" &&
+      (!isMoved || current(now) !== current(before))
+    )
       this.fail("recovery-is-alone", ledgerId, "was modified while it was in recovery");
     const end = ({ state, lastEntryId, length }: LedgerMetadata): string =>
       `${state} ${lastEntryId} ${length}`;
@@ -213,24 +220,35 @@ export class LedgerRegistry {
     return undefined;
   }
 
+  /** Describes an entry of a closed ledger that a bookie of its write set lacks, if there is one. */
+  missingCopy(): string | undefined {
+    for (const [ledgerId, metadata] of this.ledgers)
+      for (let entryId = 0; entryId < settledEnd(metadata); entryId++) {
+        const bookie = bookiesOf(metadata, entryId).find(
+          (one) => !this.cluster.watch(one).holdsIntact(ledgerId, entryId),
+        );
+        if (bookie !== undefined) return `entry ${entryId} of ledger ${ledgerId} has no copy on ${bookie}`;
+      }
+    return undefined;
+  }
+
+  /** The entries that the bookie stores and that belong on it, confirmed or not. */
+  heldBy(bookie: BookieId): readonly EntryRef[] {
+    const held: EntryRef[] = [];
+    for (const [ledgerId, bounds] of this.cluster.watch(bookie).model.ledgers) {
+      const metadata = this.ledgers.get(ledgerId);
+      const last = metadata?.state === "CLOSED" ? metadata.lastEntryId : Number.POSITIVE_INFINITY;
+      for (const entryId of bounds.entries.keys())
+        if (entryId <= last && bounds.isDurable(entryId) && this.isPlacedOn(bookie, { ledgerId, entryId }))
+          held.push({ ledgerId, entryId });
+    }
+    return held;
+  }
+
   /** Whether readers look for the entry on this bookie. */
   isPlacedOn(bookie: BookieId, { ledgerId, entryId }: EntryRef): boolean {
     const metadata = this.ledgers.get(ledgerId);
     return metadata !== undefined && bookiesOf(metadata, entryId).includes(bookie);
-  }
-
-  /** The entries that the bookie has acknowledged and that belong on it, except those in the current ensemble of an open ledger. */
-  settledOn(bookie: BookieId): readonly EntryRef[] {
-    const entries: EntryRef[] = [];
-    for (const [ledgerId, metadata] of this.ledgers) {
-      const end = settledEnd(metadata);
-      for (let entryId = 0; entryId < end; entryId++) {
-        const entry = { ledgerId, entryId };
-        if (this.cluster.watch(bookie).has(ledgerId, entryId) && this.isPlacedOn(bookie, entry))
-          entries.push(entry);
-      }
-    }
-    return entries;
   }
 
   /** Checks that no ledger has leaked. @param known the ledgers that are still referenced. */

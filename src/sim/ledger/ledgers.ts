@@ -9,6 +9,7 @@ import { BookieProbe } from "./bookie-probe.ts";
 import { bookies, journal } from "./bookies.ts";
 import { CheckpointCrashes } from "./checkpoint-crashes.ts";
 import { CorruptResponses } from "./corrupt-responses.ts";
+import { DecommissionOperator } from "./decommission-operator.ts";
 import { DiskAccidents } from "./disk-accidents.ts";
 import { Disturbances } from "./disturbances.ts";
 import { Draws } from "./draws.ts";
@@ -40,6 +41,8 @@ export interface LedgerFaults {
   readonly hasWrongMetadata?: boolean;
   /** The nemesis wipes disks, so ledgers need at least two copies. */
   readonly losesDisks?: boolean;
+  /** An operator decommissions bookies, so ledgers leave one spare. */
+  readonly decommissions?: boolean;
   /** Whether files are corrupted, lost and mixed up. Default: in two runs of three. */
   readonly hasDiskAccidents?: boolean;
   /** Records and indexes of entry logs are corrupted permanently. */
@@ -55,6 +58,7 @@ class LedgerService implements SimService {
   private readonly finalState: FinalState;
   private readonly accidents: DiskAccidents | undefined;
   private readonly corruption: EntryCorruption | undefined;
+  private readonly operator: DecommissionOperator | undefined;
   private readonly clients = new Map<string, LedgerClient>();
   private readonly unread = new Set<LedgerModel>();
   private readonly startProbe: () => void;
@@ -82,6 +86,7 @@ class LedgerService implements SimService {
       limits: drawClientLimits(world),
       entryBytesMax,
       losesDisks,
+      spareBookies: faults.decommissions === true ? 1 : 0,
       models: [],
       corrupted: corruption.affected,
       crashes,
@@ -90,6 +95,7 @@ class LedgerService implements SimService {
     this.finalState = new FinalState(cluster, registry, this.workload.models);
     this.accidents = hasDiskAccidents ? new DiskAccidents(cluster, hasWrongMetadata) : undefined;
     this.corruption = faults.corruptsEntries ? new EntryCorruption(cluster, registry) : undefined;
+    this.operator = faults.decommissions === true ? new DecommissionOperator(this.workload) : undefined;
     if (hasWrongMetadata) new MetadataAccidents(world, cluster);
     const observers = [
       new RepairMonitor(world, cluster, registry),
@@ -101,6 +107,7 @@ class LedgerService implements SimService {
       ...(hasDiskAccidents ? [new CheckpointCrashes(cluster)] : []),
       this.finalState,
       ...(this.corruption ? [this.corruption] : []),
+      ...(this.operator ? [this.operator] : []),
       ...(this.accidents ? [this.accidents] : []),
     ];
     this.startProbe = () => void new BookieProbe(cluster, limits);
@@ -144,6 +151,7 @@ class LedgerService implements SimService {
 
   start(): void {
     this.startProbe();
+    this.operator?.start();
     if (this.accidents !== undefined) new RestoreOperator(this.workload.cluster, this.workload.registry);
   }
 
@@ -196,8 +204,10 @@ class LedgerService implements SimService {
     return (
       this.accidents?.waitingFor() ??
       this.corruption?.waitingFor() ??
+      this.operator?.waitingFor() ??
       this.finalState.waitingFor() ??
-      this.underReplicatedEntry()
+      this.underReplicatedEntry() ??
+      this.workload.registry.missingCopy()
     );
   }
 }

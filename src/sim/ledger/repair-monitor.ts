@@ -5,7 +5,10 @@ import type { BookieId, LedgerMetadata } from "../../core/ledger/metadata/ledger
 import { lastFragment } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerIdOf } from "../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
+import type { BookieRequest } from "../../core/ledger/protocol/request.ts";
+import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
 import type { ServiceWorld } from "../service.ts";
+import { never } from "./bookie-state.ts";
 import type { BookieObserver, BookieProcess } from "./bookies.ts";
 import { repair } from "./bookies.ts";
 import type { LedgerCluster } from "./ledger-cluster.ts";
@@ -34,7 +37,11 @@ interface Absence {
 
 /** The entries that a bookie lost with its disk. */
 interface Loss {
-  entries: readonly EntryRef[];
+  readonly entries: readonly EntryRef[];
+  /** The same, as `ledgerId entryId`. */
+  readonly held: ReadonlySet<string>;
+  /** The ledgers that it had fenced, and whose current ensemble contained it. */
+  readonly fenced: ReadonlySet<bigint>;
   /** The closed ledgers that named it. */
   readonly closed: readonly bigint[];
   /** When its registration first changed afterwards. No other bookie can know of the loss before that. */
@@ -51,7 +58,9 @@ interface Loss {
  * - `no-needless-fence`: repair fences a ledger only if a bookie of its ensemble was lost while a spare one
  *   was registered.
  * - `no-needless-copy`: repair replaces a bookie only if it was absent for a long time.
- * - `fence-stays`: a bookie that has lost its disk fences its closed ledgers again before it serves.
+ * - `fence-stays`: a bookie that has lost its disk fences its closed ledgers again before it serves, and rejects
+ *   every writer that it had fenced.
+ * - `lost-entry-is-not-denied`: it does not report that an entry which it has lost does not exist.
  */
 export class RepairMonitor implements BookieObserver {
   private readonly world: ServiceWorld;
@@ -72,12 +81,18 @@ export class RepairMonitor implements BookieObserver {
       const bookie = path.slice(path.lastIndexOf("/") + 1);
       if (path.startsWith(available) && bookie !== "readonly") this.registrationChanged(bookie);
     });
-    cluster.onLostDisk = (bookie) =>
+    cluster.onLostDisk = (bookie) => {
+      // It may lose its next disk before it has its entries back.
+      const earlier = this.losses.get(bookie)?.entries.filter((one) => this.isNeededOn(bookie, one)) ?? [];
+      const entries = [...earlier, ...register.heldBy(bookie)];
       this.losses.set(bookie, {
-        entries: register.settledOn(bookie),
+        entries,
+        held: new Set(entries.map(({ ledgerId, entryId }) => `${ledgerId} ${entryId}`)),
+        fenced: new Set(register.ids.filter((id) => this.isFencedOn(bookie, id))),
         closed: register.ids.filter((id) => this.isClosedOn(bookie, id)),
         visibleAt: undefined,
       });
+    };
   }
 
   private get now(): Micros {
@@ -118,6 +133,35 @@ export class RepairMonitor implements BookieObserver {
     return metadata?.state === "CLOSED" && metadata.fragments.some(({ bookies }) => bookies.includes(bookie));
   }
 
+  private isNeededOn(bookie: BookieId, entry: EntryRef): boolean {
+    const metadata = this.register.of(entry.ledgerId);
+    const isInLedger = metadata?.state !== "CLOSED" || entry.entryId <= metadata.lastEntryId;
+    return isInLedger && this.register.isPlacedOn(bookie, entry);
+  }
+
+  private isFencedOn(bookie: BookieId, ledgerId: bigint): boolean {
+    const { fencedAt = never } = this.cluster.watch(bookie).model.ledgers.get(ledgerId)?.durable ?? {};
+    const metadata = this.register.of(ledgerId);
+    return fencedAt < never && metadata !== undefined && lastFragment(metadata).bookies.includes(bookie);
+  }
+
+  sending(
+    { id, monitor }: BookieProcess,
+    _frame: Uint8Array,
+    request: BookieRequest,
+    { status }: BookieResponse,
+  ): undefined {
+    const loss = this.losses.get(id);
+    if (loss === undefined || (request.type !== "read" && request.type !== "add")) return;
+    const { ledgerId, entryId } = request;
+    if (!this.register.isPlacedOn(id, request)) return;
+    if (request.type === "add" && request.flag === undefined && status === "EOK" && loss.fenced.has(ledgerId))
+      monitor.fail("fence-stays", `accepts the writer of ledger ${ledgerId}, which it had fenced`, ledgerId);
+    const isDenial = request.type === "read" && (status === "ENOENTRY" || status === "ENOLEDGER");
+    if (isDenial && this.isNeededOn(id, request) && loss.held.has(`${ledgerId} ${entryId}`))
+      monitor.fail("lost-entry-is-not-denied", `denies entry ${entryId} of ledger ${ledgerId}`, ledgerId);
+  }
+
   /** Notices when a serving bookie starts to recover a ledger, or replaces one of its bookies. */
   booted(bookie: BookieProcess): void {
     const { metadata } = bookie;
@@ -126,7 +170,9 @@ export class RepairMonitor implements BookieObserver {
       const ledgerId = ledgerIdOf("hierarchical", path.slice(this.cluster.root.length + 1));
       if (ledgerId !== undefined && bookie.node.bookie !== undefined) {
         const written = decodeLedgerMetadata(data);
-        if (written.state === "IN_RECOVERY") this.fences(bookie.id, ledgerId, written);
+        const isMarking = written.state === "IN_RECOVERY" && this.register.of(ledgerId)?.state === "OPEN";
+        if (isMarking && !bookie.monitor.fencedByRejoin.has(ledgerId))
+          this.fences(bookie.id, ledgerId, written);
         else if (this.cluster.ensemble.view(path)?.znode.version === version)
           this.replaces(bookie.id, ledgerId, written);
       }
@@ -137,8 +183,6 @@ export class RepairMonitor implements BookieObserver {
   serving({ id, node, monitor }: BookieProcess): void {
     const loss = this.losses.get(id);
     if (loss === undefined || !monitor.isLost) return;
-    // Rejoining closed the ledgers that were open, so the bookie must receive their entries too.
-    loss.entries = this.register.settledOn(id);
     for (const ledgerId of loss.closed)
       if (this.isClosedOn(id, ledgerId) && node.entries?.ledgers.get(ledgerId)?.fenced !== true)
         this.fail(
@@ -152,9 +196,7 @@ export class RepairMonitor implements BookieObserver {
     const watch = this.cluster.watch(bookie);
     const missing = this.losses
       .get(bookie)
-      ?.entries.find(
-        (one) => !watch.holds(one.ledgerId, one.entryId) && this.register.isPlacedOn(bookie, one),
-      );
+      ?.entries.find((one) => !watch.holds(one.ledgerId, one.entryId) && this.isNeededOn(bookie, one));
     return (
       missing && {
         ...missing,

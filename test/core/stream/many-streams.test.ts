@@ -59,7 +59,7 @@ describe("streams without one of three bookies", function () {
     expect(() => write("s")).to.throw("ack quorum of 2");
     rig.startBookie(1);
     rig.pass(5 * second);
-    rig.run(ensureNode(ports.metadata, "/ledgers", "decommissioning/10.0.1.0:3181"));
+    rig.run(ensureNode(ports.metadata, "/ledgers", "underreplication/decommissioning/10.0.1.0:3181"));
     expect(() => write("s")).to.throw("only 2 are writable");
   });
 

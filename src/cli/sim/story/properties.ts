@@ -446,6 +446,14 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "No bookie reports full replication while a lost entry has not been copied.",
   },
+  "lost-entry-is-not-denied": {
+    subject: "service",
+    sentence: "A bookie that has lost an entry with its disk never reports that the entry does not exist.",
+  },
+  "decommissioned-holds-nothing": {
+    subject: "service",
+    sentence: "Once a bookie is decommissioned, no entry depends on it.",
+  },
   "no-needless-copy": {
     subject: "service",
     sentence: "Repair replaces only lost bookies, and copies only the entries that a bookie lacks.",

@@ -1,8 +1,6 @@
 import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { LedgerPorts } from "../client/bookies.ts";
 import { Bookies } from "../client/bookies.ts";
@@ -13,12 +11,12 @@ import { readLayout } from "../metadata/cluster.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { LedgerStore } from "../metadata/ledger-store.ts";
 import { resign } from "../repair/auditor.ts";
-import { prepareRejoin } from "../repair/rejoin.ts";
-import type { RepairOptions } from "../repair/replication.ts";
+import { findLosses } from "../repair/rejoin.ts";
+import type { RepairOptions, ReplicationEvents } from "../repair/replication.ts";
 import { Replication } from "../repair/replication.ts";
 import type { EntryStore } from "./entry-store.ts";
-
-const retryDelay: Micros = second;
+import type { Limbo, Loss } from "./limbo.ts";
+import type { MetadataGuard } from "./metadata-guard.ts";
 
 export interface AutoRecoveryOptions {
   readonly id: BookieId;
@@ -31,19 +29,20 @@ export interface AutoRecoveryOptions {
   readonly repair?: RepairOptions | undefined;
 }
 
-export interface AutoRecoveryEvents {
-  /** The bookie has lost its disk and cannot serve yet. */
-  rejoinBlocked?(reason: string): void;
-  /** The bookie is serving again, and will receive copies of this many ledgers. */
+export interface AutoRecoveryEvents extends Partial<ReplicationEvents> {
+  /** The bookie has started from a new or salvaged disk, and may lack entries of this many ledgers. */
   rejoined?(ledgers: number): void;
-  /** It has received all of those copies. */
-  refilled?(): void;
-  /** Another bookie is lost, and ledgers still refer to it. */
-  lost?(bookie: BookieId): void;
-  repaired?(entries: number, underReplicated: ReadonlyMap<bigint, string>): void;
 }
 
-/** Auto-recovery: restores replication after a bookie, this one or another, has lost its disk. */
+/** The parts of this bookie that its own repair works on. */
+export interface OwnStorage {
+  readonly disk: Disk;
+  readonly store: EntryStore;
+  readonly limbo: Limbo;
+  readonly guard: Pick<MetadataGuard, "confirm">;
+}
+
+/** Auto-recovery: restores the copies that this bookie or another has lost, missed or corrupted. */
 export class AutoRecovery {
   readonly ledgers: LedgerStore;
   private readonly context: ClientContext;
@@ -80,41 +79,39 @@ export class AutoRecovery {
   }
 
   /**
-   * Retries until nothing depends on the data that this bookie lost. On return, the fences that it set are
-   * durable.
+   * Finds the ledgers of which this bookie may have lost data. On return, the fences that it set are durable.
+   * @throws MetadataFault
    */
-  *prepareRejoin(store: EntryStore): Task<void> {
-    const fence = ({ ledgerId, masterKey }: LedgerKeys): void =>
-      void store.fence(store.ledgers.get(ledgerId) ?? store.create(ledgerId, masterKey));
-    const { clock } = this.context;
-    for (;;) {
-      try {
-        const count = yield* prepareRejoin(this.context, this.options.id, fence);
-        const { journal } = store;
-        yield* wait<void>((done) => journal.whenDurable(journal.lastIndex, () => done(undefined, undefined)));
-        this.events.rejoined?.(count);
-        return;
-      } catch (error) {
-        this.events.rejoinBlocked?.((error as Error).message);
-      }
-      yield* wait<void>(
-        (done) => void clock.at(clock.monotonic() + retryDelay, () => done(undefined, undefined)),
-      );
+  *findLosses(store: EntryStore): Task<Map<bigint, Loss>> {
+    const losses = yield* findLosses(this.context, this.options.id, (keys) => {
       if (this.isStopped) throw new LogError("stopping", "the bookie is stopping");
-    }
+      fence(store, keys);
+    });
+    yield* whenDurable(store);
+    this.events.rejoined?.(losses.size);
+    return losses;
   }
 
   /** Call once the bookie is registered. */
-  begin(disk: Disk): void {
+  begin({ disk, store, limbo, guard }: OwnStorage): void {
     const { repair, id, ledgerDirectory } = this.options;
+    const { events } = this;
     if (this.isStopped || this.replication !== undefined) return;
     this.replication = new Replication(
       this.context,
-      { id, disk, ledgerDirectory, repair },
       {
-        lost: (bookie) => this.events.lost?.(bookie),
-        repaired: (entries, underReplicated) => this.events.repaired?.(entries, underReplicated),
-        refilled: () => this.events.refilled?.(),
+        ...{ id, disk, ledgerDirectory, repair, limbo, corrupt: store.corrupt },
+        *fence(keys) {
+          if (store.ledgers.get(keys.ledgerId)?.fenced !== true) fence(store, keys);
+          yield* whenDurable(store);
+        },
+        confirmMetadata: () => wait<boolean>((done) => guard.confirm(done)),
+      },
+      {
+        lost: (bookie) => events.lost?.(bookie),
+        repaired: (entries, underReplicated) => events.repaired?.(entries, underReplicated),
+        refilling: (lacking) => events.refilling?.(lacking),
+        corruptionRepaired: (entries, remaining) => events.corruptionRepaired?.(entries, remaining),
       },
     );
   }
@@ -142,4 +139,12 @@ export class AutoRecovery {
     this.replication?.stop();
     this.context.bookies.close();
   }
+}
+
+function fence(store: EntryStore, { ledgerId, masterKey }: LedgerKeys): void {
+  store.fence(store.ledgers.get(ledgerId) ?? store.create(ledgerId, masterKey));
+}
+
+function whenDurable({ journal }: EntryStore): Task<void> {
+  return wait<void>((done) => journal.whenDurable(journal.lastIndex, () => done(undefined, undefined)));
 }

@@ -18,12 +18,14 @@ import type { AutoRecoveryEvents, AutoRecoveryOptions } from "./auto-recovery.ts
 import { AutoRecovery } from "./auto-recovery.ts";
 import { Bookie } from "./bookie.ts";
 import { BookieConnection } from "./bookie-connection.ts";
+import { DecommissionWatch } from "./decommission-watch.ts";
 import type { BookieDirectories } from "./directories.ts";
 import { bindJournal, inspectDirectories, withRemedy } from "./directories.ts";
 import { EntryStore } from "./entry-store.ts";
 import type { CorruptData } from "./findings.ts";
 import { GarbageCollector } from "./garbage-collector.ts";
 import { checkIdentity, finishRejoin } from "./identity.ts";
+import { Limbo } from "./limbo.ts";
 import type { BookieLimits } from "./limits.ts";
 import { MetadataGuard } from "./metadata-guard.ts";
 import type { Availability } from "./registrar.ts";
@@ -84,6 +86,7 @@ export class BookieNode {
   private readonly ports: BookiePorts;
   private readonly events: BookieEvents;
   private readonly registrar: Registrar;
+  readonly limbo: Limbo;
   private readonly connections = new Set<BookieConnection>();
   private readonly timers = new Map<string, Timer>();
   private lock: DiskLock | undefined;
@@ -93,6 +96,7 @@ export class BookieNode {
   private collector: GarbageCollector | undefined;
   private autoRecovery: AutoRecovery | undefined;
   private guard: MetadataGuard | undefined;
+  private decommission: DecommissionWatch | undefined;
   private reportedProblem: string | undefined;
   private failure: Error | undefined;
   private stopped = false;
@@ -103,6 +107,7 @@ export class BookieNode {
     this.ports = ports;
     this.events = events;
     const { id, root, service } = config;
+    this.limbo = new Limbo(ports.disk, config.ledgerDirectory);
     this.registrar = new Registrar(ports.metadata, ports.clock, { id, root, service });
   }
 
@@ -165,7 +170,7 @@ export class BookieNode {
     const bookie = new Bookie({
       clock,
       store,
-      gate: new RequestGate(guard, store),
+      gate: new RequestGate(guard, store, this.limbo),
       limits: config.limits,
       events: ports.events,
       capacity: () => ports.capacity(),
@@ -173,6 +178,7 @@ export class BookieNode {
     });
     this.serving = bookie;
     bookie.readOnly = config.readOnly;
+    yield* this.watchDecommission(guard);
     yield* wait<Address>((done) => this.listen(bookie, done));
     yield* wait<void>((done) => this.registrar.begin(() => this.availability(), done));
     this.collector = new GarbageCollector({
@@ -187,9 +193,9 @@ export class BookieNode {
         events.collected?.(ledgers);
       },
     });
-    if (guard.verdict.state === "verified") autoRecovery.begin(disk);
     const scrubbed = { clock, disk, directory: config.ledgerDirectory, logs: () => store.entryLogs };
     this.scrubber = config.scrub && new Scrubber({ ...config.scrub, ...scrubbed });
+    if (guard.verdict.state === "verified") this.beginRepair();
     this.repeat("checkpoint", config.checkpointInterval, () => store.checkpointIfDue());
     this.repeat("mark", idleMarkDelay, () => void store.journal.markIdle());
     this.repeat("room", diskSpaceInterval, () => {
@@ -212,7 +218,7 @@ export class BookieNode {
     this.lock = yield* wait<DiskLock>((done) => disk.lock(directory, done));
     const hasJournal = yield* inspectDirectories(disk, config);
     const identity = { id, root, journalDirectory: config.journalName, ledgerDirectory: config.ledgerName };
-    let enrolment = yield* checkIdentity(ports, directory, identity, hasJournal);
+    let enrolment = yield* checkIdentity(ports, directory, identity, { hasJournal, limbo: this.limbo });
     const autoRecovery = yield* AutoRecovery.open({ ...ports, network: ports.wire }, config, events);
     this.autoRecovery = autoRecovery;
     const storeEvents = {
@@ -226,8 +232,9 @@ export class BookieNode {
     if (this.failure !== undefined) store.fail(this.failure);
     yield* bindJournal(disk, config);
     if (enrolment === undefined) {
-      yield* autoRecovery.prepareRejoin(store);
+      const losses = yield* autoRecovery.findLosses(store);
       enrolment = yield* finishRejoin(ports, directory, identity);
+      yield* this.limbo.enter(losses);
     }
     const guard = new MetadataGuard({
       ...{ ...ports, ...enrolment, id, root, directory, store, ledgers: autoRecovery.ledgers },
@@ -238,6 +245,28 @@ export class BookieNode {
     if (this.stopped) guard.stop();
     yield* guard.start();
     return { store, autoRecovery, guard };
+  }
+
+  private *watchDecommission(guard: MetadataGuard): Task<void> {
+    const changed = (isLeaving: boolean): void =>
+      this.setReadOnly(
+        this.full,
+        isLeaving ? "it is being decommissioned" : "its decommissioning was cancelled",
+      );
+    this.decommission = new DecommissionWatch({ ...this.ports, ...this.config, guard, changed });
+    yield* this.decommission.start();
+    if (this.stopped) throw new LogError("stopping", "the bookie is stopping");
+  }
+
+  /** Whether an operator is decommissioning this bookie, or has done so. */
+  get isLeaving(): boolean {
+    return this.decommission?.isLeaving === true;
+  }
+
+  private beginRepair(): void {
+    const { store, guard, limbo } = this;
+    if (store !== undefined && guard !== undefined)
+      this.autoRecovery?.begin({ disk: this.ports.disk, store, limbo, guard });
   }
 
   private filesLost(fault: Error): void {
@@ -270,7 +299,7 @@ export class BookieNode {
     this.reportedProblem = problem;
     // Auto-recovery acts on the metadata, so it runs only while the metadata is verified.
     if (problem !== undefined) this.autoRecovery?.pause();
-    else if (this.collector !== undefined) this.autoRecovery?.begin(this.ports.disk);
+    else if (this.collector !== undefined) this.beginRepair();
     if (this.serving !== undefined || this.guard?.verdict.state !== "foreign")
       this.events.metadataProblem?.(problem);
   }
@@ -319,7 +348,7 @@ export class BookieNode {
 
   private setReadOnly(readOnly: boolean, reason: string): void {
     const { serving } = this;
-    const wanted = readOnly || this.config.readOnly;
+    const wanted = readOnly || this.config.readOnly || this.isLeaving;
     if (serving === undefined || serving.readOnly === wanted) return;
     serving.readOnly = wanted;
     this.registrar.update();
@@ -333,6 +362,7 @@ export class BookieNode {
     this.scrubber?.stop();
     this.collector?.stop();
     this.guard?.stop();
+    this.decommission?.stop();
     this.autoRecovery?.stop();
     for (const timer of this.timers.values()) timer.cancel();
     this.serving?.stop();

@@ -62,8 +62,6 @@ export class Bookie {
   private readonly options: BookieOptions;
   private readonly store: EntryStore;
   private readonly polls: LongPolls;
-  /** Journal index of the fence record of each ledger that was fenced since the last restart. */
-  private readonly fences = new Map<bigint, number>();
 
   constructor(options: BookieOptions) {
     this.options = options;
@@ -82,7 +80,6 @@ export class Bookie {
   /** Drops a ledger whose metadata was deleted. */
   forget(ledgerId: bigint): void {
     this.options.events?.emit(ledgerEvent("garbage-collects", ledgerId));
-    this.fences.delete(ledgerId);
     this.store.forget(ledgerId);
     this.polls.confirmed(ledgerId, Number.POSITIVE_INFINITY);
   }
@@ -95,9 +92,10 @@ export class Bookie {
     const flaw = shapeFlawOf(request, limits.entryBytesMax);
     if (flaw !== undefined) return this.refuse(request, "EBADREQ", respond, flaw);
     if (gate === undefined || gate.isOpen) return this.serve(request, respond, reads);
+    const answer = gate.mayHaveLost(request) ? withoutDenials(request, respond) : respond;
     gate.check(
       request,
-      (checked) => this.serve(checked, respond, reads),
+      (checked) => this.serve(checked, answer, reads),
       (status) => this.refuse(request, status, respond),
     );
   }
@@ -266,17 +264,14 @@ export class Bookie {
     const ledger = this.ledgerFor(ledgerId, masterKey);
     if (ledger === undefined) return this.refuse(request, "EUA", respond);
     if (!ledger.fenced) {
-      this.fences.set(
-        ledgerId,
-        critical("journaling a fence", () => this.store.fence(ledger)),
-      );
+      critical("journaling a fence", () => this.store.fence(ledger));
       this.options.events?.emit(handOverEvent("fences", ledgerId, { lastEntry: ledger.lastEntryId }));
       // Wake the long polls: a fenced writer adds no more entries.
       this.polls.confirmed(ledgerId, Number.POSITIVE_INFINITY);
     }
     // The fence must be durable before any response is sent, because recovery relies on this bookie from then
     // on.
-    this.store.journal.whenDurable(this.fences.get(ledgerId) ?? -1, () => {
+    this.store.journal.whenDurable(ledger.fenceIndex ?? -1, () => {
       fenced(ledger);
     });
   }
@@ -320,6 +315,13 @@ export class Bookie {
       freeDiskSpace: (requested & freeDiskSpace) === 0 ? undefined : free,
     };
   }
+}
+
+function withoutDenials(request: BookieRequest, respond: Respond): Respond {
+  return (response) => {
+    const isDenial = response.status === "ENOENTRY" || response.status === "ENOLEDGER";
+    respond(isDenial ? refusal(request, "EUNKNOWNLEDGERSTATE") : response);
+  };
 }
 
 function followedBy(respond: Respond, finished: () => void): Respond {

@@ -26,7 +26,7 @@ export const ledgerFiles = {
   cookie: "VERSION",
   /** The zxid that created the cluster's copy of the cookie. */
   born: "born",
-  /** Exists until a bookie that started with an empty disk is allowed to serve. */
+  /** Exists while a bookie that started with an empty or salvaged disk has ledgers in limbo, and lists them. */
   returning: "returning",
   /** The incarnation of the journal that belongs to this directory. */
   journalId: "journal-id",

@@ -170,7 +170,8 @@ export class EntryStore {
 
   fence(ledger: LedgerState): number {
     ledger.fenced = true;
-    return this.journal.append({ kind: "fence", ledgerId: ledger.id }).index;
+    ledger.fenceIndex = this.journal.append({ kind: "fence", ledgerId: ledger.id }).index;
+    return ledger.fenceIndex;
   }
 
   writeLac(ledger: LedgerState, lac: number, packet: Uint8Array): number {

@@ -1,20 +1,22 @@
+import { assert } from "../../base/assert.ts";
 import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import type { Disk } from "../../io/disk.ts";
-import type { Metadata, Znode, ZnodeStat } from "../../io/metadata.ts";
+import type { Metadata, MetadataOperation, MetadataResult, Znode, ZnodeStat } from "../../io/metadata.ts";
 import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
 import { identityName } from "../../storage/format/identity.ts";
 import { readInstanceId } from "../metadata/cluster.ts";
 import type { Cookie } from "../metadata/cookie.ts";
 import { decodeCookie, encodeCookie } from "../metadata/cookie.ts";
-import { createBelow } from "../metadata/ledger-ids.ts";
+import { createBelow, ensureNode } from "../metadata/ledger-ids.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { bookieIds } from "../metadata/registration.ts";
-import { unlessMissing } from "../metadata/unless-missing.ts";
 import { ledgerFiles, replaceDiskRemedy } from "./directories.ts";
+import type { Limbo } from "./limbo.ts";
 import { isReplaced, readEvidence, replacedDisk, whyUnknown } from "./metadata-verdict.ts";
-import { readWholeFile, removeFile, replaceFile } from "./small-file.ts";
+import { readWholeFile, replaceFile } from "./small-file.ts";
+import { WatermarkFile } from "./watermark.ts";
 
 export interface BookieIdentity {
   readonly id: BookieId;
@@ -40,7 +42,7 @@ export interface Enrolment {
  * Checks that the directories belong to this bookie. From the first start on, the directory and the cluster
  * hold the same cookie. Without this check, a bookie with an empty disk would report lost entries as "no such
  * entry", and recovery would believe it.
- * @returns undefined if the disk is empty. The bookie then serves only after `finishRejoin`, even if it is
+ * @returns undefined if the disk is empty or was salvaged. The bookie then serves only after `finishRejoin`, even if it is
  * new.
  * @throws LogError wrong-directory, wrong-cluster.
  */
@@ -48,22 +50,24 @@ export function* checkIdentity(
   ports: IdentityPorts,
   directory: string,
   identity: BookieIdentity,
-  hasJournal: boolean,
+  { hasJournal, limbo }: { readonly hasJournal: boolean; readonly limbo: Limbo },
 ): Task<Enrolment | undefined> {
   const { disk, metadata } = ports;
   const { id, root } = identity;
   const read = (file: string): Task<Uint8Array | undefined> => readWholeFile(disk, `${directory}/${file}`);
   const own = yield* read(ledgerFiles.cookie);
   const cookie = own === undefined ? undefined : ownCookie(own, identity);
-  const isRejoining = (yield* read(ledgerFiles.returning)) !== undefined;
+  const isRejoining = !(yield* limbo.load());
+  const born = yield* read(ledgerFiles.born);
   if (isRejoining || (cookie === undefined && !hasJournal)) {
+    if (cookie !== undefined && (born !== undefined || (yield* read(ledgerFiles.watermark)) !== undefined))
+      yield* checkBeforeRejoin(ports, directory, { id, root, instanceId: cookie.instanceId ?? "" });
     const bytes = cookieFor(identity, yield* instanceOf(metadata, root));
     // Write the marker first: a cookie without it would look like a bookie that has lost nothing.
-    yield* replaceFile(disk, directory, ledgerFiles.returning, new Uint8Array(0));
+    yield* limbo.beginRejoin();
     yield* replaceFile(disk, directory, ledgerFiles.cookie, bytes);
     return undefined;
   }
-  const born = yield* read(ledgerFiles.born);
   if (cookie === undefined || (!hasJournal && born !== undefined)) {
     const missing = hasJournal
       ? `ledger directory ${identity.ledgerDirectory}`
@@ -100,8 +104,7 @@ function ownCookie(
 }
 
 /**
- * Call once nothing depends on the data that the bookie lost. Recreates its cookie, which marks the bookie as
- * newer than all existing ledgers.
+ * Recreates the cookie of a bookie that may have lost data, which marks it as newer than all existing ledgers.
  */
 export function* finishRejoin(
   ports: IdentityPorts,
@@ -111,20 +114,55 @@ export function* finishRejoin(
   const { disk, metadata } = ports;
   const { id, root } = identity;
   const instanceId = yield* instanceOf(metadata, root);
-  yield* unlessMissing<void>((done) => metadata.remove(`${root}/cookies/${id}`, anyVersion, done));
   const bytes = cookieFor(identity, instanceId);
   yield* replaceFile(disk, directory, ledgerFiles.cookie, bytes);
-  yield* createBelow(metadata, root, `cookies/${id}`, bytes, "persistent");
-  const known = yield* cookieOf(metadata, `${root}/cookies/${id}`);
-  if (known === undefined)
-    throw new LogError("wrong-cluster", `the cookie of bookie ${id} was deleted from the metadata`);
-  // Older versions, which do not record the cookie's zxid, never modify a cookie. `checkCookieZxid` uses this
-  // write to distinguish their disks from ours.
-  yield* wait<ZnodeStat>((done) => metadata.set(`${root}/cookies/${id}`, bytes, anyVersion, done));
-  yield* saveCookieZxid(disk, directory, known.stat.createdIn);
-  yield* removeFile(disk, `${directory}/${ledgerFiles.returning}`);
-  yield* wait<void>((done) => disk.syncDirectory(directory, done));
-  return { instanceId, born: known.stat.createdIn };
+  const path = `${root}/cookies/${id}`;
+  yield* ensureNode(metadata, root, "cookies");
+  const exists = (yield* wait<ZnodeStat | undefined>((done) => metadata.exists(path, done))) !== undefined;
+  const operations: readonly MetadataOperation[] = [
+    ...(exists ? [{ type: "remove" as const, path, version: anyVersion }] : []),
+    { type: "create", path, data: bytes, kind: "persistent" },
+    // Older versions, which do not record the cookie's zxid, never modify a cookie. `checkCookieZxid` uses this
+    // write to distinguish their disks from ours.
+    { type: "set", path, data: bytes, version: anyVersion },
+  ];
+  const last = (yield* wait<readonly MetadataResult[]>((done) => metadata.multi(operations, done))).at(-1);
+  assert(last?.type === "set", "a multi has a result for each operation");
+  const { createdIn, modifiedIn: zxid, version, modifiedAt: writtenAt } = last.stat;
+  yield* saveCookieZxid(disk, directory, createdIn);
+  // A salvaged bookie has a watermark of its former cookie and journal.
+  const file = new WatermarkFile(disk, directory);
+  yield* file.open();
+  if (file.mark !== undefined) yield* file.save({ ...file.mark, zxid, version, writtenAt, journalIndex: -1 });
+  yield* file.close();
+  return { instanceId, born: createdIn };
+}
+
+/**
+ * A rejoin replaces the evidence that the metadata is current. So a bookie that has kept entries checks it first:
+ * afterwards it would delete every ledger that the metadata lacks.
+ * @throws LogError wrong-cluster.
+ */
+function* checkBeforeRejoin(
+  { disk, metadata }: IdentityPorts,
+  directory: string,
+  expected: { readonly id: BookieId; readonly root: string; readonly instanceId: string },
+): Task<void> {
+  const evidence = yield* readEvidence(metadata, expected.root, expected.id);
+  const unknown = whyUnknown(expected, evidence);
+  if (unknown !== undefined) throw new LogError("wrong-cluster", unknown);
+  const file = new WatermarkFile(disk, directory);
+  yield* file.open();
+  yield* file.close();
+  const { zxid = 0n } = file.mark ?? {};
+  // A cookie that `restorecookie` has recreated was never written.
+  const { modifiedIn = 0n, version = 0 } = evidence.cookie?.stat ?? {};
+  if (modifiedIn >= zxid || version === 0) return;
+  const text = `bookie ${expected.id} was salvaged, and the metadata is older than its entries`;
+  const remedy =
+    "Switch back to the current metadata. To accept a restore instead, run `dlog bkshell restorecookie`: " +
+    "the bookie then deletes the ledgers that the metadata does not know";
+  throw new LogError("wrong-cluster", `${text}. ${remedy}`);
 }
 
 /**
@@ -189,10 +227,4 @@ function* instanceOf(metadata: Metadata, root: string): Task<string> {
     }
     throw fault;
   }
-}
-
-function* cookieOf(metadata: Metadata, path: string): Task<Znode | undefined> {
-  const found = yield* unlessMissing<Znode>((done) => metadata.get(path, done));
-  if (found !== undefined) decodeCookie(found.data);
-  return found;
 }

@@ -10,6 +10,8 @@ export interface LedgerState {
   readonly masterKey: Uint8Array;
   /** A fenced ledger accepts only recovery adds. */
   fenced: boolean;
+  /** The journal index of the fence, if it was set since the last restart. It may not be synced yet. */
+  fenceIndex?: number;
   /** The highest stored entry id; -1 for none. */
   lastEntryId: number;
   /** The highest last add confirmed (LAC) that an entry or the writer has reported. */

@@ -69,8 +69,8 @@ export function whyUnknown(
   const { cookie } = found;
   if (cookie === undefined || attempt(() => decodeCookie(cookie.data).bookieHost) !== id)
     return (
-      `the cluster at ${root} has no valid cookie for bookie ${id}: it was deleted, or the metadata was restored from a backup ` +
-      `that is older than this bookie. ${restoreCookieRemedy}`
+      `the cluster at ${root} has no valid cookie for bookie ${id}: the bookie was decommissioned, or the metadata was restored from a backup ` +
+      `that is older than this bookie. After a decommission, stop the bookie; \`dlog bkshell bookieformat\` erases it. ${restoreCookieRemedy}`
     );
   return undefined;
 }

@@ -3,6 +3,7 @@ import { wait } from "../../base/task.ts";
 import type { Metadata } from "../../io/metadata.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { bookieIds } from "../metadata/registration.ts";
+import { decommissioningDirectory } from "../metadata/switches.ts";
 import { unlessMissing } from "../metadata/unless-missing.ts";
 
 export interface Attendance {
@@ -19,7 +20,7 @@ export function* readAttendance(metadata: Metadata, root: string): Task<Attendan
   yield* wait<void>((done) => metadata.sync(root, done));
   // Decommissioning starts with the marker and ends by deleting the cookie. In this order, one of the two
   // reads excludes the bookie.
-  const leaving = yield* names("decommissioning");
+  const leaving = yield* names(decommissioningDirectory);
   const cookies = yield* names("cookies");
   const { writable, readOnly } = yield* bookieIds(metadata, root);
   const excluded = new Set([...leaving, ...writable, ...readOnly]);

@@ -3,6 +3,11 @@ import type { DigestType } from "../protocol/digest.ts";
 /** A bookie's name in the metadata: `host:port`, or an id that its operator chose. */
 export type BookieId = string;
 
+/** An id is the name of a znode, beside `available/readonly`. */
+export function isBookieId(text: string): boolean {
+  return /^[\w:.[\]-]{1,255}$/.test(text) && !/^(\.\.?|readonly)$/i.test(text);
+}
+
 /** The bookies that store the entries from `firstEntryId` up to the next fragment. */
 export interface Fragment {
   readonly firstEntryId: number;
@@ -46,6 +51,10 @@ export function fragmentOf({ fragments }: LedgerMetadata, entryId: number): Frag
 
 export function lastFragment({ fragments }: LedgerMetadata): Fragment {
   return fragments[fragments.length - 1] as Fragment;
+}
+
+export function namesBookie({ fragments }: LedgerMetadata, bookie: BookieId): boolean {
+  return fragments.some(({ bookies }) => bookies.includes(bookie));
 }
 
 /** @returns what is invalid about the metadata, for an error message; undefined if it is valid. */

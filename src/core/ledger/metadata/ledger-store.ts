@@ -13,8 +13,9 @@ import { decodeLedgerMetadata, encodeLedgerMetadata } from "./metadata-codec.ts"
 export interface VersionedMetadata {
   readonly metadata: LedgerMetadata;
   readonly version: number;
-  /** The zxid that created the ledger. Set only if the metadata was read. */
+  /** The zxids that created the ledger and that last changed it. Set only if the metadata was read. */
   readonly createdIn?: bigint | undefined;
+  readonly modifiedIn?: bigint | undefined;
 }
 
 /**
@@ -76,8 +77,8 @@ export class LedgerStore {
       yield* this.retried<void>((done) => this.port.sync(path, done));
       found = yield* get();
     }
-    const { data, stat } = found;
-    return { metadata: decodeLedgerMetadata(data), version: stat.version, createdIn: stat.createdIn };
+    const { version, createdIn, modifiedIn } = found.stat;
+    return { metadata: decodeLedgerMetadata(found.data), version, createdIn, modifiedIn };
   }
 
   /** @returns undefined if the ledger does not exist. */

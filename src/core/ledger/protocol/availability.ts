@@ -66,9 +66,18 @@ export function decodeAvailability(packet: Uint8Array): (entryId: number) => boo
   const groups: Group[] = [];
   for (let n = 0; n < count; n++)
     groups.push({ first: r.u64(), last: r.u64(), size: r.u32(), period: r.u32() });
-  return (entryId) =>
-    groups.some(({ first, last, size, period }) => {
-      if (entryId < first || entryId >= last + size) return false;
-      return (period === 0 ? entryId - first : (entryId - first) % period) < size;
-    });
+  groups.sort((a, b) => a.first - b.first);
+  return (entryId) => {
+    // Groups do not overlap, so only the last one that starts at or before the entry can contain it.
+    let [low, high] = [0, groups.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((groups[middle] as Group).first <= entryId) low = middle + 1;
+      else high = middle;
+    }
+    const group = groups[low - 1];
+    if (group === undefined || entryId >= group.last + group.size) return false;
+    const offset = entryId - group.first;
+    return (group.period === 0 ? offset : offset % group.period) < group.size;
+  };
 }

@@ -2,22 +2,33 @@ import { sameBytes } from "../../base/bytes.ts";
 import type { Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
+import { millisecond, second } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
-import type { Znode } from "../../io/metadata.ts";
+import type { Znode, ZnodeStat } from "../../io/metadata.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
 import type { ClientContext } from "../client/context.ts";
+import { isClosed } from "../client/context.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
-import type { BookieStates } from "./ledger-repair.ts";
+import { AuditRecord } from "./audit-record.ts";
+import type { LedgerOutcome, RepairPlan } from "./ledger-repair.ts";
 import { repairLedger } from "./ledger-repair.ts";
+import { Listings } from "./listings.ts";
 import type { Membership } from "./membership.ts";
 import { OpenLedgers } from "./open-ledgers.ts";
-import { pauseAfter, RepairRound } from "./repair-round.ts";
+import type { RepairResult } from "./repair-round.ts";
+import { fullyReplicated, pauseAfter, RepairRound } from "./repair-round.ts";
 import { auditorPath } from "./report.ts";
 
 /** The default of BookKeeper's `openLedgerRereplicationGracePeriod`. */
-const openLedgerGraceDefault: Micros = 30 * second;
+export const openLedgerGraceDefault: Micros = 30 * second;
+/** The default of BookKeeper's `auditorPeriodicCheckInterval`. */
+const fullAuditIntervalDefault: Micros = 7 * 24 * 3_600 * second;
+/** Rounds between two audits of the open and the newly closed ledgers, in a small cluster. */
+const roundsPerAudit = 6;
+/** That interval is added again for each of these numbers of ledgers, which limits the cost of an idle cluster. */
+const openLedgersPerInterval = 1_000;
+const ledgersPerInterval = 25_000;
 
 export interface AuditorOptions {
   /** The bookie that runs it. */
@@ -25,6 +36,9 @@ export interface AuditorOptions {
   readonly interval: Micros;
   /** How long the writer of an open ledger has to replace a lost bookie, once a spare one is available. */
   readonly openLedgerGrace?: Micros | undefined;
+  /** How often ledgers that were verified before are verified again. */
+  readonly fullAuditInterval?: Micros | undefined;
+  readonly ledgersInFlightMax?: number | undefined;
 }
 
 export interface AuditorEvents {
@@ -34,14 +48,30 @@ export interface AuditorEvents {
   repaired(entries: number, lacking: ReadonlyMap<bigint, string>): void;
 }
 
-/** The result of checking all ledgers. */
+/** The result of checking all ledgers. It is valid while the membership and the operator's switch stay the same. */
 interface Survey {
   readonly epoch: string;
+  readonly isDisabled: boolean;
   readonly lacking: Map<bigint, string>;
   /** The under-replicated ledgers that are retried in every round. */
-  retried: readonly bigint[];
+  readonly retried: Set<bigint>;
   /** Absent bookies that postponed ledgers wait for. */
   readonly awaited: Set<BookieId>;
+  readonly listings: Listings;
+  /** When to look for new ledgers, and for new entries of the open ones. */
+  auditAt: Micros;
+}
+
+/** One pass over some or all ledgers. */
+interface Pass {
+  readonly survey: Survey;
+  readonly record: AuditRecord;
+  readonly plan: RepairPlan;
+  /** The pass began after this transaction, and knows of every cookie up to it. */
+  readonly zxid: bigint;
+  open: number;
+  /** Closed or unreadable ledgers that were not proven to have all of their copies. */
+  unverified: number;
 }
 
 /**
@@ -60,6 +90,8 @@ export class Auditor {
   private isStopped = false;
   private readonly reportedLost = new Set<BookieId>();
   private survey: Survey | undefined;
+  private abandoned: Survey | undefined;
+  private record: AuditRecord | undefined;
   /** Entries copied since the last `repaired` event, and whether that event listed any ledgers. */
   private copied = 0;
   private hadUnderReplicated = false;
@@ -94,6 +126,7 @@ export class Auditor {
     const { membership } = this;
     if (!(yield* this.elected())) {
       this.survey = undefined;
+      this.record = undefined;
       this.open.retain(new Map());
       return;
     }
@@ -104,7 +137,7 @@ export class Auditor {
     const survey = yield* this.repair(epoch);
     const lacking = survey.lacking.size;
     // A round during which the membership changed proves nothing.
-    if (this.isStopped || membership.epoch !== epoch) return;
+    if (this.isStopped || membership.epoch !== epoch || this.survey !== survey) return;
     if (this.copied > 0 || lacking > 0 || this.hadUnderReplicated)
       this.events.repaired(this.copied, survey.lacking);
     this.copied = 0;
@@ -112,27 +145,127 @@ export class Auditor {
     if (membership.reportedUnderReplicated !== lacking) yield* membership.publish({ epoch, lacking });
   }
 
-  /** Checks all ledgers when the membership has changed or a bookie has become lost, and otherwise those whose repair failed. */
+  /**
+   * Checks all ledgers when the membership has changed or a bookie has become lost. Otherwise it regularly checks
+   * the open and the new ones, and in each round those whose repair failed.
+   */
   private *repair(epoch: string): Task<Survey> {
-    const { context, membership, survey: previous } = this;
-    const isValid = previous?.epoch === epoch && ![...previous.awaited].some((one) => membership.isLost(one));
-    const survey: Survey = isValid
-      ? previous
-      : { epoch, lacking: new Map(), retried: [], awaited: new Set() };
-    if (isValid && survey.retried.length === 0) return survey;
-    const states = this.statesFor(survey);
-    const round = new RepairRound(context.clock, (id) => repairLedger(context, states, this.open, id));
+    const { context, membership, options } = this;
+    const { port, root } = context.store;
+    const nowMs = Math.floor(context.clock.wall() / millisecond);
+    this.record ??= yield* AuditRecord.load(port, root, nowMs);
+    const { record } = this;
+    if (
+      (nowMs - record.startedAtMs) * millisecond >=
+      (options.fullAuditInterval ?? fullAuditIntervalDefault)
+    ) {
+      record.clear(nowMs);
+      this.survey = undefined;
+    }
+    const previous = this.validSurvey(epoch);
+    const isAuditDue = previous === undefined || context.clock.monotonic() >= previous.auditAt;
+    if (!isAuditDue && previous.retried.size === 0) return previous;
+    const survey = previous ?? this.newSurvey(epoch);
+    // A bookie writes its cookie regularly, so that is a recent transaction.
+    const own = yield* wait<ZnodeStat | undefined>((done) =>
+      port.exists(`${root}/cookies/${options.id}`, done),
+    );
+    const [recent, newest] = [own?.modifiedIn ?? 0n, membership.newestCookieZxid];
+    const zxid = recent > newest ? recent : newest;
+    const pass: Pass = { survey, record, plan: this.planFor(survey, record), zxid, open: 0, unverified: 0 };
+    const round = new RepairRound(
+      context.clock,
+      (id) => this.repairOne(pass, id),
+      options.ledgersInFlightMax,
+    );
     this.currentRound = round;
-    if (isValid) yield* round.repairAll(survey.retried);
-    else yield* context.store.list((ids) => round.repairAll(ids));
-    if (this.isStopped) return survey;
-    for (const ledgerId of survey.retried) survey.lacking.delete(ledgerId);
-    for (const [ledgerId, reason] of round.underReplicated) survey.lacking.set(ledgerId, reason);
-    survey.retried = [...round.underReplicated.keys()].filter((ledgerId) => !round.postponed.has(ledgerId));
+    if (this.isStopped) round.stop();
+    this.survey = undefined;
+    try {
+      if (isAuditDue) yield* this.audit(pass, round, previous === undefined);
+      else yield* round.repairAll([...survey.retried]);
+    } finally {
+      this.copied += round.copied;
+    }
+    if (!this.isCurrent(survey)) return survey;
     this.survey = survey;
     this.open.retain(survey.lacking);
-    this.copied += round.copied;
+    if (isAuditDue && pass.unverified === 0) yield* record.publish(zxid);
     return survey;
+  }
+
+  private validSurvey(epoch: string): Survey | undefined {
+    const { survey, membership } = this;
+    if (survey?.epoch !== epoch || !this.isCurrent(survey)) return undefined;
+    return [...survey.awaited].some((bookie) => membership.isLost(bookie)) ? undefined : survey;
+  }
+
+  /** Once false, it stays false for this survey: some of its ledgers may have been skipped. */
+  private isCurrent(survey: Survey): boolean {
+    const { epoch, isDisabled } = this.membership;
+    if (this.isStopped || epoch !== survey.epoch || isDisabled !== survey.isDisabled) this.abandoned = survey;
+    return this.abandoned !== survey;
+  }
+
+  private newSurvey(epoch: string): Survey {
+    const { context, membership } = this;
+    const listings = new Listings(context, (bookie) => membership.mayBeApache(bookie));
+    const { isDisabled } = membership;
+    return {
+      epoch,
+      isDisabled,
+      lacking: new Map(),
+      retried: new Set(),
+      awaited: new Set(),
+      listings,
+      auditAt: 0,
+    };
+  }
+
+  private *audit(pass: Pass, round: RepairRound, isFull: boolean): Task<void> {
+    const { clock, store } = this.context;
+    const { survey, record } = pass;
+    const existing = new Set<bigint>();
+    yield* store.list((ids) => {
+      for (const ledgerId of ids) existing.add(ledgerId);
+      return round.repairAll(ids.filter((id) => isFull || !record.isSettled(id) || survey.retried.has(id)));
+    });
+    record.retain(existing);
+    for (const ledgerId of survey.lacking.keys()) {
+      if (existing.has(ledgerId)) continue;
+      survey.lacking.delete(ledgerId);
+      survey.retried.delete(ledgerId);
+    }
+    const intervals = 1 + pass.open / openLedgersPerInterval + existing.size / ledgersPerInterval;
+    survey.auditAt = clock.monotonic() + Math.floor(intervals * roundsPerAudit * this.options.interval);
+  }
+
+  private *repairOne(pass: Pass, ledgerId: bigint): Task<RepairResult> {
+    const { survey, record, plan, zxid } = pass;
+    if (!this.isCurrent(survey)) {
+      this.currentRound?.stop();
+      return fullyReplicated;
+    }
+    let outcome: Partial<LedgerOutcome> & RepairResult;
+    try {
+      outcome = yield* repairLedger(this.context, plan, ledgerId);
+    } catch (error) {
+      outcome = { copied: 0, problem: (error as Error).message };
+    }
+    const { metadata, verifiedUpTo, problem, isPostponed } = outcome;
+    const isOpen = metadata !== undefined && !isClosed(metadata);
+    const isDeleted = metadata === undefined && problem === undefined;
+    if (isOpen) pass.open += 1;
+    if (verifiedUpTo !== undefined && this.isCurrent(survey)) record.note(ledgerId, zxid, verifiedUpTo);
+    else if (verifiedUpTo === undefined && !isOpen) {
+      record.forget(ledgerId);
+      if (!isDeleted) pass.unverified += 1;
+    }
+    if (problem === undefined) survey.lacking.delete(ledgerId);
+    else survey.lacking.set(ledgerId, problem);
+    if (problem === undefined || isPostponed === true) survey.retried.delete(ledgerId);
+    else survey.retried.add(ledgerId);
+    return outcome;
   }
 
   /**
@@ -152,12 +285,12 @@ export class Auditor {
     }
   }
 
-  private statesFor({ awaited }: Survey): BookieStates {
+  private planFor({ awaited, isDisabled, listings }: Survey, record: AuditRecord): RepairPlan {
     const { membership } = this;
     return {
       isLost: (bookie) => {
-        const isLost = membership.isLost(bookie);
-        if (!isLost && membership.isAbsent(bookie)) awaited.add(bookie);
+        const isLost = !isDisabled && membership.isLost(bookie);
+        if (!isLost && !isDisabled && membership.isAbsent(bookie)) awaited.add(bookie);
         if (isLost && !this.reportedLost.has(bookie)) {
           this.reportedLost.add(bookie);
           this.events.lost(bookie);
@@ -166,6 +299,11 @@ export class Auditor {
       },
       isAbsent: (bookie) => membership.isAbsent(bookie),
       hasNewerDisk: (bookie, createdIn) => membership.hasNewerDisk(bookie, createdIn),
+      verifiedUpTo: (ledgerId, current, bookie) =>
+        record.verifiedUpTo(ledgerId, current, membership.cookieZxidOf(bookie)),
+      whyReadOnly: isDisabled ? "auto-recovery is disabled (`bkshell autorecovery -enable`)" : undefined,
+      open: this.open,
+      listings,
     };
   }
 

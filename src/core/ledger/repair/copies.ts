@@ -16,7 +16,7 @@ import type { BookieResponse } from "../protocol/response.ts";
 
 /** Maximum number of concurrent entry copies. It is low because client traffic has priority. */
 const copiesMax = 16;
-const copyBytesMax: number = 4 * mebibyte;
+const copyBytesMax: number = mebibyte;
 /** A share is abandoned for this round once this many of its entries have no copy left. */
 const lostEntriesMax = 1_000;
 const checksPerTurnMax = 16_384;
@@ -48,7 +48,7 @@ export function shareOf(
   return { first: (fragments[at] as Fragment).firstEntryId, last: Math.min(lastEntryId, end - 1), index };
 }
 
-type Has = (entryId: number) => boolean;
+export type Has = (entryId: number) => boolean;
 
 /** @returns undefined if the bookie has the entire share. */
 export function* firstMissing(
@@ -138,11 +138,12 @@ function* copyEntry(
         "bookies-unavailable",
         `${to} did not store entry ${entryId} of ledger ${keys.ledgerId}: ${response?.status ?? "no response"}`,
       );
-    const { clock } = context;
-    yield* wait<void>(
-      (done) => void clock.at(clock.monotonic() + busyDelay, () => done(undefined, undefined)),
-    );
+    yield* sleep(context.clock, busyDelay);
   }
+}
+
+export function sleep(clock: Clock, span: Micros): Task<void> {
+  return wait<void>((done) => void clock.at(clock.monotonic() + span, () => done(undefined, undefined)));
 }
 
 /** Reads an intact copy from any bookie except `excluded`. */
@@ -164,7 +165,7 @@ function* readIntactCopy(
         decodeEntry(digest, response.body, { ledgerId, entryId });
         return response.body;
       } catch {
-        refusals.push(`${bookie}: damaged`);
+        refusals.push(`${bookie}: corrupt`);
       }
     } else refusals.push(`${bookie}: ${response?.status ?? "no response"}`);
   }
@@ -176,7 +177,7 @@ function* readIntactCopy(
 
 type BookieCall = Parameters<ClientContext["bookies"]["sendRequest"]>[1];
 
-function callBookie(
+export function callBookie(
   context: ClientContext,
   bookie: BookieId,
   request: BookieCall,
@@ -207,7 +208,7 @@ export function* fenceAt(
     masterKey,
     flag: "FENCE_LEDGER",
   });
-  if (response?.status !== "EOK" && response?.status !== "ENOENTRY")
+  if (!["EOK", "ENOENTRY", "EUNKNOWNLEDGERSTATE"].includes(response?.status ?? ""))
     throw new LedgerFault(
       "bookies-unavailable",
       `${bookie} did not fence ledger ${ledgerId}: ${response?.status ?? "no response"}`,
@@ -215,11 +216,7 @@ export function* fenceAt(
 }
 
 /** Which entries of a ledger a bookie has. */
-export function* entriesAt(
-  context: ClientContext,
-  ledgerId: bigint,
-  bookie: BookieId,
-): Task<(entryId: number) => boolean> {
+export function* entriesAt(context: ClientContext, ledgerId: bigint, bookie: BookieId): Task<Has> {
   const response = yield* callBookie(context, bookie, { type: "list-entries", ledgerId });
   if (response?.status === "ENOLEDGER") return () => false;
   if (response?.type !== "list-entries" || response.availability === undefined)

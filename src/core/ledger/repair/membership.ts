@@ -7,6 +7,7 @@ import { isMetadataFault } from "../../io/metadata.ts";
 import type { ClientContext } from "../client/context.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { bookieIds } from "../metadata/registration.ts";
+import { autoRecoveryDisabledPath } from "../metadata/switches.ts";
 import type { RepairReport } from "./report.ts";
 import { readReport, writeReport } from "./report.ts";
 
@@ -27,6 +28,8 @@ interface View {
   readonly registered: ReadonlySet<BookieId>;
   /** The zxid that created each bookie's cookie, when the bookie started from an empty disk. */
   readonly cookieZxids: ReadonlyMap<BookieId, bigint>;
+  /** The bookies that have rewritten their cookie, which Apache's never do. */
+  readonly ours: ReadonlySet<BookieId>;
 }
 
 /**
@@ -41,7 +44,9 @@ export class Membership {
   private readonly unsubscribe: () => void;
   private readonly watched = new Set<string>();
   private readonly absentSince = new Map<BookieId, Micros>();
-  private view: View = { epoch: "", registered: new Set(), cookieZxids: new Map() };
+  private view: View = { epoch: "", registered: new Set(), cookieZxids: new Map(), ours: new Set() };
+  /** An operator has disabled auto-recovery. */
+  isDisabled = false;
   private report: RepairReport | undefined;
   /** Counts the events that invalidate the view. */
   private changes = 0;
@@ -101,7 +106,21 @@ export class Membership {
 
   /** Whether the bookie started from an empty disk after the given transaction. */
   hasNewerDisk(bookie: BookieId, createdIn: bigint): boolean {
-    return (this.view.cookieZxids.get(bookie) ?? 0n) > createdIn;
+    return this.cookieZxidOf(bookie) > createdIn;
+  }
+
+  /** 0 if the bookie has no cookie. */
+  cookieZxidOf(bookie: BookieId): bigint {
+    return this.view.cookieZxids.get(bookie) ?? 0n;
+  }
+
+  /** The zxid that created the newest cookie. */
+  get newestCookieZxid(): bigint {
+    return [...this.view.cookieZxids.values()].reduce((a, b) => (a > b ? a : b), 0n);
+  }
+
+  mayBeApache(bookie: BookieId): boolean {
+    return !this.view.ours.has(bookie);
   }
 
   private invalidate(): void {
@@ -134,6 +153,7 @@ export class Membership {
     const epoch = parts.join("/");
     if (epoch !== this.view.epoch) this.adopt(yield* this.readView(epoch));
     this.polledAt = this.clock.monotonic();
+    this.isDisabled = yield* this.watchSwitch();
     this.report = yield* readReport(this.metadata, this.root);
   }
 
@@ -152,16 +172,38 @@ export class Membership {
     }
   }
 
+  /** @returns whether auto-recovery is disabled. */
+  private *watchSwitch(): Task<boolean> {
+    const path = autoRecoveryDisabledPath;
+    const fired = (): void => {
+      this.watched.delete(path);
+      this.invalidate();
+    };
+    const watch = this.watched.has(path) ? undefined : fired;
+    this.watched.add(path);
+    try {
+      const stat = yield* wait<ZnodeStat | undefined>((done) =>
+        this.metadata.exists(this.pathOf(path), done, watch),
+      );
+      return stat !== undefined;
+    } catch (fault) {
+      if (watch !== undefined) this.watched.delete(path);
+      throw fault;
+    }
+  }
+
   private *readView(epoch: string): Task<View> {
     const { metadata, root } = this;
     const { writable, readOnly } = yield* bookieIds(metadata, root);
     const cookieZxids = new Map<BookieId, bigint>();
+    const ours = new Set<BookieId>();
     const cookies = yield* wait<readonly string[]>((done) => metadata.children(this.pathOf("cookies"), done));
     for (const bookie of cookies) {
       const stat = yield* this.stat(`cookies/${bookie}`);
       if (stat !== undefined) cookieZxids.set(bookie, stat.createdIn);
+      if (stat !== undefined && stat.version > 0) ours.add(bookie);
     }
-    return { epoch, registered: new Set([...writable, ...readOnly]), cookieZxids };
+    return { epoch, registered: new Set([...writable, ...readOnly]), cookieZxids, ours };
   }
 
   private adopt(view: View): void {

@@ -5,16 +5,19 @@ import type { Timer } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { ZnodeStat } from "../../io/metadata.ts";
 import { ledgerFiles } from "../bookie/directories.ts";
+import type { Limbo } from "../bookie/limbo.ts";
 import { readWholeFile, replaceFile } from "../bookie/small-file.ts";
-import type { ClientContext } from "../client/context.ts";
+import type { ClientContext, LedgerKeys } from "../client/context.ts";
 import { isClosed } from "../client/context.ts";
+import { recoverLedger } from "../client/recovery.ts";
+import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
-import { lastFragment } from "../metadata/ledger-metadata.ts";
-import { copyShare, entriesAt, firstMissing, shareOf } from "./copies.ts";
-import type { RepairResult } from "./ledger-repair.ts";
-import { fullyReplicated, keysOf } from "./ledger-repair.ts";
+import { namesBookie } from "../metadata/ledger-metadata.ts";
+import { keysOf, noPassword, settledEntries, whyNotRecovered } from "./ledger-repair.ts";
 import type { Membership } from "./membership.ts";
-import { pauseAfter, RepairRound } from "./repair-round.ts";
+import { completeOwnShare } from "./own-share.ts";
+import type { RepairResult } from "./repair-round.ts";
+import { fullyReplicated, pauseAfter, RepairRound } from "./repair-round.ts";
 import { auditorPath } from "./report.ts";
 import { findForRepair } from "./unreadable.ts";
 
@@ -28,15 +31,29 @@ export interface RefillOptions {
   readonly id: BookieId;
   readonly disk: Disk;
   readonly ledgerDirectory: string;
+  readonly limbo: Limbo;
   readonly interval: Micros;
+  readonly ledgersInFlightMax?: number | undefined;
   /** Whether this bookie takes part in the auditor election. */
   readonly isCandidate: boolean;
+  /** Durably fences a ledger on this bookie. */
+  fence(keys: LedgerKeys): Task<void>;
+  /** Whether the metadata is proven to be current, so that a ledger which it lacks was deleted. */
+  confirmMetadata(): Task<boolean>;
+}
+
+/** One pass over the ledgers. */
+interface Pass {
+  readonly cookieZxid: bigint;
+  readonly copies: boolean;
+  /** Ledgers in limbo that have no metadata. */
+  readonly deleted: bigint[];
 }
 
 /**
- * Verifies that a bookie stores its share of every ledger that is older than its disk. Until that is proven
- * the bookie is not ready. The proof depends on no other process and on nothing in memory, so it survives
- * restarts of this bookie and of the auditor.
+ * Verifies that a bookie stores its share of every ledger that is older than its disk, and releases each from limbo
+ * when it does. Until that is proven the bookie is not ready. The proof depends on no other process and on nothing in
+ * memory, so it survives restarts of this bookie and of the auditor.
  */
 export class Refill {
   /** Ledgers of which this bookie lacks entries, and why. Undefined until all ledgers have been checked. */
@@ -44,17 +61,22 @@ export class Refill {
   private readonly context: ClientContext;
   private readonly membership: Membership;
   private readonly options: RefillOptions;
-  private readonly completed: () => void;
+  private readonly checked: (underReplicated: ReadonlyMap<bigint, string>) => void;
   private round: RepairRound | undefined;
   private timer: Timer | undefined;
   private isStopped = false;
 
-  /** @param completed is called when a bookie that lacked entries has all of them. */
-  constructor(context: ClientContext, membership: Membership, options: RefillOptions, completed: () => void) {
+  /** @param checked is called after each pass of a bookie that lacks entries, or lacked them before. */
+  constructor(
+    context: ClientContext,
+    membership: Membership,
+    options: RefillOptions,
+    checked: (underReplicated: ReadonlyMap<bigint, string>) => void,
+  ) {
     this.context = context;
     this.membership = membership;
     this.options = options;
-    this.completed = completed;
+    this.checked = checked;
     this.run();
   }
 
@@ -62,36 +84,51 @@ export class Refill {
     const { clock } = this.context;
     const startedAt = clock.monotonic();
     // A pass that fails leaves the status as it was, and is repeated.
-    runTask(this.pass(), () => {
-      if (this.isStopped || this.underReplicated?.size === 0) return;
+    runTask(this.pass(), (error) => {
+      if (this.isStopped || (error === undefined && this.underReplicated?.size === 0)) return;
       const now = clock.monotonic();
       this.timer = clock.at(now + pauseAfter(now - startedAt, this.options.interval), () => this.run());
     });
   }
 
   private *pass(): Task<void> {
-    const { id, disk, ledgerDirectory } = this.options;
+    const { id, disk, ledgerDirectory, limbo } = this.options;
     const cookieZxid = (yield* this.stat(`cookies/${id}`))?.createdIn;
     if (cookieZxid === undefined || this.isStopped) return;
     const marker = yield* readWholeFile(disk, `${ledgerDirectory}/${markerName}`);
-    if (marker !== undefined && new TextDecoder().decode(marker) === String(cookieZxid)) {
+    if (limbo.all.size === 0 && new TextDecoder().decode(marker) === String(cookieZxid)) {
       this.underReplicated = new Map();
       return;
     }
-    const previous = this.underReplicated;
-    const copies = yield* this.isAuditorIdle();
-    if (this.isStopped) return;
-    const round = new RepairRound(this.context.clock, (ledgerId) => this.check(ledgerId, cookieZxid, copies));
-    this.round = round;
-    if (previous === undefined) yield* this.context.store.list((ids) => round.repairAll(ids));
-    else yield* round.repairAll(previous.keys());
+    const lacked = limbo.all.size > 0 || (this.underReplicated?.size ?? 0) > 0;
+    const pass: Pass = { cookieZxid, copies: yield* this.isAuditorIdle(), deleted: [] };
+    const lacking = yield* this.checkAll(pass);
     // If the metadata was replaced during the pass, existing ledgers may have appeared to be deleted.
-    if ((yield* this.stat(`cookies/${id}`))?.createdIn !== cookieZxid || this.isStopped) return;
-    this.underReplicated = round.underReplicated;
-    if (round.underReplicated.size > 0) return;
-    if (previous !== undefined) this.completed();
+    if ((yield* this.stat(`cookies/${id}`))?.createdIn !== cookieZxid) return;
+    if (pass.deleted.length > 0 && !(yield* this.options.confirmMetadata())) return;
+    if (this.isStopped) return;
+    for (const ledgerId of pass.deleted) limbo.release(ledgerId);
+    this.underReplicated = lacking;
+    if (lacked || lacking.size > 0) this.checked(lacking);
+    yield* limbo.save();
+    if (lacking.size > 0 || this.isStopped) return;
     // Without the marker, for example on a full disk, the next start checks again.
     yield* replaceFile(disk, ledgerDirectory, markerName, new TextEncoder().encode(String(cookieZxid)));
+  }
+
+  private *checkAll(pass: Pass): Task<ReadonlyMap<bigint, string>> {
+    const { clock, store } = this.context;
+    const round = new RepairRound(clock, (id) => this.check(id, pass), this.options.ledgersInFlightMax);
+    this.round = round;
+    if (this.isStopped) round.stop();
+    const inLimbo = new Set(this.options.limbo.all.keys());
+    yield* round.repairAll(inLimbo);
+    // A recovery or a re-replication may have recorded this bookie in a ledger only after the rejoin.
+    const others = (ids: Iterable<bigint>): Task<void> =>
+      round.repairAll([...ids].filter((ledgerId) => !inLimbo.has(ledgerId)));
+    if (this.underReplicated === undefined) yield* store.list(others);
+    else yield* others(this.underReplicated.keys());
+    return round.underReplicated;
   }
 
   /**
@@ -103,28 +140,36 @@ export class Refill {
     return !this.options.isCandidate && (yield* this.stat(auditorPath)) === undefined;
   }
 
-  private *check(ledgerId: bigint, cookieZxid: bigint, copies: boolean): Task<RepairResult> {
+  private *check(ledgerId: bigint, { cookieZxid, copies, deleted }: Pass): Task<RepairResult> {
     const { context } = this;
-    const { id } = this.options;
-    const current = yield* findForRepair(context.store, ledgerId, id);
-    if (current === undefined || (current.createdIn ?? 0n) > cookieZxid) return fullyReplicated;
-    const { metadata } = current;
-    // The bookie closed every ledger whose current ensemble contained it before it served again.
-    const last = isClosed(metadata) ? metadata.lastEntryId : lastFragment(metadata).firstEntryId - 1;
-    const shares = metadata.fragments
-      .map(({ bookies }, at) => shareOf(metadata, at, bookies.indexOf(id), last))
-      .filter((share) => share.index >= 0 && share.first <= share.last);
-    if (shares.length === 0) return fullyReplicated;
-    const has = yield* entriesAt(context, ledgerId, id);
-    const keys = copies ? keysOf(ledgerId, metadata) : undefined;
-    let copied = 0;
-    for (const share of shares) {
-      const missing = yield* firstMissing(context.clock, metadata, share, has);
-      if (missing === undefined) continue;
-      if (keys === undefined) return { copied, problem: `entry ${missing} has not been copied yet` };
-      copied += yield* copyShare(context, { keys, metadata }, share, id, has);
+    const { id, limbo } = this.options;
+    const loss = limbo.all.get(ledgerId);
+    let current = yield* findForRepair(context.store, ledgerId, loss === undefined ? id : undefined);
+    if (current === undefined) {
+      if (loss !== undefined) deleted.push(ledgerId);
+      return fullyReplicated;
     }
-    return { copied, problem: undefined };
+    const isConcerned = (current.createdIn ?? 0n) <= cookieZxid && namesBookie(current.metadata, id);
+    if (loss === undefined && !isConcerned) return fullyReplicated;
+    const keys = keysOf(ledgerId, current.metadata);
+    if (keys === undefined) return { copied: 0, problem: noPassword(ledgerId) };
+    let notRecovered: string | undefined;
+    // A ledger that was unreadable at the rejoin may turn out not to concern this bookie.
+    const mustEnd = loss === "fence" && namesBookie(current.metadata, id);
+    if (mustEnd && !isClosed(current.metadata)) {
+      try {
+        current = yield* recoverLedger(context, keys, current);
+      } catch (error) {
+        if (!(error instanceof LedgerFault)) throw error;
+        notRecovered = whyNotRecovered(ledgerId, error);
+      }
+    }
+    const { metadata } = current;
+    const range = { lastEntryId: settledEntries(metadata), copies };
+    const { copied, problem } = yield* completeOwnShare(context, id, { keys, metadata }, range);
+    if (mustEnd) yield* this.options.fence(keys);
+    if (notRecovered === undefined && problem === undefined && !this.isStopped) limbo.release(ledgerId);
+    return { copied, problem: notRecovered ?? problem };
   }
 
   private stat(below: string): Task<ZnodeStat | undefined> {

@@ -2,14 +2,23 @@ import type { Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { RepairResult } from "./ledger-repair.ts";
 
 /**
  * Number of ledgers repaired concurrently, so that one that waits for an unresponsive bookie does not block
  * the others.
  */
-const ledgersMax = 4;
+const ledgersInFlightDefault = 32;
 const pauseIntervalsMax = 10;
+
+export interface RepairResult {
+  readonly copied: number;
+  /** Why the ledger is still under-replicated; undefined if every entry has all of its copies. */
+  readonly problem: string | undefined;
+  /** Nothing can be done until an absent bookie returns or is lost. */
+  readonly isPostponed?: boolean;
+}
+
+export const fullyReplicated: RepairResult = { copied: 0, problem: undefined };
 
 /** The pause after a round: as long as the round took, but between one and ten intervals. */
 export function pauseAfter(duration: Micros, interval: Micros): Micros {
@@ -26,15 +35,21 @@ export class RepairRound {
   readonly postponed: Set<bigint> = new Set();
   private readonly clock: Clock;
   private readonly repairOne: (ledgerId: bigint) => Task<RepairResult>;
+  private readonly ledgersMax: number;
   private isStopped = false;
 
-  constructor(clock: Clock, repairOne: (ledgerId: bigint) => Task<RepairResult>) {
+  constructor(
+    clock: Clock,
+    repairOne: (ledgerId: bigint) => Task<RepairResult>,
+    ledgersMax: number = ledgersInFlightDefault,
+  ) {
+    this.ledgersMax = ledgersMax;
     this.clock = clock;
     this.repairOne = repairOne;
   }
 
   repairAll(ids: Iterable<bigint>): Task<void> {
-    const { clock } = this;
+    const { clock, ledgersMax } = this;
     return wait<void>((done) => {
       const left = ids[Symbol.iterator]();
       let working = ledgersMax;

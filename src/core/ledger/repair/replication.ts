@@ -1,12 +1,13 @@
 import type { Micros } from "../../base/units.ts";
 import { second } from "../../base/units.ts";
-import type { Disk } from "../../io/disk.ts";
+import type { CorruptLedgers } from "../bookie/corrupt-ledgers.ts";
 import type { ClientContext } from "../client/context.ts";
-import type { BookieId } from "../metadata/ledger-metadata.ts";
 import type { AuditorEvents, AuditorOptions } from "./auditor.ts";
 import { Auditor } from "./auditor.ts";
+import { CorruptionRepair } from "./corruption-repair.ts";
 import type { MembershipOptions } from "./membership.ts";
 import { Membership } from "./membership.ts";
+import type { RefillOptions } from "./refill.ts";
 import { Refill } from "./refill.ts";
 
 /** For a bookie that does not repair for others. */
@@ -14,31 +15,36 @@ const observerInterval: Micros = 5 * second;
 
 export type RepairOptions = MembershipOptions & Omit<AuditorOptions, "id">;
 
-export interface ReplicationOptions {
-  readonly id: BookieId;
-  readonly disk: Disk;
-  readonly ledgerDirectory: string;
+export interface ReplicationOptions
+  extends Omit<RefillOptions, "interval" | "isCandidate" | "ledgersInFlightMax"> {
+  readonly corrupt: CorruptLedgers;
   /** If undefined, this bookie does not re-replicate the ledgers of other bookies. */
   readonly repair?: RepairOptions | undefined;
 }
 
 export interface ReplicationEvents extends AuditorEvents {
-  /** This bookie lacked entries, and now has all of them. */
-  refilled(): void;
+  /** This bookie started from a new or salvaged disk, and still lacks entries of these ledgers. */
+  refilling(lacking: ReadonlyMap<bigint, string>): void;
+  /** This bookie has replaced this many corrupt copies, and could not repair these ledgers. */
+  corruptionRepaired(entries: number, remaining: ReadonlyMap<bigint, string>): void;
 }
 
 /** A registered bookie's part in restoring lost copies, and the status that it reports about them. */
 export class Replication {
   private readonly membership: Membership;
   private readonly refill: Refill;
+  private readonly corruption: CorruptionRepair;
   private readonly auditor: Auditor | undefined;
 
   constructor(context: ClientContext, options: ReplicationOptions, events: ReplicationEvents) {
-    const { id, disk, ledgerDirectory, repair } = options;
+    const { id, repair } = options;
     const { interval = observerInterval, lostAfter = Number.POSITIVE_INFINITY } = repair ?? {};
     this.membership = new Membership(context, { interval, lostAfter });
-    const own = { id, disk, ledgerDirectory, interval, isCandidate: repair !== undefined };
-    this.refill = new Refill(context, this.membership, own, () => events.refilled());
+    const own = { ...options, ...repair, interval, isCandidate: repair !== undefined };
+    this.refill = new Refill(context, this.membership, own, (lacking) => events.refilling(lacking));
+    this.corruption = new CorruptionRepair(context, own, (round) =>
+      events.corruptionRepaired(round.copied, round.underReplicated),
+    );
     this.auditor = repair && new Auditor(context, this.membership, { id, ...repair }, events);
   }
 
@@ -46,8 +52,8 @@ export class Replication {
   get underReplicatedLedgers(): number | undefined {
     const own = this.refill.underReplicated?.size;
     const reported = this.membership.reportedUnderReplicated;
-    if (own !== undefined && reported !== undefined) return Math.max(own, reported);
-    return own || reported || undefined;
+    const count = Math.max(own ?? 0, reported ?? 0, this.corruption.pending.length);
+    return count > 0 || (own !== undefined && reported !== undefined) ? count : undefined;
   }
 
   /** Reasons why this bookie is not ready; empty if it is. */
@@ -67,6 +73,7 @@ export class Replication {
   stop(): void {
     this.auditor?.stop();
     this.refill.stop();
+    this.corruption.stop();
     this.membership.stop();
   }
 }

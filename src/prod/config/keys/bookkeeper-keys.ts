@@ -109,7 +109,7 @@ export const bookkeeperKeys: KeyTable = {
     allowMultipleDirsUnderSameDiskPartition allowShadedLedgerManagerFactoryClass allowStorageExpansion
     auditorAcquireConcurrentOpenLedgerOperationsTimeOutMSec auditorLedgerVerificationPercentage
     auditorMaxNumberOfConcurrentOpenLedgerOperations auditorPeriodicBookieCheckInterval
-    auditorPeriodicCheckInterval auditorPeriodicPlacementPolicyCheckInterval auditorReplicasCheckInterval
+    auditorPeriodicPlacementPolicyCheckInterval auditorReplicasCheckInterval
     batchReadEnabled bookieAddressResolverEnabled bookieDeathWatchInterval bookieErrorThresholdPerInterval
     bookieFailureHistoryExpirationMSec bookieHealthCheckEnabled bookieHealthCheckIntervalSeconds
     bookieMaxMultipleForWeightBasedPlacement bookieQuarantineRatio bookieQuarantineTimeSeconds
@@ -153,7 +153,7 @@ export const bookkeeperKeys: KeyTable = {
     nettyUsePooledBuffers networkTopologyScriptNumberArgs networkTopologyStabilizePeriodSeconds
     numAddWorkerThreads numChannelsPerBookie numHighPriorityWorkerThreads numIOThreads
     numJournalCallbackThreads numLongPollWorkerThreads numOfMemtableFlushThreads numReadWorkerThreads
-    numWorkerThreads openFileLimit openLedgerRereplicationGracePeriod opportunisticStriping pageLimit
+    numWorkerThreads openFileLimit opportunisticStriping pageLimit
     pageSize passwd pcbcTimeoutTimerNumTicks pcbcTimeoutTimerTickDurationMs preserveMdcForTaskExecution
     prometheusStats* readBufferSizeBytes readEntryTimeoutSec readOnlyModeEnabled
     readOnlyModeOnAnyDiskFullEnabled readReorderThresholdPendingRequests readTimeout

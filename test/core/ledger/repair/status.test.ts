@@ -4,18 +4,12 @@ import { NodeCluster, root } from "../support/node-cluster.ts";
 
 const striped = { writeQuorumSize: 2, ackQuorumSize: 2 };
 
-function withNewDisk(bookie) {
-  bookie.kill();
-  bookie.replaceDisk();
-  bookie.start();
-}
-
 describe("the status of a bookie", () => {
   it("is not ready before the copies exist, so that disks can be replaced in turn", () => {
     const cluster = new NodeCluster(3);
     const ledgerId = cluster.written(300, striped);
     for (const bookie of cluster.bookies) {
-      withNewDisk(bookie);
+      bookie.restartWithNewDisk();
       cluster.until(() => bookie.isReady);
       expect(bookie.entryIds(ledgerId)).to.have.length(200);
     }
@@ -26,7 +20,7 @@ describe("the status of a bookie", () => {
       const cluster = new NodeCluster(3);
       const ledgerId = cluster.written(600, striped);
       const [returning, ...others] = cluster.bookies;
-      withNewDisk(returning);
+      returning.restartWithNewDisk();
       const copied = () => returning.node.entries?.ledgers.get(ledgerId)?.lastEntryId ?? -1;
       cluster.until(() => copied() > 50);
       expect(returning.node.notReady.join()).to.contain(
@@ -84,7 +78,7 @@ describe("the status of a bookie", () => {
     const cluster = new NodeCluster(3);
     const ledgerId = cluster.written(30);
     const [bookie] = cluster.bookies;
-    withNewDisk(bookie);
+    bookie.restartWithNewDisk();
     cluster.until(() => cluster.isAllWell);
     cluster.pass(second);
     bookie.kill();
@@ -104,7 +98,7 @@ describe("the status of a bookie", () => {
     const bookies = [1, 2, 3].map(() => cluster.addBookie({ repair: undefined }));
     cluster.until(() => bookies.every(({ isReady }) => isReady));
     const ledgerId = cluster.written(30, striped);
-    withNewDisk(bookies[0]);
+    bookies[0].restartWithNewDisk();
     cluster.until(() => bookies[0].isReady);
     expect(bookies[0].entryIds(ledgerId)).to.have.length(20);
     expect(bookies[0].node.underReplicatedLedgers).to.equal(undefined);
@@ -114,8 +108,8 @@ describe("the status of a bookie", () => {
     const cluster = new NodeCluster(3);
     const ledgerId = cluster.written(300, striped);
     const [first, other] = cluster.bookies;
-    withNewDisk(first);
-    withNewDisk(other);
+    first.restartWithNewDisk();
+    other.restartWithNewDisk();
     cluster.pass(20 * second);
     expect(first.node.notReady.join()).to.contain(`bkshell deleteledger -l ${ledgerId}`);
     expect(first.entryIds(ledgerId)).to.have.length(100);
@@ -123,7 +117,7 @@ describe("the status of a bookie", () => {
     cluster.until(() => cluster.isAllWell);
   });
 
-  it("names an unreadable ledger, which delays only a bookie that it may depend on", () => {
+  it("names an unreadable ledger, which delays only the readiness of a bookie that it may depend on", () => {
     const cluster = new NodeCluster(3);
     const ledgerId = cluster.written(3);
     const path = cluster.store.pathOf(ledgerId);
@@ -131,10 +125,10 @@ describe("the status of a bookie", () => {
     const added = cluster.addBookie();
     cluster.until(() => added.isReady && added.node.underReplicatedLedgers === 1);
     const [returning] = cluster.bookies;
-    withNewDisk(returning);
+    returning.restartWithNewDisk();
     cluster.pass(5 * second);
-    expect(returning.isServing).to.equal(false);
-    expect(returning.events.at(-1)).to.contain(path).and.contain(`deleteledger -l ${ledgerId}`);
+    expect(returning.isServing).to.equal(true);
+    expect(returning.node.notReady.join()).to.contain(path).and.contain(`deleteledger -l ${ledgerId}`);
     cluster.run(cluster.store.remove(ledgerId));
     cluster.until(() => cluster.isAllWell);
   });

@@ -5,6 +5,8 @@ import type { Clock } from "#core/io/clock";
 import type { BookieConfig } from "#core/ledger/bookie/bookie-node";
 import { BookieNode } from "#core/ledger/bookie/bookie-node";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
+import { Bookies } from "#core/ledger/client/bookies";
+import type { ClientContext } from "#core/ledger/client/context";
 import type { LedgerWriter } from "#core/ledger/client/ledger-writer";
 import type { CreateLedger } from "#core/ledger/client/ledgers";
 import { Ledgers } from "#core/ledger/client/ledgers";
@@ -75,7 +77,6 @@ export class BookieHost {
       failed: thrown,
       readOnly: () => undefined,
       lost: (bookie) => events.push(`lost ${bookie}`),
-      rejoinBlocked: (reason) => events.push(reason),
     });
     this.node.start((error) => {
       thrown(error);
@@ -89,6 +90,18 @@ export class BookieHost {
     this.machine.up = false;
     this.cluster.world.network.onProcessExit(this.machine, "kill");
     this.disk.onProcessExit("kill");
+  }
+
+  /** The disk of a stopped bookie, for a tool. */
+  offline(): SimDisk {
+    this.cluster.world.begin(this.machine);
+    return new SimDisk(this.disk);
+  }
+
+  restartWithNewDisk(): void {
+    this.kill();
+    this.replaceDisk();
+    this.start();
   }
 
   get isReady(): boolean {
@@ -110,6 +123,8 @@ export class NodeCluster extends LedgerWorld {
   readonly session: SimMetadata;
   readonly store: LedgerStore;
   readonly client: Ledgers;
+  /** For administrative tasks. */
+  readonly context: ClientContext;
 
   constructor(bookies: number, config: Partial<BookieConfig> = {}) {
     super();
@@ -122,6 +137,14 @@ export class NodeCluster extends LedgerWorld {
     this.store = new LedgerStore(metadata, root, "hierarchical");
     const ports = { clock, metadata, random: world.randomPort(machine), network: world.wirePort(machine) };
     this.client = new Ledgers(ports, { root });
+    const { limits } = this.client;
+    this.context = {
+      clock,
+      limits,
+      store: this.store,
+      bookies: new Bookies(ports, root, limits),
+      writers: new Set(),
+    };
     this.run(formatCluster(metadata, root, { layout: "hierarchical", instanceId: "i-1" }));
     for (let n = 0; n < bookies; n++) this.addBookie(config);
     this.until(() => this.isAllWell, "a healthy cluster");

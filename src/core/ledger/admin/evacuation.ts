@@ -1,0 +1,171 @@
+import type { Task } from "../../base/task.ts";
+import { forEachConcurrently, wait } from "../../base/task.ts";
+import type { Micros } from "../../base/units.ts";
+import { second } from "../../base/units.ts";
+import type { ClientContext } from "../client/context.ts";
+import { isClosed } from "../client/context.ts";
+import { LedgerFault } from "../fault.ts";
+import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
+import { namesBookie } from "../metadata/ledger-metadata.ts";
+import { bookieIds } from "../metadata/registration.ts";
+import { openLedgerGraceDefault } from "../repair/auditor.ts";
+import { callBookie, sleep } from "../repair/copies.ts";
+import type { RepairPlan } from "../repair/ledger-repair.ts";
+import { repairLedger } from "../repair/ledger-repair.ts";
+import { Listings } from "../repair/listings.ts";
+import { OpenLedgers } from "../repair/open-ledgers.ts";
+import type { RepairResult } from "../repair/repair-round.ts";
+import { RepairRound } from "../repair/repair-round.ts";
+import { findForRepair } from "../repair/unreadable.ts";
+import { apacheBookies } from "./cookies.ts";
+
+const readsInFlightMax = 128;
+const retryDelay: Micros = second;
+
+export interface EvacuationOptions {
+  /** Gives up after this long without progress. */
+  readonly patience: Micros;
+  readonly openLedgerGrace?: Micros | undefined;
+  readonly ledgersInFlightMax?: number | undefined;
+  /** Only this ledger is moved. */
+  readonly ledgerId?: bigint | undefined;
+  /** Open ledgers are not moved. */
+  readonly skipsOpen?: boolean;
+  progress?(progress: Progress): void;
+}
+
+export interface Progress {
+  readonly ledgers: number;
+  readonly movedLedgers: number;
+  readonly copiedEntries: number;
+  /** The ledgers that could not be moved in the last attempt, and why. */
+  readonly remaining: ReadonlyMap<bigint, string>;
+}
+
+/** The ledgers that depend on some bookies: the metadata of each, or why it cannot be read. */
+export type Dependents = ReadonlyMap<bigint, LedgerMetadata | string>;
+
+/** Moves all entries off some bookies, which may be running or not. It needs no auditor, and is safe beside one. */
+export class Evacuation {
+  private readonly context: ClientContext;
+  private readonly bookies: readonly BookieId[];
+  private readonly options: EvacuationOptions;
+  private readonly open: OpenLedgers;
+  private current: Progress = { ledgers: 0, movedLedgers: 0, copiedEntries: 0, remaining: new Map() };
+
+  constructor(context: ClientContext, bookies: readonly BookieId[], options: EvacuationOptions) {
+    this.context = context;
+    this.bookies = bookies;
+    this.options = options;
+    this.open = new OpenLedgers(context, options.openLedgerGrace ?? openLedgerGraceDefault);
+  }
+
+  get progress(): Progress {
+    return this.current;
+  }
+
+  /** Includes every ledger that named one of the bookies when the call began, and still does. */
+  *dependents(): Task<Dependents> {
+    const { store } = this.context;
+    const { ledgerId } = this.options;
+    const found = new Map<bigint, LedgerMetadata | string>();
+    yield* wait<void>((done) => store.port.sync(store.root, done));
+    if (ledgerId !== undefined) yield* this.inspect(ledgerId, found);
+    else
+      yield* store.list((ids) => forEachConcurrently(ids, readsInFlightMax, (id) => this.inspect(id, found)));
+    return found;
+  }
+
+  private *inspect(ledgerId: bigint, found: Map<bigint, LedgerMetadata | string>): Task<void> {
+    try {
+      const metadata = (yield* findForRepair(this.context.store, ledgerId))?.metadata;
+      if (this.isDependent(metadata)) found.set(ledgerId, metadata);
+    } catch (error) {
+      if (!(error instanceof LedgerFault)) throw error;
+      // Only the bookies themselves can show that they have nothing of a ledger whose metadata is unreadable.
+      for (const bookie of this.bookies) {
+        const response = yield* callBookie(this.context, bookie, { type: "read", ledgerId, entryId: 0 });
+        if (response?.status !== "ENOLEDGER") found.set(ledgerId, error.message);
+      }
+    }
+  }
+
+  private isDependent(metadata: LedgerMetadata | undefined): metadata is LedgerMetadata {
+    if (metadata === undefined || (this.options.skipsOpen === true && !isClosed(metadata))) return false;
+    return this.bookies.some((bookie) => namesBookie(metadata, bookie));
+  }
+
+  /** @throws LedgerFault not-enough-bookies if a fragment has no bookie to move to. */
+  *requireSpares(dependents: Dependents): Task<void> {
+    const { port, root } = this.context.store;
+    const others = (yield* bookieIds(port, root)).writable.filter((one) => !this.bookies.includes(one));
+    for (const [ledgerId, metadata] of dependents)
+      for (const { bookies } of typeof metadata === "string" ? [] : metadata.fragments) {
+        const needed = bookies.filter((one) => this.bookies.includes(one)).length;
+        if (others.filter((one) => !bookies.includes(one)).length >= needed) continue;
+        const text = `ledger ${ledgerId} is on ${bookies.join(", ")}, and too few other bookies are writable`;
+        throw new LedgerFault("not-enough-bookies", `${text}. Add a bookie first`);
+      }
+  }
+
+  /** Waits until none of the bookies is registered as writable. @returns one that still is after `patience`. */
+  *awaitReadOnly(patience: Micros): Task<BookieId | undefined> {
+    const { clock, store } = this.context;
+    const until = clock.monotonic() + patience;
+    for (;;) {
+      const { writable } = yield* bookieIds(store.port, store.root);
+      const found = this.bookies.find((bookie) => writable.includes(bookie));
+      if (found === undefined || clock.monotonic() >= until) return found;
+      yield* sleep(clock, retryDelay / 4);
+    }
+  }
+
+  /** Moves these ledgers, and retries those that fail. @returns whether all were moved. */
+  *move(ledgerIds: Iterable<bigint>): Task<boolean> {
+    const { clock } = this.context;
+    let left = [...ledgerIds];
+    this.report({ ledgers: this.current.movedLedgers + left.length });
+    let progressAt = clock.monotonic();
+    while (left.length > 0) {
+      const plan = yield* this.plan();
+      const round = new RepairRound(clock, (id) => this.moveOne(plan, id), this.options.ledgersInFlightMax);
+      yield* round.repairAll(left);
+      const remaining = round.underReplicated;
+      this.report({ remaining });
+      this.open.retain(remaining);
+      if (round.copied > 0 || remaining.size < left.length) progressAt = clock.monotonic();
+      if (remaining.size > 0 && clock.monotonic() - progressAt >= this.options.patience) return false;
+      left = [...remaining.keys()];
+      if (left.length > 0) yield* sleep(clock, retryDelay);
+    }
+    return true;
+  }
+
+  private *plan(): Task<RepairPlan> {
+    const { context } = this;
+    const apache = yield* apacheBookies(context.store);
+    return {
+      isLost: (bookie) => this.bookies.includes(bookie),
+      // The state of the other bookies is the auditor's concern.
+      isAbsent: () => false,
+      hasNewerDisk: () => false,
+      verifiedUpTo: () => Number.POSITIVE_INFINITY,
+      whyReadOnly: undefined,
+      open: this.open,
+      listings: new Listings(context, (bookie) => apache.has(bookie)),
+    };
+  }
+
+  private *moveOne(plan: RepairPlan, ledgerId: bigint): Task<RepairResult> {
+    const { copied, problem, metadata } = yield* repairLedger(this.context, plan, ledgerId);
+    const isMoved = !this.isDependent(metadata);
+    const { movedLedgers, copiedEntries } = this.current;
+    this.report({ movedLedgers: movedLedgers + Number(isMoved), copiedEntries: copiedEntries + copied });
+    return { copied, problem: isMoved ? undefined : (problem ?? "its ensemble has changed") };
+  }
+
+  private report(change: Partial<Progress>): void {
+    this.current = { ...this.current, ...change };
+    this.options.progress?.(this.current);
+  }
+}

@@ -1,0 +1,100 @@
+import type { Task } from "../../base/task.ts";
+import { runTask } from "../../base/task.ts";
+import type { Micros } from "../../base/units.ts";
+import type { Timer } from "../../io/clock.ts";
+import type { CorruptLedgers } from "../bookie/corrupt-ledgers.ts";
+import type { ClientContext } from "../client/context.ts";
+import { isClosed } from "../client/context.ts";
+import type { BookieId } from "../metadata/ledger-metadata.ts";
+import { keysOf, noPassword } from "./ledger-repair.ts";
+import { completeOwnShare } from "./own-share.ts";
+import type { RepairResult } from "./repair-round.ts";
+import { fullyReplicated, pauseAfter, RepairRound } from "./repair-round.ts";
+import { findForRepair } from "./unreadable.ts";
+
+export interface CorruptionRepairOptions {
+  readonly id: BookieId;
+  readonly corrupt: CorruptLedgers;
+  readonly interval: Micros;
+  readonly ledgersInFlightMax?: number | undefined;
+}
+
+/** Replaces this bookie's corrupt copies with intact ones from other bookies. */
+export class CorruptionRepair {
+  private readonly context: ClientContext;
+  private readonly options: CorruptionRepairOptions;
+  private readonly finished: (round: RepairRound) => void;
+  /** Corrupt ledgers without metadata. They wait for garbage collection. */
+  private readonly deleted = new Set<bigint>();
+  private round: RepairRound | undefined;
+  private timer: Timer | undefined;
+  private isStopped = false;
+
+  constructor(
+    context: ClientContext,
+    options: CorruptionRepairOptions,
+    finished: (round: RepairRound) => void,
+  ) {
+    this.context = context;
+    this.options = options;
+    this.finished = finished;
+    this.schedule(options.interval);
+  }
+
+  /** The ledgers that are waiting for repair. */
+  get pending(): readonly bigint[] {
+    return [...this.options.corrupt.all.keys()].filter((ledgerId) => !this.deleted.has(ledgerId));
+  }
+
+  private schedule(after: Micros): void {
+    const { clock } = this.context;
+    const { interval, corrupt, ledgersInFlightMax } = this.options;
+    this.timer = clock.at(clock.monotonic() + after, () => {
+      for (const ledgerId of this.deleted) if (!corrupt.all.has(ledgerId)) this.deleted.delete(ledgerId);
+      const { pending } = this;
+      if (pending.length === 0) return this.schedule(interval);
+      const startedAt = clock.monotonic();
+      const round = new RepairRound(clock, (ledgerId) => this.repair(ledgerId), ledgersInFlightMax);
+      this.round = round;
+      runTask(round.repairAll(pending), () => {
+        if (this.isStopped) return;
+        this.finished(round);
+        this.schedule(pauseAfter(clock.monotonic() - startedAt, interval));
+      });
+    });
+  }
+
+  private *repair(ledgerId: bigint): Task<RepairResult> {
+    const { context } = this;
+    const { id, corrupt } = this.options;
+    const corruption = corrupt.all.get(ledgerId);
+    if (corruption === undefined) return fullyReplicated;
+    const current = yield* findForRepair(context.store, ledgerId);
+    if (current === undefined) {
+      this.deleted.add(ledgerId);
+      return fullyReplicated;
+    }
+    const keys = keysOf(ledgerId, current.metadata);
+    if (keys === undefined) return { copied: 0, problem: noPassword(ledgerId) };
+    const { metadata } = current;
+    // An unconfirmed entry is repaired too. It may have been acknowledged, and a recovery may be waiting for it.
+    const lastEntryId = Math.min(
+      corruption.lastEntryId,
+      isClosed(metadata) ? metadata.lastEntryId : Number.MAX_SAFE_INTEGER,
+    );
+    const result = yield* completeOwnShare(context, id, { keys, metadata }, { lastEntryId, copies: true });
+    if (result.problem !== undefined && !isClosed(metadata)) {
+      const remedy = `The entry may be unconfirmed, so first close the ledger with \`bkshell closeledger -l ${ledgerId}\``;
+      return { ...result, problem: `${result.problem}. ${remedy}` };
+    }
+    if (result.problem !== undefined || this.isStopped) return result;
+    corrupt.resolve(ledgerId, corruption);
+    return result;
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.timer?.cancel();
+    this.round?.stop();
+  }
+}
