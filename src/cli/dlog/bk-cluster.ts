@@ -3,7 +3,13 @@ import type { Metadata } from "../../core/io/metadata.ts";
 import { bookieIds, readBookie } from "../../core/ledger/metadata/registration.ts";
 import { promised, promisedTask } from "../../prod/base/promised.ts";
 import type { BookieSettings } from "../../prod/ledger/bookie-config.ts";
-import { formatBookie, formatMetadata, holdsData, withMetadata } from "../../prod/ledger/cluster-tools.ts";
+import {
+  formatBookie,
+  formatMetadata,
+  holdsData,
+  initCluster,
+  withMetadata,
+} from "../../prod/ledger/cluster-tools.ts";
 import { confirm } from "../command/confirm.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
@@ -27,6 +33,11 @@ export const clusterCommands: { readonly [name: string]: BkCommand } = {
     options: [nonInteractive, { short: "f", long: "force", about: "discard the existing cluster" }],
     run: ({ settings }, { options }) =>
       withMetadata(settings, (metadata) => metaformat(metadata, settings, options)),
+  },
+  initnewcluster: {
+    about: "create the metadata of a new cluster; unlike metaformat, this never deletes anything",
+    options: [],
+    run: ({ settings }) => withMetadata(settings, (metadata) => initnewcluster(metadata, settings)),
   },
   bookieformat: {
     about: "empty this bookie's directories",
@@ -73,6 +84,13 @@ async function metaformat(
   return true;
 }
 
+async function initnewcluster(metadata: Metadata, { ledgersRoot }: BookieSettings): Promise<boolean> {
+  const instanceId = await promisedTask(initCluster(metadata, ledgersRoot));
+  if (instanceId === undefined) printError(`${ledgersRoot} already exists. Nothing was changed.`);
+  else print(`Created a cluster at ${ledgersRoot} with instance id ${instanceId}.`);
+  return instanceId !== undefined;
+}
+
 async function bookieformat(settings: BookieSettings, options: Options): Promise<boolean> {
   if (holdsData(settings) && !options.has("f")) {
     if (options.has("n")) {
@@ -83,7 +101,7 @@ async function bookieformat(settings: BookieSettings, options: Options): Promise
   }
   await formatBookie(settings);
   if (!options.has("d")) return true;
-  const cookie = `${settings.ledgersRoot}/cookies/${settings.advertised}:${settings.port}`;
+  const cookie = `${settings.ledgersRoot}/cookies/${settings.id}`;
   await withMetadata(settings, (metadata) => promised<void>((done) => metadata.remove(cookie, -1, done)));
   return true;
 }

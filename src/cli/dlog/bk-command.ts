@@ -1,3 +1,5 @@
+import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
+import { isBookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerIdMax } from "../../core/ledger/metadata/ledger-path.ts";
 import type { BookieSettings } from "../../prod/ledger/bookie-config.ts";
 import type { DashCommand } from "../command/dash-command.ts";
@@ -38,6 +40,13 @@ export function ledgerIdOf(text: string | undefined, format: LedgerIdFormat): bi
       `-l is ${JSON.stringify(text)}; allowed: the id of a ledger (-ledgeridformat ${format})`,
     );
   return id;
+}
+
+/** @throws UsageError */
+export function bookieIdOf(text: string): BookieId {
+  if (!isBookieId(text))
+    throw new UsageError(`${JSON.stringify(text)} is not the id of a bookie; \`bookieinfo\` lists them`);
+  return text;
 }
 
 /** The value of an integer option. */

@@ -6,12 +6,18 @@ import { dispatch } from "../command/table.ts";
 import { UsageError } from "../command/usage-error.ts";
 import { clusterCommands } from "./bk-cluster.ts";
 import type { BkCommand, BkShell } from "./bk-command.ts";
+import { evacuationCommands } from "./bk-evacuate.ts";
+import { healthCommands } from "./bk-health.ts";
 import { ledgerCommands } from "./bk-ledgers.ts";
+import { replicationCommands } from "./bk-replication.ts";
 import { restoreCommands } from "./bk-restore.ts";
 
 const commands: { readonly [name: string]: BkCommand } = {
   ...clusterCommands,
   ...ledgerCommands,
+  ...healthCommands,
+  ...replicationCommands,
+  ...evacuationCommands,
   ...restoreCommands,
 };
 

@@ -17,7 +17,13 @@ const never = Number.POSITIVE_INFINITY;
 export function* addRetiredBookie(metadata: Metadata, root: string): Task<void> {
   const cookie = encodeCookie({ bookieHost: retiredBookie, journalDir: "/j", ledgerDirs: "1\t/l" });
   yield* createBelow(metadata, root, `cookies/${retiredBookie}`, cookie, "persistent");
-  yield* createBelow(metadata, root, `underreplication/decommissioning/${retiredBookie}`, new Uint8Array(0), "persistent");
+  yield* createBelow(
+    metadata,
+    root,
+    `underreplication/decommissioning/${retiredBookie}`,
+    new Uint8Array(0),
+    "persistent",
+  );
 }
 
 /** Follows which bookies are registered, and checks the ensembles of new segments. */

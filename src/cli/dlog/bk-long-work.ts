@@ -1,0 +1,28 @@
+import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { Interrupt } from "../command/interrupt.ts";
+import { ProgressLine } from "../command/progress-line.ts";
+import { printError } from "../command/report.ts";
+
+/**
+ * Runs work that can be abandoned at any point, and shows its progress.
+ * @param interrupted what to tell an operator who presses Ctrl-C.
+ */
+export async function withProgress<T>(
+  describe: () => string,
+  interrupted: string,
+  work: () => Promise<T>,
+): Promise<T> {
+  const line = new ProgressLine(() => escapeControls(describe()));
+  const interrupt = new Interrupt();
+  interrupt.onRequest(() => {
+    line.stop();
+    printError(interrupted);
+    process.exit(interrupt.exitCode);
+  });
+  try {
+    return await work();
+  } finally {
+    line.stop();
+    interrupt.release();
+  }
+}
