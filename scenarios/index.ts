@@ -24,6 +24,7 @@ import { limits } from "./limits.ts";
 import { lostDisks } from "./lost-disk.ts";
 import { members } from "./members.ts";
 import { metadata } from "./metadata.ts";
+import { metadataObservers } from "./metadata-observers.ts";
 import { minority } from "./minority.ts";
 import { partitions } from "./partition.ts";
 import { powerLoss } from "./power-loss.ts";
@@ -61,6 +62,7 @@ export const scenarios: readonly Scenario[] = [
   store,
   program,
   metadata,
+  metadataObservers,
   ledger,
   brokerFailover,
   brokerPartition,

@@ -129,7 +129,7 @@ export class SimRun {
     const report: Report = { fail: (violation) => this.failed(violation) };
     const { world, cluster } = this;
     this.service = new ServiceRun(scenario, { world, cluster, random, report, roles: options.roles });
-    const topology = { ...cluster.topology, others: this.service.voters };
+    const topology = { ...cluster.topology, others: this.service.voters, observers: this.service.observers };
     this.checkers = allCheckers(report, topology, new DiskOracle(cluster));
     this.situations = new Situations(this.checkers.model);
     this.world.trace.add(this.situations);

@@ -200,6 +200,10 @@ export interface SimNode {
 export interface NodeSpec extends MachineAddress {
   /** The configured voters of its groups, including itself. */
   readonly peers: readonly MachineAddress[];
+  /** Members that never vote. If it is one of them, `peers` does not include it. */
+  readonly observers?: readonly MachineAddress[];
+  /** Whether its groups may have 4 or 6 voters. */
+  readonly allowsEvenSizes?: boolean;
   /** Whether it starts outside its groups and waits to be added. */
   readonly joins: boolean;
   readonly groups: readonly GroupId[];

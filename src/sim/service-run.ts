@@ -44,6 +44,8 @@ class RoleBudget implements DiskBudget {
 export class ServiceRun {
   /** Raft groups on machines of the service, and their voters. */
   readonly voters: Map<GroupId, readonly NodeId[]> = new Map();
+  /** The machines that follow those groups without a vote. */
+  readonly observers: Map<GroupId, readonly NodeId[]> = new Map();
   private readonly service: SimService | undefined;
   private readonly budgets = new Map<NodeId, DiskBudget>();
   private readonly parts: readonly FinalChecks[];
@@ -112,6 +114,7 @@ export class ServiceRun {
     const budget = votes ? voting : new RoleBudget(role);
     for (const node of nodes) this.budgets.set(node, budget);
     for (const group of groups) this.voters.set(group, nodes);
+    for (const group of role.observes ?? []) this.observers.set(group, nodes);
   }
 
   /** The budget of a service machine. Undefined for other machines. */

@@ -48,6 +48,8 @@ export interface Role extends FinalChecks {
    * check them, and their logs are corrupted in the same way: only ever on a minority.
    */
   readonly groups?: readonly GroupId[];
+  /** Raft groups of another kind that these machines follow as learners. The log's checkers check them too. */
+  readonly observes?: readonly GroupId[];
 }
 
 /** How long a service may take to quiesce after its clients and the log's have finished. */

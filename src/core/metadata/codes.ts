@@ -1,7 +1,8 @@
 import { mebibyte } from "../base/units.ts";
 import type { WireProtocol } from "../io/wire.ts";
+import { defaultMetadataLimits } from "./limits.ts";
 
-/** The constants of ZooKeeper's protocol. Source: observed on 3.8.0. */
+/** The constants of ZooKeeper's protocol. Source: observed on 3.8.0 and 3.9.3. */
 
 export const operations = {
   create: 1,
@@ -87,11 +88,12 @@ export const syncConnected = 3;
 export const reservedXids = { event: -1, ping: -2, auth: -4 } as const;
 
 /** The commands that a client can send instead of a first frame. */
-export const fourLetterWords: readonly string[] = ["ruok", "stat", "srvr", "mntr", "cons", "envi"];
+export const fourLetterWords: readonly string[] =
+  "ruok isro srvr stat mntr conf envi cons dump wchs wchc wchp dirs srst crst".split(" ");
 
 export const zookeeperProtocol: WireProtocol = {
   name: "zookeeper",
-  frameBytesMax: 1_048_575,
+  frameBytesMax: defaultMetadataLimits.requestBytesMax,
   firstFrameBytesMax: 1_024,
   // A long list of children, or data plus its Stat, can exceed the limit for requests.
   answerBytesMax: 64 * mebibyte,

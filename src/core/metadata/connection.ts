@@ -1,6 +1,7 @@
 import { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
+import type { CloseReason } from "../io/network.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
 import { contain } from "../wire/containment.ts";
 import type { Identity } from "./acl.ts";
@@ -15,6 +16,7 @@ import { setsHardQuota } from "./quota.ts";
 import { executeRead, isRead } from "./reads.ts";
 import type { ConnectRequest } from "./records.ts";
 import { authPacket, connectRequest, connectResponse, watcherEvent } from "./records.ts";
+import type { RefusalKind } from "./refusal.ts";
 import { ResponseQueue } from "./response-queue.ts";
 import type { MetadataServer } from "./server.ts";
 import type { Watcher } from "./watches.ts";
@@ -103,6 +105,10 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     return this.calls.length + this.responses.heldFrames;
   }
 
+  get pendingSyncs(): number {
+    return this.calls.filter(({ type, settle }) => type === operations.sync && settle === undefined).length;
+  }
+
   get isClosed(): boolean {
     return this.phase === "closed";
   }
@@ -128,7 +134,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   }
 
   word(word: string): void {
-    this.socket.send(new TextEncoder().encode(runFourLetterWord(this.server, word)));
+    this.socket.send(new TextEncoder().encode(runFourLetterWord(this.server, word, this.socket.remote.host)));
     this.end();
   }
 
@@ -154,7 +160,21 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     this.closed();
   }
 
-  closed(): void {
+  /** Closes the connection, and reports why. */
+  refuse(kind: RefusalKind, why: string): void {
+    if (!this.isClosed) this.report(kind, `disconnected a client: ${why}`);
+    this.end();
+  }
+
+  report(kind: RefusalKind, message: string): void {
+    this.server.refused({ kind, host: this.socket.remote.host, message });
+  }
+
+  closed(reason?: CloseReason, why = "it broke the protocol"): void {
+    if (reason === "protocol") {
+      const limit = `jute.maxbuffer limits a request to ${this.server.limits.requestBytesMax} bytes`;
+      this.report("protocol", `disconnected a client: ${why}${this.phase === "open" ? ` (${limit})` : ""}`);
+    }
     this.phase = "closed";
     this.calls = [];
     this.server.connectionClosed(this);
@@ -169,7 +189,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
       packet = connectRequest.get(r);
     } catch (error) {
       if (!(error instanceof LogError)) throw error;
-      return this.end();
+      return this.refuse("handshake", "its connect request is malformed");
     }
     this.readOnlyFlag = r.remaining > 0;
     this.phase = "connecting";
@@ -198,7 +218,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   // ---- Requests
 
   private request(frame: Uint8Array): void {
-    if (frame.length < 8) return this.end();
+    if (frame.length < 8) return this.refuse("protocol", "a request has no header");
     const r = new ByteReader(frame);
     const call: Call = {
       xid: r.u32() | 0,
@@ -213,13 +233,27 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     this.callBytes += call.bytes;
     if (type !== operations.auth && type !== operations.sasl && !this.authenticator.admits())
       this.closeWith(call, errors.authRequired, 0);
-    else if (this.socket.refusal(permissionOf(type)) !== undefined) this.settleAs(call, errors.noAuth);
-    else if (isWrite(type) && readable(() => setsHardQuota(type, frame)))
-      this.settleAs(call, errors.unimplemented);
+    else if (this.socket.refusal(permissionOf(type)) !== undefined) this.refuseByRole(call);
+    else if (isWrite(type) && readable(() => setsHardQuota(type, frame))) this.refuseHardQuota(call);
     else if (isWrite(type) || type === operations.closeSession) this.propose(call, r);
     else if (type === operations.sync) this.sync(call, r);
     else this.begin(call, r);
     this.sendResponses();
+  }
+
+  private refuseByRole(call: Call): void {
+    this.report("certificate", `refused a request: ${this.socket.refusal(permissionOf(call.type))}`);
+    this.settleAs(call, errors.noAuth);
+  }
+
+  private refuseHardQuota(call: Call): void {
+    this.report("unsupported", "refused to set a hard quota: quotas are not enforced");
+    this.settleAs(call, errors.unimplemented);
+  }
+
+  private refuseUnknown(call: Call): void {
+    this.report("unsupported", `disconnected a client: it sent the unknown operation ${call.type}`);
+    this.closeWith(call, errors.unimplemented, -1);
   }
 
   private propose(call: Call, record: ByteReader): void {
@@ -230,6 +264,8 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     if (identities === undefined) return this.end();
     if (expandsBeyond(this.server.limits.expandedAclBytesMax, { type, record, identities }))
       return this.settleAs(call, errors.invalidAcl);
+    if (type === operations.reconfig)
+      this.report("unsupported", "refused a reconfig request: use quorumlog log add and remove instead");
     this.sequence += 1;
     this.leaseRequestedAt = this.heardAt;
     if (type === operations.closeSession) this.phase = "leaving";
@@ -255,7 +291,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     else if (type === operations.ping) this.settleAs(call, errors.ok);
     else if (type === operations.auth) this.authenticate(call, r);
     else if (type === operations.sasl) this.logIn(call, r);
-    else this.closeWith(call, errors.unimplemented, -1);
+    else this.refuseUnknown(call);
   }
 
   private settleAs(call: Call, err: ErrorCode, put: (w: ByteWriter) => void = writeNothing): void {
@@ -288,10 +324,11 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   }
 
   private read(type: number, r: ByteReader, identities: readonly Identity[], to: ByteWriter): Settled {
-    const { state, watches, limits } = this.server;
+    const { state, ensemble, watches, limits } = this.server;
     const { session } = this.attachment as Attachment;
     const context = {
       tree: state.tree,
+      ensemble,
       watches,
       watcher: this,
       session,
@@ -349,10 +386,7 @@ export class ClientConnection implements AcceptedEvents, Watcher {
       this.callBytes -= call.bytes;
       const { err, zxid, last } = this.evaluate(call.settle);
       const record = records.finish();
-      w.u32(call.type === operations.ping ? reservedXids.ping : call.xid);
-      if (zxid < 0) w.u32(-1).u32(-1);
-      else w.u64(zxid);
-      w.u32(err);
+      putHeader(call.type === operations.ping ? reservedXids.ping : call.xid, zxid, err);
       if (err === errors.ok) w.raw(record);
       this.send(w.finish(), !hasLease);
       this.server.measure(call);
@@ -377,15 +411,23 @@ export class ClientConnection implements AcceptedEvents, Watcher {
   private send(frame: Uint8Array, isHeld = false): void {
     if (isHeld) this.responses.hold(frame);
     else this.responses.send(frame);
-    if (this.responses.bytes > this.server.limits.answerBytesMax) this.end();
+    if (this.responses.bytes > this.server.limits.answerBytesMax)
+      this.refuse("slow-reader", `it has not read ${this.responses.bytes} bytes of responses and events`);
   }
 
-  event(type: EventType, path: string): void {
+  event(type: EventType, path: string, zxid: number): void {
     if (this.isClosed) return;
-    w.u32(reservedXids.event).u32(-1).u32(-1).u32(errors.ok);
+    putHeader(reservedXids.event, zxid, errors.ok);
     watcherEvent.put(w, { type, state: syncConnected, path });
     this.send(w.finish());
   }
+}
+
+function putHeader(xid: number, zxid: number, err: ErrorCode): void {
+  w.u32(xid);
+  if (zxid < 0) w.u32(-1).u32(-1);
+  else w.u64(zxid);
+  w.u32(err);
 }
 
 /** @returns undefined when the record is too short. */

@@ -1,10 +1,28 @@
-import { millisecond } from "../base/units.ts";
+import { mebibyte, millisecond } from "../base/units.ts";
 import type { ClientConnection } from "./connection.ts";
+import { sessionText } from "./events.ts";
 import type { MetadataServer } from "./server.ts";
+import type { Watcher } from "./watches.ts";
 
-/** The four-letter commands for operators and monitoring tools, with the same output as ZooKeeper 3.8.0. */
+type Pairs = readonly (readonly [string, string | number])[];
+
+/** What the words report about the process and its configuration. */
+export interface HostFacts {
+  /** For `conf`. */
+  settings(): Pairs;
+  /** For `mntr`. */
+  metrics(): Pairs;
+  /** For `dirs`. */
+  directorySizes(): Pairs;
+}
+
+/** A listing of watches or sessions is truncated at about this many characters. */
+const listingCharsMax = 4 * mebibyte;
+
+/** The four-letter commands for operators and monitoring tools, in the formats of ZooKeeper 3.9. */
 const words: { readonly [word: string]: (server: MetadataServer) => string } = {
   ruok: () => "imok",
+  isro: ({ isServing }) => (isServing ? "rw" : "null"),
   envi: ({ about }) => lines(["Environment:", ...pairs(about, "=")]),
   srvr: (server) => lines(summary(server)),
   stat: (server) => {
@@ -12,18 +30,93 @@ const words: { readonly [word: string]: (server: MetadataServer) => string } = {
     return lines([version, "Clients:", ...connectionLines(server, false), "", ...rest]);
   },
   cons: (server) => lines([...connectionLines(server, true), ""]),
-  mntr: (server) => lines(pairs(monitored(server), "\t")),
+  mntr: (server) => lines(pairs([...monitored(server), ...ensembleMetrics(server)], "\t")),
+  conf: ({ host, ensemble }) => {
+    const membership = ensemble.isStandalone ? [] : ["membership: ", ensemble.text];
+    return lines([...pairs(host?.settings() ?? [], "="), ...membership]);
+  },
+  dirs: ({ host }) => lines(pairs(host?.directorySizes() ?? [], ": ")),
+  dump: (server) => listing(sessionLines(server)),
+  wchs: ({ watches: { ofData } }) =>
+    lines([
+      `${ofData.watcherCount} connections watching ${ofData.pathCount} paths`,
+      `Total watches:${ofData.count}`,
+    ]),
+  wchc: ({ watches }) =>
+    listing(grouped(watches.ofData.entries(), (watcher, path) => [sessionOf(watcher), path])),
+  wchp: ({ watches }) =>
+    listing(grouped(watches.ofData.entriesByPath(), (watcher, path) => [path, sessionOf(watcher)])),
+  srst: (server) => {
+    server.resetStatistics();
+    return "Server stats reset.\n";
+  },
+  crst: (server) => {
+    server.resetConnectionStatistics();
+    return "Connection stats reset.\n";
+  },
 };
 
 /** These describe the process, so they work even when it is not serving clients. */
-const always: ReadonlySet<string> = new Set(["ruok", "envi"]);
+const always: ReadonlySet<string> = new Set(["ruok", "isro", "envi"]);
 const notServing = "This ZooKeeper instance is not currently serving requests\n";
 
-export function runFourLetterWord(server: MetadataServer, word: string): string {
+/** @param host the client's address. */
+export function runFourLetterWord(server: MetadataServer, word: string, host: string): string {
   const command = words[word];
-  if (command !== undefined && server.words.has(word))
-    return server.isServing || always.has(word) ? command(server) : notServing;
-  return `${word} is not executed because it is not in the whitelist.\n`;
+  if (command === undefined || !server.words.has(word)) {
+    server.refused({ kind: "word", host, message: `refused ${word}: it is not in 4lw.commands.whitelist` });
+    return `${word} is not executed because it is not in the whitelist.\n`;
+  }
+  server.refreshEnsemble();
+  return server.isServing || always.has(word) ? command(server) : notServing;
+}
+
+function listing(all: Iterable<string>): string {
+  let text = "";
+  for (const line of all) {
+    if (text.length >= listingCharsMax) return `${text}(truncated)\n`;
+    text += `${line}\n`;
+  }
+  return text;
+}
+
+/** Each heading once, with its items indented below it, and then an empty line. */
+function* grouped(
+  watches: Iterable<readonly [Watcher, string]>,
+  show: (watcher: Watcher, path: string) => readonly [heading: string, item: string],
+): Iterable<string> {
+  let last: string | undefined;
+  for (const [watcher, path] of watches) {
+    const [heading, item] = show(watcher, path);
+    if (heading !== last) yield heading;
+    last = heading;
+    yield `\t${item}`;
+  }
+  yield "";
+}
+
+function sessionOf({ attachment }: Watcher): string {
+  return sessionText(attachment?.session ?? 0n);
+}
+
+/** Only the leader knows when a session expires, so each is listed with its timeout. */
+function* sessionLines({ state: { sessions, tree }, connections }: MetadataServer): Iterable<string> {
+  yield "SessionTracker dump:";
+  yield `Global Sessions(${sessions.size}):`;
+  for (const { id, timeoutMs } of sessions.values()) yield `${sessionText(id)}\t${timeoutMs}ms`;
+  const owners = [...tree.owners()];
+  yield "ephemeral nodes dump:";
+  yield `Sessions with Ephemerals (${owners.length}):`;
+  for (const owner of owners) {
+    yield `${sessionText(owner)}:`;
+    for (const path of tree.ephemeralsOf(owner)) yield `\t${path}`;
+  }
+  yield "Connections dump:";
+  yield `Connections Sets (1)/(${connections.size}):`;
+  for (const connection of connections) {
+    const { host, port } = connection.socket.remote;
+    yield `\tip: /${host}:${port} sessionId: ${sessionOf(connection)}`;
+  }
 }
 
 function lines(all: readonly string[]): string {
@@ -89,7 +182,7 @@ function details({ attachment, lastXid, openedAtMs }: ClientConnection): string 
   return `sid=0x${session},est=${openedAtMs},to=${attachment?.timeoutMs},lcxid=0x${(lastXid >>> 0).toString(16)}`;
 }
 
-function monitored(server: MetadataServer): [string, string | number][] {
+function monitored(server: MetadataServer): Pairs {
   const { min, avg, max } = latencies(server);
   const { received, sent } = server.packets;
   const { tree, sessions } = server.state;
@@ -108,5 +201,33 @@ function monitored(server: MetadataServer): [string, string | number][] {
     ["zk_ephemerals_count", tree.ephemeralCount],
     ["zk_approximate_data_size", tree.bytes],
     ["zk_global_sessions", sessions.size],
+    ["zk_local_sessions", 0],
+    ["zk_uptime", Math.floor((server.now - server.startedAt) / millisecond)],
+    ...(server.host?.metrics() ?? []),
+  ];
+}
+
+const peerStates = { leader: "leading", follower: "following", observer: "observing" } as const;
+
+function ensembleMetrics({ mode, ensemble, connections, now, leadingSince }: MetadataServer): Pairs {
+  if (mode === "standalone") return [];
+  const { members } = ensemble;
+  const common: Pairs = [
+    ["zk_peer_state", `${peerStates[mode]} - broadcast`],
+    ["zk_quorum_size", members.filter(({ isVoter }) => isVoter).length],
+  ];
+  if (mode !== "leader") return common;
+  const connected = members.filter(({ isConnected }) => isConnected).length;
+  const synced = members.filter(({ isSynced }) => isSynced);
+  return [
+    ...common,
+    ["zk_leader_uptime", Math.floor((now - (leadingSince ?? now)) / millisecond)],
+    ["zk_learners", connected],
+    // Its name before ZooKeeper 3.6, which many dashboards still use.
+    ["zk_followers", connected],
+    ["zk_synced_followers", synced.filter(({ isVoter }) => isVoter).length],
+    ["zk_synced_observers", synced.filter(({ isVoter }) => !isVoter).length],
+    ["zk_synced_non_voting_followers", 0],
+    ["zk_pending_syncs", [...connections].reduce((sum, { pendingSyncs }) => sum + pendingSyncs, 0)],
   ];
 }

@@ -7,12 +7,14 @@ import { Client } from "../client/client.ts";
 import type { ClientConfig } from "../client/client-config.ts";
 import type { AppendBatch } from "../commitlog/admission.ts";
 import type { Standing } from "../io/trace.ts";
+import type { Roster } from "../node/roster.ts";
 import type { MetadataLog } from "./server.ts";
 
 /** What a server needs from the Raft group on its own node. */
 export interface LocalGroup {
   readonly leader: NodeId | "";
   status(): { readonly standing: Standing };
+  roster(): Roster | undefined;
   append(batch: AppendBatch, done: Done<unknown>): void;
   requireFormat(version: number): boolean;
 }

@@ -1,3 +1,4 @@
+import { entryBodyBytesMax } from "../base/entry.ts";
 import type { Micros } from "../base/units.ts";
 import { kibibyte, mebibyte, second } from "../base/units.ts";
 
@@ -6,6 +7,9 @@ import { kibibyte, mebibyte, second } from "../base/units.ts";
  * log; one that lags by more receives the snapshot.
  */
 export const keptLog: { readonly bytesMax: number } = { bytesMax: 64 * mebibyte };
+
+/** A write is one entry of the log, together with the identities of its connection. */
+export const requestBytesCeiling: number = entryBodyBytesMax - 128 * kibibyte;
 
 /** Limits and timeouts of a metadata server. */
 export interface MetadataLimits {
@@ -34,6 +38,8 @@ export interface MetadataLimits {
   readonly watchesMax: number;
   /** The same limit for the memory of their paths. */
   readonly watchBytesMax: number;
+  /** Size of one request, up to `requestBytesCeiling`. A larger one closes the connection. */
+  readonly requestBytesMax: number;
   /** Requests in flight per connection. At the limit, the server stops reading. */
   readonly requestsInFlightMax: number;
   /** The same limit for the bytes of those requests and of their unsent responses. */
@@ -63,6 +69,7 @@ export const defaultMetadataLimits: MetadataLimits = {
   connectionsPerAddressMax: 60,
   watchesMax: 1_000_000,
   watchBytesMax: 512 * mebibyte,
+  requestBytesMax: 1_048_575,
   requestsInFlightMax: 1_000,
   bytesInFlightMax: 8 * mebibyte,
   // Leaves space for the header within the largest frame.

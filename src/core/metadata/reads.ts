@@ -1,8 +1,10 @@
 import type { ByteReader, ByteWriter } from "../base/bytes.ts";
 import type { Identity } from "./acl.ts";
 import { permits, withoutDigests } from "./acl.ts";
-import type { ErrorCode } from "./codes.ts";
+import type { ErrorCode, EventType } from "./codes.ts";
 import { errors, eventTypes, operations, permissions } from "./codes.ts";
+import type { EnsembleConfig } from "./ensemble-config.ts";
+import { configPath } from "./ensemble-config.ts";
 import { buffer, ustring } from "./jute.ts";
 import type { SetWatches } from "./records.ts";
 import {
@@ -24,6 +26,7 @@ import { putStat } from "./znode.ts";
 /** The context of a read: this server's current state. */
 export interface ReadContext {
   readonly tree: Tree;
+  readonly ensemble: EnsembleConfig;
   readonly watches: Watches;
   readonly watcher: Watcher;
   readonly session: bigint;
@@ -65,11 +68,16 @@ export function executeRead(type: number, context: ReadContext, r: ByteReader, w
   return (reads.get(type) as Read)(context, r, w);
 }
 
-function find({ tree, identities }: ReadContext, path: string | null, perms: number): ZnodeView | ErrorCode {
+function find(
+  { tree, ensemble, identities }: ReadContext,
+  path: string | null,
+  perms: number,
+): ZnodeView | ErrorCode {
   if (path === null) return errors.marshalling;
   const seen = tree.view(path);
   if (seen === undefined) return errors.noNode;
-  return permits(seen.znode.acl, perms, identities) ? seen : errors.noAuth;
+  if (!permits(seen.znode.acl, perms, identities)) return errors.noAuth;
+  return path === configPath ? ensemble.applyTo(seen) : seen;
 }
 
 function exists(context: ReadContext, r: ByteReader, w: ByteWriter): ErrorCode {
@@ -77,9 +85,9 @@ function exists(context: ReadContext, r: ByteReader, w: ByteWriter): ErrorCode {
   if (path === null) return errors.marshalling;
   // The other reads report such a path as NoNode.
   if (path.includes("\0")) return errors.badArguments;
-  const seen = context.tree.view(path);
-  if (watch) context.watches.add("data", path, context.watcher);
-  if (seen === undefined) return errors.noNode;
+  const seen = find(context, path, permissions.read);
+  if (watch && seen !== errors.noAuth) context.watches.add("data", path, context.watcher);
+  if (typeof seen === "number") return seen;
   putStat(w, seen);
   return errors.ok;
 }
@@ -174,46 +182,51 @@ function addWatch({ watches, watcher }: ReadContext, r: ByteReader, w: ByteWrite
   const { path, type } = pathType.get(r);
   const mode = modes[type];
   if (path === null || mode === undefined) return errors.marshalling;
-  for (const kind of kinds) watches.add(kind, path, watcher, mode);
+  watches.addPersistent(path, watcher, mode);
   w.u32(errors.ok);
   return errors.ok;
 }
 
-/** The watch kinds for each type of checkWatches and removeWatches. */
-const watchTypes: { readonly [type: number]: readonly WatchKind[] } = {
-  1: ["children"],
-  2: ["data"],
-  3: kinds,
+/** The watches that each type of checkWatches and removeWatches selects. */
+const watchTypes: { readonly [type: number]: readonly [kinds: readonly WatchKind[], modes: number] } = {
+  1: [["children"], watchModes.once],
+  2: [["data"], watchModes.once],
+  3: [kinds, watchModes.any],
+  4: [kinds, watchModes.persistent],
+  5: [kinds, watchModes.recursive],
 };
 
 function checkWatches({ watches, watcher }: ReadContext, r: ByteReader, remove: boolean): ErrorCode {
   const { path, type } = pathType.get(r);
   const requested = watchTypes[type];
   if (path === null || requested === undefined) return errors.marshalling;
-  const found = requested.filter((kind) => watches.has(kind, path, watcher));
-  if (remove) for (const kind of found) watches.remove(kind, path, watcher);
+  const [selectedKinds, selectedModes] = requested;
+  const found = selectedKinds.filter((kind) => watches.has(kind, path, watcher, selectedModes));
+  if (remove) for (const kind of found) watches.remove(kind, path, watcher, selectedModes);
   return found.length === 0 ? errors.noWatcher : errors.ok;
 }
 
 /**
  * Restores a reconnected client's watches. Those that it missed since its last seen zxid fire immediately.
  */
-function restoreWatches({ tree, watches, watcher }: ReadContext, requested: SetWatches): ErrorCode {
+function restoreWatches({ tree, ensemble, watches, watcher }: ReadContext, requested: SetWatches): ErrorCode {
+  const missed = (type: EventType, path: string | null): void => watcher.event(type, path ?? "", -1);
   const since = requested.relativeZxid;
   for (const path of requested.dataWatches ?? []) {
     const znode = tree.get(path ?? "");
-    if (znode === undefined) watcher.event(eventTypes.deleted, path ?? "");
-    else if (znode.mzxid > since) watcher.event(eventTypes.dataChanged, path ?? "");
+    if (znode === undefined) missed(eventTypes.deleted, path);
+    else if (znode.mzxid > since) missed(eventTypes.dataChanged, path);
+    else if (path === configPath && ensemble.mayHaveChangedSince(since)) missed(eventTypes.dataChanged, path);
     else watches.add("data", path ?? "", watcher);
   }
   for (const path of requested.existWatches ?? []) {
-    if (tree.get(path ?? "") !== undefined) watcher.event(eventTypes.created, path ?? "");
+    if (tree.get(path ?? "") !== undefined) missed(eventTypes.created, path);
     else watches.add("data", path ?? "", watcher);
   }
   for (const path of requested.childWatches ?? []) {
     const znode = tree.get(path ?? "");
-    if (znode === undefined) watcher.event(eventTypes.deleted, path ?? "");
-    else if (znode.pzxid > since) watcher.event(eventTypes.childrenChanged, path ?? "");
+    if (znode === undefined) missed(eventTypes.deleted, path);
+    else if (znode.pzxid > since) missed(eventTypes.childrenChanged, path);
     else watches.add("children", path ?? "", watcher);
   }
   return errors.ok;
@@ -224,7 +237,6 @@ function restoreAllWatches(context: ReadContext, r: ByteReader): ErrorCode {
   const persistent = [paths.get(r), paths.get(r)];
   restoreWatches(context, requested);
   for (const [at, mode] of modes.entries())
-    for (const path of persistent[at] ?? [])
-      for (const kind of kinds) context.watches.add(kind, path ?? "", context.watcher, mode);
+    for (const path of persistent[at] ?? []) context.watches.addPersistent(path ?? "", context.watcher, mode);
   return errors.ok;
 }

@@ -8,12 +8,16 @@ import { providedAclFormatVersion } from "../storage/format/format.ts";
 import type { AuthenticationOptions } from "./authentication.ts";
 import type { Attachment, Call } from "./connection.ts";
 import { ClientConnection } from "./connection.ts";
-import { changeEvent, sessionEvent } from "./events.ts";
+import type { EnsembleConfig } from "./ensemble-config.ts";
+import { configPath } from "./ensemble-config.ts";
+import { changeEvent, sessionEvent, sessionText } from "./events.ts";
+import type { HostFacts } from "./four-letter-words.ts";
 import { checkReleased } from "./invariants.ts";
 import type { MetadataLimits } from "./limits.ts";
 import type { ConnectEntry, MetadataEntry, RequestEntry } from "./log-entry.ts";
 import { encodeEntry } from "./log-entry.ts";
 import type { ConnectRequest } from "./records.ts";
+import type { Refusal } from "./refusal.ts";
 import { SessionTracker } from "./session-tracker.ts";
 import type { Connected, MetadataState, StateListener } from "./state.ts";
 import type { Change } from "./transaction.ts";
@@ -43,16 +47,17 @@ export interface MetadataServerOptions extends AuthenticationOptions {
   readonly state: MetadataState;
   readonly log: MetadataLog;
   readonly clock: Clock;
-  /** This server's id in its ensemble, from 1 to 255. */
+  /** This server's id in its ensemble, from 0 to 255. */
   readonly serverId: number;
-  /** Whether this server is the only one. */
-  readonly isStandalone: boolean;
+  readonly ensemble: EnsembleConfig;
   /** Whether clients may create TTL znodes. ZooKeeper also refuses them by default. */
   readonly extendedTypes: boolean;
   /** The enabled four-letter words. */
   readonly words: ReadonlySet<string>;
   /** What `envi` prints: `zookeeper.version` and facts about the host. */
   readonly about: ReadonlyMap<string, string>;
+  readonly host?: HostFacts;
+  readonly onRefused?: (refusal: Refusal) => void;
   readonly events?: Events;
 }
 
@@ -72,10 +77,16 @@ export interface ServerCounts {
   latencyMax: Micros;
 }
 
+const noLeader = "this server has no leader, and read-only mode is not supported";
+
 /** A ZooKeeper-compatible server on one node of the metadata group. */
 export class MetadataServer implements StateListener {
   readonly state: MetadataState;
   readonly limits: MetadataLimits;
+  readonly ensemble: EnsembleConfig;
+  readonly startedAt: Micros;
+  /** Since when this server has been the leader, to a quarter of a tick. */
+  leadingSince: Micros | undefined;
   readonly watches: Watches = new Watches();
   readonly connections: Set<ClientConnection> = new Set();
   readonly counts: ServerCounts = {
@@ -84,6 +95,8 @@ export class MetadataServer implements StateListener {
     latencyMin: 0,
     latencyMax: 0,
   };
+  /** The requests since the start, which `resetStatistics` does not affect. */
+  readonly totals: { answered: number; latencySum: Micros } = { answered: 0, latencySum: 0 };
   /** Connections by session id. */
   private readonly attached = new Map<bigint, ClientConnection>();
   private readonly options: MetadataServerOptions;
@@ -99,6 +112,8 @@ export class MetadataServer implements StateListener {
     this.options = options;
     this.state = options.state;
     this.limits = options.limits;
+    this.ensemble = options.ensemble;
+    this.startedAt = this.now;
     const random = options.secret(6);
     this.origin = random.reduce((sum, byte) => sum * 256 + byte, 0);
     // A session id is the server id, the start time and a counter, so ids are unique across servers and
@@ -117,6 +132,10 @@ export class MetadataServer implements StateListener {
 
   get words(): ReadonlySet<string> {
     return this.options.words;
+  }
+
+  get host(): HostFacts | undefined {
+    return this.options.host;
   }
 
   get about(): ReadonlyMap<string, string> {
@@ -138,9 +157,21 @@ export class MetadataServer implements StateListener {
     return this.options.log.hasLeader && this.options.log.isMember;
   }
 
-  get mode(): "standalone" | "leader" | "follower" {
-    if (this.options.isStandalone) return "standalone";
-    return this.options.log.leads ? "leader" : "follower";
+  get mode(): "standalone" | "leader" | "follower" | "observer" {
+    if (this.ensemble.isStandalone) return "standalone";
+    if (this.options.log.leads) return "leader";
+    return this.ensemble.isObserver ? "observer" : "follower";
+  }
+
+  /** Reads the present members, and notifies the watchers of `/zookeeper/config` if they have changed. */
+  refreshEnsemble(): void {
+    const { tree, zxid } = this.state;
+    if (!this.ensemble.refresh(zxid)) return;
+    this.watches.changed({ kind: "data", path: configPath, acl: tree.get(configPath)?.acl ?? [] }, -1);
+  }
+
+  refused(refusal: Refusal): void {
+    this.options.onRefused?.(refusal);
   }
 
   /** Frames of all clients, including those that have disconnected. */
@@ -153,6 +184,20 @@ export class MetadataServer implements StateListener {
     return { received, sent };
   }
   private readonly closedTotals = { received: 0, sent: 0 };
+
+  /** Restarts the server's latencies and packet counts from 0. */
+  resetStatistics(): void {
+    const { received, sent } = this.packets;
+    this.closedTotals.received -= received;
+    this.closedTotals.sent -= sent;
+    Object.assign(this.counts, { answered: 0, latencySum: 0, latencyMin: 0, latencyMax: 0 });
+  }
+
+  /** Restarts the packet counts of each connection from 0. Those of the server stay. */
+  resetConnectionStatistics(): void {
+    Object.assign(this.closedTotals, this.packets);
+    for (const connection of this.connections) [connection.received, connection.responses.sent] = [0, 0];
+  }
 
   get now(): Micros {
     return this.options.clock.monotonic();
@@ -171,12 +216,14 @@ export class MetadataServer implements StateListener {
   private tick(): void {
     checkReleased(this.connections.size, this.attached.size, this.watches);
     this.sessionTracker.step();
+    this.refreshEnsemble();
+    this.leadingSince = this.options.log.leads ? (this.leadingSince ?? this.now) : undefined;
     this.requireAclFormat();
     for (const connection of [...this.connections])
       if (connection.attachment === undefined && this.now - connection.openedAt > this.limits.greetingTimeout)
-        connection.end();
+        connection.refuse("handshake", "it has not opened a session in time");
     if (this.sessionTracker.isLeaderlessTooLong)
-      for (const connection of [...this.connections]) connection.end();
+      for (const connection of [...this.connections]) connection.refuse("no-leader", noLeader);
     this.timer = this.options.clock.at(this.now + Math.floor(this.limits.tick / 4), () => this.tick());
   }
 
@@ -192,18 +239,25 @@ export class MetadataServer implements StateListener {
 
   /** @returns undefined to refuse the connection, which the port then closes. */
   accept(socket: WireConnection): ClientConnection | undefined {
-    const { connectionsMax, connectionsPerAddressMax } = this.limits;
-    if (this.stopped || this.sessionTracker.isLeaderlessTooLong || this.connections.size >= connectionsMax)
-      return undefined;
-    if (connectionsPerAddressMax > 0) {
-      let same = 0;
-      for (const connection of this.connections)
-        if (connection.socket.remote.host === socket.remote.host) same += 1;
-      if (same >= connectionsPerAddressMax) return undefined;
-    }
+    if (this.stopped) return undefined;
+    const { host } = socket.remote;
+    const [kind, why] = this.whyNotAccepted(host) ?? [];
+    if (kind !== undefined) return void this.refused({ kind, host, message: `refused a connection: ${why}` });
     const connection = new ClientConnection(socket, this);
     this.connections.add(connection);
     return connection;
+  }
+
+  private whyNotAccepted(host: string): readonly [Refusal["kind"], string] | undefined {
+    const { connectionsMax, connectionsPerAddressMax } = this.limits;
+    if (this.sessionTracker.isLeaderlessTooLong) return ["no-leader", noLeader];
+    if (this.connections.size >= connectionsMax)
+      return ["connection-limit", `${connectionsMax} connections are open, the limit of maxCnxns`];
+    if (connectionsPerAddressMax === 0) return undefined;
+    let same = 0;
+    for (const connection of this.connections) if (connection.socket.remote.host === host) same += 1;
+    if (same < connectionsPerAddressMax) return undefined;
+    return ["connection-limit", `${same} connections from ${host} are open, the limit of maxClientCnxns`];
   }
 
   /** Called when a connection has closed. */
@@ -223,7 +277,11 @@ export class MetadataServer implements StateListener {
     // Do not wait for the next tick: the first client of a new server may set an ACL at once.
     this.requireAclFormat();
     const resumes = request.sessionId !== 0n;
-    if (!resumes && this.state.sessions.size >= this.limits.sessionsMax) return connection.end();
+    if (!resumes && this.state.sessions.size >= this.limits.sessionsMax)
+      return connection.refuse(
+        "session-limit",
+        `the ensemble has its limit of ${this.limits.sessionsMax} sessions`,
+      );
     const { sessionTimeoutMin, sessionTimeoutMax } = this.limits;
     const timeout = Math.min(Math.max(request.timeOut * millisecond, sessionTimeoutMin), sessionTimeoutMax);
     const entry: ConnectEntry = {
@@ -297,7 +355,11 @@ export class MetadataServer implements StateListener {
         connection,
         share: watches.of(connection)[by],
       }));
-      shares.reduce((most, one) => (one.share > most.share ? one : most)).connection.end();
+      const { connection } = shares.reduce((most, one) => (one.share > most.share ? one : most));
+      connection.refuse(
+        "watch-limit",
+        "this server is at its limit of watches, and this client has the most",
+      );
     }
   }
 
@@ -312,12 +374,14 @@ export class MetadataServer implements StateListener {
     counts.latencyMax = Math.max(counts.latencyMax, latency);
     counts.latencySum += latency;
     counts.answered += 1;
+    this.totals.latencySum += latency;
+    this.totals.answered += 1;
   }
 
   // ---- Events from the state machine
 
   changed(changes: readonly Change[]): void {
-    for (const change of changes) this.watches.changed(change);
+    for (const change of changes) this.watches.changed(change, this.state.zxid);
     const { events } = this.options;
     if (events !== undefined) for (const change of changes) events.emit(changeEvent(change, this.state.zxid));
   }
@@ -337,8 +401,16 @@ export class MetadataServer implements StateListener {
       sessionEvent("handles a connect request for", entry.session, { values: { outcome, index } }),
     );
     if (outcome === "taken") return this.connect(connection, request);
-    if (outcome === "ahead") return connection.end();
-    if (outcome === "expired") return connection.attached(undefined);
+    if (outcome === "ahead") {
+      const zxids = `zxid 0x${entry.lastZxidSeen.toString(16)}, but the last one here is 0x${this.state.zxid.toString(16)}`;
+      const cause = "it comes from another ensemble, or this one was restored. Restart the client";
+      return connection.refuse("zxid-ahead", `it has seen ${zxids}: ${cause}`);
+    }
+    if (outcome === "expired") {
+      const why = "it has expired, or the password is wrong";
+      connection.report("session-expired", `refused to resume session ${sessionText(entry.session)}: ${why}`);
+      return connection.attached(undefined);
+    }
     const { session, password, timeoutMs } = entry;
     const attachment: Attachment = { session, password, timeoutMs, index };
     this.attached.set(session, connection);
@@ -350,6 +422,11 @@ export class MetadataServer implements StateListener {
     this.options.events?.emit(sessionEvent(entry.kind === "expire" ? "expires" : "closes", session));
     this.sessionTracker.sessionEnded(session);
     const connection = this.attached.get(session);
+    // The server that proposed the expiry reports it, so that a replay of the log does not.
+    if (entry.kind === "expire" && entry.origin === this.origin) {
+      const message = `session ${sessionText(session)} has expired: its client was silent for its timeout`;
+      this.refused({ kind: "session-expired", host: connection?.socket.remote.host ?? "", message });
+    }
     // A client that closed its own session gets its response before it is disconnected.
     const request = entry.origin === this.origin && entry.kind === "request";
     if (!request) connection?.end();

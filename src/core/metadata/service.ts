@@ -4,7 +4,10 @@ import type { ClientPeer } from "../client/client-config.ts";
 import { clientConfig } from "../client/client-config.ts";
 import type { Address, Listener } from "../io/network.ts";
 import type { WireNetwork } from "../io/wire.ts";
+import type { Roster } from "../node/roster.ts";
 import { zookeeperProtocol } from "./codes.ts";
+import type { ServerLine } from "./ensemble-config.ts";
+import { EnsembleConfig } from "./ensemble-config.ts";
 import type { LocalGroup } from "./group-log.ts";
 import { GroupLog } from "./group-log.ts";
 import type { MetadataLog, MetadataServerOptions } from "./server.ts";
@@ -12,11 +15,14 @@ import { MetadataServer } from "./server.ts";
 import { MetadataState } from "./state.ts";
 
 export interface MetadataServiceOptions
-  extends Omit<MetadataServerOptions, "state" | "log" | "clock" | "isStandalone"> {
+  extends Omit<MetadataServerOptions, "state" | "log" | "clock" | "ensemble"> {
   readonly self: NodeId;
   readonly group: GroupId;
-  /** All nodes of the group, this one included. */
+  /** The voters of the static configuration. */
   readonly peers: readonly ClientPeer[];
+  /** Whether this server is the only one, without observers too. */
+  readonly isStandalone: boolean;
+  readonly lines?: ReadonlyMap<NodeId, ServerLine>;
   /** The group on this node, once it has started. */
   readonly own: () => LocalGroup | undefined;
   readonly ports: ClientPorts;
@@ -26,6 +32,8 @@ export interface MetadataServiceOptions
   readonly onRejected?: (host: string, why: string) => void;
   /** Lets the simulator observe how the server uses the log. */
   readonly wrapLog?: (log: MetadataLog) => MetadataLog;
+  /** The same for the members that it reads. */
+  readonly wrapRoster?: (roster: Roster) => Roster;
 }
 
 /**
@@ -51,12 +59,17 @@ export class MetadataService {
   start(done: (error: Error | undefined) => void): void {
     const { options, state, log } = this;
     const { clock } = options.ports;
+    const { self, isStandalone, lines = new Map() } = options;
+    const roster = (): Roster | undefined => {
+      const found = options.own()?.roster();
+      return found && (options.wrapRoster?.(found) ?? found);
+    };
     const server = new MetadataServer({
       ...options,
       state,
       log: options.wrapLog?.(log) ?? log,
       clock,
-      isStandalone: options.peers.length === 1,
+      ensemble: new EnsembleConfig({ self, isStandalone, lines, roster }),
     });
     this.server = server;
     this.open(server, options.listeners, done);
@@ -70,7 +83,8 @@ export class MetadataService {
     if (endpoint === undefined) return done(undefined);
     const { limits, onRejected } = this.options;
     const { connectionsMax } = limits;
-    const listening = { address: endpoint.address, protocol: zookeeperProtocol, connectionsMax };
+    const protocol = { ...zookeeperProtocol, frameBytesMax: limits.requestBytesMax };
+    const listening = { address: endpoint.address, protocol, connectionsMax };
     const listener = endpoint.wires.listen(
       onRejected === undefined ? listening : { ...listening, turnedAway: onRejected },
       (connection) => server.accept(connection),

@@ -13,10 +13,7 @@ import { isDue } from "./state.ts";
 
 /** Maximum sessions or paths per entry, to keep entries small. */
 const entryItemsMax = 10_000;
-/**
- * A sweep entry takes no further path once it reaches this size. Even with one more path it is far below the
- * log's limit.
- */
+/** The paths of a sweep entry have at most this size, unless it has only one. */
 const sweepBytesMax = mebibyte;
 const encoder = new TextEncoder();
 
@@ -192,7 +189,10 @@ export class SessionTracker {
       const seen = state.tree.view(path);
       if (seen === undefined || !isDue(seen, time)) continue;
       bytes += encoder.encode(path).length;
-      if (paths.push(path) < entryItemsMax && bytes < sweepBytesMax) continue;
+      if (paths.length === 0 || (paths.length < entryItemsMax && bytes <= sweepBytesMax)) {
+        paths.push(path);
+        continue;
+      }
       // The rest follows after a tick, not after a whole interval.
       this.sweptAt -= Math.max(limits.sweepInterval - limits.tick, 0);
       break;

@@ -8,11 +8,13 @@ import type { Change } from "./transaction.ts";
 /** The owner of a watch: a connection. */
 export interface Watcher {
   readonly identities: readonly Identity[];
-  event(type: EventType, path: string): void;
+  readonly attachment: { readonly session: bigint } | undefined;
+  /** @param zxid of the change; -1 if it is unknown. */
+  event(type: EventType, path: string, zxid: number): void;
 }
 
 /** Watch modes, as bits: a watcher may have several on one znode. */
-export const watchModes = { once: 1, persistent: 2, recursive: 4 } as const;
+export const watchModes = { once: 1, persistent: 2, recursive: 4, any: 7 } as const;
 
 /** Watches of one kind, indexed by path, and by watcher for cleanup. */
 class WatchTable {
@@ -24,6 +26,24 @@ class WatchTable {
 
   pathsOf(watcher: Watcher): readonly string[] {
     return [...(this.byWatcher.get(watcher) ?? [])];
+  }
+
+  /** Each watcher with each of its paths. */
+  *entries(): Iterable<readonly [Watcher, string]> {
+    for (const [watcher, paths] of this.byWatcher) for (const path of paths) yield [watcher, path];
+  }
+
+  /** The same pairs, grouped by path. */
+  *entriesByPath(): Iterable<readonly [Watcher, string]> {
+    for (const [path, watchers] of this.byPath) for (const watcher of watchers.keys()) yield [watcher, path];
+  }
+
+  get watcherCount(): number {
+    return this.byWatcher.size;
+  }
+
+  get pathCount(): number {
+    return this.byPath.size;
   }
 
   modesOf(path: string, watcher: Watcher): number {
@@ -67,6 +87,7 @@ class WatchTable {
   fire(
     type: EventType,
     { path, acl }: Pick<Change, "path" | "acl">,
+    zxid: number,
     except?: ReadonlySet<Watcher>,
   ): Set<Watcher> {
     const notified = new Set<Watcher>();
@@ -74,14 +95,13 @@ class WatchTable {
       if (notified.has(watcher)) return;
       notified.add(watcher);
       if (except?.has(watcher) !== true && permits(acl, permissions.read, watcher.identities))
-        watcher.event(type, path);
+        watcher.event(type, path, zxid);
     };
     for (const [watcher, modes] of [...(this.byPath.get(path) ?? [])]) {
       this.set(path, watcher, modes & ~watchModes.once);
       if ((modes & ~watchModes.recursive) !== 0) notify(watcher);
     }
-    // A recursive watcher gets an event for each child itself, so it needs no childrenChanged event.
-    if (this.recursive === 0 || type === eventTypes.childrenChanged) return notified;
+    if (this.recursive === 0) return notified;
     for (let above = path; ; above = parentOf(above)) {
       for (const [watcher, modes] of this.byPath.get(above) ?? [])
         if ((modes & watchModes.recursive) !== 0) notify(watcher);
@@ -115,6 +135,11 @@ export class Watches {
     return this.tables.data.count + this.tables.children.count;
   }
 
+  /** The table that ZooKeeper's four-letter words report. It lacks only the one-time watches of children. */
+  get ofData(): Pick<WatchTable, "count" | "watcherCount" | "pathCount" | "entries" | "entriesByPath"> {
+    return this.tables.data;
+  }
+
   /** The memory of their paths. */
   get bytes(): number {
     return this.tables.data.bytes + this.tables.children.bytes;
@@ -131,12 +156,19 @@ export class Watches {
     table.set(path, watcher, table.modesOf(path, watcher) | mode);
   }
 
-  has(kind: WatchKind, path: string, watcher: Watcher): boolean {
-    return this.tables[kind].modesOf(path, watcher) !== 0;
+  /** A recursive watch reports each child itself, so it is not also a watch of children. */
+  addPersistent(path: string, watcher: Watcher, mode: number): void {
+    this.add("data", path, watcher, mode);
+    if (mode !== watchModes.recursive) this.add("children", path, watcher, mode);
   }
 
-  remove(kind: WatchKind, path: string, watcher: Watcher): void {
-    if (this.has(kind, path, watcher)) this.tables[kind].set(path, watcher, 0);
+  has(kind: WatchKind, path: string, watcher: Watcher, modes: number): boolean {
+    return (this.tables[kind].modesOf(path, watcher) & modes) !== 0;
+  }
+
+  remove(kind: WatchKind, path: string, watcher: Watcher, modes: number): void {
+    const table = this.tables[kind];
+    table.set(path, watcher, table.modesOf(path, watcher) & ~modes);
   }
 
   forget(watcher: Watcher): void {
@@ -145,14 +177,14 @@ export class Watches {
   }
 
   /** Sends one event to each watcher of the znode, then to the watchers of its parent. */
-  changed(change: Change): void {
+  changed(change: Change, zxid: number): void {
     const { data, children } = this.tables;
     if (change.kind === "data") {
-      data.fire(eventTypes.dataChanged, change);
+      data.fire(eventTypes.dataChanged, change, zxid);
       return;
     }
-    if (change.kind === "created") data.fire(eventTypes.created, change);
-    else children.fire(eventTypes.deleted, change, data.fire(eventTypes.deleted, change));
-    children.fire(eventTypes.childrenChanged, { path: parentOf(change.path), acl: change.parentAcl });
+    if (change.kind === "created") data.fire(eventTypes.created, change, zxid);
+    else children.fire(eventTypes.deleted, change, zxid, data.fire(eventTypes.deleted, change, zxid));
+    children.fire(eventTypes.childrenChanged, { path: parentOf(change.path), acl: change.parentAcl }, zxid);
   }
 }

@@ -109,7 +109,10 @@ function readPart(type: number, r: ByteReader, extended: boolean): Write {
   const { persistentTtl, persistentSequentialTtl, container } = createFlags;
   if (write.flags === persistentTtl || write.flags === persistentSequentialTtl) return write;
   const { path, data, acl, flags } = write;
-  return { op: flags === container ? "createContainer" : "create", path, data, acl, flags };
+  if (type !== operations.createTTL && (flags < 0 || flags > persistentSequentialTtl))
+    throw new LogError("malformed-frame", `${flags} is not a kind of znode`);
+  const plain = type === operations.create2 ? "create2" : "create";
+  return { op: flags === container ? "createContainer" : plain, path, data, acl, flags };
 }
 
 /** The result of a write. */
@@ -147,7 +150,7 @@ function putRecord(w: ByteWriter, { path, seen }: Outcome, withStat: boolean): v
 /** The response type for each kind of part in a multi. */
 const partResponseTypes = {
   create: "create",
-  create2: "create",
+  create2: "create2",
   createContainer: "create2",
   createTTL: "create2",
   delete: "delete",

@@ -23,8 +23,12 @@ export interface PeerAddress {
 
 export interface GroupConfig {
   readonly group: GroupId;
-  /** All voters, this node included. Bootstraps an empty directory. */
+  /** All voters, including this node unless it is an observer. Bootstraps an empty directory. */
   readonly peers: readonly PeerAddress[];
+  /** Learners that are never promoted. The leader adds those that are missing from the group. */
+  readonly observers?: readonly PeerAddress[];
+  /** Also allow 4 and 6 voters, which tolerate no more failures than 3 and 5. */
+  readonly allowsEvenSizes?: boolean;
   /** Directory of the group, relative to the node's disk. */
   readonly directory: string;
   /** Bootstraps an empty directory without waiting for every voter. */
@@ -133,15 +137,27 @@ export function checkNodeConfig(config: NodeConfig): void {
   checkLimits(config.limits);
 }
 
+export function isObserver(self: NodeId, { observers = [] }: GroupConfig): boolean {
+  return observers.some(({ node }) => node === self);
+}
+
+/** Whether the node waits for its group instead of bootstrapping it. */
+export function joins(self: NodeId, group: GroupConfig): boolean {
+  return group.join === true || isObserver(self, group);
+}
+
 function checkGroup(self: NodeId, group: GroupConfig): void {
-  const ids = group.peers.map((peer) => peer.node);
-  if (group.join !== true && !votersAllowed.includes(ids.length)) {
+  const { peers, observers = [] } = group;
+  const sizes = group.allowsEvenSizes === true ? [...votersAllowed, 4, 6].sort() : votersAllowed;
+  if (group.join !== true && !sizes.includes(peers.length)) {
     throw configError(
-      `group ${group.group} has ${ids.length} voters; supported sizes are ${votersAllowed.join(", ")}`,
+      `group ${group.group} has ${peers.length} voters; supported sizes are ${sizes.join(", ")}`,
     );
   }
+  const all = [...peers, ...observers];
+  const ids = all.map((peer) => peer.node);
   if (new Set(ids).size !== ids.length) throw configError(`group ${group.group} lists a voter twice`);
-  if (new Set(group.peers.map((peer) => peer.address)).size !== ids.length) {
+  if (new Set(all.map((peer) => peer.address)).size !== ids.length) {
     throw configError(`group ${group.group} has two voters with the same address`);
   }
   if (group.keeping !== undefined) checkRetention(group.keeping);

@@ -27,6 +27,8 @@ import type { Bodies, ReadEntry, TailRequest, TailResponse } from "./reads.ts";
 import type { CorruptIndexRange } from "./repair/repair.ts";
 import { Replayed } from "./replayed.ts";
 import { Replica } from "./replica.ts";
+import type { Roster } from "./roster.ts";
+import { rosterOf } from "./roster.ts";
 import type { GroupStatus } from "./status.ts";
 import { groupStatus, partsOf } from "./status.ts";
 import { WriteGate } from "./write-gate.ts";
@@ -245,7 +247,7 @@ export class Group implements LinkGroup {
         range: () => this.live.opened.store.corruptRange(),
         repair: (entries, upTo, done) => this.live.opened.store.repair(entries, done, upTo),
       },
-      active: () => this.live.identities.isVoter,
+      active: () => this.live.identities.isVoter || this.live.identities.isObserving,
       participate: (fully) => this.participate(fully),
       retryReads: () => this.replica?.applier.retry(),
       learn: (records) => this.live.runner.step({ type: "learned", now: this.now, records }),
@@ -399,6 +401,14 @@ export class Group implements LinkGroup {
 
   addressOf(node: NodeId | ""): string {
     return this.addresses.addressOf(node);
+  }
+
+  /** Undefined until the log is open. */
+  roster(): Roster | undefined {
+    if (this.replica === undefined) return undefined;
+    const { commitLog, opened } = this.replica;
+    const lagMax = this.config.limits.uncommittedEntriesMax;
+    return rosterOf(commitLog.members, this.groupConfig.peers, opened.raft.view, lagMax);
   }
 
   status(): GroupStatus {

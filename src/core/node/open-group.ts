@@ -10,7 +10,7 @@ import type { LogStore, StoreEvents } from "../storage/log-store.ts";
 import type { Recovered } from "../storage/recovery/open-store.ts";
 import { openStore } from "../storage/recovery/open-store.ts";
 import type { GroupConfig, NodeConfig } from "./config.ts";
-import { sortedVoters } from "./config.ts";
+import { joins, sortedVoters } from "./config.ts";
 import { randomId } from "./membership/peer-identities.ts";
 import type { NodePorts } from "./ports.ts";
 import { RetryingDisk } from "./repair/retrying-disk.ts";
@@ -42,7 +42,7 @@ export function openGroup(
     group: group.group,
     node: config.self,
     directoryId: randomId(ports.random, "incarnation", 2),
-    voters: group.join === true ? [] : sortedVoters(group.peers),
+    voters: joins(config.self, group) ? [] : sortedVoters(group.peers),
     stage: "empty",
   });
   const configurations: MembersAt[] = [];

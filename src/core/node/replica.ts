@@ -12,7 +12,7 @@ import type { Participation } from "../raft/event.ts";
 import type { MembersChange } from "../raft/members.ts";
 import { Applier } from "./applier.ts";
 import type { GroupConfig, NodeConfig } from "./config.ts";
-import { sortedVoters } from "./config.ts";
+import { joins, sortedVoters } from "./config.ts";
 import { DiskSpace } from "./disk-space.ts";
 import { EffectRunner } from "./effects.ts";
 import type { Health } from "./health.ts";
@@ -140,7 +140,7 @@ export class Replica {
       group: groupConfig.group,
       voters: sortedVoters(groupConfig.peers),
       force: groupConfig.forceBootstrap,
-      join: groupConfig.join === true,
+      join: joins(config.self, groupConfig),
       address: groupConfig.peers.find(({ node }) => node === config.self)?.address ?? config.listen,
       log: this.opened.raft.view,
       clock: ports.clock,
@@ -252,6 +252,7 @@ export class Replica {
     return new MembershipChanger({
       self: config.self,
       configured: [...groupConfig.peers].sort((a, b) => (a.node < b.node ? -1 : 1)),
+      observers: groupConfig.observers ?? [],
       clock: ports.clock,
       view: opened.raft.view,
       identities,

@@ -41,13 +41,16 @@ export function readApacheConfig<Values>(
   }
   if (harmless.length > 0) config.warn(`these keys have no effect here: ${harmless.join(", ")}`);
   config.reportUnknown(unknown);
+  const inFile = new Set(table.systemProperties?.filter((key) => config.setting(key).origin !== "default"));
   // This server is not a JVM, so a safety key among the JVM's options would be ignored.
   for (const setting of javaProperties(table, environment)) {
     const key = classifier.bare(setting.key);
     const found = classifier.classOf(key);
     if (found.kind === "restricted" && !accepts(found.restriction, setting.value))
       config.problem(refusalOf(setting, found.restriction));
-    else if (found.kind === "honoured" && config.setting(key).origin === "default")
+    else if (table.systemProperties?.includes(key) === true) {
+      if (!inFile.has(key)) config.set({ ...setting, key });
+    } else if (found.kind === "honoured" && config.setting(key).origin === "default")
       config.problem(
         `${shown(setting.key)} (${setting.origin}) is not read from there. Set ${key} in ${config.file}.`,
       );

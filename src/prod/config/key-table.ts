@@ -30,6 +30,8 @@ export interface KeyTable {
   readonly propertyPrefix?: string;
   /** Environment variables through which the Apache server gets keys as `-Dkey=value`. */
   readonly javaVariables?: readonly string[];
+  /** Honoured keys that are also read from there, unless the file sets them. */
+  readonly systemProperties?: readonly string[];
   /** The file may be a JSON object. */
   readonly isJson?: boolean;
 }

@@ -22,7 +22,10 @@ import {
   ownDirectory,
   refuseUnaccountedData,
 } from "./data-directory.ts";
+import { hostFacts } from "./host-facts.ts";
 import { defineMetadataMetrics } from "./metadata-metrics.ts";
+import { RefusalLog } from "./refusal-log.ts";
+import { lineOf } from "./server-lines.ts";
 import type { ZookeeperConfig } from "./zookeeper-config.ts";
 
 /** The placeholder address of a standalone node, which does not listen for peers. */
@@ -39,9 +42,15 @@ export class MetadataNode {
   constructor(config: ZookeeperConfig, logger: Logger) {
     this.config = config;
     const self: NodeId = nodeId(`zk${config.serverId}`);
+    const { servers } = config;
+    const observers = servers.filter(({ isObserver }) => isObserver);
     const peers: readonly PeerAddress[] =
-      config.servers.length === 0 ? [{ node: self, address: standaloneAddress }] : config.servers;
-    const own = peers.find(({ node }) => node === self)?.address ?? standaloneAddress;
+      servers.length === 0
+        ? [{ node: self, address: standaloneAddress }]
+        : servers.filter(({ isObserver }) => !isObserver);
+    const own = servers.find(({ node }) => node === self)?.address ?? standaloneAddress;
+    const isStandalone = servers.length <= 1;
+    const refusalLog = new RefusalLog(logger);
     this.raft = new RaftNode({
       name: "the metadata server",
       self,
@@ -56,12 +65,14 @@ export class MetadataNode {
       notReady: () => (this.isListening ? [] : ["the client port is not open yet"]),
     });
     const { turns, clock, random, tcp, contained, metrics, monitor } = this.raft;
-    const network = new InProcessNetwork(own, clock, peers.length > 1 ? tcp : undefined);
+    const network = new InProcessNetwork(own, clock, isStandalone ? undefined : tcp);
     const refusals = new LogRateLimiter();
     this.service = new MetadataService({
       self,
       group,
       peers,
+      isStandalone,
+      lines: new Map(servers.map((server) => [server.node, lineOf(server)])),
       own: () => this.raft.node.groups.get(group),
       ports: { clock, network, random },
       listeners: config.listeners.map(({ address, secure }) => ({
@@ -73,7 +84,9 @@ export class MetadataNode {
           isStarved: monitor.isStarved,
         }),
       })),
-      onRejected: (host, why) => logger.debug({ host }, `rejected a client: ${why}`),
+      onRejected: (host, why) => refusalLog.rejected(host, why),
+      onRefused: (refusal) => refusalLog.refused(refusal),
+      host: hostFacts(config),
       secret: (bytes) => new Uint8Array(randomBytes(bytes)),
       serverId: config.serverId,
       extendedTypes: config.extendedTypes,
@@ -89,7 +102,10 @@ export class MetadataNode {
     });
     const application = this.service.state;
     const keeping = keptLog;
-    const groups = [{ group, peers, directory: logDirectory, forceBootstrap: false, application, keeping }];
+    const members = { peers, observers, allowsEvenSizes: true };
+    const groups = [
+      { group, ...members, directory: logDirectory, forceBootstrap: false, application, keeping },
+    ];
     const nodeConfig = {
       self,
       processId: process.pid,
@@ -99,7 +115,7 @@ export class MetadataNode {
       limits: defaultLimits,
     };
     this.raft.create(nodeConfig, network);
-    defineMetadataMetrics(metrics.registry, this.service);
+    defineMetadataMetrics(metrics.registry, this.service, refusalLog.counts);
   }
 
   /** @throws LogError when the directory or a port cannot be used. */
@@ -136,6 +152,7 @@ function limitsOf(config: ZookeeperConfig): MetadataLimits {
     sessionTimeoutMax: config.sessionTimeoutMsMax * millisecond,
     leaderlessMax: config.tickMs * config.syncLimit * millisecond,
     firstLeaderMax: config.tickMs * config.initLimit * millisecond,
+    requestBytesMax: config.requestBytesMax,
     connectionsPerAddressMax: config.connectionsPerAddressMax,
     connectionsMax: config.connectionsMax || defaultMetadataLimits.connectionsMax,
   };
@@ -144,7 +161,7 @@ function limitsOf(config: ZookeeperConfig): MetadataLimits {
 /** The environment that clients can query. Some use the version to detect protocol features. */
 function environment(): ReadonlyMap<string, string> {
   return new Map([
-    ["zookeeper.version", `3.8.0-quorumlog-${version}`],
+    ["zookeeper.version", `3.9.3-quorumlog-${version}`],
     ["host.name", os.hostname()],
     ["node.version", process.version],
     ["os.name", os.type()],

@@ -1,24 +1,25 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { nodeId } from "../../core/base/brand.ts";
 import type { Address } from "../../core/io/network.ts";
 import type { AuthenticationPolicy } from "../../core/metadata/authentication.ts";
 import { fourLetterWords } from "../../core/metadata/codes.ts";
-import type { PeerAddress } from "../../core/node/config.ts";
-import { isHost, joinAddress } from "../base/address.ts";
+import { defaultMetadataLimits, requestBytesCeiling } from "../../core/metadata/limits.ts";
+import { joinAddress } from "../base/address.ts";
 import { readSmallFile, whyUnreadable } from "../base/read-file.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
 import type { Environment } from "../config/environment.ts";
 import { checkExposure } from "../config/exposure.ts";
 import { zookeeperKeys } from "../config/keys/zookeeper-keys.ts";
 import type { ConfigReader } from "../config/reader.ts";
-import type { ValuesOf } from "../config/rules.ts";
+import type { Rule, ValuesOf } from "../config/rules.ts";
 import { anyText, apachePath, trueOrFalse, wholeNumber } from "../config/rules.ts";
 import type { ServiceSettings } from "../config/service-keys.ts";
 import { httpRules, logRules, serviceSettingsOf } from "../config/service-keys.ts";
 import { readServerTls, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 import { authenticationRules, readAuthentication } from "./authentication-config.ts";
+import type { ZookeeperServer } from "./server-lines.ts";
+import { checkPeerType, readServers, serverRules } from "./server-lines.ts";
 
 /** The supported settings of a ZooKeeper configuration file. */
 export interface ZookeeperConfig extends ServiceSettings {
@@ -36,6 +37,7 @@ export interface ZookeeperConfig extends ServiceSettings {
   readonly connectionsPerAddressMax: number;
   /** 0 selects the default limit. */
   readonly connectionsMax: number;
+  readonly requestBytesMax: number;
   readonly extendedTypes: boolean;
   readonly superDigest: string;
   readonly authentication: AuthenticationPolicy;
@@ -48,12 +50,21 @@ export interface ZookeeperConfig extends ServiceSettings {
   readonly warnings: readonly string[];
 }
 
-export interface ZookeeperServer extends PeerAddress {
-  readonly id: number;
-  readonly host: string;
-  /** The client address, which follows the `;` in its line. */
-  readonly client?: { readonly host: string | undefined; readonly port: number } | undefined;
-}
+/** As Java's `Integer.decode`: decimal, hexadecimal after `0x` or `#`, or octal after `0`. */
+const bufferBytes: Rule<number> = {
+  fallback: defaultMetadataLimits.requestBytesMax,
+  allowed: "a number of bytes from 1024 to 2147483647, such as 4000000 or 0x300000",
+  parse(text) {
+    if (!/^\+?((0x|#)[\da-f]{1,8}|0[0-7]{1,11}|[1-9]\d{0,9})$/i.test(text)) return undefined;
+    const bytes = Number(
+      text
+        .replace("+", "")
+        .replace(/^0(?=\d)/, "0o")
+        .replace("#", "0x"),
+    );
+    return bytes >= 1_024 && bytes < 2 ** 31 ? bytes : undefined;
+  },
+};
 
 const rules = {
   dataDir: apachePath("a directory"),
@@ -69,8 +80,10 @@ const rules = {
   maxCnxns: wholeNumber(0, 1_000_000, 0),
   minSessionTimeout: wholeNumber(-1, 86_400_000, -1),
   maxSessionTimeout: wholeNumber(-1, 86_400_000, -1),
-  "server.N": anyText(),
-  standaloneEnabled: trueOrFalse(true),
+  ...serverRules,
+  "jute.maxbuffer": bufferBytes,
+  reconfigEnabled: trueOrFalse(false),
+  "readonlymode.enabled": trueOrFalse(false),
   "4lw.commands.whitelist": anyText("srvr"),
   extendedTypesEnabled: trueOrFalse(false),
   "DigestAuthenticationProvider.superDigest": anyText(),
@@ -85,13 +98,7 @@ type Config = ConfigReader<ValuesOf<typeof rules>>;
 /** The keys that a metadata server honours. */
 export const metadataKeys: readonly string[] = Object.keys(rules);
 
-const hostPattern = String.raw`(\[[^\]]+\]|[^:;[\]]+)`;
-const serverValue = new RegExp(
-  `^${hostPattern}:(\\d{1,5})(?::\\d{1,5})?(?::participant)?(?:;\\s*(?:(?:${hostPattern}:)?(\\d{1,5}))?)?$`,
-);
 const myidBytesMax = 64;
-const isPort = (port: number): boolean => port >= 1 && port <= 65_535;
-const unbracketed = (host: string): string => host.replace(/^\[|\]$/g, "");
 
 /**
  * Reads a ZooKeeper configuration file.
@@ -101,9 +108,11 @@ export function loadZookeeperConfig(file: string, environment: Environment = pro
   const config = readApacheConfig(file, rules, zookeeperKeys, environment);
   const dataDir = config.get("dataDir");
   if (!config.has("dataDir")) config.missing("dataDir");
-  const servers = serversOf(config);
+  const servers = readServers(config);
   const serverId = serverIdOf(config, dataDir, servers);
   const own = servers.find(({ id }) => id === serverId);
+  checkPeerType(config, own);
+  warnOfUnsupported(config);
   const tls = readServerTls(config, {
     owners: own === undefined ? [] : [{ node: own.node, host: own.host, dials: true }],
     listeners: servers.map(({ id, host }) => ({ key: `server.${id}`, host })),
@@ -131,10 +140,12 @@ export function loadZookeeperConfig(file: string, environment: Environment = pro
     syncLimit: config.get("syncLimit"),
     connectionsPerAddressMax: config.get("maxClientCnxns"),
     connectionsMax: config.get("maxCnxns"),
+    requestBytesMax: requestBytesMaxOf(config),
     extendedTypes: config.get("extendedTypesEnabled"),
     superDigest: config.get("DigestAuthenticationProvider.superDigest"),
     authentication: readAuthentication(config, config.has("secureClientPort")),
-    words: new Set(words.includes("*") ? fourLetterWords : words),
+    // ZooKeeper always enables srvr, which its own scripts use.
+    words: new Set(words.includes("*") ? fourLetterWords : [...words, "srvr"]),
     serverId,
     servers,
     warnings: config.warnings,
@@ -155,33 +166,23 @@ function dataLogDirOf(config: Config, dataDir: string): string {
   return dataLogDir;
 }
 
-function serversOf(config: Config): readonly ZookeeperServer[] {
-  const servers: ZookeeperServer[] = [];
-  const lines = config.numbered("server.N");
-  for (const { key, value } of lines) {
-    const id = Number(key.slice("server.".length));
-    const [, written = "", port, clientHost, clientPort] = serverValue.exec(value) ?? [];
-    const host = unbracketed(written);
-    const client =
-      clientPort === undefined
-        ? undefined
-        : { host: clientHost && unbracketed(clientHost), port: Number(clientPort) };
-    if (/:observer\b/i.test(value))
-      config.problem(`${config.named(key)}. Observers are not supported: remove ":observer", or the server.`);
-    else if (id < 1 || id > 255 || !isHost(host) || !isPort(Number(port)) || !isPort(client?.port ?? 1))
-      config.wrong(key, "server.N=host:port:port or host:port:port;clientPort, with N from 1 to 255");
-    else if (servers.some((server) => server.id === id)) config.wrong(key, `one line for server ${id}`);
-    else
-      servers.push({ id, host, client, node: nodeId(`zk${id}`), address: joinAddress(host, Number(port)) });
-  }
-  if (![0, 1, 3, 5, 7].includes(lines.length))
-    config.problem(`there are ${lines.length} server.N lines; allowed: none, 1, 3, 5 or 7`);
-  if (!config.get("standaloneEnabled") && lines.length === 0)
-    config.refuse(
-      "standaloneEnabled",
-      "Without server.N lines this server would run alone. Add one for each member, or remove this line.",
+/** ZooKeeper accepts any size. Here a write must fit into one entry of the log. */
+function requestBytesMaxOf(config: Config): number {
+  const bytes = config.get("jute.maxbuffer");
+  if (bytes > requestBytesCeiling)
+    config.warn(
+      `${config.named("jute.maxbuffer")}, but a request is limited to ${requestBytesCeiling} bytes. Responses can be larger.`,
     );
-  return servers.sort((a, b) => a.id - b.id);
+  return Math.min(bytes, requestBytesCeiling);
+}
+
+function warnOfUnsupported(config: Config): void {
+  if (config.get("reconfigEnabled"))
+    config.warn(
+      "reconfigEnabled has no effect: the reconfig request is refused. Change the members with quorumlog log add and remove.",
+    );
+  if (config.get("readonlymode.enabled"))
+    config.warn("readonlymode.enabled has no effect: a server without a quorum serves no requests.");
 }
 
 /** As in ZooKeeper, the id is in the file `myid`. */
@@ -198,9 +199,9 @@ function serverIdOf({ problems }: Config, dataDir: string, servers: readonly Zoo
     );
     return 1;
   }
-  const id = /^\d{1,3}$/.test(text) ? Number(text) : 0;
-  if (id < 1 || id > 255)
-    problems.push(`${file} contains ${JSON.stringify(text)}; allowed: a number from 1 to 255`);
+  const id = /^\d{1,3}$/.test(text) ? Number(text) : -1;
+  if (id < 0 || id > 255)
+    problems.push(`${file} contains ${JSON.stringify(text)}; allowed: a number from 0 to 255`);
   else if (servers.length > 0 && !servers.some((server) => server.id === id))
     problems.push(`${file} contains ${id}, but there is no line server.${id}`);
   return id;

@@ -30,6 +30,8 @@ export interface Topology {
   readonly groups: readonly GroupId[];
   /** Groups that a service runs on other machines, and their voters. */
   readonly others?: ReadonlyMap<GroupId, readonly NodeId[]>;
+  /** The learners of those groups that never vote. */
+  readonly observers?: ReadonlyMap<GroupId, readonly NodeId[]>;
 }
 
 /** Every Raft group of a run. */

@@ -74,6 +74,8 @@ export function coreNode(
       groups: spec.groups.map((group) => ({
         group,
         peers: spec.peers,
+        observers: spec.observers ?? [],
+        allowsEvenSizes: spec.allowsEvenSizes === true,
         directory: group,
         forceBootstrap: false,
         ...(spec.joins && { join: true }),

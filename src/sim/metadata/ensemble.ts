@@ -133,6 +133,7 @@ export class SimEnsemble implements EnsembleView {
   watch(kind: WatchKind, path: string, onEvent: (event: WatchEvent["type"]) => void): Watcher {
     const watcher: Watcher = {
       identities: anonymous,
+      attachment: undefined,
       event: (type) => onEvent(eventNames.get(type) ?? "data-changed"),
     };
     this.watches.add(kind, path, watcher);
@@ -154,7 +155,7 @@ export class SimEnsemble implements EnsembleView {
   }
 
   private notifyChanges({ changes }: Transaction): void {
-    for (const change of changes) this.watches.changed(change);
+    for (const change of changes) this.watches.changed(change, this.zxid);
     for (const changed of this.observers) for (const { path } of changes) changed(path);
   }
 }

@@ -50,7 +50,7 @@ export const metadataClients: CreateService = (world): SimService => {
   const dice = new Dice((key) => world.draw("metadata/settings", key));
   const limits = drawLimits(dice);
   const hasLargeZnodes = dice.oneIn(6);
-  const disabledWord = dice.pick([...statusWords, "", ""]);
+  const disabledWord = dice.pick([...statusWords, "", "", "", ""]);
   const words = new Set(statusWords.filter((word) => word !== disabledWord));
   const serverWithoutTtl = dice.below(8);
   const serverWithoutProviders = dice.below(12);
@@ -59,8 +59,18 @@ export const metadataClients: CreateService = (world): SimService => {
   const fail = failIn(world);
   const now = (): Micros => world.now();
   const history = new MetadataHistory(fail, now, (count) => dice.below(count));
-  const servers = (world.machines["server"] ?? []).map(({ address }) => clientAddress(address));
-  const shared: ClientWorld = { servers, history, fail, now, acked: 0, lastXid: 0 };
+  const { server: peers = [], observer: observers = [] } = world.machines;
+  const machines = [...peers, ...observers];
+  const servers = machines.map(({ address }) => clientAddress(address));
+  const shared: ClientWorld = {
+    servers,
+    history,
+    fail,
+    now,
+    requestBytesMax: limits.requestBytesMax,
+    acked: 0,
+    lastXid: 0,
+  };
 
   const profiles = new Map<string, ClientProfile>();
   const client = (profile: Partial<ClientProfile>): ClientHost => {
@@ -95,8 +105,8 @@ export const metadataClients: CreateService = (world): SimService => {
   const monitors = new Map<string, ServerMonitor>();
   const progress = new ProgressChecker(world, monitors);
   const createNode: CreateNode = (spec, ports) => {
-    const { node, peers } = spec;
-    const serverId = peers.findIndex((peer) => peer.node === node) + 1;
+    const { node } = spec;
+    const serverId = machines.findIndex((peer) => peer.node === node) + 1;
     const hasTtl = serverId !== serverWithoutTtl;
     const profileOf = (host: string): ClientProfile => profiles.get(host) ?? administrator;
     const authentication: AuthenticationPolicy =
@@ -116,7 +126,8 @@ export const metadataClients: CreateService = (world): SimService => {
       },
       node,
       serverId,
-      isStandalone: peers.length === 1,
+      isStandalone: machines.length === 1,
+      observers: new Set(observers.map((one) => one.node)),
       clock: ports.clock,
       limits,
       hasTtl,
@@ -132,7 +143,7 @@ export const metadataClients: CreateService = (world): SimService => {
     const keepBytes =
       hasLargeZnodes && spec.keepBytes > 0 ? Math.max(spec.keepBytes, 192 * kibibyte) : spec.keepBytes;
     const server = metadataServer(
-      { ...spec, keepBytes },
+      { ...spec, keepBytes, peers, observers, groups: [metadataGroup] },
       { ...ports, wire: monitor.wrapWire(ports.wire) },
       (state) => monitor.wrapState(state),
       {
@@ -145,6 +156,8 @@ export const metadataClients: CreateService = (world): SimService => {
         extendedTypes: hasTtl,
         about: new Map([["zookeeper.version", serverVersion]]),
         wrapLog: (log) => monitor.wrapLog(log),
+        wrapRoster: (roster) => monitor.observeRoster(roster),
+        onRefused: ({ host }) => monitor.refusedAt.set(host, now()),
       },
       { ...simulatedLimits, snapshotReadBytes },
     );
@@ -168,7 +181,10 @@ export const metadataClients: CreateService = (world): SimService => {
 
   let isFinishing = false;
   return {
-    roles: { server: { createNode, groups: [metadataGroup] } },
+    roles: {
+      server: { createNode, groups: [metadataGroup] },
+      observer: { createNode, observes: [metadataGroup] },
+    },
     checkers: [progress],
     restWithin: 20 * second,
     get acked() {
@@ -187,6 +203,8 @@ export const metadataClients: CreateService = (world): SimService => {
       if (active !== undefined) return `${active.name} has not closed its session`;
       const [session] = history.latest.sessions.keys();
       if (session !== undefined) return `${sessionName(session)} has not expired`;
+      const outside = [...monitors.values()].find(({ isServing }) => !isServing);
+      if (outside !== undefined) return `${outside.node} is not serving`;
       const behind = [...monitors.values()].find(({ state }) => state !== history.latest);
       return behind && `${behind.node} has not applied entry ${history.latest.index}`;
     },

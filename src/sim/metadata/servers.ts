@@ -30,16 +30,18 @@ export function metadataServer(
   const { clock, random, wire } = ports;
   const network = new InProcessNetwork(spec.address, clock, ports.network);
   const group = (): LocalGroup | undefined => node.groups.get(metadataGroup);
+  const all = [...spec.peers, ...(spec.observers ?? [])];
   let secrets = 0;
   const service = new MetadataService({
     self: spec.node,
     group: metadataGroup,
     peers: spec.peers,
+    isStandalone: all.length === 1,
     own: group,
     ports: { clock, network, random },
     listeners: [{ wires: wire, address: clientAddress(spec.address) }],
     secret: (bytes) => new Uint8Array(bytes).map(() => random.draw("metadata/secret", secrets++)),
-    serverId: spec.peers.findIndex(({ node }) => node === spec.node) + 1,
+    serverId: all.findIndex(({ node }) => node === spec.node) + 1,
     extendedTypes: false,
     superDigest: "",
     words: new Set(),
@@ -48,7 +50,12 @@ export function metadataServer(
     ...options,
   });
   const application = observe(service.state);
-  const node = coreNode(spec, { ...ports, network }, () => application, nodeLimits);
+  const node = coreNode(
+    { ...spec, allowsEvenSizes: true },
+    { ...ports, network },
+    () => application,
+    nodeLimits,
+  );
   return {
     group,
     start: (done) =>

@@ -29,6 +29,7 @@ export function drawLimits(dice: Dice): MetadataLimits {
     ...sometimes("identitiesMax", 3, 5),
     ...sometimes("identityBytesMax", 104, 260),
     ...(dice.oneIn(2) && { expandedAclBytesMax: dice.pick([52, 104, 156, 208]) - dice.below(2) }),
+    ...sometimes("requestBytesMax", 200_000, 1_500_000),
     // Never both: the model cannot tell which of two reasons to disconnect a client came first.
     ...(dice.oneIn(2)
       ? { ...sometimes("watchesMax", 20, 60, 2), ...sometimes("watchBytesMax", 200, 700, 2) }

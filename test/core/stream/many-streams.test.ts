@@ -80,8 +80,15 @@ describe("streams without one of three bookies", function () {
     expect(reads).to.be.within(1, 12);
     rig.startBookie(0);
     rig.pass(5 * second);
-    rig.crashBookie(1, "kill");
+    const { bookies } = ports.ledgers;
+    const sendRequest = bookies.sendRequest.bind(bookies);
+    const receivers: string[] = [];
+    bookies.sendRequest = (bookie, request, ...rest) => {
+      if (request.type === "add") receivers.push(bookie);
+      sendRequest(bookie, request, ...rest);
+    };
     expect(write("s0")).to.deep.equal({ dlsn: { segment: 1, entryId: 1, slot: 0 } });
+    expect(receivers).to.have.length(3).and.include("10.0.1.0:3181");
   });
 
   it("get an ensemble whenever some order of the bookies has ack quorums", () => {

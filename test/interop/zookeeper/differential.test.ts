@@ -1,19 +1,12 @@
-import * as fs from "node:fs";
 import fc from "fast-check";
-import { missingJava } from "#bench/support/java";
 import { digestIdentity } from "#core/metadata/acl";
 import { Ensemble } from "../../e2e/support/ensemble.ts";
-import { skipLoudly } from "../../support/skip.ts";
+import { requireJava } from "../support/java.ts";
 import { ApacheServer } from "./apache-zookeeper.ts";
 import type { Turn } from "./differential/player.ts";
 import { Stage } from "./differential/player.ts";
 import { turns } from "./differential/turns.ts";
 
-/**
- * The reference is Debian 12's build of ZooKeeper 3.8.0. Like our server, it sends no watch event for a znode that the
- * client may not read. Apache's own 3.8.0, which the other tests get from Maven, sends it.
- */
-const debianJars = "/usr/share/java";
 const sequences = Number(process.env["DIFFERENTIAL_RUNS"] ?? 300);
 const superUser = "super:admin";
 const settings = [
@@ -28,13 +21,10 @@ describe("interop: our metadata server and Apache ZooKeeper, side by side", func
   let apache: ApacheServer | undefined;
   const stages: Stage[] = [];
 
-  before(async function () {
-    const missing = fs.existsSync(`${debianJars}/zookeeper.jar`)
-      ? missingJava()
-      : "Debian's libzookeeper-java is not installed";
-    if (missing !== undefined) skipLoudly(this, missing);
+  const classPath = requireJava("test/interop/zookeeper/server-3.9");
+  before(async () => {
     ensemble = await Ensemble.create(1, settings);
-    [apache] = await Promise.all([ApacheServer.start(`${debianJars}/*`, settings), ensemble.startAll()]);
+    [apache] = await Promise.all([ApacheServer.start(classPath(), settings), ensemble.startAll()]);
     for (const { hosts } of [ensemble, apache])
       stages.push(await Stage.open(Number(hosts.split(":")[1]), superUser));
   });

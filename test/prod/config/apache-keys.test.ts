@@ -64,7 +64,12 @@ const servers: { readonly [server in Server]: Expected } = {
       "maxSessionTimeout=5000": { sessionTimeoutMsMax: 5_000 },
       "server.1=127.0.0.1:2888:3888": "myid",
       "standaloneEnabled=false": "would run alone",
-      "4lw.commands.whitelist=ruok": { words: new Set(["ruok"]) },
+      "4lw.commands.whitelist=ruok": { words: new Set(["ruok", "srvr"]) },
+      "dynamicConfigFile=/srv/none": "Cannot read it",
+      "peerType=observer": "An observer needs server.N lines",
+      "jute.maxbuffer=0x200000": { requestBytesMax: 2_097_152 },
+      "reconfigEnabled=true": { "warnings.length": 1 },
+      "readonlymode.enabled=true": { "warnings.length": 1 },
       "extendedTypesEnabled=TRUE": { extendedTypes: true },
       "DigestAuthenticationProvider.superDigest=a:b": { superDigest: "a:b" },
       "authProvider.1=org.apache.zookeeper.server.auth.X509AuthenticationProvider": "secureClientPort",
@@ -79,7 +84,7 @@ const servers: { readonly [server in Server]: Expected } = {
       "enforce.auth.enabled=true": "Set enforce.auth.schemes",
       ...tls,
     },
-    unsafe: `dynamicConfigFile=/a reconfigEnabled=true peerType=observer group.1=1:2:3 weight.1=2 oraclePath=/a
+    unsafe: `dynamicConfigFile=/a peerType=observer group.1=1:2:3 weight.1=2 oraclePath=/a
       sessionRequireClientSASLAuth=true zookeeper.sessionRequireClientSASLAuth=true authProvider.1=a sslQuorum=true
       requireClientAuthScheme=sasl enforce.auth.enabled=true quorum.auth.enableSasl=true ssl.keyStore.location=/a
       ssl.quorum.trustStore.location=/a enforceQuota=true jute.maxbuffer=1000 skipACL=yes db.autocreate=false`,
@@ -142,6 +147,7 @@ const servers: { readonly [server in Server]: Expected } = {
       "retention-size=720": { "streams.retention.span": 720 * hour },
       "explicitTruncationByApp=true": { "streams.retention.truncatedOnly": true },
       "bpsHardServiceLimit=1000": "not limited",
+      "idleStreamTimeoutSeconds=3": { "limits.idleTimeout": 3_000_000 },
       "zkSessionTimeoutSeconds=3": { zkTimeoutMs: 3_000 },
       "listenHost=127.0.0.2": { host: "127.0.0.2" },
       ...tls,

@@ -12,6 +12,8 @@ export interface MemberContact {
   readonly live: boolean;
   /** It has the latest configuration and nearly the whole log. */
   readonly caughtUp: boolean;
+  /** It is configured to stay a learner. */
+  readonly isObserver: boolean;
   /** Another directory that has used the same node name in the last few seconds. */
   readonly duplicate: string | undefined;
 }
@@ -41,6 +43,19 @@ export function nextMembers(view: MembersView): readonly Member[] | undefined {
   return undefined;
 }
 
+/** The configuration with one more of these observers; undefined if none is missing that can be added. */
+export function withNextObserver(
+  members: readonly Member[],
+  observers: readonly Pick<Member, "node" | "address">[],
+): readonly Member[] | undefined {
+  const missing = observers.find(({ node, address }) =>
+    members.every((member) => member.node !== node && member.address !== address),
+  );
+  if (missing === undefined || members.length >= membersMax) return undefined;
+  const added = { node: missing.node, address: missing.address, directory: "" };
+  return [...members, added].sort((a, b) => (a.node < b.node ? -1 : 1));
+}
+
 /** Why a member is not an active voter; "" if it is one. */
 export function whyNoVote(view: MembersView, member: Member): string {
   const next = nextStepFor(view, member);
@@ -58,6 +73,7 @@ function nextStepFor(view: MembersView, member: Member): readonly Member[] | str
   if (contact.duplicate !== undefined)
     return `two directories, ${contact.duplicate} and ${contact.directory}, have identified as ${node} in the last few seconds`;
   if (!contact.caughtUp) return "it is still catching up";
+  if (contact.isObserver && directory === "") return "it is an observer";
   const changed = { ...member, directory: directory === "" ? contact.directory : "" };
   const next = view.members.map((one) => (one === member ? changed : one));
   return hasLiveMajorities(view, next) ? next : "too few of the other voters are responding";

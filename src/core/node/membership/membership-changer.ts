@@ -13,15 +13,18 @@ import type { RaftView } from "../../raft/view.ts";
 import { trimmedFormatVersion } from "../../storage/format/format.ts";
 import type { PeerAddress } from "../config.ts";
 import { withAddresses } from "../peers/address-book.ts";
+import type { Hello } from "../peers/peer-frame.ts";
 import { CommitTimes } from "./commit-times.ts";
 import type { MemberContact, MembersView } from "./member-step.ts";
-import { changedMembers, nextMembers, whyNoVote } from "./member-step.ts";
+import { changedMembers, nextMembers, whyNoVote, withNextObserver } from "./member-step.ts";
 import type { PeerIdentities } from "./peer-identities.ts";
 
 export interface MembershipChangerOptions {
   readonly self: NodeId;
   /** The static configuration, sorted. It defines the members until the log does. */
   readonly configured: readonly PeerAddress[];
+  /** The observers of the static configuration. */
+  readonly observers: readonly PeerAddress[];
   readonly clock: Clock;
   readonly view: RaftView;
   readonly identities: PeerIdentities;
@@ -45,6 +48,11 @@ export interface MembershipChangerOptions {
 /** How often the leader checks learners and pending membership requests. */
 const checkInterval: Micros = 100 * millisecond;
 
+/** Only an observer is missing from its own list of voters. So no leader promotes it, whatever the leader's file says. */
+function isFromObserver({ from, voters }: Hello): boolean {
+  return !voters.includes(from);
+}
+
 /**
  * Runs membership changes on the leader, one at a time. It promotes a learner to voter once it has caught up,
  * and it adds and removes nodes on request (dissertation §4.1, §4.2.1). Membership entries need format
@@ -64,7 +72,7 @@ export class MembershipChanger {
 
   /** Schedules a check. Called when a peer sends a hello or this node's role changes. */
   wake(): void {
-    if (this.armed || this.stopped || this.options.view.role !== "leader" || !this.hasLearner()) return;
+    if (this.armed || this.stopped || this.options.view.role !== "leader" || !this.hasWork()) return;
     this.armed = true;
     const { clock } = this.options;
     clock.at(clock.monotonic() + checkInterval, () => {
@@ -74,12 +82,15 @@ export class MembershipChanger {
     });
   }
 
-  /** Whether some member's responding directory is not a voter. */
-  private hasLearner(): boolean {
-    const { identities, self } = this.options;
-    return this.members().some(({ node, directory }) => {
+  /** Whether an observer is missing, or some member's responding directory is waiting for its vote. */
+  private hasWork(): boolean {
+    const { identities, self, observers } = this.options;
+    const members = this.members();
+    if (withNextObserver(members, observers) !== undefined) return true;
+    return members.some(({ node, directory }) => {
       const hello = node === self ? undefined : identities.latestHello(node);
-      return hello !== undefined && hello.stage !== "empty" && hello.incarnation !== directory;
+      if (hello === undefined || hello.stage === "empty") return false;
+      return hello.incarnation !== directory && (directory !== "" || !isFromObserver(hello));
     });
   }
 
@@ -87,7 +98,7 @@ export class MembershipChanger {
     const { clock, isLeader, view } = this.options;
     if (this.stopped || !isLeader()) return;
     this.commits.record(clock.monotonic(), view.commitIndex);
-    const next = nextMembers(this.membersView());
+    const next = nextMembers(this.membersView()) ?? withNextObserver(this.members(), this.options.observers);
     if (next === undefined) return;
     // If the proposal is rejected, the next periodic check tries again.
     this.propose(next, (error) => error ?? clock.soon(() => this.check()));
@@ -130,6 +141,7 @@ export class MembershipChanger {
         directory: hello.incarnation,
         live: progress?.active === true,
         caughtUp: ackedIndex >= view.membersIndex && ackedIndex >= atLeast,
+        isObserver: isFromObserver(hello),
         duplicate: identities.duplicates.duplicateOf(node, hello.incarnation),
       });
     }

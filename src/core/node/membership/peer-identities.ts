@@ -116,6 +116,12 @@ export class PeerIdentities {
     return this.options.log.members === undefined ? this.stage === "active" : this.options.log.listed;
   }
 
+  /** Whether this node is configured as an observer, and the log lists it as a member. */
+  get isObserving(): boolean {
+    const { self, voters, log } = this.options;
+    return !voters.includes(self) && log.members?.some(({ node }) => node === self) === true;
+  }
+
   /** The other members, from the log or else from the static configuration. */
   private get others(): readonly NodeId[] {
     const { self, voters, log } = this.options;

@@ -10,28 +10,13 @@ export const zookeeperKeys: KeyTable = {
   product: "ZooKeeper 3.9",
   propertyPrefix: "zookeeper.",
   javaVariables: ["SERVER_JVMFLAGS", "JVMFLAGS"],
+  systemProperties: ["jute.maxbuffer", "readonlymode.enabled", "reconfigEnabled"],
   restricted: [
-    restrict(
-      "dynamicConfigFile",
-      [],
-      "Without its members each server would run alone. Copy its server.N lines into this file, and " +
-        "remove this line. Servers that have run alone until now hold separate data and cannot be merged.",
-    ),
-    restrict(
-      "reconfigEnabled",
-      ["false"],
-      "The reconfig request is not implemented. List the members as server.N lines.",
-    ),
-    restrict(
-      "peerType",
-      ["participant"],
-      "Observers are not implemented. Make the server a participant, or remove it.",
-    ),
     restrict(
       "group.* weight.* oraclePath",
       [],
-      "A quorum is always a majority of the server.N lines. Remove this line, and run 1, 3, 5 or 7 " +
-        "servers.",
+      "Weights, groups and oracles are not implemented: a quorum is always a majority of the participants. " +
+        "Remove this line, and make a server that should not vote an observer.",
     ),
     restrict(
       "ensembleAuthName",
@@ -77,11 +62,6 @@ export const zookeeperKeys: KeyTable = {
       "Quotas are not enforced. Give each tenant that needs a limit its own ensemble.",
     ),
     restrict(
-      "jute.maxbuffer",
-      ["1048575", "0xfffff", "1048576"],
-      "The request size limit is fixed at 1 MiB. Store larger values in ledgers.",
-    ),
-    restrict(
       "connection_throttle_tokens",
       ["0"],
       "The rate of new connections is not limited. Limit their number with maxClientCnxns and maxCnxns.",
@@ -113,7 +93,7 @@ export const zookeeperKeys: KeyTable = {
     nio.* observer.* observerMaster.sizeLimit observerMasterPort pathStats.* preAllocSize
     quorum.auth.kerberos.servicePrincipal quorum.auth.learner.saslLoginContext
     quorum.auth.server.saslLoginContext quorum.cnxn.threads.size quorumCnxnTimeoutMs quorumListenOnAllIPs
-    readonlymode.enabled request_stale_connection_check request_stale_latency_check
+    request_stale_connection_check request_stale_latency_check
     request_throttle_drop_stale request_throttle_max_requests request_throttle_stall_time
     request_throttler.shutdownTimeout serializeLastProcessedZxid.enabled serverCnxnFactory
     snapCount snapshot.compression.method snapshot.trust.empty snapshotSizeFactor snapSizeLimitInKb

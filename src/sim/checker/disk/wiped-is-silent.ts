@@ -6,7 +6,7 @@ import type { ClusterModel, Member } from "../model/cluster-model.ts";
  * A vote belongs to a directory. A directory that replaced another, or that the log no longer lists, never
  * campaigns, leads or reports itself as a member until the latest list in its own log gives it the vote. It
  * votes only once a log contains a membership entry. Before that, its vote would be mistaken for that of the
- * lost directory, which may have voted differently.
+ * lost directory, which may have voted differently. An observer is a member without a vote.
  */
 export class WipedIsSilent implements Checker {
   readonly name = "wiped-is-silent";
@@ -29,7 +29,9 @@ export class WipedIsSilent implements Checker {
       if (event.role === "candidate" || event.role === "leader")
         this.requireVote(this.model.of(event), `became ${event.role} of term ${event.term}`);
     } else if (event.kind === "recovered" || event.kind === "standing") {
-      if (event.standing === "member") this.requireVote(this.model.of(event), "reports itself as a member");
+      const member = this.model.of(event);
+      if (event.standing === "member" && !member.group.observers.includes(member.node))
+        this.requireVote(member, "reports itself as a member");
     }
   }
 

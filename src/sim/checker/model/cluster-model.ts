@@ -255,12 +255,20 @@ export class GroupModel {
   readonly members: readonly Member[];
   /** The voter lists. */
   readonly lists: VoterLists;
+  /** The members that never vote. */
+  readonly observers: readonly NodeId[];
   private readonly byNode = new Map<NodeId, Member>();
 
   /** @param voters the initially configured voters, a subset of `nodes`. */
-  constructor(group: GroupId, nodes: readonly NodeId[], voters: readonly NodeId[] = nodes) {
+  constructor(
+    group: GroupId,
+    nodes: readonly NodeId[],
+    voters: readonly NodeId[] = nodes,
+    observers: readonly NodeId[] = [],
+  ) {
     this.group = group;
-    this.members = nodes.map((node) => new Member(node, this));
+    this.observers = observers;
+    this.members = [...nodes, ...observers].map((node) => new Member(node, this));
     for (const member of this.members) this.byNode.set(member.node, member);
     this.lists = new VoterLists(
       this.members.filter(({ node }) => voters.includes(node)),
@@ -311,7 +319,12 @@ export class ClusterModel implements Checker {
   constructor(topology: Topology) {
     this.groups = groupsOf(topology).map((group) => {
       const others = topology.others?.get(group);
-      return new GroupModel(group, others ?? topology.nodes, others ?? topology.voters);
+      return new GroupModel(
+        group,
+        others ?? topology.nodes,
+        others ?? topology.voters,
+        topology.observers?.get(group),
+      );
     });
     for (const group of this.groups) this.byId.set(group.group, group);
   }

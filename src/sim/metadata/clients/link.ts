@@ -22,6 +22,7 @@ export interface ClientWorld {
   readonly servers: readonly Address[];
   readonly history: MetadataHistory;
   readonly fail: Fail;
+  readonly requestBytesMax: number;
   /** Responses received so far. */
   acked: number;
   lastXid: number;

@@ -5,7 +5,7 @@ import type { OutboundWire } from "../../../core/io/wire.ts";
 import type { ClientHost } from "../../scenario.ts";
 import type { Request } from "../model/requests.ts";
 import { padded } from "../model/requests.ts";
-import { firstFrameBytesMax, frameBytesMax } from "../monitor/connection-monitor.ts";
+import { firstFrameBytesMax } from "../monitor/connection-monitor.ts";
 import { statusWords } from "../monitor/status.ts";
 import { Dice } from "./dice.ts";
 import type { ClientWorld, Credentials } from "./link.ts";
@@ -50,6 +50,7 @@ export class Prober {
 
   private probe(): void {
     const { dice, host, oversizedHost } = this;
+    const frameBytesMax = this.world.requestBytesMax;
     const { sessions, zxid } = this.world.history.latest;
     const [id, known] = dice.pick([...sessions]) ?? [1n, undefined];
     const password = known?.password ?? new Uint8Array(16);

@@ -136,8 +136,9 @@ export class RequestGenerator {
         ],
         [2, () => ({ op: "getEphemerals", path: dice.pick(["/", "/", "/a", "/a/", "/b", this.path()]) })],
         [3, () => watchOp("addWatch", 0, 1)],
-        [3, () => watchOp("checkWatches", 1, 3)],
-        [3, () => watchOp("removeWatches", 1, 3)],
+        [3, () => watchOp("checkWatches", 1, 5)],
+        [3, () => watchOp("removeWatches", 1, 5)],
+        [1, () => ({ op: "getData", path: "/zookeeper/config", watch: true })],
         [1, () => this.setWatches(this.state().zxid)],
       ]),
     );

@@ -4,6 +4,8 @@ import { millisecond } from "../../../core/base/units.ts";
 import type { MetadataLimits } from "../../../core/metadata/limits.ts";
 import type { Identity } from "./acls.ts";
 import { allows, digests, may, passwords, userBytes, withUser } from "./acls.ts";
+import type { ModelConfig } from "./config.ts";
+import { configPath } from "./config.ts";
 import type { Field } from "./fields.ts";
 import { readBytes, readInt, readLong, sizeOf, utf8 } from "./fields.ts";
 import { read } from "./reads.ts";
@@ -21,6 +23,7 @@ export type Access = "read" | "append" | "admin";
 /** What the model of a connection needs from its server. */
 export interface ServerView {
   readonly state: ModelState;
+  readonly config: ModelConfig;
   readonly limits: MetadataLimits;
   readonly hasTtl: boolean;
   readonly wallMs: number;
@@ -236,6 +239,13 @@ export class ModelConnection {
       this.mustClose = "its session has moved to another connection";
   }
 
+  configChanged(): void {
+    const acl = this.server.state.znodes.get(configPath)?.acl ?? [];
+    const trigger: Trigger = { type: "dataChanged", path: configPath, acl };
+    if (this.mustClose === undefined && this.watches.fire(trigger) && allows(acl, may.read, this.identities))
+      this.notify(trigger);
+  }
+
   awaits(command: ModelCommand): boolean {
     return this.calls.some(({ outcome }) => outcome === command);
   }
@@ -304,6 +314,7 @@ export class ModelConnection {
     const notify = (event: Omit<Trigger, "acl">): void => this.notify(event);
     return read(request, {
       znodes: server.state.znodes,
+      config: server.config,
       session,
       identities,
       watches,
@@ -312,13 +323,13 @@ export class ModelConnection {
     });
   }
 
-  private notify({ type, path }: Omit<Trigger, "acl">): void {
+  private notify({ type, path, zxid = -1 }: Omit<Trigger, "acl">): void {
     const event: Field[] = [
       ["event type", "int", events[type]],
       ["state", "int", 3],
       ["path", "text", path],
     ];
-    this.expect(`a ${type} event`, [znodeName(path)], [...replyHeader(eventXid, -1, codes.ok), ...event]);
+    this.expect(`a ${type} event`, [znodeName(path)], [...replyHeader(eventXid, zxid, codes.ok), ...event]);
   }
 
   private expect(what: string, about: readonly string[], fields: readonly Field[]): void {

@@ -1,5 +1,7 @@
 import type { Identity } from "./acls.ts";
 import { allows, may } from "./acls.ts";
+import type { ModelConfig } from "./config.ts";
+import { configPath } from "./config.ts";
 import type { Field } from "./fields.ts";
 import { sizeOf } from "./fields.ts";
 import type { Path, PathRead, Request } from "./requests.ts";
@@ -10,6 +12,7 @@ import { statFields } from "./znodes.ts";
 
 export interface Reader {
   readonly znodes: Znodes;
+  readonly config: ModelConfig;
   readonly session: bigint;
   readonly identities: readonly Identity[];
   readonly watches: ModelWatches;
@@ -64,15 +67,12 @@ export function read(request: Request, by: Reader): Result {
     case "checkWatches":
     case "removeWatches": {
       const { op, path, type } = request;
-      const { data, children } = by.watches;
-      const tables = [[children], [data], [data, children]][type - 1];
-      if (path === null || tables === undefined) return codes.marshalling;
-      const found = tables.filter((table) => (op === "removeWatches" ? table.delete(path) : table.has(path)));
-      return found.length > 0 ? [] : codes.noWatcher;
+      if (path === null || type < 1 || type > 5) return codes.marshalling;
+      return by.watches.check(path, type, op === "removeWatches") ? [] : codes.noWatcher;
     }
     case "setWatches":
     case "setWatches2":
-      for (const event of by.watches.restore(request, by.znodes)) by.notify(event);
+      for (const event of by.watches.restore(request, by.znodes, by.config)) by.notify(event);
       return [];
     case "sync":
       return [["path", "text", request.path]];
@@ -90,20 +90,24 @@ function withZnode(
   if (path === null) return codes.marshalling;
   const znode = by.znodes.get(path);
   if (znode === undefined) return codes.noNode;
-  return allows(znode.acl, perms, by.identities) ? use(znode, path) : codes.noAuth;
+  if (!allows(znode.acl, perms, by.identities)) return codes.noAuth;
+  return use(
+    path === configPath ? { ...znode, data: new TextEncoder().encode(by.config.text) } : znode,
+    path,
+  );
 }
 
 function limited(fields: readonly Field[], by: Reader): Result {
   return sizeOf(fields) > by.responseBytesMax ? codes.marshalling : fields;
 }
 
-/** It needs no permission, and sets its watch even if the znode does not exist. */
+/** It sets its watch even if the znode does not exist. */
 function exists({ path, watch }: PathRead, by: Reader): Result {
   if (path === null) return codes.marshalling;
   if (path.includes("\0")) return codes.badArguments;
-  if (watch) by.watches.add("data", path);
-  const znode = by.znodes.get(path);
-  return znode === undefined ? codes.noNode : statFields(znode);
+  const result = withZnode(path, may.read, by, statFields);
+  if (watch && result !== codes.noAuth) by.watches.add("data", path);
+  return result;
 }
 
 function get({ op, path: requested, watch }: PathRead, by: Reader): Result {

@@ -136,7 +136,7 @@ export class Step {
     const zxid = this.after.zxid + 1;
     const transaction = new ModelTransaction(this.after.znodes, zxid);
     const result = run(transaction);
-    this.triggers.push(...transaction.triggers);
+    this.triggers.push(...transaction.triggers.map((trigger) => ({ ...trigger, zxid })));
     this.after = { ...this.after, zxid, znodes: transaction.znodes };
     return result;
   }

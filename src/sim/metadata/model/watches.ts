@@ -1,3 +1,5 @@
+import type { ModelConfig } from "./config.ts";
+import { configPath } from "./config.ts";
 import type { SetWatches } from "./requests.ts";
 import type { Trigger, Znodes } from "./znodes.ts";
 import { parentPath } from "./znodes.ts";
@@ -6,8 +8,8 @@ type Mode = "once" | "persistent" | "recursive";
 type Table = Map<string, Set<Mode>>;
 
 /**
- * The model of one connection's watches. As in ZooKeeper 3.8, a persistent watch is a data watch and a child
- * watch, and removing either kind removes it in every mode.
+ * The model of one connection's watches. As in ZooKeeper, a persistent watch counts as a data watch and as a
+ * child watch, and a recursive one only as a data watch.
  */
 export class ModelWatches {
   readonly data: Table = new Map();
@@ -27,7 +29,22 @@ export class ModelWatches {
 
   addLasting(path: string, mode: Mode): void {
     this.add("data", path, mode);
-    this.add("children", path, mode);
+    if (mode === "persistent") this.add("children", path, mode);
+  }
+
+  /** @param type of checkWatches, from 1 to 5. @returns whether there is such a watch. */
+  check(path: string, type: number, removes: boolean): boolean {
+    const tables = [[this.children], [this.data]][type - 1] ?? [this.data, this.children];
+    const selected = [["once"], ["once"], undefined, ["persistent"], ["recursive"]][type - 1];
+    let isFound = false;
+    for (const table of tables) {
+      const modes = table.get(path) ?? new Set<Mode>();
+      const matching = [...modes].filter((mode) => selected?.includes(mode) ?? true);
+      isFound ||= matching.length > 0;
+      if (removes) for (const mode of matching) modes.delete(mode);
+      if (modes.size === 0) table.delete(path);
+    }
+    return isFound;
   }
 
   /** Consumes the one-time watches that match. @returns whether any watch matched. */
@@ -38,7 +55,7 @@ export class ModelWatches {
   }
 
   /** @returns the events that the client has missed. Their watches are not set. */
-  restore(request: SetWatches, znodes: Znodes): Omit<Trigger, "acl">[] {
+  restore(request: SetWatches, znodes: Znodes, { changedAt }: ModelConfig): Omit<Trigger, "acl">[] {
     const missed: Omit<Trigger, "acl">[] = [];
     const restore = (kind: "data" | "children", path: string, type: Trigger["type"] | false): void => {
       if (type === false) this.add(kind, path);
@@ -46,7 +63,9 @@ export class ModelWatches {
     };
     for (const path of request.data) {
       const znode = znodes.get(path);
-      restore("data", path, znode === undefined ? "deleted" : znode.mzxid > request.since && "dataChanged");
+      const isNewConfig = path === configPath && changedAt >= Math.max(0, request.since);
+      const isChanged = isNewConfig || (znode?.mzxid ?? 0) > request.since;
+      restore("data", path, znode === undefined ? "deleted" : isChanged && "dataChanged");
     }
     for (const path of request.exist) restore("data", path, znodes.has(path) && "created");
     for (const path of request.children) {

@@ -18,6 +18,12 @@ export interface Writer {
 
 const isTtlMode = (flags: number): boolean => flags === 5 || flags === 6;
 
+function isMalformedPart(part: Update): boolean {
+  return (
+    part.op === "setACL" || ("flags" in part && part.op !== "createTTL" && (part.flags < 0 || part.flags > 6))
+  );
+}
+
 /** The model of one transaction, on a copy of the tree. Errors have ZooKeeper's precedence. */
 export class ModelTransaction {
   znodes: Map<string, ModelZnode>;
@@ -57,13 +63,16 @@ export class ModelTransaction {
   }
 
   private multi(parts: readonly Update[], by: Writer): Result {
-    if (parts.some(({ op }) => op === "setACL")) return codes.marshalling;
+    if (parts.some(isMalformedPart)) return codes.marshalling;
     const fields: Field[] = [];
     for (const [at, sent] of parts.entries()) {
       // In a multi, the flags determine the kind of znode.
       const part: Update =
         "flags" in sent && !isTtlMode(sent.flags)
-          ? { ...sent, op: sent.flags === 4 ? "createContainer" : "create" }
+          ? {
+              ...sent,
+              op: sent.flags === 4 ? "createContainer" : sent.op === "create2" ? "create2" : "create",
+            }
           : sent;
       const result = this.run(part, by);
       if (typeof result === "number") {
@@ -168,7 +177,7 @@ export class ModelTransaction {
 function updatesOf(request: Request): readonly Request[] {
   if (request.isTruncated === true) return [];
   if (request.op !== "multi") return [request];
-  return request.parts.some(({ op }) => op === "setACL") ? [] : request.parts;
+  return request.parts.some(isMalformedPart) ? [] : request.parts;
 }
 
 /** The entries of the ACLs of a well-formed write. */

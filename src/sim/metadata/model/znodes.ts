@@ -88,6 +88,8 @@ export interface Trigger {
   readonly type: keyof typeof events;
   readonly path: string;
   readonly acl: readonly AclEntry[];
+  /** Of its transaction, if the server knows it. */
+  readonly zxid?: number;
 }
 
 /** The record of a response, or an error code. */

@@ -7,11 +7,17 @@ import { difference } from "../model/fields.ts";
 import { pingXid, sessionName } from "../model/requests.ts";
 import type { ModelCommand } from "../model/state.ts";
 import type { ServerMonitor } from "./server-monitor.ts";
-import { statusDifference } from "./status.ts";
+import { resetStatistics, statusDifference } from "./status.ts";
 import type { Fail } from "./violations.ts";
 
 /** ZooKeeper's limit for a frame, and ours for the first one. */
-export const frameBytesMax = 1_048_575;
+/** The reasons to close a connection that an operator must find in the log. */
+const reportedReasons: readonly (string | undefined)[] = [
+  "the session limit is reached",
+  "its connect request is malformed",
+  "its client has seen a later zxid",
+  "it has the most watches of a server at its limit",
+];
 export const firstFrameBytesMax = 1_024;
 
 /** How the simulation treats the connections from one address. */
@@ -139,6 +145,7 @@ export class ConnectionMonitor {
           this.fail("metadata-transport", [], `closed a connection because of ${why}`);
         this.server.connections.delete(this);
         events.closed(reason, why);
+        if (reason === "protocol") this.checkReported("its frame is too large");
       },
     };
   }
@@ -148,7 +155,7 @@ export class ConnectionMonitor {
     this.received += 1;
     server.received += 1;
     server.history.active(model.session);
-    if (frame.length > (model.phase === "new" ? firstFrameBytesMax : frameBytesMax))
+    if (frame.length > (model.phase === "new" ? firstFrameBytesMax : server.limits.requestBytesMax))
       return this.fail("metadata-transport", [], `accepted a frame of ${frame.length} bytes`);
     if (this.isPaused) return this.fail("metadata-transport", [], "received a frame on a paused connection");
     if (model.phase === "closing") return;
@@ -195,6 +202,7 @@ export class ConnectionMonitor {
     if (word !== undefined) {
       const found = statusDifference(server, word, new TextDecoder().decode(frame));
       if (found !== undefined) this.fail("metadata-status", [], `answered ${word}, but ${found}`);
+      resetStatistics(server, word);
       this.model.closesAfterSending = true;
       return;
     }
@@ -246,6 +254,12 @@ export class ConnectionMonitor {
       (this.model.closesAfterSending && this.isBlocked);
     if (!isAllowed && this.closeReason === undefined)
       this.fail("metadata-connections", [], "closed a connection without a reason");
+    if (!isAllowed && reportedReasons.includes(this.closeReason)) this.checkReported(this.closeReason);
+  }
+
+  checkReported(why: string | undefined): void {
+    if (this.server.refusedAt.get(this.host) !== this.server.now())
+      this.fail("metadata-connections", [], `closed a connection without a log line, although ${why}`);
   }
 
   /** Called after each turn of the server, while the connection is open. */

@@ -59,13 +59,14 @@ export class ProgressChecker implements Checker {
         ...members.map(({ node }) => this.diskTroubleUntil.get(node) ?? 0),
       );
     const members = all.filter(({ node }) => node === server.node || node === leader);
-    const others = all
+    const voters = all.filter(({ isObserver }) => !isObserver);
+    const others = voters
       .filter((other) => !members.includes(other))
       .map((other) => ({ other, at: since([...members, other]) }));
     others.sort((a, b) => (a.at < b.at ? -1 : a.at > b.at ? 1 : 0));
     const majority = [...members, ...others.map(({ other }) => other)].slice(
       0,
-      Math.max(members.length, (all.length >> 1) + 1),
+      Math.max(members.length, (voters.length >> 1) + (server.isObserver ? 2 : 1)),
     );
     return since(majority);
   }

@@ -11,7 +11,9 @@ import type { MetadataEntry } from "../../../core/metadata/log-entry.ts";
 import { decodeEntry } from "../../../core/metadata/log-entry.ts";
 import type { MetadataLog } from "../../../core/metadata/server.ts";
 import type { MetadataState } from "../../../core/metadata/state.ts";
+import type { Roster } from "../../../core/node/roster.ts";
 import { providedAclFormatVersion } from "../../../core/storage/format/format.ts";
+import { ModelConfig } from "../model/config.ts";
 import type { ServerView } from "../model/connection.ts";
 import { sessionName } from "../model/requests.ts";
 import type { ModelCommand, ModelState } from "../model/state.ts";
@@ -41,6 +43,8 @@ export interface ServerMonitorOptions {
   readonly node: NodeId;
   readonly serverId: number;
   readonly isStandalone: boolean;
+  /** The nodes that must never vote. */
+  readonly observers: ReadonlySet<string>;
   readonly clock: Clock;
   readonly limits: MetadataLimits;
   readonly hasTtl: boolean;
@@ -65,6 +69,9 @@ export class ServerMonitor implements ServerView {
   readonly history: MetadataHistory;
   readonly fail: Fail;
   readonly connections: Set<ConnectionMonitor> = new Set();
+  readonly config: ModelConfig = new ModelConfig();
+  /** When the server last reported a refusal of each address. */
+  readonly refusedAt: Map<string, Micros> = new Map();
   /** The model at the entry that this server applied last. */
   state: ModelState = initialState;
   /** The node's Raft group, once it has started. */
@@ -129,7 +136,24 @@ export class ServerMonitor implements ServerView {
 
   get mode(): string {
     if (this.options.isStandalone) return "standalone";
-    return this.group()?.leader === this.node ? "leader" : "follower";
+    if (this.group()?.leader === this.node) return "leader";
+    return this.config.members.some(({ node, isVoter }) => node === this.node && isVoter)
+      ? "follower"
+      : "observer";
+  }
+
+  get isObserver(): boolean {
+    return this.options.observers.has(this.node);
+  }
+
+  observeRoster(roster: Roster): Roster {
+    const { isStandalone, observers } = this.options;
+    for (const { node, isVoter } of roster.members)
+      if (isVoter && observers.has(node))
+        this.fail("metadata-state", [], `on ${this.node}, the observer ${node} has a vote`);
+    if (this.config.follow(roster, this.state.zxid, isStandalone))
+      for (const { model } of this.connections) model.configChanged();
+    return roster;
   }
 
   /** Whether the server has had no leader for so long that it must turn clients away. */
@@ -201,6 +225,7 @@ export class ServerMonitor implements ServerView {
       );
     }
     if (events !== undefined) this.connections.add(connection);
+    else if (!this.isStopping) connection.checkReported("it is refused");
     return events && connection.wrap(events);
   }
 

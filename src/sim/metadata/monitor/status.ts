@@ -1,8 +1,24 @@
+import { sessionName } from "../model/requests.ts";
 import type { ServerMonitor } from "./server-monitor.ts";
 import { totalsOf } from "./state-difference.ts";
 
-export const statusWords: readonly string[] = ["ruok", "envi", "srvr", "stat", "cons", "mntr"];
-export const serverVersion = "3.8.0-simulated";
+export const statusWords: readonly string[] = [
+  "ruok",
+  "envi",
+  "srvr",
+  "stat",
+  "cons",
+  "mntr",
+  "isro",
+  "conf",
+  "dump",
+  "wchs",
+  "wchc",
+  "wchp",
+  "srst",
+  "crst",
+];
+export const serverVersion = "3.9.3-simulated";
 
 /** Compares the output of a four-letter word with the model. @returns the first difference. */
 export function statusDifference(server: ServerMonitor, word: string, output: string): string | undefined {
@@ -25,12 +41,60 @@ export function statusDifference(server: ServerMonitor, word: string, output: st
   return undefined;
 }
 
+/** Applies the effect of `srst` or `crst` to the model. */
+export function resetStatistics(server: ServerMonitor, word: string): void {
+  if (!server.words.has(word) || !server.isServing) return;
+  if (word === "srst") [server.received, server.sent] = [0, 0];
+  if (word === "crst") for (const connection of server.connections) connection.received = 0;
+}
+
+function ensembleFigures({ mode, config: { members } }: ServerMonitor): readonly [string, number][] {
+  const voters = members.filter(({ isVoter }) => isVoter);
+  const synced = (some: typeof members): number => some.filter(({ isSynced }) => isSynced).length;
+  if (mode !== "leader") return mode === "standalone" ? [] : [["quorum_size", voters.length]];
+  return [
+    ["synced_followers", synced(voters)],
+    ["synced_observers", synced(members) - synced(voters)],
+  ];
+}
+
+function listedLines({ config, connections, state }: ServerMonitor, word: string): readonly string[] {
+  const idOf = (session: bigint): string => sessionName(session).slice("session ".length);
+  const watches = [...connections].flatMap(({ model }) =>
+    [...model.watches.data.keys()].map((path) => ({ path, session: idOf(model.session), model })),
+  );
+  const distinct = (key: "path" | "model"): number => new Set(watches.map((watch) => watch[key])).size;
+  switch (word) {
+    case "conf":
+      return config.text === "" ? [] : ["membership: ", ...config.text.split("\n")];
+    case "wchs":
+      return [
+        `${distinct("model")} connections watching ${distinct("path")} paths`,
+        `Total watches:${watches.length}`,
+      ];
+    case "wchc":
+      return watches.flatMap(({ path, session }) => [session, `\t${path}`]);
+    case "wchp":
+      return watches.flatMap(({ path, session }) => [path, `\t${session}`]);
+    case "dump":
+      return [
+        ...[...state.sessions].map(([id, { timeoutMs }]) => `${idOf(id)}\t${timeoutMs}ms`),
+        ...[...state.znodes].flatMap(([path, { owner }]) =>
+          owner === 0n ? [] : [`${idOf(owner)}:`, `\t${path}`],
+        ),
+      ];
+    default:
+      return [];
+  }
+}
+
 function expectedLines(server: ServerMonitor, word: string): readonly string[] {
   if (!server.words.has(word)) return [`${word} is not executed because it is not in the whitelist.`];
   if (word === "ruok") return ["imok"];
+  if (word === "isro") return [server.isServing ? "rw" : "null"];
   if (word === "envi") return ["Environment:", `zookeeper.version=${serverVersion}`];
   if (!server.isServing) return ["This ZooKeeper instance is not currently serving requests"];
-  if (word === "cons") return [];
+  if (!["srvr", "stat", "mntr"].includes(word)) return listedLines(server, word);
   const { znodes, sessions, zxid } = server.state;
   const models = [...server.connections].map(({ model }) => model);
   const { ephemerals, bytes } = totalsOf(znodes);
@@ -51,6 +115,7 @@ function expectedLines(server: ServerMonitor, word: string): readonly string[] {
     [undefined, "ephemerals_count", ephemerals],
     [undefined, "approximate_data_size", bytes],
     [undefined, "global_sessions", sessions.size],
+    ...ensembleFigures(server).map(([metric, value]): (typeof figures)[0] => [undefined, metric, value]),
   ];
   return figures.flatMap(([summary, metric, value]) => {
     const label = word === "mntr" ? metric && `zk_${metric}\t` : summary && `${summary}: `;

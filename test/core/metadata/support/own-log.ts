@@ -1,3 +1,4 @@
+import { nodeId } from "#core/base/brand";
 import { ByteWriter } from "#core/base/bytes";
 import type { Micros } from "#core/base/units";
 import { second } from "#core/base/units";
@@ -6,6 +7,7 @@ import type { AcceptedEvents } from "#core/io/wire";
 import { digestIdentity } from "#core/metadata/acl";
 import type { AuthenticationPolicy } from "#core/metadata/authentication";
 import { zookeeperProtocol } from "#core/metadata/codes";
+import { EnsembleConfig } from "#core/metadata/ensemble-config";
 import type { MetadataLimits } from "#core/metadata/limits";
 import { defaultMetadataLimits } from "#core/metadata/limits";
 import type { MetadataLog } from "#core/metadata/server";
@@ -110,12 +112,17 @@ export function serverOn(
       return new Uint8Array(bytes).fill(secrets & 255).fill(secrets >> 8, 0, 3);
     },
     serverId: more.serverId ?? 1,
-    isStandalone: true,
+    ensemble: new EnsembleConfig({
+      self: nodeId("zk1"),
+      isStandalone: true,
+      lines: new Map(),
+      roster: () => undefined,
+    }),
     authentication: more.authentication,
     extendedTypes: more.extendedTypes ?? true,
     superDigest: digestIdentity(new TextEncoder().encode("super:admin")).id,
     words: new Set(zookeeperProtocol.words),
-    about: new Map([["zookeeper.version", "3.8.0-test"]]),
+    about: new Map([["zookeeper.version", "3.9.3-test"]]),
   });
   return { server, state };
 }

@@ -55,7 +55,9 @@ interface Line {
 
 /** Sends what the recorded clients sent, and compares every response frame. @returns the differences. */
 export function replay(name: string): readonly Difference[] {
-  return new Replay(name !== "create-ttl-off").run(stepsOf(name));
+  return new Replay(name !== "create-ttl-off", linesOf(name).includes("# ZooKeeper 3.9.3")).run(
+    stepsOf(name),
+  );
 }
 
 class Replay {
@@ -67,7 +69,11 @@ class Replay {
   private readonly ids = new Map<string, string>();
   private readonly differences: Difference[] = [];
 
-  constructor(extendedTypes: boolean) {
+  /** Events have a zxid since ZooKeeper 3.9. */
+  private readonly hasEventZxids: boolean;
+
+  constructor(extendedTypes: boolean, hasEventZxids: boolean) {
+    this.hasEventZxids = hasEventZxids;
     const more = { tick: 500_000, sweepInterval: 300_000, extendedTypes };
     const { server, state } = serverOn(new InProcessLog(this.clock), this.clock, more);
     this.server = server;
@@ -139,7 +145,7 @@ class Replay {
       this.differences.push({ note: step.note, expected: theirs, got: "nothing" });
       return;
     }
-    const ours = hex(frame);
+    const ours = this.hasEventZxids ? hex(frame) : hex(frame).replace(/^f{8}.{16}/, "f".repeat(24));
     if (line.taken === 1) this.learn(theirs, ours);
     let expected = theirs;
     for (const [their, our] of this.ids) expected = expected.replaceAll(their, our);

@@ -196,8 +196,18 @@ const aclSets = fc
     ),
   );
 
+/**
+ * In a multi, ZooKeeper 3.9 fails with an exception on a null ACL, and creates a container for createContainer
+ * with any flags. We keep 3.8's behaviour, so that stored entries replay as before.
+ */
+const partCreates = creates
+  .filter(({ text }) => !text.endsWith(", null"))
+  .filter(
+    ({ operation, text }) => operation !== "createContainer" || text.includes(` ${modeOf(container)} `),
+  );
+
 const part = fc.oneof(
-  { weight: 6, arbitrary: creates },
+  { weight: 6, arbitrary: partCreates },
   { weight: 4, arbitrary: sets },
   { weight: 3, arbitrary: versioned("delete", anyPath) },
   { weight: 2, arbitrary: versioned("check", anyPath) },
@@ -266,7 +276,7 @@ const addWatches = pathTyped("addWatch", anyPath, (path) =>
     { weight: 1, arbitrary: fc.constantFrom(2, -1) },
   ),
 );
-const removeWatches = pathTyped("removeWatches", anyPath, () => fc.constantFrom(1, 2, 3, 3, 0));
+const removeWatches = pathTyped("removeWatches", anyPath, () => fc.constantFrom(1, 2, 3, 3, 4, 5, 0));
 
 const watchPaths = fc.array(fc.constantFrom(...ordinary), { maxLength: 3 });
 
@@ -291,7 +301,7 @@ function restoring(
 /**
  * What one client may send at any time, and the watches that it sets again when it is back. Its watches either fire once or
  * stay: 3.8.0 forgets one kind when a client sets the other at the same node.
- * A check stands in a multi only: alone, 3.8.0 never answers one that holds.
+ * A check stands in a multi only: alone, ZooKeeper refuses it.
  */
 export interface Manner {
   readonly requests: fc.Arbitrary<Request>;

@@ -1,0 +1,11 @@
+import type { Scenario } from "#sim/scenario";
+import { metadata } from "./metadata.ts";
+
+/** Observers serve clients like any other server, but must never vote. Even numbers of voters are allowed too. */
+export const metadataObservers: Scenario = {
+  ...metadata,
+  name: "metadata-observers",
+  summary: "metadata ensembles of any size, with observers that serve clients",
+  roles: { server: [1, 2, 3, 4], observer: [1, 2] },
+  rolesMin: { server: 1, observer: 1 },
+};

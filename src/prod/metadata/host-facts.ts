@@ -1,0 +1,77 @@
+import * as fs from "node:fs";
+import * as path from "node:path";
+import type { HostFacts } from "../../core/metadata/four-letter-words.ts";
+import { ownDirectory } from "./data-directory.ts";
+import type { ZookeeperConfig } from "./zookeeper-config.ts";
+
+type Pairs = ReturnType<HostFacts["settings"]>;
+
+/** What the four-letter words report about this process, under ZooKeeper's names. */
+export function hostFacts(config: ZookeeperConfig): HostFacts {
+  // Snapshots and the log share one directory.
+  const bytes = (): number => bytesIn(path.join(config.dataLogDir, ownDirectory));
+  return {
+    settings: () => settingsOf(config, bytes()),
+    metrics: descriptorCounts,
+    directorySizes: () => {
+      const size = bytes();
+      return [
+        ["datadir_size", size],
+        ["logdir_size", size],
+      ];
+    },
+  };
+}
+
+const portOf = (address: string | undefined): string => address?.slice(address.lastIndexOf(":") + 1) ?? "-1";
+
+function settingsOf(config: ZookeeperConfig, bytes: number): Pairs {
+  const { listeners, servers, serverId } = config;
+  const own = servers.length > 1 ? servers.find(({ id }) => id === serverId) : undefined;
+  return Object.entries({
+    clientPort: portOf(listeners.find(({ secure }) => !secure)?.address),
+    secureClientPort: portOf(listeners.find(({ secure }) => secure)?.address),
+    dataDir: config.dataDir,
+    dataDirSize: bytes,
+    dataLogDir: config.dataLogDir,
+    dataLogSize: bytes,
+    tickTime: config.tickMs,
+    maxClientCnxns: config.connectionsPerAddressMax,
+    minSessionTimeout: config.sessionTimeoutMsMin,
+    maxSessionTimeout: config.sessionTimeoutMsMax,
+    clientPortListenBacklog: -1,
+    serverId,
+    ...(own && {
+      initLimit: config.initLimit,
+      syncLimit: config.syncLimit,
+      electionPort: own.electionPort,
+      quorumPort: portOf(own.address),
+      peerType: own.isObserver ? 1 : 0,
+    }),
+  });
+}
+
+function bytesIn(directory: string): number {
+  let bytes = 0;
+  for (const name of fs.readdirSync(directory, { recursive: true, encoding: "utf8" })) {
+    // A segment may have been deleted since the listing.
+    const stat = fs.statSync(path.join(directory, name), { throwIfNoEntry: false });
+    if (stat?.isFile() === true) bytes += stat.size;
+  }
+  return bytes;
+}
+
+/** Empty without `/proc`, or without a free descriptor to read it. */
+function descriptorCounts(): Pairs {
+  try {
+    // Subtract the descriptor used for the listing.
+    const open = fs.readdirSync("/proc/self/fd").length - 1;
+    const limit = /^Max open files +(\d+)/m.exec(fs.readFileSync("/proc/self/limits", "utf8"))?.[1];
+    return [
+      ["zk_open_file_descriptor_count", open],
+      ["zk_max_file_descriptor_count", limit ?? -1],
+    ];
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,75 @@
+import * as fs from "node:fs";
+import * as path from "node:path";
+import { promisify } from "node:util";
+import { expect } from "chai";
+import zookeeper from "node-zookeeper-client";
+import { freePorts } from "../support/free-ports.ts";
+import { eventually } from "./support/cluster.ts";
+import { Ensemble, word } from "./support/ensemble.ts";
+
+describe("two participants and an observer, listed in a dynamic configuration file", function () {
+  this.timeout(120_000);
+  let ensemble: Ensemble;
+  let client: zookeeper.Client;
+  let lines: string[];
+  const call = (method: string, ...args: unknown[]) => promisify(client[method]).call(client, ...args);
+  const until = (port: number, text: string, wanted: string): Promise<unknown> =>
+    eventually(
+      `${text} shows ${wanted}`,
+      async () => (await word(port, text)).includes(wanted) || undefined,
+      30_000,
+    );
+
+  before(async () => {
+    ensemble = await Ensemble.create(3, ["jute.maxbuffer=0x400000", "reconfigEnabled=true"]);
+    const ports = await freePorts(3);
+    lines = ensemble.servers.map(({ id, port }, at) => {
+      return `server.${id}=127.0.0.1:${ports[at]}:3888:${id === 3 ? "observer" : "participant"};127.0.0.1:${port}`;
+    });
+    const dynamic = path.join(ensemble.root, "zoo.cfg.dynamic");
+    fs.writeFileSync(dynamic, [...lines, "version=100000000"].join("\n"));
+    for (const { config } of ensemble.servers) {
+      const others = fs.readFileSync(config, "utf8").replace(/^(server\.|clientPort).*\n/gm, "");
+      fs.writeFileSync(config, `${others}dynamicConfigFile=${dynamic}\n`);
+    }
+    await ensemble.startAll();
+    await until(ensemble.servers[2].port, "srvr", "Mode: observer");
+    client = zookeeper.createClient(`127.0.0.1:${ensemble.servers[2].port}`);
+    client.connect();
+  });
+  after(async () => {
+    client?.close();
+    await ensemble?.dispose();
+  });
+
+  it("show all three in /zookeeper/config and in the leader's mntr", async () => {
+    const config = String(await call("getData", "/zookeeper/config"));
+    expect(config.split("\n").slice(0, -1)).to.deep.equal(lines);
+    expect(config).to.match(/\nversion=[1-9a-f][\da-f]*$/);
+    const { port } = await ensemble.leader();
+    await until(port, "mntr", "zk_synced_followers\t1\nzk_synced_observers\t1\n");
+    expect(await word(port, "conf"))
+      .to.contain(`clientPort=${port}\n`)
+      .and.contain(`membership: \n${config}`);
+    expect(await word(port, "dirs")).to.match(/^datadir_size: [1-9]/);
+  });
+
+  it("store 3 MiB through the observer, which has it after it lost its disk", async () => {
+    const [, , observer] = ensemble.servers;
+    // The client library refuses more than 1 MiB of data, but not a long path.
+    const name = "x".repeat(3 << 20);
+    await call("create", `/${name}`);
+    await ensemble.kill(observer, "SIGKILL");
+    fs.rmSync(path.join(ensemble.root, "data3/quorumlog"), { recursive: true });
+    await ensemble.start(observer);
+    await until(observer.port, "srvr", "Mode: observer\nNode count: 5");
+    expect(fs.readFileSync(observer.log, "utf8")).to.contain("reconfigEnabled has no effect");
+  });
+
+  it("have no quorum without one participant, although the observer runs", async () => {
+    const leader = await ensemble.leader();
+    await ensemble.kill(ensemble.servers[leader.id === 1 ? 1 : 0], "SIGKILL");
+    await until(leader.port, "srvr", "not currently serving");
+    await until(ensemble.servers[2].port, "isro", "null");
+  });
+});
