@@ -40,3 +40,4 @@ export type {
   StreamPosition,
   StreamRecord,
 } from "./stream/stream-options.ts";
+export type { ClusterOptions, ClusterTls } from "./tls/cluster-options.ts";

@@ -8,16 +8,21 @@ import { awaited, withMetadata } from "../../prod/ledger/cluster-tools.ts";
 import { LedgerClient } from "../../prod/ledger/ledger-client.ts";
 import type { CreateLedgerOptions } from "../../prod/ledger/ledger-options.ts";
 import { LedgerTools } from "../../prod/ledger/ledger-tools.ts";
+import { optionsOf } from "../../prod/tls/cluster-access.ts";
+import { commandAccess } from "../../prod/tls/command-access.ts";
 import type { Finish } from "../command/commander.ts";
 import { runActions, wholeNumber } from "../command/commander.ts";
 import { metadataJson } from "../dlog/bk-ledgers.ts";
 import { dataFields, write } from "../log/log-output.ts";
 import { metadataOption, rootOption } from "./addresses.ts";
 import { appendLines, readItem } from "./append-each.ts";
+import { withClusterOptions } from "./cluster-options.ts";
 import { CommandFault, commandFaultOf } from "./fault.ts";
 import type { AppendSource, SourceValues } from "./options.ts";
 import { sourceOf, withClientOptions, withSourceOptions } from "./options.ts";
 import { dataText } from "./output.ts";
+import type { ProtectValues } from "./protect.ts";
+import { protect, withProtectOptions } from "./protect.ts";
 import { ensureFormatted, isFormatted, notFormatted, zkTimeoutMs } from "./provision.ts";
 import type { ClientRun } from "./run.ts";
 import { exitCodesHelp, runClient } from "./run.ts";
@@ -58,7 +63,9 @@ export function ledgerProgram(finish: Finish = () => undefined): Command {
     .addHelpText("after", exitCodesHelp);
   const define = (name: string, summary: string): Command =>
     withClientOptions(
-      program.command(name).description(summary).addOption(metadataOption()).addOption(rootOption()),
+      withClusterOptions(
+        program.command(name).description(summary).addOption(metadataOption()).addOption(rootOption()),
+      ),
     );
   const withId = (command: Command): Command =>
     command.addArgument(new Argument("<id>", "the ledger").argParser(ledgerId));
@@ -110,11 +117,20 @@ export function ledgerProgram(finish: Finish = () => undefined): Command {
   define("format", "Create the metadata of a new bookie cluster. It never erases an existing one.").action(
     (values: Values, command: Command) => act(command, (run) => format(run, values)),
   );
+  withProtectOptions(
+    define("protect", "Restrict the cluster's znodes to the user of --login. It is safe to repeat."),
+  ).action((values: Values & ProtectValues, command: Command) =>
+    act(command, (run) => protect(run, values.metadata, values.root, values)),
+  );
   return program;
 }
 
 async function withClient(values: Values, work: (client: LedgerClient) => Promise<void>): Promise<void> {
-  const client = new LedgerClient({ zkServers: values.metadata, ledgersRoot: values.root });
+  const client = new LedgerClient({
+    zkServers: values.metadata,
+    ledgersRoot: values.root,
+    ...optionsOf(commandAccess()),
+  });
   try {
     await work(client);
   } finally {

@@ -6,13 +6,16 @@ import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
 import type { Finish } from "../command/commander.ts";
 import { runActions } from "../command/commander.ts";
 import { namespaceOption, namespaceUri, rootOption, serverList } from "./addresses.ts";
+import { withClusterOptions } from "./cluster-options.ts";
 import { CommandFault } from "./fault.ts";
 import { withClientOptions } from "./options.ts";
+import type { ProtectValues } from "./protect.ts";
+import { protect, withProtectOptions } from "./protect.ts";
 import { ensureNamespace, isFormatted, notFormatted, zkTimeoutMs } from "./provision.ts";
 import type { ClientRun } from "./run.ts";
 import { exitCodesHelp, runClient } from "./run.ts";
 
-interface Values {
+interface Values extends ProtectValues {
   readonly namespace: string;
   readonly root: string;
   readonly metadata?: string;
@@ -32,7 +35,9 @@ export function namespaceProgram(finish: Finish = () => undefined): Command {
     summary: string,
     work: (run: ClientRun, uri: string, values: Values) => Promise<void>,
   ): Command =>
-    withClientOptions(program.command(name).description(summary).addOption(namespaceOption()))
+    withClientOptions(
+      withClusterOptions(program.command(name).description(summary).addOption(namespaceOption())),
+    )
       .addArgument(new Argument("[uri]", "the namespace, instead of --namespace").argParser(namespaceUri))
       .action(async (uri: string | undefined, values: Values, command: Command) =>
         finish(await runClient(command, (run) => work(run, uri ?? values.namespace, values))),
@@ -45,6 +50,16 @@ export function namespaceProgram(finish: Finish = () => undefined): Command {
       ),
     );
   define("show", "Show which bookie cluster stores a namespace.", show);
+  withProtectOptions(
+    define(
+      "protect",
+      "Restrict the namespace's znodes to the user of --login. It is safe to repeat.",
+      (run, uri, values) => {
+        const { servers, path } = parseNamespaceUri(uri);
+        return protect(run, servers, path, values);
+      },
+    ),
+  );
   return program;
 }
 

@@ -9,6 +9,7 @@ import { Interrupt } from "../command/interrupt.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { UsageError } from "../command/usage-error.ts";
 import { exitIfOutputStalls, write } from "../log/log-output.ts";
+import { applyClusterOptions } from "./cluster-options.ts";
 import { CommandFault, commandFaultOf, faultExitCode, faultReport } from "./fault.ts";
 import type { ClientValues, TlsRequest } from "./options.ts";
 import { tlsOf } from "./options.ts";
@@ -139,6 +140,7 @@ export async function runClient(command: Command, work: (run: ClientRun) => Prom
     exitIfOutputStalls(interrupt.exitCode);
   });
   try {
+    applyClusterOptions(command, run.tls);
     await work(run);
     return exitCodes.ok;
   } catch (error) {

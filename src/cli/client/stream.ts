@@ -7,18 +7,20 @@ import { checkNewName } from "../../core/stream/stream-name.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { formatDlsn, parseDlsn } from "../../prod/index.ts";
 import { StreamClient } from "../../prod/stream/stream-client.ts";
+import { optionsOf } from "../../prod/tls/cluster-access.ts";
+import { commandAccess } from "../../prod/tls/command-access.ts";
 import type { Finish } from "../command/commander.ts";
 import { runActions, wholeNumber } from "../command/commander.ts";
 import { dataFields } from "../log/log-output.ts";
 import { namespaceOption } from "./addresses.ts";
 import { appendLines, readItem } from "./append-each.ts";
+import { withClusterOptions } from "./cluster-options.ts";
 import { CommandFault } from "./fault.ts";
 import type { AppendSource, SourceValues } from "./options.ts";
-import { sourceOf, withClientOptions, withSourceOptions, withTlsOptions } from "./options.ts";
+import { sourceOf, withClientOptions, withSourceOptions } from "./options.ts";
 import { dataText } from "./output.ts";
 import type { ClientRun } from "./run.ts";
 import { exitCodesHelp, runClient } from "./run.ts";
-import { readClientTls } from "./tls.ts";
 
 type Start = "start" | "last" | "end" | Dlsn;
 
@@ -69,7 +71,7 @@ export function streamProgram(finish: Finish = () => undefined): Command {
     .description("A stream is a named log. It is written through a write proxy and stored on bookies.")
     .addHelpText("after", exitCodesHelp);
   const define = (name: string, summary: string): Command =>
-    withTlsOptions(
+    withClusterOptions(
       withClientOptions(program.command(name).description(summary).addOption(namespaceOption())),
     );
   const named = (name: string, summary: string): Command =>
@@ -136,9 +138,8 @@ async function withClient(
   work: (run: ClientRun, client: StreamClient) => Promise<void>,
 ): Promise<void> {
   const { namespace } = command.opts<{ namespace: string }>();
-  if (run.tls !== undefined) readClientTls(run.tls);
   await run.reach(parseNamespaceUri(namespace).servers.split(","), "metadata server", "--namespace");
-  const client = new StreamClient({ namespace, ...(run.tls !== undefined && { tls: run.tls.files }) });
+  const client = new StreamClient({ namespace, ...optionsOf(commandAccess()) });
   try {
     await work(run, client);
   } finally {

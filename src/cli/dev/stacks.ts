@@ -6,6 +6,7 @@ import { findBinding } from "../../core/stream/binding.ts";
 import { promisedTask } from "../../prod/base/promised.ts";
 import { RemotingClient } from "../../prod/broker/remoting-client.ts";
 import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
+import { plainAccess } from "../../prod/tls/cluster-access.ts";
 import { defaultLedgersRoot, defaultNamespacePath } from "../client/defaults.ts";
 import { ensureFormatted, ensureNamespace, zkTimeoutMs } from "../client/provision.ts";
 import { confFile } from "../command/home.ts";
@@ -67,12 +68,16 @@ export async function startStreams(
   fs.mkdirSync(dataDir, { recursive: true });
   const metadataSettings = { dataDir, clientPort: ports.metadata, tickTime: 1_000 };
   await start([service("metadata", ports.metadata, config(directory, "zookeeper", metadataSettings))]);
-  await withMetadata({ zkServers, zkTimeoutMs }, async (metadata) => {
-    await ensureFormatted(metadata, defaultLedgersRoot);
-    if ((await promisedTask(findBinding(metadata, defaultNamespacePath))) !== undefined) return;
-    const namespace = { servers: zkServers, path: defaultNamespacePath };
-    await ensureNamespace(metadata, namespace, { servers: zkServers, root: defaultLedgersRoot });
-  });
+  await withMetadata(
+    { zkServers, zkTimeoutMs },
+    async (metadata) => {
+      await ensureFormatted(metadata, defaultLedgersRoot);
+      if ((await promisedTask(findBinding(metadata, defaultNamespacePath))) !== undefined) return;
+      const namespace = { servers: zkServers, path: defaultNamespacePath };
+      await ensureNamespace(metadata, namespace, { servers: zkServers, root: defaultLedgersRoot });
+    },
+    plainAccess,
+  );
   await start(
     ports.bookies.map((bookiePort, n) => {
       const name = `bookie-${n + 1}`;

@@ -1,4 +1,6 @@
 import { LedgerClient } from "../../prod/ledger/ledger-client.ts";
+import { optionsOf } from "../../prod/tls/cluster-access.ts";
+import { commandAccess } from "../../prod/tls/command-access.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
 import { UsageError } from "../command/usage-error.ts";
@@ -17,7 +19,7 @@ async function run({ settings, idFormat }: BkShell, args: DashArguments): Promis
   if (ensembleSize < writeQuorumSize || writeQuorumSize < ackQuorumSize)
     throw new UsageError("allowed: ensemble (-e) >= write quorum (-w) >= ack quorum (-a)");
   const { zkServers, zkTimeoutMs, ledgersRoot } = settings;
-  const client = new LedgerClient({ zkServers, zkTimeoutMs, ledgersRoot });
+  const client = new LedgerClient({ zkServers, zkTimeoutMs, ledgersRoot, ...optionsOf(commandAccess()) });
   try {
     const written = await client.create({ ensembleSize, writeQuorumSize, ackQuorumSize });
     const id = ledgerIdText(written.ledgerId, idFormat);

@@ -1,4 +1,5 @@
 import { loadBookieSettings } from "../../prod/ledger/bookie-config.ts";
+import { setCommandAccess } from "../../prod/tls/command-access.ts";
 import { dashCommands } from "../command/dash-command.ts";
 import type { DashOption } from "../command/options.ts";
 import { describeDashOptions, readDashOptions } from "../command/options.ts";
@@ -52,7 +53,11 @@ function shellOf(args: readonly string[]): BkShell {
     throw new UsageError(`-ledgeridformat is ${idFormat}; allowed: long, hex or uuid`);
   if (entryFormat !== "string" && entryFormat !== "hex")
     throw new UsageError(`-entryformat is ${entryFormat}; allowed: string or hex`);
-  return { settings: loadBookieSettings(conf), idFormat, entryFormat };
+  const settings = loadBookieSettings(conf);
+  // A file without credentials leaves them to the environment.
+  if (settings.access.tls !== undefined || settings.access.login !== undefined)
+    setCommandAccess(settings.access);
+  return { settings, idFormat, entryFormat };
 }
 
 /** `dlog bkshell COMMAND`: BookKeeper's shell. @returns the exit code. */

@@ -2,6 +2,7 @@ import type { Client, Event, Exception, Stat } from "node-zookeeper-client";
 import { createFlags, errors } from "../../core/metadata/codes.ts";
 import type { GuardedClient } from "../../prod/metadata/client/guarded-client.ts";
 import { guardedClient } from "../../prod/metadata/client/guarded-client.ts";
+import { commandAccess, warnOnce } from "../../prod/tls/command-access.ts";
 
 export type ShellState = "CONNECTING" | "CONNECTED" | "CLOSED";
 /** The library's errors. Its type declarations list more fields than it provides. */
@@ -31,7 +32,10 @@ export class ZkSession {
   }
 
   private begin(): GuardedClient {
-    const guarded = guardedClient(this.servers, sessionTimeoutMs);
+    const guarded = guardedClient(this.servers, sessionTimeoutMs, {
+      access: commandAccess(),
+      distrusted: warnOnce,
+    });
     const { client } = guarded;
     client.on("connected", () => {
       this.state = "CONNECTED";
@@ -61,7 +65,7 @@ export class ZkSession {
   create(path: string, data: Buffer, kind: { sequential: boolean; ephemeral: boolean }): Promise<string> {
     const flags =
       (kind.ephemeral ? createFlags.ephemeral : 0) + (kind.sequential ? createFlags.persistentSequential : 0);
-    return this.call((client, done) => client.create(path, data, flags, done));
+    return this.call((client, done) => client.create(path, data, this.guarded.acl, flags, done));
   }
 
   async get(path: string, watcher?: Watcher): Promise<{ data: Buffer; stat: Stat }> {
@@ -102,7 +106,11 @@ export class ZkSession {
     try {
       await this.set(barrierPath, Buffer.alloc(0), -1);
     } catch (error) {
-      if ((error as ZkError).code !== errors.noNode) throw error;
+      const { code } = error as ZkError;
+      // A certificate with the role `read` may not even attempt a write.
+      if (code === errors.noAuth)
+        await this.call<void>((_, done) => this.guarded.sync((failure) => done(failure, undefined)));
+      else if (code !== errors.noNode) throw error;
     }
   }
 

@@ -1,6 +1,8 @@
 import { dlsnText } from "../../core/stream/dlsn.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { StreamClient } from "../../prod/stream/stream-client.ts";
+import { optionsOf } from "../../prod/tls/cluster-access.ts";
+import { commandAccess } from "../../prod/tls/command-access.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { UsageError } from "../command/usage-error.ts";
 
@@ -8,7 +10,7 @@ import { UsageError } from "../command/usage-error.ts";
 export async function multiReader([namespace, names, ...more]: readonly string[]): Promise<number> {
   if (namespace === undefined || names === undefined || more.length > 0)
     throw new UsageError("expected a namespace and the names of streams");
-  const client = new StreamClient({ namespace });
+  const client = new StreamClient({ namespace, ...optionsOf(commandAccess()) });
   const interrupt = new Interrupt();
   const ended = new AbortController();
   interrupt.onRequest(() => ended.abort());

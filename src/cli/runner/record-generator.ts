@@ -5,12 +5,12 @@ import { ProxyClient } from "../../core/stream/proxy-client.ts";
 import { ProxyMembers } from "../../core/stream/proxy-members.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { Turns } from "../../prod/base/turn.ts";
-import type { TlsOptions } from "../../prod/client/client-options.ts";
-import { contextFor } from "../../prod/client/tls-options.ts";
 import { waitForMetadata } from "../../prod/metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../../prod/metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../../prod/ports/clock.ts";
 import { GrpcProxies } from "../../prod/stream/grpc-proxies.ts";
+import { commandAccess } from "../../prod/tls/command-access.ts";
+import { contextOf } from "../../prod/tls/tls-files.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { UsageError } from "../command/usage-error.ts";
 
@@ -34,7 +34,8 @@ export async function recordGenerator([name, stream, rateText, ...more]: readonl
     throw new UsageError(`the rate is ${rateText}; allowed: more than 0 and at most ${rateMax} per second`);
   const turns = new Turns();
   const clock = new SystemClock(turns);
-  const proxies = new ProxyClient(clock, new GrpcProxies(turns, contextFor(tlsOptions(process.env))));
+  const { tls } = commandAccess();
+  const proxies = new ProxyClient(clock, new GrpcProxies(turns, tls && contextOf(tls)));
   const stopDiscovery = await discoverProxies(name, turns, clock, proxies);
   const interrupt = new Interrupt();
   let [sent, inFlight, acknowledged] = [0, 0, 0];
@@ -95,12 +96,6 @@ class StallReporter {
   }
 }
 
-/** The TLS variables of `quorumlog log`, for proxies that use TLS. */
-function tlsOptions(environment: NodeJS.ProcessEnv): TlsOptions | undefined {
-  const { QUORUMLOG_CLIENT_CA: ca, QUORUMLOG_CLIENT_CERT: cert, QUORUMLOG_CLIENT_KEY: key } = environment;
-  return ca ? { ca, ...(cert ? { cert } : {}), ...(key ? { key } : {}) } : undefined;
-}
-
 /** @param name `zk!HOST:PORT,...!PATH` or `inet!HOST:PORT`. @returns a function that stops the discovery. */
 async function discoverProxies(
   name: string,
@@ -117,7 +112,11 @@ async function discoverProxies(
     throw new UsageError(
       `the proxies are ${JSON.stringify(name)}; allowed: zk!HOST:PORT!PATH, inet!HOST:PORT`,
     );
-  const metadata = new ZookeeperMetadata({ servers, sessionTimeoutMs: connectMsMax }, clock, turns);
+  const metadata = new ZookeeperMetadata(
+    { servers, sessionTimeoutMs: connectMsMax, access: commandAccess() },
+    clock,
+    turns,
+  );
   const close = (): Promise<void> => new Promise((resolve) => metadata.close(() => resolve()));
   try {
     await waitForMetadata(metadata, servers, connectMsMax);

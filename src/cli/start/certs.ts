@@ -1,17 +1,22 @@
 import { Command, InvalidArgumentError, Option } from "commander";
+import { nodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
-import { isHost, splitAddress } from "../../prod/base/address.ts";
+import type { PeerAddress } from "../../core/node/config.ts";
+import { isHost, joinAddress, splitAddress } from "../../prod/base/address.ts";
 import { defaultPeers } from "../../prod/base/defaults.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { checkedPeers, parsePeers, peerListAllowed } from "../../prod/base/peer-list.ts";
 import type { ClientCredential, Credential } from "../../prod/tls/credentials.ts";
 import { clientNameFault, makeCredentials } from "../../prod/tls/credentials.ts";
+import type { LoginFiles } from "../../prod/tls/login-files.ts";
+import { makeLoginFiles } from "../../prod/tls/login-files.ts";
 import type { Action } from "../../prod/tls/tls-identity.ts";
 import { actions } from "../../prod/tls/tls-identity.ts";
 import { runCommander } from "../command/commander.ts";
 import { errorJson } from "../command/error-json.ts";
 import { table } from "../log/log-output.ts";
 
+const streamUser = "quorumlog";
 const daysMax = 3_650;
 const defaultClients: readonly ClientCredential[] = [
   { name: "reader", role: "read" },
@@ -35,6 +40,8 @@ interface Values {
   readonly peers: string;
   readonly client?: readonly ClientCredential[];
   readonly host?: readonly string[];
+  readonly streamCluster?: readonly string[];
+  readonly login?: string;
   readonly days: number;
   readonly renew?: boolean;
   readonly json?: boolean;
@@ -50,6 +57,12 @@ export function certsProgram(): Command {
         .env("QUORUMLOG_PEERS")
         .argParser(peersOf),
     )
+    .option(
+      "--stream-cluster <hosts>",
+      "instead of --peers: a metadata server, a bookie and a write proxy on each host, and a login",
+      hostsOf,
+    )
+    .option("--login <user>", "a SASL user for the metadata servers (users.jaas, login.jaas)", userOf)
     .option("--client <name=role>", "a client (repeatable); default reader, writer, admin", clientOf)
     .option("--host <name>", "an additional host name or address for every node (repeatable)", hostOf)
     .option("--days <n>", "how long the certificates are valid", daysOf, 825)
@@ -63,18 +76,34 @@ export async function certsCommand(args: readonly string[]): Promise<number> {
   const program = certsProgram();
   const code = runCommander(program, args);
   if (code !== undefined) return code;
-  const { out, peers, client, host, days, renew = false, json = false } = program.opts<Values>();
+  const {
+    out,
+    client,
+    host,
+    days,
+    streamCluster,
+    renew = false,
+    json = false,
+    ...values
+  } = program.opts<Values>();
+  const user = values.login ?? (streamCluster && streamUser);
+  if (streamCluster !== undefined && program.getOptionValueSource("peers") === "cli") {
+    process.stderr.write("quorumlog certs: specify --peers or --stream-cluster, not both\n");
+    return exitCodes.usage;
+  }
   try {
     const clients = client ?? defaultClients;
     const made = makeCredentials({
       directory: out,
-      peers: checkedPeers(peers),
+      peers: streamCluster === undefined ? checkedPeers(values.peers) : streamNodes(streamCluster),
       clients,
       hosts: host ?? [],
       days,
       renew,
     });
-    process.stdout.write(json ? `${JSON.stringify({ credentials: made })}\n` : report(made, peers));
+    const login = user === undefined ? undefined : makeLoginFiles(out, user);
+    if (json) process.stdout.write(`${JSON.stringify({ credentials: made, login })}\n`);
+    else process.stdout.write(login === undefined ? report(made, values.peers) : streamReport(made, login));
     return exitCodes.ok;
   } catch (error) {
     if (!(error instanceof LogError)) throw error;
@@ -84,12 +113,45 @@ export async function certsCommand(args: readonly string[]): Promise<number> {
   }
 }
 
-function report(made: readonly Credential[], peers: string): string {
+/** Certificates name hosts, not ports. A metadata server's must have its id, `zk1` for `server.1`. */
+function streamNodes(hosts: readonly string[]): readonly PeerAddress[] {
+  return ["zk", "bookie", "proxy"].flatMap((kind) =>
+    hosts.map((host, at) => ({ node: nodeId(`${kind}${at + 1}`), address: joinAddress(host, 1) })),
+  );
+}
+
+function fileTable(made: readonly Credential[]): string {
   const rows = made.map((one) => [one.name, one.role, one.certificate, one.key, one.made ? "made" : "kept"]);
+  return table(["name", "role", "certificate", "key", ""], rows);
+}
+
+function streamReport(made: readonly Credential[], login: LoginFiles): string {
+  const ca = made[0]?.certificate;
+  const client = made.findLast(({ role }) => role !== "node");
+  return `${fileTable(made)}
+
+In each server's configuration, with its own certificate and key from the table:
+  tlsCa=${ca}
+  tlsCert=...
+  tlsKey=...
+For a metadata server, add:
+  secureClientPort=2281
+  java.security.auth.login.config=${login.server}
+For a bookie or a write proxy, add:
+  clusterTls=all
+  zkLoginFile=${login.client}
+  zkEnableSecurity=true
+For commands:
+  export QUORUMLOG_CLIENT_CA=${ca} QUORUMLOG_CLIENT_CERT=${client?.certificate} QUORUMLOG_CLIENT_KEY=${client?.key}
+  export QUORUMLOG_CLUSTER_TLS=all QUORUMLOG_CLIENT_LOGIN=${login.client} QUORUMLOG_ZK_ENABLE_SECURITY=true
+`;
+}
+
+function report(made: readonly Credential[], peers: string): string {
   const [ca] = made;
   const node = made.find(({ role }) => role === "node");
   const client = made.find(({ role }) => role !== "node" && role !== "authority");
-  const lines = [table(["name", "role", "certificate", "key", ""], rows)];
+  const lines = [fileTable(made)];
   if (node !== undefined)
     lines.push(
       `\nIn the configuration of ${node.name}:\n  tlsCa=${ca?.certificate}\n  tlsCert=${node.certificate}\n  tlsKey=${node.key}`,
@@ -126,6 +188,22 @@ function clientOf(text: string, before: readonly ClientCredential[] = []): reado
 function hostOf(text: string, before: readonly string[] = []): readonly string[] {
   checkHost(text);
   return [...before, text];
+}
+
+function hostsOf(text: string): readonly string[] {
+  const hosts = text
+    .split(/[,;]/)
+    .map((host) => host.trim().replace(/^\[|\]$/g, ""))
+    .filter((host) => host !== "");
+  if (hosts.length === 0)
+    throw new InvalidArgumentError("Allowed: host names or addresses, separated by commas.");
+  for (const host of hosts) checkHost(host);
+  return hosts;
+}
+
+function userOf(text: string): string {
+  if (/^[A-Za-z0-9][\w.-]{0,62}$/.test(text)) return text;
+  throw new InvalidArgumentError("Allowed: a name of letters, digits, '.', '_' or '-'.");
 }
 
 function checkHost(host: string): void {

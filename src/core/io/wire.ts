@@ -21,6 +21,16 @@ export interface WireProtocol {
    * (ZooKeeper's `ruok`). The server responds with plain text and closes the connection.
    */
   readonly words?: readonly string[];
+  /** How a connection switches to TLS, if it does not begin with the handshake. Only a port with TLS uses it. */
+  readonly upgrade?: TlsUpgrade;
+}
+
+/** One plaintext frame in each direction, before the TLS handshake. The connection's owner sees neither. */
+export interface TlsUpgrade {
+  request(): Uint8Array;
+  /** The response to a client's first frame; undefined if that is an ordinary request. */
+  accept(frame: Uint8Array): Uint8Array | undefined;
+  isAccepted(response: Uint8Array): boolean;
 }
 
 /** The other end of a connection. */

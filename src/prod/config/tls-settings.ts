@@ -7,7 +7,7 @@ import type { ReaderOf } from "./reader.ts";
 import type { RulesOf } from "./rules.ts";
 import { apachePath, trueOrFalse } from "./rules.ts";
 
-interface TlsValues {
+export interface TlsValues {
   allowInsecure: boolean;
   tlsCert: string;
   tlsKey: string;

@@ -2,7 +2,6 @@ import * as os from "node:os";
 import { isBookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { joinAddress } from "../base/address.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
-import { checkExposure } from "../config/exposure.ts";
 import { bookkeeperKeys } from "../config/keys/bookkeeper-keys.ts";
 import type { Machine } from "../config/machine.ts";
 import { thisMachine } from "../config/machine.ts";
@@ -11,6 +10,8 @@ import type { Rules, ValuesOf } from "../config/rules.ts";
 import { hostName, oneDirectory, serverList, textThat, trueOrFalse, wholeNumber } from "../config/rules.ts";
 import { logRules } from "../config/service-keys.ts";
 import { bookieDirectories } from "./bookie-directories.ts";
+import type { BookieSecurity } from "./bookie-security.ts";
+import { readBookieSecurity, securityRules } from "./bookie-security.ts";
 
 /** Where a cluster of bookies keeps its metadata. */
 export interface MetadataLocation {
@@ -19,7 +20,7 @@ export interface MetadataLocation {
 }
 
 /** The supported settings of a bookie's configuration file. */
-export interface BookieSettings extends MetadataLocation {
+export interface BookieSettings extends MetadataLocation, BookieSecurity {
   readonly zkTimeoutMs: number;
   /** Where a release that ignored `metadataServiceUri` may have registered this bookie, and the cluster id in its cookie. */
   readonly formerMetadata?: (MetadataLocation & { readonly instanceId: string }) | undefined;
@@ -87,7 +88,7 @@ const rules = {
   lostBookieRecoveryDelay: wholeNumber(0, 10_000_000, 300),
   openLedgerRereplicationGracePeriod: wholeNumber(0, 2_000_000_000, 30_000),
   auditorPeriodicCheckInterval: wholeNumber(0, 1_000_000_000, 604_800),
-  allowInsecure: trueOrFalse(false),
+  ...securityRules,
   ...logRules,
 } satisfies Rules;
 
@@ -108,7 +109,13 @@ export function loadBookieSettings(
   const port = config.get("bookiePort");
   const address = joinAddress(advertised, port);
   const { cookie, ...directories } = bookieDirectories(config, address, machine);
+  const hostKey = config.has("listenHost") ? "listenHost" : "advertisedAddress";
   const settings: BookieSettings = {
+    ...readBookieSecurity(
+      config,
+      advertised,
+      config.valid(hostKey) === undefined ? undefined : { key: hostKey, host },
+    ),
     ...metadataOf(config, cookie?.instanceId),
     ...directories,
     id: idOf(config, address, cookie?.bookieHost),
@@ -129,8 +136,6 @@ export function loadBookieSettings(
     logLevel: config.get("logLevel"),
     warnings: config.warnings,
   };
-  const hostKey = config.has("listenHost") ? "listenHost" : "advertisedAddress";
-  if (config.valid(hostKey) !== undefined) checkExposure(config, { key: hostKey, host }, false);
   config.check();
   return settings;
 }

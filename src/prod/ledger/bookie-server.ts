@@ -5,6 +5,7 @@ import { LogError } from "../../core/base/errors.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import { DiskFault } from "../../core/io/disk.ts";
 import { isMetadataFault, MetadataFault } from "../../core/io/metadata.ts";
+import type { WireNetwork } from "../../core/io/wire.ts";
 import type { BookieConfig } from "../../core/ledger/bookie/bookie-node.ts";
 import { BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
 import { defaultBookieLimits } from "../../core/ledger/bookie/limits.ts";
@@ -24,6 +25,7 @@ import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BookieSettings } from "./bookie-config.ts";
 import { BookieMetrics } from "./bookie-metrics.ts";
+import { bookieNetwork, logAuthenticationFailures } from "./bookie-network.ts";
 import { logCorruption } from "./corruption-log.ts";
 import { withOwnCluster } from "./former-metadata.ts";
 import { logAutoRecovery } from "./recovery-log.ts";
@@ -60,7 +62,7 @@ export class BookieServer {
       name: "the bookie",
       httpHost: settings.host,
       httpPort: settings.httpPort,
-      tls: undefined,
+      tls: settings.tls?.material,
       logger,
       metrics: () => this.metrics,
       notReady: () => this.notReady(),
@@ -77,7 +79,7 @@ export class BookieServer {
         clock: this.clock,
         // The journal and the entry logs may be on different disks.
         disk: new FileDisk("/", turns, metrics.disk),
-        wire: new WireTcp({ turns, contained: logContained(logger), isStarved: this.monitor.isStarved }),
+        wire: this.createWire(),
         random: new HostRandom(),
         metadata,
         capacity: () => this.diskCapacity(),
@@ -107,6 +109,22 @@ export class BookieServer {
         ...logAutoRecovery(logger),
       },
     );
+  }
+
+  /** While TLS is being enabled in a cluster, a bookie accepts it before it uses it. */
+  private createWire(): WireNetwork {
+    const { settings, logger, turns } = this;
+    const distrusted = logAuthenticationFailures(logger);
+    const { isStarved } = this.monitor;
+    const inbound = new WireTcp({
+      turns,
+      tls: settings.tls,
+      contained: logContained(logger),
+      isStarved,
+      distrusted,
+    });
+    const outbound = bookieNetwork(turns, settings.access, distrusted);
+    return { listen: inbound.listen.bind(inbound), connect: outbound.connect.bind(outbound) };
   }
 
   get id(): string {
@@ -148,7 +166,12 @@ export class BookieServer {
       );
       this.settings = settings;
       for (const warning of settings.warnings.slice(warnings.length)) logger.warn(warning);
-      const session = { servers: settings.zkServers, sessionTimeoutMs: settings.zkTimeoutMs };
+      const session = {
+        servers: settings.zkServers,
+        sessionTimeoutMs: settings.zkTimeoutMs,
+        access: settings.access,
+        distrusted: logAuthenticationFailures(logger),
+      };
       const metadata = new ZookeeperMetadata(session, this.clock, this.turns);
       this.metadata = metadata;
       do await wait.forMetadata(metadata, `${settings.zkServers} (zkServers)`);
@@ -255,6 +278,12 @@ function configOf(settings: BookieSettings): BookieConfig {
 
 function faultOf(error: Error, { ledgerDirectory }: BookieSettings): LogError {
   if (error instanceof LogError) return error;
+  if (isMetadataFault(error, "not-authorised"))
+    return new LogError(
+      "bad-configuration",
+      `${error.path} is protected: set zkLoginFile to the cluster's login`,
+      { cause: error },
+    );
   if (error instanceof MetadataFault)
     return new LogError("unavailable", `a metadata request failed during startup: ${error.message}`, {
       cause: error,

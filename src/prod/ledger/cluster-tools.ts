@@ -18,6 +18,8 @@ import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { FileDisk } from "../ports/disk.ts";
+import type { ClusterAccess } from "../tls/cluster-access.ts";
+import { commandAccess } from "../tls/command-access.ts";
 import type { BookieSettings } from "./bookie-config.ts";
 
 const connectMsMax = 10_000;
@@ -25,11 +27,12 @@ const connectMsMax = 10_000;
 /** Runs `work` with a client of the metadata servers that the configuration names. @throws LogError unavailable. */
 export async function withMetadata<T>(
   { zkServers, zkTimeoutMs }: Pick<BookieSettings, "zkServers" | "zkTimeoutMs">,
-  work: (metadata: Metadata) => Promise<T>,
+  work: (metadata: ZookeeperMetadata) => Promise<T>,
+  access: ClusterAccess = commandAccess(),
 ): Promise<T> {
   const turns = new Turns();
   const metadata = new ZookeeperMetadata(
-    { servers: zkServers, sessionTimeoutMs: zkTimeoutMs },
+    { servers: zkServers, sessionTimeoutMs: zkTimeoutMs, access },
     new SystemClock(turns),
     turns,
   );

@@ -11,12 +11,16 @@ export type ClusterAt = (
 ) => Promise<{ readonly id: string | undefined } | "no-answer">;
 
 const queryServers =
-  (zkTimeoutMs: number): ClusterAt =>
+  ({ zkTimeoutMs, access }: BookieSettings): ClusterAt =>
   async ({ zkServers, ledgersRoot }) => {
     try {
       const location = { zkServers, zkTimeoutMs };
       return {
-        id: await withMetadata(location, (metadata) => promisedTask(readInstanceId(metadata, ledgersRoot))),
+        id: await withMetadata(
+          location,
+          (metadata) => promisedTask(readInstanceId(metadata, ledgersRoot)),
+          access,
+        ),
       };
     } catch (error) {
       if (isMetadataFault(error, "no-node")) return { id: undefined };
@@ -32,7 +36,7 @@ const queryServers =
  */
 export async function withOwnCluster(
   settings: BookieSettings,
-  clusterAt: ClusterAt = queryServers(settings.zkTimeoutMs),
+  clusterAt: ClusterAt = queryServers(settings),
 ): Promise<BookieSettings> {
   const { formerMetadata: former } = settings;
   if (former === undefined) return settings;

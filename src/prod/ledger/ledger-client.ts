@@ -13,7 +13,8 @@ import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
-import { WireTcp } from "../wire/wire-tcp.ts";
+import { readAccess } from "../tls/cluster-access.ts";
+import { bookieNetwork } from "./bookie-network.ts";
 import type { ClientContext } from "./client-context.ts";
 import { faultFor } from "./client-context.ts";
 import { argument, checkedCreate, checkedLedgerId, checkedOpen } from "./ledger-input.ts";
@@ -41,11 +42,12 @@ export class LedgerClient {
   /** @throws LedgerFault bad-arguments. */
   constructor(options: LedgerClientOptions = {}) {
     const { zkServers, ledgersRoot, zkTimeoutMs, timeoutMs } = argument(() => checkedClient(options));
+    const access = argument(() => readAccess(options, "all"));
     this.servers = zkServers;
     const clock = new SystemClock(this.turns);
-    const session = { servers: zkServers, sessionTimeoutMs: zkTimeoutMs };
+    const session = { servers: zkServers, sessionTimeoutMs: zkTimeoutMs, access };
     this.metadata = new ZookeeperMetadata(session, clock, this.turns);
-    const network = new WireTcp({ turns: this.turns });
+    const network = bookieNetwork(this.turns, access);
     const ports = { clock, network, random: new HostRandom(), metadata: this.metadata };
     this.ledgers = new Ledgers(ports, { root: ledgersRoot });
     this.context = {
@@ -138,7 +140,8 @@ export class LedgerClient {
   }
 }
 
-type ClientSettings = Required<Omit<LedgerClientOptions, "timeoutMs">> & Pick<CallLimits, "timeoutMs">;
+type ClientSettings = Required<Pick<LedgerClientOptions, "zkServers" | "ledgersRoot" | "zkTimeoutMs">> &
+  Pick<CallLimits, "timeoutMs">;
 
 function checkedClient(options: LedgerClientOptions): ClientSettings {
   checkKeys(checkedObject("options", options), clientOptionNames);

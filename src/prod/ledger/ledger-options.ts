@@ -1,7 +1,9 @@
 // Public types. They must not depend on the types of Node.js.
 import type { CallOptions } from "../client/client-options.ts";
+import type { ClusterOptions } from "../tls/cluster-options.ts";
+import { clusterOptionNames } from "../tls/cluster-options.ts";
 
-export interface LedgerClientOptions {
+export interface LedgerClientOptions extends ClusterOptions {
   /**
    * Metadata servers, ours or Apache ZooKeeper's, as a comma-separated list of `host:port`. By default
    * `127.0.0.1:2181`.
@@ -20,6 +22,7 @@ export const clientOptionNames: readonly (keyof LedgerClientOptions)[] = [
   "ledgersRoot",
   "zkTimeoutMs",
   "timeoutMs",
+  ...clusterOptionNames,
 ];
 
 export interface CreateLedgerOptions extends CallOptions {

@@ -23,8 +23,9 @@ import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
-import { WireTcp } from "../wire/wire-tcp.ts";
+import { commandAccess } from "../tls/command-access.ts";
 import type { BookieSettings } from "./bookie-config.ts";
+import { bookieNetwork } from "./bookie-network.ts";
 
 type Span = Pick<ReadRange, "from" | "to">;
 
@@ -67,14 +68,15 @@ export class LedgerTools {
     work: (tools: LedgerTools) => Promise<T>,
   ): Promise<T> {
     const { zkServers, zkTimeoutMs, ledgersRoot } = settings;
+    const access = commandAccess();
     const turns = new Turns();
     const clock = new SystemClock(turns);
     const metadata = new ZookeeperMetadata(
-      { servers: zkServers, sessionTimeoutMs: zkTimeoutMs },
+      { servers: zkServers, sessionTimeoutMs: zkTimeoutMs, access },
       clock,
       turns,
     );
-    const ports = { clock, metadata, random: new HostRandom(), network: new WireTcp({ turns }) };
+    const ports = { clock, metadata, random: new HostRandom(), network: bookieNetwork(turns, access) };
     let tools: LedgerTools | undefined;
     try {
       await waitForMetadata(metadata, zkServers, connectMsMax);

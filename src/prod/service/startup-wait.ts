@@ -53,9 +53,14 @@ export class StartupWait {
   }
 
   /** Waits until a metadata server responds. */
-  forMetadata(metadata: Pick<Metadata, "exists">, servers: string): Promise<void> {
+  forMetadata(
+    metadata: Pick<Metadata, "exists"> & { readonly refusal?: { readonly why: string } | undefined },
+    servers: string,
+  ): Promise<void> {
+    const explained = (error: Error | undefined): Error | undefined =>
+      error && metadata.refusal ? new LogError("unavailable", metadata.refusal.why) : error;
     const probe = (): Promise<void> =>
-      promised((done) => metadata.exists("/", (error) => done(error, undefined)));
+      promised((done) => metadata.exists("/", (error) => done(explained(error), undefined)));
     return this.until(`waiting for a metadata server at ${servers}`, probe);
   }
 

@@ -4,12 +4,14 @@ import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
 import type { WriteProxyLimits } from "../../core/stream/write-proxy.ts";
 import { defaultWriteProxyLimits } from "../../core/stream/write-proxy.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
+import { clusterRules, readClusterAccess } from "../config/cluster-settings.ts";
 import type { Environment } from "../config/environment.ts";
 import { KeyClassifier } from "../config/key-table.ts";
 import { distributedlogKeys, noRateLimits } from "../config/keys/distributedlog-keys.ts";
 import { anyText, hostName, trueOrFalse, wholeNumber } from "../config/rules.ts";
 import { logRules } from "../config/service-keys.ts";
 import { readServerTls, servingOn, tlsRules } from "../config/tls-settings.ts";
+import type { ClusterAccess } from "../tls/cluster-access.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 
 /**
@@ -21,6 +23,8 @@ export interface ProxySettings {
   readonly limits: WriteProxyLimits;
   readonly host: string;
   readonly tls: ServerTls | undefined;
+  /** For its connections to metadata servers and bookies. */
+  readonly access: ClusterAccess;
   readonly zkTimeoutMs: number;
   readonly logLevel: string;
   readonly warnings: readonly string[];
@@ -56,6 +60,7 @@ const rules = {
   idleStreamTimeoutSeconds: wholeNumber(0, 1_000_000, (defaultWriteProxyLimits.idleTimeout ?? 0) / second),
   listenHost: hostName("127.0.0.1"),
   ...tlsRules,
+  ...clusterRules,
   ...logRules,
 };
 
@@ -108,7 +113,10 @@ export function loadProxySettings(file: string, environment: Environment = proce
         "allowed: ensemble size >= write quorum >= ack quorum",
     );
   const host = config.get("listenHost");
-  const tls = readServerTls(config, servingOn([{ key: "listenHost", host }], undefined, false));
+  const dials = (config.get("clusterTls") ?? "none") !== "none";
+  const tls = readServerTls(config, servingOn([{ key: "listenHost", host }], undefined, dials));
+  // Earlier releases used the certificate for writers alone.
+  const access = readClusterAccess(config, tls, "none");
   const zkTimeoutMs = config.get("zkSessionTimeoutSeconds") * 1_000;
   const logLevel = config.get("logLevel");
   const idleSeconds = config.get("idleStreamTimeoutSeconds");
@@ -117,5 +125,5 @@ export function loadProxySettings(file: string, environment: Environment = proce
     idleTimeout: idleSeconds > 0 ? idleSeconds * second : undefined,
   };
   config.check();
-  return { streams, limits, host, tls, zkTimeoutMs, logLevel, warnings: config.warnings };
+  return { streams, limits, host, tls, access, zkTimeoutMs, logLevel, warnings: config.warnings };
 }

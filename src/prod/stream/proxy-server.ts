@@ -15,6 +15,7 @@ import { promisedTask } from "../base/promised.ts";
 import { widenWindows } from "../grpc/grpc-acceptor.ts";
 import { GrpcListener } from "../grpc/grpc-listener.ts";
 import { serverOptions } from "../grpc/grpc-options.ts";
+import { logAuthenticationFailures } from "../ledger/bookie-network.ts";
 import { logMetadataOutage } from "../metadata/log-outage.ts";
 import { logDependency } from "../service/dependency-log.ts";
 import { LogRateLimiter } from "../service/logging.ts";
@@ -76,7 +77,12 @@ export class ProxyServer {
     this.settings = settings;
     this.proxyOptions = proxyOptions;
     this.logger = logger;
-    this.cluster = new StreamCluster(proxyOptions.namespace, settings.zkTimeoutMs);
+    this.cluster = new StreamCluster(
+      proxyOptions.namespace,
+      settings.zkTimeoutMs,
+      settings.access,
+      logAuthenticationFailures(logger),
+    );
     this.cluster.suspected = (bookie) => {
       // Every stream reports a restarting bookie, so rate-limit the warning.
       if (this.rateLimiter.admit(`bookie ${bookie}`, sameFaultMs) === undefined) return;

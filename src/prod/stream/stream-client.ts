@@ -24,13 +24,14 @@ import {
   checkedSwitch,
   checkedText,
   checkedTimeoutMs,
-  checkedTls,
   checkKeys,
   EntryCopies,
 } from "../client/client-input.ts";
 import type { CallOptions } from "../client/client-options.ts";
 import { withPromptClose } from "../client/tail-iterator.ts";
-import { contextFor } from "../client/tls-options.ts";
+import { readAccess } from "../tls/cluster-access.ts";
+import { clusterOptionNames } from "../tls/cluster-options.ts";
+import { contextOf } from "../tls/tls-files.ts";
 import { GrpcProxies } from "./grpc-proxies.ts";
 import { StreamCluster } from "./stream-cluster.ts";
 import { argument, checkedPosition, checkedStart, checkedTxid, checkName } from "./stream-input.ts";
@@ -78,12 +79,18 @@ export class StreamClient {
 
   /** @throws LogError bad-configuration. */
   constructor(options: StreamClientOptions) {
-    checkKeys(checkedObject("options", options), ["namespace", "timeoutMs", "zkTimeoutMs", "tls"]);
+    checkKeys(checkedObject("options", options), [
+      "namespace",
+      "timeoutMs",
+      "zkTimeoutMs",
+      ...clusterOptionNames,
+    ]);
     const namespace = checkedText("namespace", options.namespace);
     this.timeoutMs = options.timeoutMs === undefined ? undefined : checkedTimeoutMs(options.timeoutMs);
-    this.cluster = new StreamCluster(namespace, checkedTimeoutMs(options.zkTimeoutMs ?? 10_000));
+    const access = readAccess(options, "none");
+    this.cluster = new StreamCluster(namespace, checkedTimeoutMs(options.zkTimeoutMs ?? 10_000), access);
     const { clock, turns } = this.cluster;
-    this.proxies = new ProxyClient(clock, new GrpcProxies(turns, contextFor(checkedTls(options.tls))));
+    this.proxies = new ProxyClient(clock, new GrpcProxies(turns, access.tls && contextOf(access.tls)));
     this.calls = new Calls(
       clock,
       turns,

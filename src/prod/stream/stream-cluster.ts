@@ -6,12 +6,14 @@ import type { StreamPorts } from "../../core/stream/stream-ports.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import { promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
+import { bookieNetwork } from "../ledger/bookie-network.ts";
 import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { useNativeCrc32 } from "../ports/native-crc32.ts";
 import { HostRandom } from "../ports/random.ts";
-import { WireTcp } from "../wire/wire-tcp.ts";
+import type { ClusterAccess } from "../tls/cluster-access.ts";
+import { commandAccess } from "../tls/command-access.ts";
 
 const connectMsMax = 10_000;
 
@@ -29,14 +31,27 @@ export class StreamCluster {
   bookies: { readonly ledgerMetadata: ZookeeperMetadata; readonly root: string } | undefined;
   private readonly uri: string;
   private readonly zkTimeoutMs: number;
+  private readonly access: ClusterAccess;
+  private readonly distrusted: ((why: string) => void) | undefined;
   private ledgerMetadata: ZookeeperMetadata | undefined;
   private ledgers: Ledgers | undefined;
 
-  /** @param uri the namespace's URI. @throws LogError bad-configuration. */
-  constructor(uri: string, zkTimeoutMs: number) {
+  /**
+   * @param uri the namespace's URI.
+   * @param distrusted receives why a connection failed authentication.
+   * @throws LogError bad-configuration.
+   */
+  constructor(
+    uri: string,
+    zkTimeoutMs: number,
+    access: ClusterAccess = commandAccess(),
+    distrusted?: (why: string) => void,
+  ) {
     const { servers, path } = parseNamespaceUri(uri);
     useNativeCrc32();
     this.uri = uri;
+    this.access = access;
+    this.distrusted = distrusted;
     this.servers = servers;
     this.namespace = path;
     this.zkTimeoutMs = zkTimeoutMs;
@@ -44,7 +59,12 @@ export class StreamCluster {
   }
 
   private session(servers: string): ZookeeperMetadata {
-    return new ZookeeperMetadata({ servers, sessionTimeoutMs: this.zkTimeoutMs }, this.clock, this.turns);
+    const { access, distrusted } = this;
+    return new ZookeeperMetadata(
+      { servers, sessionTimeoutMs: this.zkTimeoutMs, access, distrusted },
+      this.clock,
+      this.turns,
+    );
   }
 
   /** Waits for the metadata servers. @throws LogError unavailable. */
@@ -69,7 +89,7 @@ export class StreamCluster {
     const { clock, turns } = this;
     const metadata = this.ledgerMetadata ?? this.metadata;
     this.bookies = { ledgerMetadata: metadata, root };
-    const network = new WireTcp({ turns });
+    const network = bookieNetwork(turns, this.access, this.distrusted);
     const suspected = (bookie: string): void => this.suspected(bookie);
     this.ledgers = new Ledgers({ clock, random: new HostRandom(), network, metadata, suspected }, { root });
     return { clock, ledgers: this.ledgers, store: new StreamStore(this.metadata, this.namespace) };

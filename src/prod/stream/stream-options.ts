@@ -1,16 +1,15 @@
 // Public types. They must not depend on the types of Node.js.
 import type { Dlsn } from "../../core/stream/dlsn.ts";
-import type { CallOptions, TlsOptions } from "../client/client-options.ts";
+import type { CallOptions } from "../client/client-options.ts";
+import type { ClusterOptions } from "../tls/cluster-options.ts";
 
-export interface StreamClientOptions {
+export interface StreamClientOptions extends ClusterOptions {
   /** `distributedlog://HOST:PORT/PATH`. */
   readonly namespace: string;
   /** The default timeout of calls. Without it, a call fails only when its servers are found unavailable. */
   readonly timeoutMs?: number;
   /** The metadata session timeout, after which the client starts a new session. Default: 10,000. */
   readonly zkTimeoutMs?: number;
-  /** For write proxies that use TLS: paths of PEM files, or their bytes. */
-  readonly tls?: TlsOptions;
 }
 
 /** A record's position: a DLSN, or its text from `formatDlsn`. */

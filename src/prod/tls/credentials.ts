@@ -229,11 +229,11 @@ function filesOf(directory: string, name: string): Files {
 
 /** Writes the key first, so that an interrupted write is detected and redone. */
 function write(files: Files, certificate: string, key: KeyObject): void {
-  replace(files.key, key.export({ type: "pkcs8", format: "pem" }).toString(), 0o600);
-  replace(files.certificate, certificate, 0o644);
+  replaceFile(files.key, key.export({ type: "pkcs8", format: "pem" }).toString(), 0o600);
+  replaceFile(files.certificate, certificate, 0o644);
 }
 
-function replace(file: string, text: string, mode: number): void {
+export function replaceFile(file: string, text: string, mode: number): void {
   const next = `${file}.new`;
   fs.rmSync(next, { force: true });
   try {

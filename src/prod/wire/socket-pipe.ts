@@ -17,7 +17,7 @@ const copiedBytesMax = 4_096;
 export class SocketPipe implements BytePipe {
   /** Total bytes received. */
   received = 0;
-  private readonly socket: net.Socket;
+  private socket: net.Socket;
   private readonly turns: Turns;
   /** The writes of this turn, which are flushed together. */
   private pieces: Uint8Array[] = [];
@@ -29,9 +29,9 @@ export class SocketPipe implements BytePipe {
     this.turns = turns;
   }
 
-  /** Forwards the socket's events. */
-  attach(events: PipeEvents): void {
-    const { socket } = this;
+  /** Forwards the socket's events. @param socket replaces the first one, which it encrypts. */
+  attach(events: PipeEvents, socket: net.Socket = this.socket): void {
+    this.socket = socket;
     let loss: NodeJS.ErrnoException | undefined;
     socket.setKeepAlive(true, keepAliveMs);
     socket.on("data", (chunk: Uint8Array) => {

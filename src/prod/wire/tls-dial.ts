@@ -1,7 +1,9 @@
+import * as net from "node:net";
 import * as tls from "node:tls";
 import type { Address, Connection, ConnectionEvents } from "../../core/io/network.ts";
 import { splitAddress } from "../base/address.ts";
 import { refusalFrame } from "../tls/access-control.ts";
+import type { TlsMaterial } from "../tls/tls-files.ts";
 import { describe, identityOf } from "../tls/tls-identity.ts";
 import type { Refused } from "./greeting.ts";
 
@@ -34,6 +36,17 @@ export function tlsOptions({ context, nodeAt, found }: TlsDial, address: Address
       return fault;
     },
   };
+}
+
+/** For connections to third-party servers, which may run on a JVM without TLS 1.3. */
+export function wireContextOf({ ca, cert, key }: TlsMaterial): tls.SecureContext {
+  return tls.createSecureContext({ ca, cert, key, minVersion: "TLSv1.2" });
+}
+
+/** The TLS options for such a server. Its certificate must be for that host. */
+export function hostTlsOptions(secureContext: tls.SecureContext, host: string): tls.ConnectionOptions {
+  // SNI does not allow IP addresses (RFC 6066).
+  return { secureContext, host, rejectUnauthorized: true, ...(net.isIP(host) === 0 && { servername: host }) };
 }
 
 const untrusted = /self[- ]signed certificate|unable to (get|verify)|unknown ca/i;

@@ -1,5 +1,5 @@
 import * as net from "node:net";
-import * as tls from "node:tls";
+import type { SecureContext } from "node:tls";
 import type { Done } from "../../core/base/task.ts";
 import type { Address, Listener } from "../../core/io/network.ts";
 import type {
@@ -7,31 +7,35 @@ import type {
   OutboundEvents,
   OutboundWire,
   Permission,
-  RemoteEnd,
+  TlsUpgrade,
   WireConnection,
   WireListenOptions,
   WireNetwork,
   WireProtocol,
 } from "../../core/io/wire.ts";
-import { WireStream } from "../../core/wire/wire-stream.ts";
-import { isLoopback, joinAddress, splitAddress } from "../base/address.ts";
+import { joinAddress, splitAddress } from "../base/address.ts";
 import type { Turns } from "../base/turn.ts";
 import { clientRefusal } from "../tls/access-control.ts";
 import { addressOf, TlsAcceptor } from "../tls/tls-acceptor.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
 import type { Contained } from "./contained-log.ts";
-import { bufferLimits } from "./frame-stream.ts";
 import { listenError } from "./listen-error.ts";
-import { SocketPipe } from "./socket-pipe.ts";
+import { UpgradeAcceptor } from "./start-tls.ts";
+import { wireContextOf } from "./tls-dial.ts";
 import { WireAcceptor } from "./wire-acceptor.ts";
+import { dialWire } from "./wire-dial.ts";
 
-/** An outbound connection fails with `timeout` if it is not established within this time. */
-const connectMsMax = 5_000;
+const permissions: readonly Permission[] = ["read", "append", "admin", "node"];
+const notPlaintext = "this server requires TLS, but the connection is plaintext";
+
+type Handshakes = Pick<TlsAcceptor, "accept" | "close">;
 
 export interface WireTls {
   readonly material: TlsMaterial;
   /** Whether clients must present a certificate signed by a CA in `ca`. */
   readonly clientAuth: boolean;
+  /** Also serve clients that do not ask for TLS. Only for a protocol with an `upgrade`. */
+  readonly acceptsPlaintext?: boolean;
 }
 
 export interface WireTcpOptions {
@@ -42,11 +46,14 @@ export interface WireTcpOptions {
   readonly contained?: Contained | undefined;
   /** Whether the process is out of file descriptors. New connections are then rejected immediately. */
   readonly isStarved?: () => boolean;
+  /** A server that was dialled has no TLS or failed verification, or a client's switch to TLS failed. */
+  readonly distrusted?: ((why: string) => void) | undefined;
 }
 
 /** Third-party protocols over TCP, or over TLS if configured. */
 export class WireTcp implements WireNetwork {
   private readonly options: WireTcpOptions;
+  private context: SecureContext | undefined;
 
   constructor(options: WireTcpOptions) {
     this.options = options;
@@ -60,7 +67,14 @@ export class WireTcp implements WireNetwork {
     const { turns, tls: secured } = this.options;
     const { address } = options;
     const acceptor = new WireAcceptor(options, accept, turns, this.options.contained);
-    const handshakes = secured && tlsAcceptorOf(acceptor, secured, options);
+    const { upgrade } = options.protocol;
+    const failedUpgrade = (why: string, from: string): void =>
+      this.options.distrusted?.(`client ${from} failed to start TLS: ${why}`);
+    const handshakes =
+      secured &&
+      (upgrade === undefined
+        ? tlsAcceptorOf(acceptor, secured, options)
+        : upgradeAcceptorOf(acceptor, secured, upgrade, failedUpgrade));
     const server = net.createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
       if (this.options.isStarved?.() === true) socket.destroy();
       else if (handshakes === undefined) acceptor.adopt(socket);
@@ -91,26 +105,9 @@ export class WireTcp implements WireNetwork {
   }
 
   connect(address: Address, protocol: WireProtocol, events: OutboundEvents): OutboundWire {
-    const { turns, tls: secured } = this.options;
-    const { host, port } = splitAddress(address);
-    const to = { host, port, noDelay: true, allowHalfOpen: true };
-    const socket =
-      secured === undefined ? net.connect(to) : tls.connect({ ...to, ...dialTls(secured, host) });
-    const remote: RemoteEnd = { host, port, isLoopback: isLoopback(host) };
-    const pipe = new SocketPipe(socket, turns);
-    const stream = new WireStream(pipe, false, { protocol, remote, limits: bufferLimits.client });
-    stream.dial(events);
-    pipe.attach(stream);
-    const timer = setTimeout(() => {
-      stream.lost("timeout");
-      socket.destroy();
-    }, connectMsMax);
-    socket.once("close", () => clearTimeout(timer));
-    socket.once(secured === undefined ? "connect" : "secureConnect", () => {
-      clearTimeout(timer);
-      stream.opened();
-    });
-    return stream;
+    const { turns, tls: secured, distrusted } = this.options;
+    this.context ??= secured && wireContextOf(secured.material);
+    return dialWire(address, protocol, events, { turns, context: this.context, distrusted });
   }
 }
 
@@ -148,8 +145,34 @@ function tlsAcceptorOf(
   return handshakes;
 }
 
-function dialTls({ material: { ca, cert, key } }: WireTls, host: string): tls.ConnectionOptions {
-  // SNI does not allow IP addresses (RFC 6066).
-  const name = net.isIP(host) === 0 ? { servername: host } : {};
-  return { ca, cert, key, minVersion: "TLSv1.2", ...name };
+/**
+ * For a protocol that switches to TLS by a request. It has a response for an unauthenticated client too, so such a
+ * client is passed on without any permission.
+ */
+function upgradeAcceptorOf(
+  acceptor: WireAcceptor,
+  { material, clientAuth, acceptsPlaintext }: WireTls,
+  upgrade: TlsUpgrade,
+  failed: (why: string, from: string) => void,
+): Handshakes {
+  const secured = (socket: net.Socket): void => {
+    const { identity, subject, fault } = handshakes.of(addressOf(socket));
+    const refusals = new Map(
+      permissions.map((needs) => [needs, fault ?? clientRefusal(identity, clientAuth, needs)]),
+    );
+    acceptor.adopt(socket, (needs) => refusals.get(needs), subject);
+  };
+  const handshakes = new TlsAcceptor(material, { secured, failed }, { minVersion: "TLSv1.2", http2: false });
+  const upgrades = new UpgradeAcceptor(upgrade, {
+    upgraded: (socket) => handshakes.accept(socket),
+    plaintext: (socket) => acceptor.adopt(socket, () => (acceptsPlaintext ? undefined : notPlaintext)),
+    failed,
+  });
+  return {
+    accept: (socket) => upgrades.accept(socket),
+    close: () => {
+      upgrades.close();
+      handshakes.close();
+    },
+  };
 }

@@ -32,6 +32,11 @@ interface Expected {
 }
 
 const tls = { "tlsCert=a": "tlsKey", "tlsKey=a": "tlsCert", "tlsCa=a": "tlsCert" };
+const cluster = {
+  "clusterTls=all": "no certificate",
+  "zkLoginFile=/srv/none": "cannot read",
+  "zkEnableSecurity=true": "zkLoginFile",
+};
 const logging = { "logLevel=WARNING": { logLevel: "warn" } };
 const http = { "httpPort=9100": { httpPort: 9_100 }, "httpHost=127.0.0.2": { httpHost: "127.0.0.2" } };
 /** These only take effect with other keys, and are tested with those. */
@@ -41,6 +46,8 @@ const dependent = [
   "secureClientPortAddress",
   "sasl.serverconfig",
   "enforce.auth.schemes",
+  "tlsKeyStoreType",
+  "tlsTrustStoreType",
 ];
 
 const servers: { readonly [server in Server]: Expected } = {
@@ -99,6 +106,14 @@ const servers: { readonly [server in Server]: Expected } = {
       ...logging,
       "metadataServiceUri=zk+hierarchical://a:1;b/x/y": { zkServers: "a:1,b:2181", ledgersRoot: "/x/y" },
       "zkServers=a, b:1,": { zkServers: "a:2181,b:1" },
+      ...tls,
+      ...cluster,
+      "tlsRequired=true": "no certificate",
+      "tlsClientAuthentication=true": "no certificate",
+      "tlsProviderFactoryClass=org.apache.bookkeeper.tls.TLSContextFactory": "Only PEM",
+      "tlsKeyStore=/a": "set tlsProviderFactoryClass",
+      "tlsTrustStore=/a": "set tlsProviderFactoryClass",
+      "tlsCertificatePath=/a": "set tlsProviderFactoryClass",
       "zkTimeout=500": { zkTimeoutMs: 500 },
       "zkLedgersRootPath=/x": { ledgersRoot: "/x" },
       "bookiePort=4000": { port: 4_000 },
@@ -120,7 +135,7 @@ const servers: { readonly [server in Server]: Expected } = {
       "autoRecoveryDaemonEnabled=false": { repairs: false },
       "lostBookieRecoveryDelay=5": { lostAfterSeconds: 5 },
     },
-    unsafe: `bookieAuthProviderFactoryClass=a tlsProviderFactoryClass=a tlsClientAuthentication=true tlsCert=/a
+    unsafe: `bookieAuthProviderFactoryClass=a tlsProviderFactoryClass=a tlsClientAuthentication=true clientKeyStore=/a
       authorizedRoles=a zkEnableSecurity=true listeningInterface=eth0 ensemblePlacementPolicy=a.RegionAware
       enforceMinNumRacksPerWriteQuorum=true networkTopologyScriptFileName=/a diskUsageThreshold=0.5 include=/a
       nettyMaxFrameSizeBytes=1000 permittedStartupUsers=a ledgerDirectories=/a,/b metadataServiceUri=etcd://a/b`,
@@ -134,6 +149,7 @@ const servers: { readonly [server in Server]: Expected } = {
     table: distributedlogKeys,
     effects: {
       ...logging,
+      ...cluster,
       "ensemble-size=5": { "streams.ensembleSize": 5 },
       "write-quorum-size=2": { "streams.writeQuorumSize": 2 },
       "ack-quorum-size=3": { "streams.ackQuorumSize": 3 },

@@ -11,6 +11,7 @@ import { readBatch } from "./batch-read.ts";
 import type { Bookie } from "./bookie.ts";
 import { refusal } from "./bookie.ts";
 import type { BookieLimits } from "./limits.ts";
+import { permissionOf } from "./permissions.ts";
 import type { ScheduleRead } from "./read-queue.ts";
 import { ReadQueue } from "./read-queue.ts";
 
@@ -62,7 +63,12 @@ export class BookieConnection implements AcceptedEvents {
       return this.end();
     }
     const status = this.refusalOf(v2Request, frame.length);
-    if (status !== undefined) return this.send(refusalFrame(v2Request, status));
+    if (status !== undefined) {
+      this.send(refusalFrame(v2Request, status));
+      // A client that may not even read must not keep a connection.
+      if (this.connection.refusal("read") !== undefined) this.end();
+      return;
+    }
     this.outstanding += 1;
     let isAnswered = false;
     const answer = (response: Uint8Array): void => {
@@ -113,6 +119,11 @@ export class BookieConnection implements AcceptedEvents {
 
   private refusalOf(v2Request: V2Request, frameBytes: number): Status | undefined {
     const request = v2Request.type === "batch" ? v2Request.batch.first : v2Request.request;
+    const denied = this.connection.refusal(permissionOf(request));
+    if (denied !== undefined) {
+      this.noteRefusal(request.type, "EUA", denied);
+      return "EUA";
+    }
     if (this.outstanding >= this.limits.connectionRequestsMax) {
       this.noteRefusal(request.type, "ETOOMANYREQUESTS", `${this.outstanding} requests are in flight`);
       return "ETOOMANYREQUESTS";

@@ -208,7 +208,10 @@ export class EnsembleWriter {
         return this.end(new LedgerFault("ledger-fenced", `ledger ${this.options.ledgerId} was fenced`));
       case "EUA":
         return this.end(
-          new LedgerFault("wrong-password", `wrong password for ledger ${this.options.ledgerId}`),
+          new LedgerFault(
+            "wrong-password",
+            `wrong password for ledger ${this.options.ledgerId}, or the bookie requires a certificate with the role append`,
+          ),
         );
       case "ETOOMANYREQUESTS":
         if (clock.monotonic() - entry.since >= limits.addTimeout) break;

@@ -110,7 +110,13 @@ class Recovery {
         left -= 1;
         if (response?.status === "EUA") {
           left = 0;
-          return done(new LedgerFault("wrong-password", `wrong password for ledger ${ledgerId}`), undefined);
+          return done(
+            new LedgerFault(
+              "wrong-password",
+              `wrong password for ledger ${ledgerId}, or the bookie requires a certificate with the role append`,
+            ),
+            undefined,
+          );
         }
         fenced[index] = confirmsFence(response);
         confirmed = Math.max(confirmed, this.confirmedIn(response));

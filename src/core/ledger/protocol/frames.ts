@@ -38,7 +38,29 @@ export const bookieProtocol: WireProtocol = {
   firstFrameBytesMax: entryBytesMax + 2 * kibibyte,
   // A read response carries the entry too, with slightly more overhead than the add request.
   answerBytesMax: entryBytesMax + 3 * kibibyte,
+  // START_TLS is a request of protocol version 3, even from a client that goes on with version 2.
+  upgrade: {
+    request: () => encodeOutgoingRequest({ type: "start-tls" }, 0n),
+    accept(frame) {
+      const request = unlessMalformed(decodeRequest, frame);
+      if (request?.type !== "start-tls") return undefined;
+      return encodeResponse({ type: "start-tls", txnId: request.txnId, status: "EOK" });
+    },
+    isAccepted(frame) {
+      const response = unlessMalformed(decodeResponse, frame);
+      return response?.type === "start-tls" && response.status === "EOK";
+    },
+  },
 };
+
+function unlessMalformed<T>(decode: (frame: Uint8Array) => T, frame: Uint8Array): T | undefined {
+  try {
+    return decode(frame);
+  } catch (error) {
+    if (error instanceof LogError) return undefined;
+    throw error;
+  }
+}
 
 /** The protocol version in the headers of requests and responses. */
 export const protocolVersion = 3;

@@ -4,9 +4,8 @@ import { restrict, words } from "../key-table.ts";
 export const noRacks: string =
   "Copies are placed on different hosts, without regard to racks, zones or disk sizes. Remove this " +
   "line, and put each bookie host in its own failure domain.";
-const noTls =
-  "Connections to bookies have no TLS or authentication. Keep bookies on 127.0.0.1, or on a private " +
-  "network with allowInsecure=true, and remove this line.";
+export const ownCertificate: string =
+  "A server uses one certificate, also as a client. Set tlsCert, tlsKey and tlsCa to PEM files, and clusterTls=all.";
 const zookeeperOnly =
   "Ledger metadata is kept in ZooKeeper's protocol only. Remove this line, and set metadataServiceUri.";
 
@@ -30,17 +29,12 @@ export const clientRestrictions: readonly Restriction[] = [
   restrict("networkTopologyScriptFileName reppRegionsToWrite reppMinimumRegionsForDurability", [], noRacks),
   restrict("reppDnsResolverClass", ["org.apache.bookkeeper.net.ScriptBasedMapping"], noRacks),
   restrict(
-    `tlsProviderFactoryClass bookieAuthProviderFactoryClass clientAuthProviderFactoryClass authorizedRoles
-      tlsKeyStore tlsTrustStore tlsCertificatePath clientKeyStore clientTrustStore`,
+    "bookieAuthProviderFactoryClass clientAuthProviderFactoryClass authorizedRoles",
     ["null"],
-    noTls,
+    "Bookies have no SASL, Kerberos or plug-ins. Use TLS (tlsCert, tlsKey, tlsCa): a client's role is the OU of " +
+      "its certificate.",
   ),
-  restrict("tlsClientAuthentication tlsHostnameVerificationEnabled", ["false"], noTls),
-  restrict(
-    "zkEnableSecurity",
-    ["false"],
-    "Metadata is written without ACLs. Limit access to the metadata servers on the network.",
-  ),
+  restrict("clientKeyStore clientTrustStore", ["null"], ownCertificate),
   restrict(
     "nettyMaxFrameSizeBytes",
     ["5253120", "5242880"],
@@ -53,11 +47,10 @@ export const bookkeeperKeys: KeyTable = {
   product: "BookKeeper 4.17",
   restricted: [
     ...clientRestrictions,
-    restrict("tlsCert tlsKey tlsCa tlsClientAuth", [], noTls),
     restrict(
       "httpServerTlsEnable",
       ["false"],
-      "Metrics are served without TLS. Set codahaleStatsHttpPort=0 to serve none.",
+      "Beyond loopback, metrics are served with the certificate in tlsCert. Remove this line.",
     ),
     restrict("listeningInterface", [], "Set listenHost to the address of that interface instead."),
     restrict(
@@ -170,8 +163,9 @@ export const bookkeeperKeys: KeyTable = {
     stickyReadSEnabled storage.* storageserver.* storeSystemTimeAsLedgerCreationTime
     storeSystemTimeAsLedgerUnderreplicatedMarkTime taskExecutionWarnTimeMicros throttle
     timeoutMonitorIntervalSec timeoutTaskIntervalMillis timeoutTimerNumTicks timeoutTimerTickDurationMs
-    tlsCertFilesRefreshDurationSeconds tlsEnabledCipherSuites tlsEnabledProtocols tlsKeyStorePasswordPath
-    tlsKeyStoreType tlsProvider tlsTrustStorePasswordPath tlsTrustStoreType
+    tlsCertFilesRefreshDurationSeconds tlsEnabledCipherSuites tlsEnabledProtocols tlsHostnameVerificationEnabled
+    tlsKeyStorePasswordPath
+    tlsProvider tlsTrustStorePasswordPath
     underreplicatedLedgerRecoveryGracePeriod useHostNameAsBookieID
     useHostnameResolveLocalNodePlacementPolicy useShortHostName useTargetEntryLogSizeForGc
     useTransactionalCompaction useV2WireProtocol verifyMetadataOnGC waitTimeoutOnBackpressureMs

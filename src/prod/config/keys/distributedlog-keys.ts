@@ -1,6 +1,6 @@
 import type { KeyTable } from "../key-table.ts";
 import { restrict, words } from "../key-table.ts";
-import { clientRestrictions, noRacks } from "./bookkeeper-keys.ts";
+import { clientRestrictions, noRacks, ownCertificate } from "./bookkeeper-keys.ts";
 
 export const noRateLimits: string =
   "Write rates are not limited. Limit them in the clients, and admit only known clients with tlsCa.";
@@ -11,10 +11,13 @@ export const distributedlogKeys: KeyTable = {
   restricted: [
     ...clientRestrictions.map((one) => ({ ...one, keys: one.keys.map((key) => `bkc.${key}`) })),
     restrict(
-      "zkAclId",
-      [],
-      "Metadata is written without ACLs. Limit access to the metadata servers on the network.",
+      "bkc.tlsProviderFactoryClass bkc.tlsKeyStore bkc.tlsTrustStore bkc.tlsCertificatePath",
+      ["null"],
+      ownCertificate,
     ),
+    restrict("bkc.tlsClientAuthentication bkc.tlsHostnameVerificationEnabled", ["false"], ownCertificate),
+    restrict("zkAclId", [], "To protect the metadata by ACLs, set zkEnableSecurity=true and zkLoginFile."),
+    restrict("bkc.zkEnableSecurity", ["false"], "Set zkEnableSecurity=true and zkLoginFile instead."),
     restrict(
       "digestPw bkc.passwd",
       [],

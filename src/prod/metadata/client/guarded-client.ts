@@ -1,11 +1,24 @@
+import { randomInt } from "node:crypto";
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
-import type { Client, Transaction } from "node-zookeeper-client";
+import type { ACL, Client, Transaction } from "node-zookeeper-client";
 import zookeeper from "node-zookeeper-client";
 // @ts-expect-error: this part of the library has no types.
 import connectionManager from "node-zookeeper-client/lib/ConnectionManager.js";
 // @ts-expect-error: nor has this one.
 import exception from "node-zookeeper-client/lib/Exception.js";
+import { ByteWriter } from "../../../core/base/bytes.ts";
+import { openAcl } from "../../../core/metadata/acl.ts";
+import { operations } from "../../../core/metadata/codes.ts";
+import { ustring } from "../../../core/metadata/jute.ts";
+import type { Acl } from "../../../core/metadata/records.ts";
+import { requestHeader } from "../../../core/metadata/records.ts";
+import type { ClusterAccess } from "../../tls/cluster-access.ts";
+import { plainAccess } from "../../tls/cluster-access.ts";
+import { framed } from "../../wire/start-tls.ts";
+import { protectedAcl } from "./protect-tree.ts";
+import type { Refusal, Server } from "./server-dialler.ts";
+import { ServerDialler, serversOf } from "./server-dialler.ts";
 import type { Packet } from "./set-watches.ts";
 import { WatchRestorer } from "./set-watches.ts";
 
@@ -20,7 +33,13 @@ interface ConnectionManager {
   chrootPath?: string;
   packetQueue: EventEmitter & { queue: Packet[] };
   watcherManager: WatcherManager;
+  servers: Server[];
+  connectTimeoutHandler: NodeJS.Timeout | null;
   connect(): void;
+  setState(state: number): void;
+  findNextServer(found: (server: Server) => void): void;
+  queue(request: object, callback: (error: Error | null) => void): void;
+  onSocketDrain(): void;
   onSocketConnected(): void;
   onSocketData(buffer: Buffer): void;
   onSocketClosed(hasError: boolean): void;
@@ -65,6 +84,11 @@ const spinDelayMs = 500;
 
 export interface GuardedClient {
   readonly client: Client;
+  /** The ACL for new znodes. */
+  readonly acl: ACL[];
+  refusal(): Refusal | undefined;
+  /** ZooKeeper's `sync`, which the library lacks. */
+  sync(done: (error: Error | null) => void): void;
   /**
    * Drops the connection, as a server failure would. The client connects to the next server and keeps its
    * session.
@@ -72,6 +96,14 @@ export interface GuardedClient {
   reconnect(): void;
   /** Drops the connection permanently. An open session expires by timeout. */
   abandon(): void;
+}
+
+export interface GuardOptions {
+  readonly access?: ClusterAccess | undefined;
+  /** A server accepted a connection, and closed it without completing the handshake. */
+  readonly refused?: () => void;
+  /** A server rejected this client's credentials, or failed verification. */
+  readonly distrusted?: ((why: string) => void) | undefined;
 }
 
 /**
@@ -83,13 +115,13 @@ export interface GuardedClient {
  * - its xid overflowed after 2^31 requests;
  * - an unknown error code crashed the process;
  * - it printed a leak warning for the eleventh watch on one path;
- * - it re-registered all watches in one request, which servers reject above 1 MiB.
- * @param refused is called when a server accepts a connection and closes it without completing the handshake.
+ * - it re-registered all watches in one request, which servers reject above 1 MiB;
+ * - it has no TLS, no SASL, and no IPv6 addresses.
  */
 export function guardedClient(
   servers: string,
   sessionTimeoutMs: number,
-  refused: () => void = () => undefined,
+  { access = plainAccess, refused = () => undefined, distrusted = () => undefined }: GuardOptions = {},
 ): GuardedClient {
   const library = zookeeper as unknown as Library;
   const { STATES } = connectionManager as { STATES: States };
@@ -109,21 +141,79 @@ export function guardedClient(
   splitWatches(connection);
   allowManyWatchers(connection.watcherManager);
   reportRefusals(connection, STATES, refused);
+  // The library shuffles the servers. Starting at a random one spreads clients as well.
+  const all = serversOf(servers);
+  connection.servers = [...all.splice(randomInt(all.length)), ...all];
+  const dialler = new ServerDialler(access, connection.servers.length, distrusted);
+  const stopDialling = dialWith(dialler, connection, STATES);
   return {
     client,
+    acl: libraryAcl(
+      access.zkEnableSecurity && access.login !== undefined ? protectedAcl(access.login.user) : openAcl,
+    ),
+    refusal: () => dialler.refusal,
+    sync: (done) => connection.queue(syncRequest(), done),
     reconnect: () => connection.socket?.destroy(),
     abandon: () => {
-      connection.connect = () => undefined;
-      // An attempt may be scheduled already, and would resume the session.
-      connection.onSocketConnected = () => connection.socket?.destroy();
+      stopDialling();
       connection.socket?.destroy();
     },
   };
 }
 
+/** Replaces the library's `connect`, which knows only plain TCP. @returns a function that ends all further attempts. */
+function dialWith(dialler: ServerDialler, connection: ConnectionManager, states: States): () => void {
+  let isStopped = false;
+  let pause: NodeJS.Timeout | undefined;
+  const dial = (server: Server): void => {
+    if (isStopped) return;
+    const socket = dialler.dial(server, {
+      connected: () => connection.onSocketConnected(),
+      data: (chunk) => connection.onSocketData(chunk),
+    });
+    const timer = setTimeout(() => socket.destroy(), connection.connectTimeout);
+    connection.socket = socket;
+    connection.connectTimeoutHandler = timer;
+    socket.on("drain", () => connection.onSocketDrain());
+    socket.on("close", (hasError) => {
+      clearTimeout(timer);
+      connection.onSocketClosed(hasError);
+    });
+  };
+  connection.connect = () => {
+    if (isStopped) return;
+    connection.setState(states.CONNECTING);
+    connection.findNextServer((server) => {
+      if (isStopped || !dialler.hasRefused(server)) return dial(server);
+      // A server that requires a login opens the session first, after which the library would retry without a pause.
+      pause = setTimeout(dial, spinDelayMs + randomInt(spinDelayMs), server);
+    });
+  };
+  return () => {
+    isStopped = true;
+    clearTimeout(pause);
+  };
+}
+
+/** The library disconnects on a response of a type that it does not know, so it is told that this is a delete. */
+function syncRequest(): object {
+  const header = { xid: 0, type: operations.delete };
+  const toBuffer = (): Buffer => {
+    const w = new ByteWriter();
+    requestHeader.put(w, { xid: header.xid, type: operations.sync });
+    ustring.put(w, "/");
+    return framed(w.finish());
+  };
+  return { header, payload: null, toBuffer };
+}
+
+export function libraryAcl(acl: readonly Acl[]): ACL[] {
+  return acl.map(({ perms, id }) => new zookeeper.ACL(perms, new zookeeper.Id(id.scheme ?? "", id.id ?? "")));
+}
+
 /** In another version the fields may differ, and the patches would silently do nothing. */
 function checkFields(connection: ConnectionManager): void {
-  const wanted = ["onSocketConnected", "onSocketClosed", "onPacketQueueReadable"] as const;
+  const wanted = ["findNextServer", "onSocketConnected", "onSocketClosed", "onPacketQueueReadable"] as const;
   const hasAllFields =
     wanted.every((name) => typeof connection[name] === "function") &&
     Array.isArray(connection.packetQueue?.queue) &&

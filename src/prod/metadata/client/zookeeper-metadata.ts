@@ -16,15 +16,22 @@ import type {
 import { MetadataFault, metadataBytesMax, metadataCallsMax } from "../../../core/io/metadata.ts";
 import { createFlags, errors } from "../../../core/metadata/codes.ts";
 import type { Turns } from "../../base/turn.ts";
+import type { ClusterAccess } from "../../tls/cluster-access.ts";
 import type { GuardedClient } from "./guarded-client.ts";
-import { guardedClient, setVersion } from "./guarded-client.ts";
-import { faultOf, multiFault, statOf } from "./zookeeper-responses.ts";
+import { guardedClient, libraryAcl, setVersion } from "./guarded-client.ts";
+import type { VersionedAcl } from "./protect-tree.ts";
+import type { Refusal } from "./server-dialler.ts";
+import { aclOf, faultOf, multiFault, statOf } from "./zookeeper-responses.ts";
 import { ZookeeperWatches } from "./zookeeper-watches.ts";
 
 export interface ZookeeperMetadataOptions {
   /** A comma-separated list of `host:port`. */
   readonly servers: string;
   readonly sessionTimeoutMs: number;
+  /** Without it, connections are plaintext and anonymous. */
+  readonly access?: ClusterAccess | undefined;
+  /** A server rejected this client's credentials, or failed verification. */
+  readonly distrusted?: ((why: string) => void) | undefined;
 }
 
 const flags: { readonly [kind in NodeKind]: number } = {
@@ -81,16 +88,25 @@ export class ZookeeperMetadata implements Metadata {
     return client.getSessionTimeout() * millisecond;
   }
 
+  /** Why no server has admitted this client, if that is known. */
+  get refusal(): Refusal | undefined {
+    return this.current.refusal();
+  }
+
   // ---- Session
 
   private begin(): GuardedClient {
     let hasSession = false;
-    const guarded = guardedClient(this.options.servers, this.options.sessionTimeoutMs, () => {
+    const refused = (): void => {
       this.turns.enter();
       // Servers that were restored from a backup reject a client that has seen a later zxid, and never report
       // its session as expired.
       if (hasSession && this.current === guarded && this.clock.monotonic() > this.leaseUntil())
         this.expired(guarded);
+    };
+    const guarded = guardedClient(this.options.servers, this.options.sessionTimeoutMs, {
+      ...this.options,
+      refused,
     });
     const { client } = guarded;
     const on = (event: string, handle: () => void): void => {
@@ -248,7 +264,7 @@ export class ZookeeperMetadata implements Metadata {
     if (this.tooLarge(path, data.length, done)) return;
     this.call<string>(
       path,
-      (client, settle) => client.create(path, bufferOf(data), flags[kind], settle),
+      (client, settle) => client.create(path, bufferOf(data), this.current.acl, flags[kind], settle),
       done,
     );
   }
@@ -329,7 +345,8 @@ export class ZookeeperMetadata implements Metadata {
     const write = (client: Client, settle: Settle<readonly MetadataResult[]>): void => {
       const transaction = client.transaction();
       for (const one of operations) {
-        if (one.type === "create") transaction.create(one.path, bufferOf(one.data), flags[one.kind]);
+        if (one.type === "create")
+          transaction.create(one.path, bufferOf(one.data), this.current.acl, flags[one.kind]);
         else if (one.type === "set") transaction.setData(one.path, bufferOf(one.data));
         else if (one.type === "remove") transaction.remove(one.path);
         else transaction.check(one.path);
@@ -350,9 +367,25 @@ export class ZookeeperMetadata implements Metadata {
     const write = (client: Client, settle: Settle<void>): void =>
       client.setData(barrierPath, Buffer.alloc(0), -1, (error) => {
         const code = (error as { code?: number } | null)?.code;
-        settle(code === errors.noNode ? null : error, undefined);
+        // A certificate with the role `read` may not even attempt a write.
+        if (code === errors.noAuth) this.current.sync((failure) => settle(failure, undefined));
+        else settle(code === errors.noNode ? null : error, undefined);
       });
     this.call<void>(path, write, done);
+  }
+
+  getAcl(path: string, done: Done<VersionedAcl>): void {
+    const read = (client: Client, settle: Settle<VersionedAcl>): void =>
+      client.getACL(path, (error, acl, stat) =>
+        settle(error, error ? (undefined as never) : { acl: aclOf(acl), version: stat.aversion }),
+      );
+    this.call(path, read, done);
+  }
+
+  setAcl(path: string, { acl, version }: VersionedAcl, done: Done<void>): void {
+    const write = (client: Client, settle: Settle<void>): void =>
+      client.setACL(path, libraryAcl(acl), version, (error) => settle(error, undefined));
+    this.call(path, write, done);
   }
 
   private tooLarge<T>(path: string, bytes: number, done: Done<T>): boolean {

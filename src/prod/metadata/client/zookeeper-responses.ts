@@ -1,7 +1,8 @@
-import type { Stat } from "node-zookeeper-client";
+import type { ACL, Stat } from "node-zookeeper-client";
 import type { MetadataFaultCode, MetadataOperation, ZnodeStat } from "../../../core/io/metadata.ts";
 import { MetadataFault } from "../../../core/io/metadata.ts";
 import { errors } from "../../../core/metadata/codes.ts";
+import type { Acl } from "../../../core/metadata/records.ts";
 
 /** The library's code for a lost connection. No server sends it. */
 const connectionLoss = -4;
@@ -17,6 +18,7 @@ const codes = new Map<number, MetadataFaultCode>([
   [errors.notEmpty, "not-empty"],
   [errors.sessionExpired, "session-expired"],
   [errors.authFailed, "not-authorised"],
+  [errors.authRequired, "not-authorised"],
 ]);
 
 export function faultOf(path: string, error: unknown): MetadataFault {
@@ -36,6 +38,12 @@ export function multiFault(
   if (refused === undefined) return error;
   const code = codes.get(results[at]?.err ?? 0) ?? "refused";
   return new MetadataFault(code, refused.path, at, error);
+}
+
+/** The library's type declarations misname the field `permission`. */
+export function aclOf(acl: readonly ACL[]): readonly Acl[] {
+  const entries = acl as unknown as readonly { permission: number; id: Acl["id"] }[];
+  return entries.map(({ permission, id }) => ({ perms: permission, id: { scheme: id.scheme, id: id.id } }));
 }
 
 export function statOf(stat: Stat): ZnodeStat {
