@@ -20,6 +20,7 @@ import { ledgerOutage } from "./ledger-outage.ts";
 import { ledgerPartition } from "./ledger-partition.ts";
 import { ledgerReadonly } from "./ledger-readonly.ts";
 import { ledgerRestore } from "./ledger-restore.ts";
+import { ledgerSalvage } from "./ledger-salvage.ts";
 import { limits } from "./limits.ts";
 import { lostDisks } from "./lost-disk.ts";
 import { members } from "./members.ts";
@@ -70,6 +71,7 @@ export const scenarios: readonly Scenario[] = [
   ledgerReadonly,
   ledgerDiskFull,
   ledgerCorruption,
+  ledgerSalvage,
   ledgerPartition,
   ledgerLostDisk,
   ledgerOutage,

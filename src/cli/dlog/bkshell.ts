@@ -12,6 +12,7 @@ import { healthCommands } from "./bk-health.ts";
 import { ledgerCommands } from "./bk-ledgers.ts";
 import { replicationCommands } from "./bk-replication.ts";
 import { restoreCommands } from "./bk-restore.ts";
+import { salvageCommand } from "./bk-salvage.ts";
 
 const commands: { readonly [name: string]: BkCommand } = {
   ...clusterCommands,
@@ -20,6 +21,7 @@ const commands: { readonly [name: string]: BkCommand } = {
   ...replicationCommands,
   ...evacuationCommands,
   ...restoreCommands,
+  salvage: salvageCommand,
 };
 
 /** These options precede the command. */

@@ -166,3 +166,29 @@ export const oneDirectory: Rule<string> = {
     return directory !== "" && !/[,\t]/.test(directory) ? directory : undefined;
   },
 };
+
+/** A list of directories, separated by commas. The value keeps that form, without blanks and empty items. */
+export const directoryList: Rule<string> = {
+  ...apachePath("directories, separated by commas"),
+  misread: (written) =>
+    written
+      .split(",")
+      .map((item) => whyApachePathMisread(item.trim()))
+      .find((why) => why !== undefined),
+  parse(text) {
+    const items = text.split(",").flatMap((item) => item.trim() || []);
+    return items.length > 0 && !items.some((item) => /[\t\n]/.test(item)) ? items.join(",") : undefined;
+  },
+};
+
+/** A number above 0 and below 1, in any form that Java reads as a float. */
+export function fraction(fallback: number): Rule<number> {
+  return {
+    fallback,
+    allowed: "a fraction between 0 and 1, such as 0.95",
+    parse(text) {
+      const value = Number(/^(\+?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)[fd]?$/i.exec(text)?.[1]);
+      return value > 0 && value < 1 ? value : undefined;
+    },
+  };
+}

@@ -1,4 +1,6 @@
 import * as os from "node:os";
+import type { UsageLimits } from "../../core/ledger/bookie/disk-space.ts";
+import { defaultUsageLimits } from "../../core/ledger/bookie/disk-space.ts";
 import { isBookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { joinAddress } from "../base/address.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
@@ -7,7 +9,17 @@ import type { Machine } from "../config/machine.ts";
 import { thisMachine } from "../config/machine.ts";
 import type { ConfigReader } from "../config/reader.ts";
 import type { Rules, ValuesOf } from "../config/rules.ts";
-import { hostName, oneDirectory, serverList, textThat, trueOrFalse, wholeNumber } from "../config/rules.ts";
+import {
+  advisory,
+  directoryList,
+  fraction,
+  hostName,
+  oneDirectory,
+  serverList,
+  textThat,
+  trueOrFalse,
+  wholeNumber,
+} from "../config/rules.ts";
 import { logRules } from "../config/service-keys.ts";
 import { bookieDirectories } from "./bookie-directories.ts";
 import type { BookieSecurity } from "./bookie-security.ts";
@@ -30,7 +42,10 @@ export interface BookieSettings extends MetadataLocation, BookieSecurity {
   readonly port: number;
   readonly advertised: string;
   readonly journalDirectory: string;
+  /** The ledger directory that holds the cookie and the checkpoint. */
   readonly ledgerDirectory: string;
+  readonly extraLedgerDirectories: readonly string[];
+  readonly usage: UsageLimits;
   /** 0 disables HTTP. */
   readonly httpPort: number;
   readonly collectIntervalMs: number;
@@ -76,8 +91,11 @@ const rules = {
   listenHost: hostName(),
   journalDirectory: oneDirectory,
   journalDirectories: oneDirectory,
-  ledgerDirectories: oneDirectory,
-  indexDirectories: oneDirectory,
+  ledgerDirectories: directoryList,
+  indexDirectories: directoryList,
+  diskUsageThreshold: fraction(defaultUsageLimits.full),
+  diskUsageLwmThreshold: advisory(fraction(defaultUsageLimits.lowWater)),
+  diskUsageWarnThreshold: advisory(fraction(defaultUsageLimits.warn)),
   codahaleStatsHttpPort: wholeNumber(0, 65_535, 0),
   gcWaitTime: wholeNumber(100, 2_000_000_000, 900_000),
   flushInterval: wholeNumber(10, 2_000_000_000, 10_000),
@@ -119,6 +137,7 @@ export function loadBookieSettings(
     ...metadataOf(config, cookie?.instanceId),
     ...directories,
     id: idOf(config, address, cookie?.bookieHost),
+    usage: usageOf(config),
     zkTimeoutMs: config.get("zkTimeout"),
     host,
     port,
@@ -162,4 +181,16 @@ function metadataOf(
   for (const key of ["zkServers", "zkLedgersRootPath"] as const)
     if (config.has(key)) config.warn(`${config.named(key)}, but metadataServiceUri overrides it`);
   return { ...location, formerMetadata: instanceId === undefined ? undefined : { ...older, instanceId } };
+}
+
+/** The other two thresholds cannot exceed `diskUsageThreshold`. Earlier releases accepted any value, so this only warns. */
+function usageOf(config: Config): UsageLimits {
+  const full = config.get("diskUsageThreshold");
+  const capped = (key: "diskUsageLwmThreshold" | "diskUsageWarnThreshold"): number => {
+    if (config.has(key) && config.get(key) > full)
+      config.warn(`${config.named(key)}, which is above diskUsageThreshold: using ${full}`);
+    return Math.min(full, config.get(key));
+  };
+  const lowWater = config.has("diskUsageLwmThreshold") ? capped("diskUsageLwmThreshold") : full;
+  return { warn: capped("diskUsageWarnThreshold"), full, lowWater };
 }

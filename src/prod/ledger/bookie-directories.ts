@@ -13,6 +13,7 @@ type Config = ReaderOf<
 export interface BookieDirectories {
   readonly journalDirectory: string;
   readonly ledgerDirectory: string;
+  readonly extraLedgerDirectories: readonly string[];
   /** Undefined before the bookie's first start, or if it is unreadable, which startup reports. */
   readonly cookie: Cookie | undefined;
 }
@@ -49,9 +50,10 @@ export function bookieDirectories(config: Config, id: string, machine: Machine):
   const former = path.join(machine.temporary, "data/bk");
   const usual = (name: string): string =>
     path.join(machine.home, "quorumlog", `bookie-${id.slice(id.lastIndexOf(":") + 1)}`, name);
-  const ledgerDirectory = config.has("ledgerDirectories")
-    ? config.get("ledgerDirectories")
-    : defaultLedgers(config, id, { former: path.join(former, "ledgers"), usual: usual("ledgers") });
+  const ledgerDirectories = config.has("ledgerDirectories")
+    ? listedLedgers(config)
+    : [defaultLedgers(config, id, { former: path.join(former, "ledgers"), usual: usual("ledgers") })];
+  const [ledgerDirectory = "", ...extraLedgerDirectories] = ledgerDirectories;
   const cookie = cookieIn(ledgerDirectory);
   const key = config.has("journalDirectories") ? "journalDirectories" : "journalDirectory";
   const wanted = config.has(key) ? config.get(key) : usual("journal");
@@ -66,12 +68,22 @@ export function bookieDirectories(config: Config, id: string, machine: Machine):
   if (!config.has(key) && journalDirectory === wanted)
     config.warn(`journalDirectory is not set: using ${journalDirectory}`);
   const index = config.get("indexDirectories");
-  if (index !== "" && !same(index, ledgerDirectory)) {
-    const fact = `The index is part of the entry logs in ${ledgerDirectory}.`;
+  if (index !== "" && !index.split(",").every((one) => ledgerDirectories.some((own) => same(one, own)))) {
+    const fact = `The index is part of the entry logs in ${ledgerDirectories.join(", ")}.`;
     if (index === templateIndex) config.warn(`indexDirectories has no effect. ${fact}`);
     else config.refuse("indexDirectories", `${fact} Remove this line.`);
   }
-  return { journalDirectory, ledgerDirectory, cookie };
+  return { journalDirectory, ledgerDirectory, extraLedgerDirectories, cookie };
+}
+
+/** The directory with the cookie comes first, so the operator may reorder the list. */
+function listedLedgers(config: Config): readonly string[] {
+  const listed = config.get("ledgerDirectories").split(",");
+  const real = listed.map((one) => (fs.existsSync(one) ? fs.realpathSync(one) : path.resolve(one)));
+  const repeated = listed.find((_, at) => real.indexOf(real[at] ?? "") !== at);
+  if (repeated !== undefined) config.refuse("ledgerDirectories", `It names the directory ${repeated} twice.`);
+  const main = listed.find((one) => fs.existsSync(path.join(one, "VERSION")));
+  return main === undefined ? listed : [main, ...listed.filter((one) => one !== main)];
 }
 
 function defaultLedgers(

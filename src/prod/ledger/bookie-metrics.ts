@@ -99,6 +99,24 @@ export class BookieMetrics extends ProcessMetrics {
       "Completed passes of the scrub",
       () => node()?.scrubber?.passes ?? 0,
     );
+    const perDirectory = (name: string, help: string, field: "total" | "free"): void =>
+      registry.gauge(name, help, ["directory"], (add) => {
+        const space = node()?.entries?.space;
+        for (const one of space?.directories ?? []) {
+          const volume = space?.volumeOf(one);
+          if (volume !== undefined && volume.total > 0) add(volume[field], { directory: `/${one}` });
+        }
+      });
+    perDirectory(
+      "quorumlog_bookie_directory_size_bytes",
+      "Size of a ledger directory's file system",
+      "total",
+    );
+    perDirectory(
+      "quorumlog_bookie_directory_free_bytes",
+      "Free bytes on a ledger directory's file system",
+      "free",
+    );
     const waiting = "How long syncs have been in flight without any completing";
     registry.gauge("quorumlog_disk_sync_waiting_seconds", waiting, [], (add) => add(disk.waitingSeconds));
     registry.histogram("quorumlog_disk_sync_seconds", "Duration of a sync", (add) => add(disk.syncSeconds));

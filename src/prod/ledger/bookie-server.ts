@@ -1,5 +1,4 @@
 import * as fs from "node:fs";
-import * as path from "node:path";
 import type { Logger } from "pino";
 import { LogError } from "../../core/base/errors.ts";
 import { millisecond, second } from "../../core/base/units.ts";
@@ -24,6 +23,7 @@ import { isOutage, StartupWait } from "../service/startup-wait.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BookieSettings } from "./bookie-config.ts";
+import { directoriesOnDisk, measureVolume } from "./bookie-disk.ts";
 import { BookieMetrics } from "./bookie-metrics.ts";
 import { bookieNetwork, logAuthenticationFailures } from "./bookie-network.ts";
 import { logCorruption } from "./corruption-log.ts";
@@ -35,8 +35,6 @@ const connectionsMax = 4_096;
 /** The interval between checks for lost bookies. */
 const repairInterval = 5 * second;
 const scrubTick = 5 * second;
-/** The minimum interval between checks of free disk space. */
-const capacityMs = 1_000;
 
 /** A bookie in this process, with its health and metrics endpoints. */
 export class BookieServer {
@@ -50,8 +48,6 @@ export class BookieServer {
   private metadata: ZookeeperMetadata | undefined;
   private node: BookieNode | undefined;
   private unwatch = (): void => undefined;
-  private capacity = { total: 0, free: 0 };
-  private capacityAt = Number.NEGATIVE_INFINITY;
 
   constructor(settings: BookieSettings, logger: Logger) {
     this.settings = settings;
@@ -82,7 +78,8 @@ export class BookieServer {
         wire: this.createWire(),
         random: new HostRandom(),
         metadata,
-        capacity: () => this.diskCapacity(),
+        measure: measureVolume((run) => this.clock.soon(run)),
+        capacity: () => this.node?.entries?.space.capacity ?? { total: 0, free: 0 },
       },
       {
         metadataProblem: (problem) =>
@@ -101,6 +98,12 @@ export class BookieServer {
           metrics.refused(operation, status);
           logRefusal(operation, status, why);
         },
+        shortOfSpace: (isShort) =>
+          isShort
+            ? logger.warn(
+                "Disk space is short. Forcing garbage collection and compaction; delete ledgers or add space.",
+              )
+            : logger.info("Disk usage is below diskUsageWarnThreshold again."),
         corruptionFound: (data) => {
           metrics.corruptions.add(data.part);
           logCorrupt(data);
@@ -136,17 +139,6 @@ export class BookieServer {
     return this.node?.bookie === undefined ? ["the bookie is starting"] : this.node.notReady;
   }
 
-  private diskCapacity(): { readonly total: number; readonly free: number } {
-    const now = performance.now();
-    if (now - this.capacityAt < capacityMs) return this.capacity;
-    this.capacityAt = now;
-    fs.statfs(this.settings.ledgerDirectory, (error, found) => {
-      if (error !== null) return;
-      this.capacity = { total: found.blocks * found.bsize, free: found.bavail * found.bsize };
-    });
-    return this.capacity;
-  }
-
   /**
    * Waits for the metadata servers for as long as it takes.
    * @param onWaiting receives the reason, possibly more than once, if that takes long.
@@ -157,8 +149,7 @@ export class BookieServer {
     wait.onLongWait = onWaiting;
     const { warnings, ledgerDirectory, zkServers } = this.settings;
     for (const warning of warnings) logger.warn(warning);
-    const { blocks, bavail, bsize } = await statFileSystem(ledgerDirectory);
-    this.capacity = { total: blocks * bsize, free: bavail * bsize };
+    await fs.promises.mkdir(ledgerDirectory, { recursive: true });
     try {
       await this.monitor.start();
       const settings = await wait.until(`waiting for a metadata server at ${zkServers}`, () =>
@@ -228,17 +219,8 @@ export class BookieServer {
   }
 }
 
-async function statFileSystem(directory: string): Promise<fs.StatsFs> {
-  await fs.promises.mkdir(directory, { recursive: true });
-  return await fs.promises.statfs(directory);
-}
-
 function configOf(settings: BookieSettings): BookieConfig {
   const { advertised, host, port, httpPort } = settings;
-  const directories = {
-    journalDirectory: path.resolve(settings.journalDirectory),
-    ledgerDirectory: path.resolve(settings.ledgerDirectory),
-  };
   const endpoints = [{ id: "bookie", host: advertised, port, protocol: "bookie-rpc" }];
   if (httpPort !== 0)
     endpoints.push({ id: "httpserver", host: advertised, port: httpPort, protocol: "http" });
@@ -246,10 +228,8 @@ function configOf(settings: BookieSettings): BookieConfig {
     id: settings.id,
     root: settings.ledgersRoot,
     listen: joinAddress(host, port),
-    journalDirectory: directories.journalDirectory.slice(1),
-    ledgerDirectory: directories.ledgerDirectory.slice(1),
-    journalName: directories.journalDirectory,
-    ledgerName: directories.ledgerDirectory,
+    ...directoriesOnDisk(settings),
+    usage: settings.usage,
     service: { endpoints, properties: [] },
     readOnly: settings.readOnly,
     connectionsMax,

@@ -106,7 +106,9 @@ export function* initCluster(metadata: Metadata, root: string): Task<string | un
 
 /** A bookie's journal and ledger directories, as absolute paths. */
 export function directoriesOf(settings: BookieSettings): readonly string[] {
-  return [settings.journalDirectory, settings.ledgerDirectory].map((one) => path.resolve(one));
+  return [settings.journalDirectory, settings.ledgerDirectory, ...settings.extraLedgerDirectories].map(
+    (one) => path.resolve(one),
+  );
 }
 
 export function holdsData(settings: BookieSettings): boolean {

@@ -108,6 +108,14 @@ export class BookieMonitor {
     this.model = this.newModel();
   }
 
+  /** A salvage voids the bookie's earlier responses, except for the entries that must survive it. */
+  salvaged(survives: (ledgerId: bigint, entryId: number) => boolean): void {
+    const { model } = this;
+    this.lostDisk();
+    for (const [ledgerId, bounds] of model.ledgers)
+      this.model.boundsOf(ledgerId).inherit(bounds, (entryId) => survives(ledgerId, entryId));
+  }
+
   /** The bookie is about to serve, again or for the first time. */
   started(node: BookieNode): void {
     const { bookie, entries } = node;

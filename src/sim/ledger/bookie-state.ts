@@ -107,6 +107,25 @@ export class LedgerBounds {
     return this.entries.get(entryId)?.some(({ isDurable }) => isDurable) === true;
   }
 
+  /** Takes over the upper bounds from before a salvage, and the lower bounds of the entries that survive it. */
+  inherit(before: LedgerBounds, survives: (entryId: number) => boolean): void {
+    this.possible = before.possible;
+    this.lacBodies.push(...before.lacBodies);
+    this.isCollected = before.isCollected;
+    // Journal records that were flushed before may be flushed again, once by each attempt.
+    this.addCount = 8 * before.addCount;
+    this.addedBytes = 8 * before.addedBytes;
+    for (const [entryId, versions] of before.entries) {
+      // Without the checkpoint, the order of an entry's versions is unknown.
+      const isDurable = versions.length === 1 && before.isDurable(entryId) && survives(entryId);
+      this.entries.set(
+        entryId,
+        versions.map(({ body }) => ({ body, knownAt: isDurable ? 0 : never, isDurable })),
+      );
+      if (isDurable && !this.isCollected) this.learn({ lastEntryId: entryId }, true);
+    }
+  }
+
   restarted(): void {
     this.known = this.durable;
     for (const versions of this.entries.values())

@@ -1,5 +1,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
+import type { Task } from "../../core/base/task.ts";
+import { runTask } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
 import { kibibyte, mebibyte, millisecond, second } from "../../core/base/units.ts";
 import { DiskFault } from "../../core/io/disk.ts";
@@ -8,9 +10,11 @@ import { MetadataFault } from "../../core/io/metadata.ts";
 import type { WireNetwork } from "../../core/io/wire.ts";
 import type { BookieEvents } from "../../core/ledger/bookie/bookie-node.ts";
 import { BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
+import type { BookieDirectories } from "../../core/ledger/bookie/directories.ts";
 import type { CorruptData } from "../../core/ledger/bookie/findings.ts";
 import type { BookieLimits } from "../../core/ledger/bookie/limits.ts";
 import { defaultBookieLimits } from "../../core/ledger/bookie/limits.ts";
+import type { SalvageOptions, SalvagePorts } from "../../core/ledger/bookie/salvage/salvage.ts";
 import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import type { BookieRequest } from "../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
@@ -27,6 +31,7 @@ import { Disturbances } from "./disturbances.ts";
 import { hangAfterFence } from "./hanging-bookie.ts";
 import type { LedgerCluster } from "./ledger-cluster.ts";
 import { limits as clientLimits } from "./ledger-cluster.ts";
+import { measureVolume } from "./measure-volume.ts";
 
 const port = 3181;
 
@@ -88,6 +93,12 @@ export interface BookieProcess {
 export interface BookieObserver {
   /** The process has not opened any file yet. */
   booted?(bookie: BookieProcess): void;
+  /** Runs an offline tool before the bookie starts. If it fails, the process exits. */
+  prepare?(
+    bookie: BookieProcess,
+    ports: SalvagePorts,
+    options: Omit<SalvageOptions, "force">,
+  ): Task<void> | undefined;
   /** It is about to serve. `monitor.isLost` shows whether that is the first time since it lost its disk. */
   serving?(bookie: BookieProcess): void;
   /** It refuses to start. @returns whether this observer has caused that. */
@@ -111,6 +122,7 @@ export interface BookieRoleOptions {
   readonly readOnlyOneIn?: number;
   readonly limits?: BookieLimits;
   readonly journal?: StoreLimits;
+  readonly extraDirectories?: readonly string[];
   readonly observers?: readonly BookieObserver[];
   readonly disturbances?: Disturbances;
 }
@@ -181,7 +193,8 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     const { clock, machine, node } = this;
     const { world } = this.cluster;
     const { disturbances, observers } = this.options;
-    const isSlowed = this.isHanging() || this.hasFailed || disturbances.diskOf(machine).isFull;
+    const { isFull, isSmall } = disturbances.diskOf(machine);
+    const isSlowed = this.isHanging() || this.hasFailed || isFull || isSmall;
     if (isSlowed) this.slowedAt = world.now();
     if (isSlowed || node.notReady.length > 0 || this.isReadOnly || node.isLeaving)
       disturbances.disturb(machine);
@@ -251,9 +264,24 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     return this.ports.wire.listen(options, monitored, done);
   }
 
+  private get directories(): BookieDirectories {
+    return {
+      journalDirectory: "journal",
+      ledgerDirectory: "ledgers",
+      journalName: "/journal",
+      ledgerName: "/ledgers",
+      extraDirectories: this.options.extraDirectories.map((directory) => ({
+        directory,
+        name: `/${directory}`,
+      })),
+    };
+  }
+
   private create(): BookieNode {
     const { id, host, metadata, ports } = this;
     const { clock, disk, random, events } = ports;
+    const { world } = this.cluster;
+    const measure = measureVolume(world.diskOf(this.machine), world.draw("bookie.hasQuota", 0) % 2 === 0);
     const watched = watchCopies(ports.wire, clock, this.monitor);
     const wire: WireNetwork = {
       listen: (...on) => this.listen(...on),
@@ -265,10 +293,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
         id,
         root: this.cluster.root,
         listen: id,
-        journalDirectory: "journal",
-        ledgerDirectory: "ledgers",
-        journalName: "/journal",
-        ledgerName: "/ledgers",
+        ...this.directories,
         service: { endpoints: [{ id: "bookie", host, port, protocol: "bookie-rpc" }], properties: [] },
         readOnly: this.isReadOnly,
         connectionsMax: 100,
@@ -280,7 +305,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
         clientLimits: shortTimeouts,
         repair,
       },
-      { clock, disk, wire, random, metadata, events, capacity: () => diskCapacity },
+      { clock, disk, wire, random, metadata, events, measure, capacity: () => diskCapacity },
       this.nodeEvents(),
     );
   }
@@ -331,6 +356,18 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   }
 
   start(done: (error?: Error) => void): void {
+    const options = { ...this.directories, journal: this.options.journal };
+    const [tool] = this.options.observers.flatMap((one) => one.prepare?.(this, this.ports, options) ?? []);
+    if (tool === undefined) return this.startNode(done);
+    runTask(tool, (error) => {
+      if (this.isStopping) return;
+      if (error === undefined) this.startNode(done);
+      else if (this.options.disturbances.diskOf(this.machine).hadError) this.exitAfter(300 * millisecond);
+      else done(error);
+    });
+  }
+
+  private startNode(done: (error?: Error) => void): void {
     const { clock, cluster } = this;
     cluster.whenFormatted(clock, () =>
       this.node.start((error) => {
@@ -349,7 +386,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
         if (!(error instanceof MetadataFault) && !(isRefused && cluster.hadWrongMetadata)) return done(error);
         this.node.stop(() => {
           this.node = this.create();
-          clock.at(clock.monotonic() + 100 * millisecond, () => this.start(done));
+          clock.at(clock.monotonic() + 100 * millisecond, () => this.startNode(done));
         });
       }),
     );
@@ -366,6 +403,14 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
 /** Complete bookies, as they run in production. Every response is checked against `BookieModel`. */
 export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {}): Role {
   const disturbances = options.disturbances ?? new Disturbances(cluster.world);
-  const all = { readOnlyOneIn: 0, limits: smallLimits, journal, observers: [], ...options, disturbances };
+  const all = {
+    readOnlyOneIn: 0,
+    limits: smallLimits,
+    journal,
+    observers: [],
+    extraDirectories: [],
+    ...options,
+    disturbances,
+  };
   return { createNode: (spec, ports) => new BookieMachine(cluster, spec, ports, all) };
 }

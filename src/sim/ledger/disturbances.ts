@@ -10,6 +10,8 @@ export interface DiskHistory {
   hadError: boolean;
   wasFull: boolean;
   isFull: boolean;
+  /** All of its ledger directories are on volumes that it may fill. */
+  isSmall: boolean;
 }
 
 /**
@@ -42,13 +44,14 @@ export class Disturbances {
     if (fault === "io-failed") disk.hadError = true;
     else if (fault === "full-disk") Object.assign(disk, { wasFull: true, isFull: true });
     else if (fault === "free-disk") disk.isFull = false;
-    else if (fault === "crash") Object.assign(disk, { hadError: false, wasFull: disk.isFull });
+    else if (fault === "crash")
+      Object.assign(disk, { hadError: false, wasFull: disk.isFull || disk.isSmall });
     else if (fault !== "metadata-cut" && fault !== "corrupt-response") return;
     this.disturb(node);
   }
 
   diskOf(node: string): DiskHistory {
-    const disk = this.disks.get(node) ?? { hadError: false, wasFull: false, isFull: false };
+    const disk = this.disks.get(node) ?? { hadError: false, wasFull: false, isFull: false, isSmall: false };
     this.disks.set(node, disk);
     return disk;
   }

@@ -29,6 +29,8 @@ import { ReadErrors } from "./read-errors.ts";
 import { ReaderWorkload } from "./reader-workload.ts";
 import { RepairMonitor } from "./repair-monitor.ts";
 import { RestoreOperator } from "./restore-operator.ts";
+import { SalvageOperator } from "./salvage-operator.ts";
+import { SmallVolumes } from "./small-volumes.ts";
 import { WriterWorkload } from "./writer-workload.ts";
 
 const thinkTimeMax: Micros = 500 * millisecond;
@@ -47,6 +49,10 @@ export interface LedgerFaults {
   readonly hasDiskAccidents?: boolean;
   /** Records and indexes of entry logs are corrupted permanently. */
   readonly corruptsEntries?: boolean;
+  /** Files are destroyed and bookies are salvaged. Requires `losesDisks`. */
+  readonly salvages?: boolean;
+  /** Bookies fill their ledger directories with their own entries. */
+  readonly hasSmallVolumes?: boolean;
 }
 
 class LedgerService implements SimService {
@@ -59,6 +65,8 @@ class LedgerService implements SimService {
   private readonly accidents: DiskAccidents | undefined;
   private readonly corruption: EntryCorruption | undefined;
   private readonly operator: DecommissionOperator | undefined;
+  private readonly salvages: SalvageOperator | undefined;
+  private readonly volumes: SmallVolumes | undefined;
   private readonly clients = new Map<string, LedgerClient>();
   private readonly unread = new Set<LedgerModel>();
   private readonly startProbe: () => void;
@@ -96,6 +104,18 @@ class LedgerService implements SimService {
     this.accidents = hasDiskAccidents ? new DiskAccidents(cluster, hasWrongMetadata) : undefined;
     this.corruption = faults.corruptsEntries ? new EntryCorruption(cluster, registry) : undefined;
     this.operator = faults.decommissions === true ? new DecommissionOperator(this.workload) : undefined;
+    const isWhole = (): boolean =>
+      (world.machines["bookie"] ?? []).every(({ node }) => cluster.hasRejoined(node)) &&
+      this.underReplicatedEntry() === undefined;
+    this.salvages = faults.salvages ? new SalvageOperator(cluster, isWhole) : undefined;
+    this.volumes = faults.hasSmallVolumes ? new SmallVolumes(cluster, disturbances) : undefined;
+    // Disk accidents know only the main ledger directory.
+    const mayHaveExtras =
+      !hasDiskAccidents && (this.corruption ?? this.salvages ?? this.volumes) !== undefined;
+    const extraDirectories = ["second", "third"].slice(
+      0,
+      mayHaveExtras ? world.draw("directories", 0) % 3 : 0,
+    );
     if (hasWrongMetadata) new MetadataAccidents(world, cluster);
     const observers = [
       new RepairMonitor(world, cluster, registry),
@@ -108,6 +128,8 @@ class LedgerService implements SimService {
       this.finalState,
       ...(this.corruption ? [this.corruption] : []),
       ...(this.operator ? [this.operator] : []),
+      ...(this.salvages ? [this.salvages] : []),
+      ...(this.volumes ? [this.volumes] : []),
       ...(this.accidents ? [this.accidents] : []),
     ];
     this.startProbe = () => void new BookieProbe(cluster, limits);
@@ -120,6 +142,7 @@ class LedgerService implements SimService {
           readOnlyOneIn,
           limits,
           journal: { ...journal, segmentBytes },
+          extraDirectories,
           observers,
           disturbances,
         }),
@@ -205,9 +228,11 @@ class LedgerService implements SimService {
       this.accidents?.waitingFor() ??
       this.corruption?.waitingFor() ??
       this.operator?.waitingFor() ??
+      this.salvages?.waitingFor() ??
       this.finalState.waitingFor() ??
       this.underReplicatedEntry() ??
-      this.workload.registry.missingCopy()
+      this.workload.registry.missingCopy() ??
+      this.volumes?.waitingFor()
     );
   }
 }

@@ -41,6 +41,14 @@ export interface DiskCorrupter {
   hides(file: SimFile): boolean;
 }
 
+/** A file system that is mounted at some top-level directories. */
+export interface SimVolume {
+  readonly directories: readonly string[];
+  readonly total: number;
+  /** The part of it that these directories may use. Other data fills the rest. */
+  readonly available: number;
+}
+
 /** Transfer rate in bytes per microsecond, added to an operation's base latency. */
 const bytesPerMicro = 1_000;
 /** Larger writes zero-fill new segments, so misdirecting them would have no visible effect. */
@@ -54,6 +62,8 @@ export class DiskWorld {
   readonly scheduler: Scheduler;
   readonly host: SimProcess;
   readonly tree: DirectoryTree = new DirectoryTree();
+  /** Their limits apply in addition to that of the whole disk. */
+  volumes: readonly SimVolume[] = [];
   /** Latency multiplier. */
   slowness = 1;
   /** Counts completed operations. A sync covers those that completed before it was submitted. */
@@ -252,9 +262,28 @@ export class DiskWorld {
     return capacity === Number.POSITIVE_INFINITY ? capacity : Math.max(0, capacity - this.used);
   }
 
+  usedIn(directories: readonly string[]): number {
+    let used = 0;
+    for (const directory of directories)
+      for (const file of this.tree.directory(directory).entries.values())
+        if (file instanceof SimFile) used += file.length;
+    return used;
+  }
+
+  volumeOf(path: string): SimVolume | undefined {
+    return this.volumes.find(({ directories }) => directories.includes(path.split("/")[0] ?? ""));
+  }
+
+  /** The free space for a file or a directory. */
+  freeBytesAt(path: string): number {
+    const volume = this.volumeOf(path);
+    if (volume === undefined) return this.freeBytes;
+    return Math.min(this.freeBytes, Math.max(0, volume.available - this.usedIn(volume.directories)));
+  }
+
   /** @throws DiskFault full if the disk has no space for `more` bytes. */
-  reserve(more: number): void {
-    if (more > 0 && more > this.freeBytes)
+  reserve(more: number, path = ""): void {
+    if (more > 0 && more > this.freeBytesAt(path))
       throw new DiskFault("full", `no room for ${more} bytes on ${this.host.id}`);
   }
 

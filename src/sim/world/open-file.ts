@@ -92,7 +92,7 @@ export class OpenFile implements DiskFile {
 
   private diskFullError(end: number): DiskFault | undefined {
     try {
-      this.world.reserve(end - this.file.length);
+      this.world.reserve(end - this.file.length, this.path);
     } catch (error) {
       if (error instanceof DiskFault) return error;
       throw error;

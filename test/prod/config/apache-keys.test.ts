@@ -124,11 +124,14 @@ const servers: { readonly [server in Server]: Expected } = {
       "listenHost=127.0.0.2": { advertised: "127.0.0.1", host: "127.0.0.2" },
       "journalDirectory=/srv/a": { journalDirectory: "/srv/a" },
       "journalDirectories=/srv/b": { journalDirectory: "/srv/b" },
-      "ledgerDirectories=/srv/c,": { ledgerDirectory: "/srv/c" },
+      "ledgerDirectories=/srv/c , /srv/d,": { ledgerDirectory: "/srv/c", extraLedgerDirectories: ["/srv/d"] },
       "indexDirectories=/srv/d": "part of the entry logs",
       "codahaleStatsHttpPort=9000": { httpPort: 9_000 },
       "gcWaitTime=500": { collectIntervalMs: 500 },
       "flushInterval=500": { checkpointIntervalMs: 500 },
+      "diskUsageThreshold=.5f": { usage: { warn: 0.5, full: 0.5, lowWater: 0.5 } },
+      "diskUsageLwmThreshold=0.8": { usage: { warn: 0.9, full: 0.95, lowWater: 0.8 } },
+      "diskUsageWarnThreshold=7e-1": { usage: { warn: 0.7, full: 0.95, lowWater: 0.95 } },
       "localScrubInterval=0": { scrubIntervalSeconds: 0 },
       "scrubBytesPerSecond=1000000": { scrubBytesPerSecond: 1_000_000 },
       "forceReadOnlyBookie=True": { readOnly: true },
@@ -137,8 +140,8 @@ const servers: { readonly [server in Server]: Expected } = {
     },
     unsafe: `bookieAuthProviderFactoryClass=a tlsProviderFactoryClass=a tlsClientAuthentication=true clientKeyStore=/a
       authorizedRoles=a zkEnableSecurity=true listeningInterface=eth0 ensemblePlacementPolicy=a.RegionAware
-      enforceMinNumRacksPerWriteQuorum=true networkTopologyScriptFileName=/a diskUsageThreshold=0.5 include=/a
-      nettyMaxFrameSizeBytes=1000 permittedStartupUsers=a ledgerDirectories=/a,/b metadataServiceUri=etcd://a/b`,
+      enforceMinNumRacksPerWriteQuorum=true networkTopologyScriptFileName=/a include=/a
+      nettyMaxFrameSizeBytes=1000 permittedStartupUsers=a ledgerDirectories=/a,/a/ metadataServiceUri=etcd://a/b`,
     stock: `bookiePort=3181 httpServerEnabled=false httpServerPort=8080 httpServerClass=a extraServerComponents=
       zkServers=localhost:2181 zkTimeout=10000 zkEnableSecurity=false ledgerManagerType=hierarchical
       indexDirectories=/tmp/data/bk/ledgers gcInitialWaitTime=600000 readOnlyModeEnabled=true allowLoopback=true

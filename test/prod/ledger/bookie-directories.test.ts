@@ -13,6 +13,8 @@ import { formatBookie, holdsData } from "#prod/ledger/cluster-tools";
 import { FileDisk } from "#prod/ports/disk";
 import { HostRandom } from "#prod/ports/random";
 import { entryOf, key } from "../../core/ledger/bookie/bookie-rig.ts";
+import { run } from "../../e2e/support/run.ts";
+import { projectRoot } from "../../support/sources.ts";
 
 const options = {
   ...{ journalDirectory: "journal", ledgerDirectory: "ledgers", journalName: "J", ledgerName: "L" },
@@ -125,6 +127,32 @@ describe("a bookie's directories", () => {
     await refusedUntouched(old, /^damaged: the file "checkpoint" is older/);
   });
 
+  it("are salvaged by bkshell without their checkpoint, but only if it is forced @slow", async function () {
+    this.timeout(60_000);
+    const home = copy();
+    const lines = [
+      `journalDirectory=${home}/journal`,
+      `ledgerDirectories=${home}/ledgers`,
+      "advertisedAddress=127.0.0.1",
+    ];
+    fs.writeFileSync(`${home}/bookie.conf`, lines.join("\n"));
+    fs.rmSync(`${home}/ledgers/checkpoint`);
+    const command = [
+      path.join(projectRoot, "dist/cli/dlog.js"),
+      "bkshell",
+      "-conf",
+      `${home}/bookie.conf`,
+      "salvage",
+    ];
+    const dry = await run(process.execPath, command);
+    expect(dry.code, String(dry.stderr)).to.equal(1);
+    expect(String(dry.stdout)).to.include("checkpoint: it is missing");
+    expect(await outcome(home)).to.match(/^damaged/);
+    const forced = await run(process.execPath, [...command, "-f", "-json"]);
+    expect(JSON.parse(String(forced.stdout))).to.include({ changed: true, ledgers: 1, ledgersWithoutKey: 1 });
+    expect(await outcome(home)).to.equal(50);
+  });
+
   it("need no checkpoint while the journal is complete, as after a crash during the first one", async () => {
     const home = copy("early");
     fs.rmSync(`${home}/ledgers/checkpoint`);
@@ -175,7 +203,11 @@ describe("a bookie's directories", () => {
     fs.mkdirSync(`${home}/ledgers/lost+found`);
     for (const name of unrelated) fs.writeFileSync(`${home}/${name}`, "mine");
     expect(await outcome(home)).to.equal(50);
-    const settings = { journalDirectory: `${home}/journal`, ledgerDirectory: `${home}/ledgers` };
+    const settings = {
+      journalDirectory: `${home}/journal`,
+      ledgerDirectory: `${home}/ledgers`,
+      extraLedgerDirectories: [],
+    };
     expect(holdsData(settings)).to.equal(true);
     await formatBookie(settings);
     expect(Object.keys(contents(home))).to.have.members(unrelated);

@@ -15,6 +15,7 @@ import { findLosses } from "../repair/rejoin.ts";
 import type { RepairOptions, ReplicationEvents } from "../repair/replication.ts";
 import { Replication } from "../repair/replication.ts";
 import type { EntryStore } from "./entry-store.ts";
+import { hasLostKey } from "./ledger-state.ts";
 import type { Limbo, Loss } from "./limbo.ts";
 import type { MetadataGuard } from "./metadata-guard.ts";
 
@@ -142,7 +143,8 @@ export class AutoRecovery {
 }
 
 function fence(store: EntryStore, { ledgerId, masterKey }: LedgerKeys): void {
-  store.fence(store.ledgers.get(ledgerId) ?? store.create(ledgerId, masterKey));
+  const ledger = store.ledgers.get(ledgerId);
+  store.fence(ledger === undefined || hasLostKey(ledger) ? store.create(ledgerId, masterKey) : ledger);
 }
 
 function whenDurable({ journal }: EntryStore): Task<void> {

@@ -21,7 +21,9 @@ import { BookieConnection } from "./bookie-connection.ts";
 import { DecommissionWatch } from "./decommission-watch.ts";
 import type { BookieDirectories } from "./directories.ts";
 import { bindJournal, inspectDirectories, withRemedy } from "./directories.ts";
+import type { MeasureVolume, UsageLimits } from "./disk-space.ts";
 import { EntryStore } from "./entry-store.ts";
+import { ExtraDirectories } from "./extra-directories.ts";
 import type { CorruptData } from "./findings.ts";
 import { GarbageCollector } from "./garbage-collector.ts";
 import { checkIdentity, finishRejoin } from "./identity.ts";
@@ -46,6 +48,7 @@ export interface BookieConfig extends AutoRecoveryOptions, BookieDirectories {
   readonly collectInterval: Micros;
   /** Interval between checks whether the memtable is large enough to flush to an entry log. */
   readonly checkpointInterval: Micros;
+  readonly usage?: UsageLimits | undefined;
   /** Undefined disables the scrub. */
   readonly scrub?: ScrubLimits | undefined;
 }
@@ -57,6 +60,7 @@ export interface BookiePorts {
   readonly random: Random;
   readonly metadata: Metadata;
   readonly events?: Events | undefined;
+  readonly measure?: MeasureVolume | undefined;
   /** Size and free space of the ledger disk, in bytes. */
   capacity(): { readonly total: number; readonly free: number };
 }
@@ -68,6 +72,8 @@ export interface BookieEvents extends AutoRecoveryEvents {
   readOnly(readOnly: boolean, reason: string): void;
   refused?(operation: string, status: Status, why?: string): void;
   collected?(ledgers: number): void;
+  /** A disk has passed the warning threshold, or is below it again. */
+  shortOfSpace?(isShort: boolean): void;
   corruptionFound?(data: CorruptData): void;
   /** The metadata is foreign or was restored; undefined when it is verified again. */
   metadataProblem?(problem: string | undefined): void;
@@ -87,6 +93,7 @@ export class BookieNode {
   private readonly events: BookieEvents;
   private readonly registrar: Registrar;
   readonly limbo: Limbo;
+  private readonly extraDirectories: ExtraDirectories;
   private readonly connections = new Set<BookieConnection>();
   private readonly timers = new Map<string, Timer>();
   private lock: DiskLock | undefined;
@@ -101,11 +108,13 @@ export class BookieNode {
   private failure: Error | undefined;
   private stopped = false;
   private full = false;
+  private isShortOfSpace = false;
 
   constructor(config: BookieConfig, ports: BookiePorts, events: BookieEvents) {
     this.config = config;
     this.ports = ports;
     this.events = events;
+    this.extraDirectories = new ExtraDirectories(ports, config);
     const { id, root, service } = config;
     this.limbo = new Limbo(ports.disk, config.ledgerDirectory);
     this.registrar = new Registrar(ports.metadata, ports.clock, { id, root, service });
@@ -179,6 +188,7 @@ export class BookieNode {
     this.serving = bookie;
     bookie.readOnly = config.readOnly;
     yield* this.watchDecommission(guard);
+    this.checkDiskSpace();
     yield* wait<Address>((done) => this.listen(bookie, done));
     yield* wait<void>((done) => this.registrar.begin(() => this.availability(), done));
     this.collector = new GarbageCollector({
@@ -200,7 +210,10 @@ export class BookieNode {
     this.repeat("mark", idleMarkDelay, () => void store.journal.markIdle());
     this.repeat("room", diskSpaceInterval, () => {
       if (this.full) store.journal.checkDiskSpace();
-      this.checkDiskSpace();
+      store.checkSpace();
+      if (store.isShortOfSpace !== this.isShortOfSpace) events.shortOfSpace?.(store.isShortOfSpace);
+      this.isShortOfSpace = store.isShortOfSpace;
+      if (this.isShortOfSpace) this.collector?.force();
     });
   }
 
@@ -217,10 +230,12 @@ export class BookieNode {
     yield* wait<void>((done) => disk.makeDirectory(directory, done));
     this.lock = yield* wait<DiskLock>((done) => disk.lock(directory, done));
     const hasJournal = yield* inspectDirectories(disk, config);
+    const survey = yield* this.extraDirectories.check();
     const identity = { id, root, journalDirectory: config.journalName, ledgerDirectory: config.ledgerName };
     let enrolment = yield* checkIdentity(ports, directory, identity, { hasJournal, limbo: this.limbo });
     const autoRecovery = yield* AutoRecovery.open({ ...ports, network: ports.wire }, config, events);
     this.autoRecovery = autoRecovery;
+    yield* this.extraDirectories.open(survey);
     const storeEvents = {
       failed: (error: Error): void => this.failed(error),
       spaceChanged: (): void => this.checkDiskSpace(),
@@ -238,6 +253,7 @@ export class BookieNode {
     }
     const guard = new MetadataGuard({
       ...{ ...ports, ...enrolment, id, root, directory, store, ledgers: autoRecovery.ledgers },
+      cookie: yield* this.extraDirectories.updateCookie(),
       checked: () => this.metadataChecked(),
       failed: (error) => store.fail(error),
     });
@@ -339,8 +355,7 @@ export class BookieNode {
   private checkDiskSpace(): void {
     const { store, serving } = this;
     if (store === undefined || serving === undefined || this.stopped) return;
-    const { entryBytesMax } = this.config.limits;
-    const full = store.isFull || store.journal.availableBytes < 2 * entryBytesMax;
+    const full = store.isOutOfSpace;
     if (full === this.full) return;
     this.full = full;
     this.setReadOnly(full, full ? "the disk is full" : "disk space is available again");
@@ -371,7 +386,8 @@ export class BookieNode {
       if (this.lock === undefined) this.ports.clock.soon(done);
       else this.lock.release(() => done());
     };
-    if (this.store === undefined) release();
-    else this.store.close(release);
+    const close = (): void => runTask(this.extraDirectories.close(), release);
+    if (this.store === undefined) close();
+    else this.store.close(close);
   }
 }

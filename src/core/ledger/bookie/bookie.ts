@@ -26,6 +26,7 @@ import type { BookieResponse, ReadResponse } from "../protocol/response.ts";
 import type { Status } from "../protocol/status.ts";
 import type { EntryStore } from "./entry-store.ts";
 import type { LedgerState } from "./ledger-state.ts";
+import { hasLostKey } from "./ledger-state.ts";
 import type { BookieLimits } from "./limits.ts";
 import { LongPolls } from "./long-polls.ts";
 import type { ScheduleRead } from "./read-queue.ts";
@@ -145,7 +146,7 @@ export class Bookie {
   /** @returns undefined if the master key does not match. The first request for a ledger sets its key. */
   private ledgerFor(ledgerId: bigint, masterKey: Uint8Array): LedgerState | undefined {
     const ledger = this.store.ledgers.get(ledgerId);
-    if (ledger === undefined)
+    if (ledger === undefined || hasLostKey(ledger))
       return critical("journaling a ledger", () => this.store.create(ledgerId, masterKey));
     return sameBytes(ledger.masterKey, masterKey) ? ledger : undefined;
   }

@@ -1,13 +1,17 @@
+import { assert } from "../../base/assert.ts";
 import { ByteReader, ByteWriter, getU32, putU32 } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc32c.ts";
 import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import type { Disk } from "../../io/disk.ts";
+import { isFull } from "../../io/disk.ts";
 import type { LedgerState } from "./ledger-state.ts";
 import { getLedger, putLedger } from "./ledger-state.ts";
-import { readWholeFile, replaceFile } from "./small-file.ts";
+import { readWholeFile, removeFile, replaceFile } from "./small-file.ts";
 
-const name = "checkpoint";
+export const checkpointName = "checkpoint";
+/** Holds disk space for the next checkpoint. */
+export const reserveName = "checkpoint-reserve";
 /** "QLBC" */
 const magic = 0x51_4c_42_43;
 const version = 1;
@@ -18,6 +22,8 @@ export interface Checkpoint {
   readonly mark: number;
   readonly entryLogs: readonly number[];
   readonly ledgers: readonly LedgerState[];
+  /** The encoded form. */
+  readonly bytes: Uint8Array;
 }
 
 export function encodeCheckpoint(
@@ -40,14 +46,66 @@ export function encodeCheckpoint(
   return bytes;
 }
 
-export function writeCheckpoint(disk: Disk, directory: string, bytes: Uint8Array): Task<void> {
-  return replaceFile(disk, directory, name, bytes);
+/**
+ * Writes checkpoints. No entry log can be deleted without one, so a file of zeros holds the space for it in case
+ * something else fills the disk.
+ */
+export class CheckpointFile {
+  /** The last checkpoint that is durable. */
+  private saved: Uint8Array | undefined;
+  private readonly disk: Disk;
+  private readonly directory: string;
+  private reservedBytes = 0;
+
+  constructor(disk: Disk, directory: string, saved: Uint8Array | undefined) {
+    this.disk = disk;
+    this.directory = directory;
+    this.saved = saved;
+  }
+
+  /** The last checkpoint with other entry logs, which must hold the same entries of all existing ledgers. */
+  withEntryLogs(entryLogs: readonly number[]): Uint8Array {
+    assert(this.saved !== undefined, "a bookie with entry logs has a checkpoint");
+    const { mark, ledgers } = decodeCheckpoint(this.saved);
+    return encodeCheckpoint(mark, entryLogs, ledgers, ledgers.length);
+  }
+
+  *write(bytes: Uint8Array): Task<void> {
+    const { disk, directory } = this;
+    try {
+      yield* replaceFile(disk, directory, checkpointName, bytes);
+    } catch (error) {
+      if (!isFull(error)) throw error;
+      this.reservedBytes = 0;
+      yield* removeFile(disk, `${directory}/${reserveName}`);
+      yield* replaceFile(disk, directory, checkpointName, bytes);
+    }
+    this.saved = bytes;
+  }
+
+  /** Call while the disk has space. @param spareBytes allows for the growth of the checkpoint. */
+  *reserve(spareBytes: number): Task<void> {
+    const { disk, directory, saved } = this;
+    if (saved === undefined || this.reservedBytes >= 2 * saved.length) return;
+    const bytes = 3 * saved.length + spareBytes;
+    try {
+      yield* replaceFile(disk, directory, reserveName, new Uint8Array(bytes));
+      this.reservedBytes = bytes;
+    } catch (error) {
+      if (!isFull(error)) throw error;
+      yield* removeFile(disk, `${directory}/${reserveName}.new`);
+    }
+  }
 }
 
 /** @returns undefined if the directory has no checkpoint yet. @throws LogError damaged, wrong-version. */
 export function* readCheckpoint(disk: Disk, directory: string): Task<Checkpoint | undefined> {
-  const bytes = yield* readWholeFile(disk, `${directory}/${name}`);
-  if (bytes === undefined) return undefined;
+  const bytes = yield* readWholeFile(disk, `${directory}/${checkpointName}`);
+  return bytes === undefined ? undefined : decodeCheckpoint(bytes);
+}
+
+/** @throws LogError damaged, wrong-version. */
+export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
   const size = bytes.length;
   if (size < 4 || getU32(bytes, size - 4) !== crc32c(bytes, 0, size - 4))
     throw new LogError("damaged", "the checkpoint does not match its checksum", { retry: "never" });
@@ -59,5 +117,5 @@ export function* readCheckpoint(disk: Disk, directory: string): Task<Checkpoint 
   const mark = r.u64() - 1;
   const entryLogs = Array.from({ length: r.u32() }, () => r.u64());
   const ledgers = Array.from({ length: r.u32() }, () => getLedger(r));
-  return { mark, entryLogs, ledgers };
+  return { mark, entryLogs, ledgers, bytes };
 }

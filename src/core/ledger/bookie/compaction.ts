@@ -2,8 +2,9 @@ import { getU32 } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc32c.ts";
 import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
+import type { Pressure } from "./disk-space.ts";
 import type { EntryLocation, EntryLog } from "./entry-log.ts";
-import { recordHeadBytes } from "./entry-log.ts";
+import { footerBytes, recordHeadBytes } from "./entry-log.ts";
 import type { EntryLogWriter } from "./entry-log-writer.ts";
 import type { Finding } from "./findings.ts";
 import { RecordReader } from "./record-reader.ts";
@@ -38,6 +39,26 @@ export function selectForCompaction(logs: readonly EntryLog[], bytesMax: number)
     else if (gain > best.gain) best = { from, to: at + 1, gain };
   }
   return logs.slice(best.from, best.to);
+}
+
+/** The part of a log that must be garbage for a forced compaction. */
+const garbageRatioMin: { readonly [pressure in Pressure]: number } = {
+  none: Number.POSITIVE_INFINITY,
+  warn: 1 / 5,
+  full: 1 / 50,
+};
+
+/** The logs to compact because their disk is short of space, those with the highest share of garbage first. */
+export function selectForSpace(
+  logs: readonly EntryLog[],
+  pressureOf: (directory: string) => Pressure,
+): readonly EntryLog[] {
+  const ratioOf = ({ bytes, liveBytes }: EntryLog): number => (bytes - footerBytes - liveBytes) / bytes;
+  return logs
+    .filter(
+      (log) => !log.isEmpty && !log.isPinned && ratioOf(log) >= garbageRatioMin[pressureOf(log.directory)],
+    )
+    .sort((a, b) => ratioOf(b) - ratioOf(a));
 }
 
 interface Source extends EntryLocation {

@@ -8,8 +8,9 @@ import { identityName, readIdentity } from "../../storage/format/identity.ts";
 import { decodeSlot, slotBytes } from "../../storage/format/meta.ts";
 import { segmentNumber } from "../../storage/format/segment.ts";
 import { metaName } from "../../storage/meta-file.ts";
-import { readCheckpoint } from "./checkpoint.ts";
+import { checkpointName, readCheckpoint, reserveName } from "./checkpoint.ts";
 import { isEntryLogName } from "./entry-log.ts";
+import type { ExtraDirectory } from "./extra-directories.ts";
 import { isMissing, readWholeFile, replaceFile } from "./small-file.ts";
 
 export interface BookieDirectories {
@@ -19,6 +20,8 @@ export interface BookieDirectories {
   /** The same directories as the operator names them. */
   readonly journalName: string;
   readonly ledgerName: string;
+  /** Further directories for entry logs. */
+  readonly extraDirectories?: readonly ExtraDirectory[] | undefined;
 }
 
 /** The files in the ledger directory, apart from entry logs and the checkpoint. */
@@ -35,23 +38,31 @@ export const ledgerFiles = {
   refilled: "refilled",
   /** Where the scrub resumes after a restart. */
   scrub: "scrub",
+  /** Exists from the first change that a salvage makes to its last. */
+  salvaging: "salvaging",
+  /** Lists the extra ledger directories, each of which has the file `directoryId`. */
+  directories: "directories",
+  directoryId: "directory-id",
 } as const;
 
 /** Apache BookKeeper keeps everything in this subdirectory. */
 export const apacheDirectory = "current";
 
 export const replaceDiskRemedy: string =
-  "If other bookies hold copies of its ledgers, move both directories away or empty them with `dlog bkshell bookieformat`; " +
+  "If other bookies hold copies of its ledgers, move all of its directories away or empty them with `dlog bkshell bookieformat`; " +
   "the next start copies the ledgers back";
 
-const isLedgerData = (name: string): boolean => name === "checkpoint" || isEntryLogName(name);
-const isJournalData = (name: string): boolean => name === metaName || segmentNumber(name) !== undefined;
+const salvageRemedy = `If the data is lost, \`dlog bkshell salvage\` saves what is readable. ${replaceDiskRemedy}`;
+
+const isLedgerData = (name: string): boolean => name === checkpointName || isEntryLogName(name);
+export const isJournalData = (name: string): boolean =>
+  name === metaName || segmentNumber(name) !== undefined;
 const isApacheData = (name: string): boolean => /^(lastId|lastMark|[0-9a-f]+\.txn)$/.test(name);
 
 /** Whether a bookie writes a file of this name, to either directory. */
 export function isBookieFile(name: string): boolean {
   const base = name.replace(/\.(new|tmp)$/, "");
-  const others: readonly string[] = [identityName, ...Object.values(ledgerFiles)];
+  const others: readonly string[] = [identityName, reserveName, ...Object.values(ledgerFiles)];
   return isLedgerData(base) || isJournalData(base) || others.includes(base);
 }
 
@@ -73,18 +84,25 @@ export function* inspectDirectories(disk: Disk, directories: BookieDirectories):
       `the journal directory ${journalName} and the ledger directory ${ledgerName} appear to be swapped`,
       "Correct journalDirectory and ledgerDirectories",
     );
-  const restore = (file: string): string => `Restore ${file}. ${replaceDiskRemedy}`;
+  if (ledgers.includes(ledgerFiles.salvaging))
+    throw new LogError(
+      "wrong-directory",
+      `a salvage of ${ledgerName} was interrupted. Run \`dlog bkshell salvage -f\` again`,
+    );
   if (!hasJournal && journal.some(isJournalData))
-    throw refusal(`${journalName} holds a journal without its file "${identityName}"`, restore("that file"));
+    throw refusal(
+      `${journalName} holds a journal without its file "${identityName}"`,
+      `Restore that file. ${salvageRemedy}`,
+    );
   if (!hasCookie && ledgers.some(isLedgerData))
     throw refusal(
       `${ledgerName} holds ledgers without the file "${ledgerFiles.cookie}"`,
-      restore("that file"),
+      `Mount its volume, or restore that file. ${replaceDiskRemedy}`,
     );
   if (!hasJournal && ledgers.some(isLedgerData))
     throw refusal(
       `${ledgerName} holds ledgers, but there is no journal in ${journalName}`,
-      `Mount the journal's volume, or correct journalDirectory. ${replaceDiskRemedy}`,
+      `Mount the journal's volume, or correct journalDirectory. ${salvageRemedy}`,
     );
   if (hasJournal && hasCookie) yield* checkJournal(disk, directories);
   return hasJournal;
@@ -92,14 +110,10 @@ export function* inspectDirectories(disk: Disk, directories: BookieDirectories):
 
 /** The journal must be this bookie's, and must reach back to the checkpoint. */
 function* checkJournal(disk: Disk, directories: BookieDirectories): Task<void> {
-  const { journalDirectory, ledgerDirectory, journalName, ledgerName } = directories;
+  const { journalDirectory, ledgerDirectory } = directories;
   const { directoryId } = yield* readIdentity(disk, journalDirectory);
   const expected = yield* readJournalId(disk, ledgerDirectory);
-  if (expected !== undefined && expected !== directoryId)
-    throw refusal(
-      `the journal in ${journalName} does not belong to the ledgers in ${ledgerName}`,
-      "Correct journalDirectory or ledgerDirectories",
-    );
+  if (expected !== undefined && expected !== directoryId) throw foreignJournal(directories);
   const meta = (yield* readWholeFile(disk, `${journalDirectory}/${metaName}`)) ?? new Uint8Array(0);
   const seed = directorySeed(directoryId);
   const slots = [0, 1].map((at) => decodeSlot(meta.subarray(at * slotBytes, (at + 1) * slotBytes), seed, at));
@@ -111,14 +125,21 @@ function* checkJournal(disk: Disk, directories: BookieDirectories): Task<void> {
   throw new LogError("damaged", text, { retry: "never" });
 }
 
+export function foreignJournal({ journalName, ledgerName }: BookieDirectories): LogError {
+  return refusal(
+    `the journal in ${journalName} does not belong to the ledgers in ${ledgerName}`,
+    "Correct journalDirectory or ledgerDirectories",
+  );
+}
+
 /** Adds the directories and a remedy to an error about missing or corrupt files. */
 export function withRemedy(error: LogError, { journalName, ledgerName }: BookieDirectories): LogError {
   if (error.code !== "damaged") return error;
-  const text = `${error.message}. Restore the file in ${ledgerName} or ${journalName}. ${replaceDiskRemedy}`;
+  const text = `${error.message}. Check the files in ${ledgerName} and ${journalName}. ${salvageRemedy}`;
   return new LogError("damaged", text, { retry: "never", cause: error });
 }
 
-function* readJournalId(disk: Disk, ledgerDirectory: string): Task<string | undefined> {
+export function* readJournalId(disk: Disk, ledgerDirectory: string): Task<string | undefined> {
   const bytes = yield* readWholeFile(disk, `${ledgerDirectory}/${ledgerFiles.journalId}`);
   return bytes === undefined ? undefined : new TextDecoder().decode(bytes);
 }
@@ -138,7 +159,12 @@ export function* bindJournal(
   }
 }
 
-function* refuseApacheFiles(disk: Disk, own: BookieDirectories, directory: string, name: string): Task<void> {
+export function* refuseApacheFiles(
+  disk: Disk,
+  own: BookieDirectories,
+  directory: string,
+  name: string,
+): Task<void> {
   const inner = `${directory}/${apacheDirectory}`;
   const isOwn = inner === own.journalDirectory || inner === own.ledgerDirectory;
   const below = isOwn ? [] : yield* namesIn(disk, inner);
@@ -151,7 +177,7 @@ function* refuseApacheFiles(disk: Disk, own: BookieDirectories, directory: strin
   );
 }
 
-function* namesIn(disk: Disk, directory: string): Task<readonly string[]> {
+export function* namesIn(disk: Disk, directory: string): Task<readonly string[]> {
   try {
     return yield* wait<readonly string[]>((done) => disk.list(directory, done));
   } catch (error) {
@@ -160,6 +186,6 @@ function* namesIn(disk: Disk, directory: string): Task<readonly string[]> {
   }
 }
 
-function refusal(problem: string, remedy: string): LogError {
+export function refusal(problem: string, remedy: string): LogError {
   return new LogError("wrong-directory", `${problem}. Nothing was changed. ${remedy}`);
 }

@@ -76,6 +76,11 @@ export function isEntryLogName(name: string): boolean {
   return /^entries-\d{10,}$/.test(name);
 }
 
+/** Undefined if this is not the name of an entry log. */
+export function entryLogNumber(name: string): number | undefined {
+  return isEntryLogName(name) ? Number(name.slice("entries-".length)) : undefined;
+}
+
 export function entryLogName(number: number): string {
   return `entries-${number.toString().padStart(10, "0")}`;
 }

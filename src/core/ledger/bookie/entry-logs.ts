@@ -5,25 +5,26 @@ import type { Disk, DiskFile } from "../../io/disk.ts";
 import { isFull } from "../../io/disk.ts";
 import { OpenFiles, openSegmentsDefault } from "../../storage/open-files.ts";
 import type { CarriedRecord } from "./compaction.ts";
-import { copyEntries, selectForCompaction } from "./compaction.ts";
+import { copyEntries, selectForCompaction, selectForSpace } from "./compaction.ts";
+import type { DiskSpace, Pressure } from "./disk-space.ts";
 import type { EntryLogHome } from "./entry-log.ts";
-import { EntryLog, entryLogName, isEntryLogName, readEntryLog } from "./entry-log.ts";
+import { EntryLog, entryLogName, entryLogNumber, readEntryLog } from "./entry-log.ts";
 import type { EntryLogWriter } from "./entry-log-writer.ts";
 import { addMemtable, writeFile } from "./entry-log-writer.ts";
 import type { Findings } from "./findings.ts";
 import type { Memtable } from "./memtable.ts";
 import { ReadCache } from "./read-cache.ts";
-import { isMissing, removeFile } from "./small-file.ts";
+import { removeFile } from "./small-file.ts";
 
 export interface EntryLogsOptions {
-  readonly directory: string;
-  /** Size limit for a log that compaction writes. */
-  readonly bytesMax: number;
+  readonly space: DiskSpace;
   readonly readCacheBytesMax: number;
   /** The ledgers that have not been deleted. */
   readonly ledgers: { has(ledgerId: bigint): boolean };
   readonly findings: Findings;
 }
+
+type Fill = (writer: EntryLogWriter) => Task<void>;
 
 /** A set of logs that compaction replaces with a single one. */
 interface Compaction {
@@ -51,8 +52,10 @@ export class EntryLogs {
   private logs: readonly EntryLog[] = [];
   private nextNumber: number;
   private compaction: Compaction | undefined;
-  /** Size limit for the next compacted log. Halved after a compaction runs out of disk space. */
-  private compactedBytesMax: number;
+  /** Limits the live bytes of the next compaction, after one has run out of disk space. */
+  private compactedBytesMax = Number.POSITIVE_INFINITY;
+  /** A compaction would free space, but there is too little to run it. */
+  needsRoom = false;
   private isClosing = false;
   private onCompacted: (() => void) | undefined;
 
@@ -62,16 +65,22 @@ export class EntryLogs {
     this.cache = new ReadCache(options.readCacheBytesMax);
     this.files = new OpenFiles(disk, openSegmentsDefault);
     this.nextNumber = 1 + numbers.reduce((highest, number) => Math.max(highest, number), -1);
-    this.compactedBytesMax = options.bytesMax;
   }
 
   /** @param numbers the logs that the checkpoint lists. @throws LogError damaged. */
   static *open(disk: Disk, options: EntryLogsOptions, numbers: readonly number[]): Task<EntryLogs> {
     const all = new EntryLogs(disk, options, numbers);
     const logs: EntryLog[] = [];
+    const found = yield* findEntryLogs(disk, options.space.directories);
     for (const number of numbers) {
-      const path = all.pathOf(number);
-      logs.push(yield* readEntryLog(number, all.files.adopt(path, yield* openListed(disk, path)), all.home));
+      const directory = found.get(number);
+      if (directory === undefined) {
+        const text = `the checkpoint lists the entry log ${entryLogName(number)}, which is missing`;
+        throw new LogError("damaged", text, { retry: "never" });
+      }
+      const path = `${directory}/${entryLogName(number)}`;
+      const file = yield* wait<DiskFile>((done) => disk.open(path, "existing", done));
+      logs.push(yield* readEntryLog(number, all.files.adopt(path, file), all.homeIn(directory)));
     }
     for (const log of logs) all.forgetDeleted(log);
     all.logs = logs;
@@ -84,24 +93,23 @@ export class EntryLogs {
    * data.
    */
   *removeOrphans(): Task<void> {
-    const { directory } = this.options;
-    const names = new Set(this.logs.map(({ number }) => entryLogName(number)));
-    for (const name of yield* wait<readonly string[]>((done) => this.disk.list(directory, done)))
-      if (isEntryLogName(name) && !names.has(name)) yield* removeFile(this.disk, `${directory}/${name}`);
+    const { disk } = this;
+    const { directories } = this.options.space;
+    const listed = new Set(this.logs.map(({ number }) => number));
+    for (const [number, directory] of yield* findEntryLogs(disk, directories))
+      if (!listed.has(number)) yield* removeFile(disk, `${directory}/${entryLogName(number)}`);
+    // The number of a deleted log may be used again in another directory, so a crash must not bring it back.
+    for (const directory of directories.length > 1 ? directories : [])
+      yield* wait<void>((done) => disk.syncDirectory(directory, done));
   }
 
-  private get home(): EntryLogHome {
-    const { directory, findings } = this.options;
-    return { directory, report: (data) => findings.report(data) };
+  private homeIn(directory: string): EntryLogHome {
+    return { directory, report: (data) => this.options.findings.report(data) };
   }
 
   /** Oldest first. */
   get all(): readonly EntryLog[] {
     return this.logs;
-  }
-
-  private pathOf(number: number): string {
-    return `${this.options.directory}/${entryLogName(number)}`;
   }
 
   /** Total size of all logs, and the part that belongs to ledgers that have not been deleted. */
@@ -197,7 +205,7 @@ export class EntryLogs {
   private *remove(log: EntryLog): Task<void> {
     yield* log.close();
     this.cache.forget(log.number);
-    yield* removeFile(this.disk, this.pathOf(log.number));
+    yield* removeFile(this.disk, log.path);
   }
 
   /** Allocates the number of the next log. */
@@ -208,17 +216,34 @@ export class EntryLogs {
 
   /** Flushes a memtable to a new log. */
   add(number: number, memtable: Memtable): Task<EntryLog> {
-    return this.write(number, (writer) => addMemtable(writer, memtable));
+    return this.write(number, memtable.bytes, (writer) => addMemtable(writer, memtable));
   }
 
-  private *write(number: number, fill: (writer: EntryLogWriter) => Task<void>): Task<EntryLog> {
-    const path = this.pathOf(number);
+  /** Tries each directory, because a quota or another process can fill one that seemed to have space. */
+  private *write(number: number, bytes: number, fill: Fill): Task<EntryLog> {
+    let full: unknown;
+    for (const directory of this.options.space.placesFor(bytes))
+      try {
+        return yield* this.writeIn(directory, number, fill);
+      } catch (error) {
+        if (!isFull(error)) throw error;
+        full = error;
+      }
+    throw full;
+  }
+
+  private *writeIn(directory: string, number: number, fill: Fill): Task<EntryLog> {
+    const path = `${directory}/${entryLogName(number)}`;
     try {
       const { file, ...written } = yield* writeFile(this.disk, path, fill);
-      return new EntryLog(number, { ...written, file: this.files.adopt(path, file) }, this.home);
+      this.options.space.wrote(directory, written.bytes);
+      return new EntryLog(number, { ...written, file: this.files.adopt(path, file) }, this.homeIn(directory));
     } catch (error) {
-      // Delete the partial file to free its disk space.
-      if (isFull(error) || error instanceof LogError) yield* removeFile(this.disk, path);
+      // Delete the partial file to free its disk space. Another directory may get a log of this number.
+      if (isFull(error) || error instanceof LogError) {
+        yield* removeFile(this.disk, path);
+        yield* wait<void>((done) => this.disk.syncDirectory(directory, done));
+      }
       throw error;
     }
   }
@@ -228,38 +253,61 @@ export class EntryLogs {
     return this.remove(log);
   }
 
+  /** @param isFull a write has failed for lack of space, whatever the file system reports. */
+  private forcedCompactions(isFull: boolean): readonly EntryLog[] {
+    const { space } = this.options;
+    const pressures = new Map(space.directories.map((one) => [one, space.pressureOf(one)]));
+    return selectForSpace(this.logs, (one): Pressure => (isFull ? "full" : (pressures.get(one) ?? "none")));
+  }
+
+  /** Whether free space is better spent on compaction than on a flush. */
+  get hasGarbage(): boolean {
+    return this.forcedCompactions(false).length > 0;
+  }
+
+  private select(isDiskFull: boolean): readonly EntryLog[] {
+    const { logBytesMax, freeBytesMax } = this.options.space;
+    // Leave a little for the file system's own blocks and the checkpoint.
+    const roomBytes = Math.min(this.compactedBytesMax, freeBytesMax - logBytesMax / 16);
+    const forced = this.forcedCompactions(isDiskFull);
+    const corrupt = this.logs.filter((log) => log.needsRewrite && !log.isPinned && !log.isEmpty);
+    const single = [...corrupt, ...forced].find(({ liveBytes }) => liveBytes <= roomBytes);
+    this.needsRoom = forced.length > 0 && single === undefined;
+    if (single !== undefined) return [single];
+    return roomBytes > 0 ? selectForCompaction(this.logs, Math.min(logBytesMax, roomBytes)) : [];
+  }
+
   /**
    * Starts a compaction if it would free enough space. Only one runs at a time.
    * @param done is called when the next checkpoint can apply the result, or with the error if the disk cannot
    * be written.
    */
-  compactIfWorthwhile(done: (error: Error | undefined) => void): void {
+  compactIfWorthwhile(isDiskFull: boolean, done: (error: Error | undefined) => void): void {
     if (this.compaction !== undefined || this.isClosing) return;
-    const corrupt = this.logs.find((log) => log.needsRewrite && !log.isPinned && !log.isEmpty);
-    const mayRewrite = corrupt !== undefined && this.compactedBytesMax === this.options.bytesMax;
-    const from = mayRewrite ? [corrupt] : selectForCompaction(this.logs, this.compactedBytesMax);
+    const from = this.select(isDiskFull);
     if (from.length === 0) {
-      this.compactedBytesMax = this.options.bytesMax;
+      this.compactedBytesMax = Number.POSITIVE_INFINITY;
       return;
     }
+    const liveBytes = from.reduce((sum, log) => sum + log.liveBytes, 0);
     const compaction: Compaction = { from: new Set(from), log: undefined };
     this.compaction = compaction;
-    runTask(this.compacted(from), (error, log) => {
+    runTask(this.compacted(from, liveBytes), (error, log) => {
       compaction.log = log;
       if (log === undefined) this.compaction = undefined;
       else this.forgetDeleted(log);
       this.onCompacted?.();
       if (this.isClosing) return;
-      if (isFull(error)) this.compactedBytesMax /= 2;
+      if (isFull(error)) this.compactedBytesMax = liveBytes / 2;
       else if (!(error instanceof LogError)) done(error);
     });
   }
 
-  private *compacted(from: readonly EntryLog[]): Task<EntryLog> {
+  private *compacted(from: readonly EntryLog[], liveBytes: number): Task<EntryLog> {
     const shouldContinue = (): boolean => !this.isClosing;
     const carried: CarriedRecord[] = [];
     const log = yield* holding(from, () =>
-      this.write(this.newNumber(), (writer) =>
+      this.write(this.newNumber(), liveBytes, (writer) =>
         copyEntries(from, writer, shouldContinue, (record) => carried.push(record)),
       ),
     );
@@ -289,12 +337,21 @@ export function* holding<T>(logs: readonly EntryLog[], task: () => Task<T>): Tas
   }
 }
 
-function* openListed(disk: Disk, path: string): Task<DiskFile> {
-  try {
-    return yield* wait<DiskFile>((done) => disk.open(path, "existing", done));
-  } catch (cause) {
-    if (!isMissing(cause)) throw cause;
-    const text = `the checkpoint lists the entry log ${path.slice(path.lastIndexOf("/") + 1)}, which is missing`;
-    throw new LogError("damaged", text, { retry: "never", cause });
-  }
+/**
+ * The directory of each entry log on the disk, by its number.
+ * @throws LogError wrong-directory if two directories have the same one.
+ */
+export function* findEntryLogs(disk: Disk, directories: readonly string[]): Task<Map<number, string>> {
+  const found = new Map<number, string>();
+  for (const directory of directories)
+    for (const name of yield* wait<readonly string[]>((done) => disk.list(directory, done))) {
+      const number = entryLogNumber(name);
+      if (number === undefined) continue;
+      if (found.has(number)) {
+        const text = `${name} is in both /${found.get(number)} and /${directory}. If one is a copy, move it away`;
+        throw new LogError("wrong-directory", text);
+      }
+      found.set(number, directory);
+    }
+  return found;
 }

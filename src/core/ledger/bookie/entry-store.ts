@@ -10,23 +10,29 @@ import type { StoreLimits } from "../../storage/options.ts";
 import { checkMark } from "../invariants.ts";
 import type { EntryHead } from "../protocol/entry.ts";
 import { entryHeadOf } from "../protocol/entry.ts";
-import { encodeCheckpoint, readCheckpoint, writeCheckpoint } from "./checkpoint.ts";
+import { CheckpointFile, encodeCheckpoint, readCheckpoint } from "./checkpoint.ts";
 import type { CorruptLedgers } from "./corrupt-ledgers.ts";
+import type { MeasureVolume, UsageLimits } from "./disk-space.ts";
+import { DiskSpace, defaultUsageLimits } from "./disk-space.ts";
 import type { EntryLog } from "./entry-log.ts";
 import type { LogsChange } from "./entry-logs.ts";
 import { EntryLogs } from "./entry-logs.ts";
+import type { ExtraDirectory } from "./extra-directories.ts";
 import type { CorruptData } from "./findings.ts";
 import { Findings } from "./findings.ts";
 import type { JournalRecord } from "./journal.ts";
 import { Journal } from "./journal.ts";
 import type { LedgerState } from "./ledger-state.ts";
-import { newLedger } from "./ledger-state.ts";
+import { noteKey, noteLac } from "./ledger-state.ts";
 import type { BookieLimits } from "./limits.ts";
 import { Memtable } from "./memtable.ts";
+import { Reclaimer } from "./reclaimer.ts";
 
 export interface EntryStoreOptions {
   readonly journalDirectory: string;
   readonly ledgerDirectory: string;
+  readonly extraDirectories?: readonly ExtraDirectory[] | undefined;
+  readonly usage?: UsageLimits | undefined;
   readonly journal: StoreLimits;
   readonly limits: BookieLimits;
 }
@@ -41,6 +47,7 @@ export interface EntryStoreEvents {
 interface Ports {
   readonly disk: Disk;
   readonly random: Random;
+  readonly measure?: MeasureVolume | undefined;
 }
 
 /**
@@ -51,7 +58,9 @@ export class EntryStore {
   readonly ledgers: Map<bigint, LedgerState>;
   readonly corrupt: CorruptLedgers;
   private readonly findings: Findings;
-  private readonly disk: Disk;
+  readonly space: DiskSpace;
+  private readonly reclaimer: Reclaimer;
+  private readonly checkpointFile: CheckpointFile;
   private readonly options: EntryStoreOptions;
   private readonly events: EntryStoreEvents;
   private readonly logs: EntryLogs;
@@ -68,12 +77,16 @@ export class EntryStore {
   private readonly onIdle: (() => void)[] = [];
 
   private constructor(
-    ports: Ports,
     options: EntryStoreOptions,
     events: EntryStoreEvents,
-    { mark, ledgers, logs, findings }: Recovered,
+    { mark, ledgers, logs, findings, space, checkpointFile }: Recovered,
   ) {
-    this.disk = ports.disk;
+    this.space = space;
+    this.checkpointFile = checkpointFile;
+    this.reclaimer = new Reclaimer(this, logs, () => {
+      space.update(this.memoryBytes);
+      events.spaceChanged();
+    });
     this.options = options;
     this.events = events;
     this.ledgers = ledgers;
@@ -103,15 +116,27 @@ export class EntryStore {
     yield* wait<void>((done) => disk.makeDirectory(ledgerDirectory, done));
     const checkpoint = yield* readCheckpoint(disk, ledgerDirectory);
     const ledgers = new Map(checkpoint?.ledgers.map((ledger) => [ledger.id, ledger]));
-    const { memtableBytesMax: bytesMax, readCacheBytesMax } = options.limits;
+    const { memtableBytesMax, readCacheBytesMax } = options.limits;
+    const { extraDirectories = [], usage = defaultUsageLimits } = options;
+    const directories = [ledgerDirectory, ...extraDirectories.map(({ directory }) => directory)];
+    const space = new DiskSpace({
+      directories,
+      journalDirectory,
+      memtableBytesMax,
+      usage,
+      measure: ports.measure,
+    });
     const findings = new Findings((data) => events.corruptionFound?.(data));
-    const logsOptions = { directory: ledgerDirectory, bytesMax, readCacheBytesMax, ledgers, findings };
+    const logsOptions = { space, readCacheBytesMax, ledgers, findings };
     const logs = yield* EntryLogs.open(disk, logsOptions, checkpoint?.entryLogs ?? []);
-    const store = new EntryStore(ports, options, events, {
+    const checkpointFile = new CheckpointFile(disk, ledgerDirectory, checkpoint?.bytes);
+    const store = new EntryStore(options, events, {
       mark: checkpoint?.mark ?? -1,
       ledgers,
       logs,
       findings,
+      space,
+      checkpointFile,
     });
     const journalEvents = {
       failed: (error: Error): void => store.fail(error),
@@ -124,6 +149,8 @@ export class EntryStore {
     );
     store.markPosition ??= store.journal.position;
     yield* logs.removeOrphans();
+    yield* space.measure();
+    space.update(store.memoryBytes);
     return store;
   }
 
@@ -142,8 +169,7 @@ export class EntryStore {
       return;
     }
     const { ledgerId } = record;
-    if (record.kind === "ledger" && !this.ledgers.has(ledgerId))
-      this.ledgers.set(ledgerId, newLedger(ledgerId, record.masterKey));
+    if (record.kind === "ledger") noteKey(this.ledgers, ledgerId, record.masterKey);
     const ledger = this.ledgers.get(ledgerId);
     if (ledger === undefined) return;
     if (record.kind === "fence") ledger.fenced = true;
@@ -152,9 +178,9 @@ export class EntryStore {
 
   // ---- Writes: each returns the journal index that must be synced before the write is acknowledged
 
+  /** Also restores a master key that was lost. */
   create(id: bigint, masterKey: Uint8Array): LedgerState {
-    const ledger = newLedger(id, masterKey);
-    this.ledgers.set(id, ledger);
+    const ledger = noteKey(this.ledgers, id, masterKey);
     this.journal.append({ kind: "ledger", ledgerId: id, masterKey: ledger.masterKey });
     this.events.ledgerAdded?.(id);
     return ledger;
@@ -164,6 +190,7 @@ export class EntryStore {
     const record = this.journal.append({ kind: "entry", entry });
     // The memtable shares the journal's buffers, which hold little else, instead of copying the entry.
     this.cacheEntry(ledger, headOf(record), record);
+    if (this.space.update(this.memoryBytes)) this.events.spaceChanged();
     this.checkpointIfFull();
     return record.index;
   }
@@ -246,46 +273,88 @@ export class EntryStore {
 
   private checkpointIfFull(): void {
     // On a full disk, leave the retry to the timer instead of retrying for every entry.
-    if (!this.isFull && this.active.bytes > this.options.limits.memtableBytesMax) this.checkpoint();
+    if (!this.isFull && this.active.bytes > this.space.logBytesMax) this.checkpoint();
   }
 
   /** Call periodically. A small memtable is not flushed, because every flush creates a file. */
   checkpointIfDue(): void {
     const grown = this.journal.position - (this.markPosition ?? 0);
-    const isLarge = grown >= this.options.limits.memtableBytesMax / 4;
+    const isLarge = grown >= this.space.logBytesMax / 4;
     if (isLarge || this.isFull || this.logs.hasChange) this.checkpoint();
-    this.logs.compactIfWorthwhile((error) => {
-      if (error === undefined) this.checkpoint();
-      else this.fail(error);
-    });
+    this.reclaimer.compact();
   }
 
-  /**
-   * Flushes the memtable to an entry log, so that the journal can be trimmed. Only one checkpoint runs at a
-   * time.
-   */
-  checkpoint(): void {
-    if (this.frozen !== undefined || this.failure !== undefined) return;
+  /** Whether the bookie should take no more entries, apart from recovery adds. */
+  get isOutOfSpace(): boolean {
+    const isJournalFull = this.journal.availableBytes < 2 * this.options.limits.entryBytesMax;
+    return this.isFull || this.space.isExhausted || isJournalFull;
+  }
+
+  /** Whether deleted ledgers should be collected and compacted without delay. */
+  get isShortOfSpace(): boolean {
+    return this.isOutOfSpace || this.space.directories.some((one) => this.space.pressureOf(one) !== "none");
+  }
+
+  /** Call periodically. Measures the disks, and frees space if they are short of it. */
+  checkSpace(): void {
+    this.reclaimer.check();
+  }
+
+  /** A flush uses space and compaction frees it, so compaction goes first when there is not enough for both. */
+  private get mayFlush(): boolean {
+    if (this.logs.hasChange && this.isOutOfSpace) return false;
+    const spareBytes = this.space.freeBytesMax - this.active.bytes;
+    return (
+      this.active.isEmpty ||
+      spareBytes >= this.space.logBytesMax ||
+      (spareBytes >= 0 && !this.logs.hasGarbage)
+    );
+  }
+
+  /** Freezes the memtable. */
+  private prepareFlush(change: LogsChange): PendingCheckpoint {
     const { lastIndex: mark, position } = this.journal;
-    if (this.active.isEmpty && mark === this.mark && !this.logs.hasChange) return;
     const frozen = this.active;
-    this.frozen = frozen;
     this.active = new Memtable();
     const number = frozen.isEmpty ? undefined : this.logs.newNumber();
-    const change = this.logs.change();
     const kept = change.logs.map((log) => log.number);
     const logs = number === undefined ? kept : [...kept, number];
     // Encode the ledgers as of the mark. Later changes are in the journal after it.
     const bytes = encodeCheckpoint(mark, logs, this.ledgers.values(), this.ledgers.size);
-    runTask(this.save({ frozen, number, mark, position, bytes, change }), (error) => {
+    return { frozen, number, mark, position, bytes, change };
+  }
+
+  /** A checkpoint that only frees entry logs. The memtable and the mark stay as they are. */
+  private prepareRelease(change: LogsChange): PendingCheckpoint {
+    const bytes = this.checkpointFile.withEntryLogs(change.logs.map((log) => log.number));
+    const { mark, markPosition: position = 0 } = this;
+    return { frozen: new Memtable(), number: undefined, mark, position, bytes, change };
+  }
+
+  /**
+   * Flushes the memtable to an entry log, so that the journal can be trimmed, and deletes obsolete entry logs.
+   * Only one checkpoint runs at a time.
+   */
+  checkpoint(): void {
+    if (this.frozen !== undefined || this.failure !== undefined || this.reclaimer.isStopped) return;
+    const isDirty = !this.active.isEmpty || this.journal.lastIndex !== this.mark;
+    const flushes = (isDirty || this.isFull) && this.mayFlush;
+    if (!flushes && !this.logs.hasChange) return;
+    const change = this.logs.change();
+    const pending = flushes ? this.prepareFlush(change) : this.prepareRelease(change);
+    const { frozen } = pending;
+    this.frozen = frozen;
+    runTask(this.save(pending), (error) => {
       this.frozen = undefined;
       // A full disk loses nothing. The checkpoint is retried when space is available.
-      this.isFull = isFull(error);
+      this.isFull = isFull(error) || (this.isFull && !flushes);
       // A bookie that has failed still serves reads, so it keeps the entries after any error.
       if (error !== undefined) this.unfreeze(frozen);
-      if (error !== undefined && !this.isFull) this.fail(error);
+      if (error !== undefined && !isFull(error)) this.fail(error);
       for (const done of this.onIdle.splice(0)) done();
-      if (error === undefined) this.checkpointIfFull();
+      if (error !== undefined) return;
+      this.checkpointIfFull();
+      this.reclaimer.check();
     });
   }
 
@@ -294,7 +363,7 @@ export class EntryStore {
     yield* wait<void>((done) => this.journal.whenDurable(mark, () => done(undefined, undefined)));
     const added = number === undefined ? undefined : yield* this.logs.add(number, frozen);
     try {
-      yield* writeCheckpoint(this.disk, this.options.ledgerDirectory, bytes);
+      yield* this.checkpointFile.write(bytes);
     } catch (error) {
       if (isFull(error) && added !== undefined) yield* this.logs.discard(added);
       throw error;
@@ -304,6 +373,8 @@ export class EntryStore {
     this.markPosition = position;
     this.journal.trim(mark);
     yield* this.logs.applyChange(change, added);
+    if (!this.isFull && this.space.pressureOf(this.options.ledgerDirectory) !== "full")
+      yield* this.checkpointFile.reserve(Math.floor(this.space.logBytesMax / 64));
   }
 
   private unfreeze(frozen: Memtable): void {
@@ -325,6 +396,7 @@ export class EntryStore {
 
   /** Needs no flush: every acknowledged write is in the journal. */
   close(done: () => void): void {
+    this.reclaimer.isStopped = true;
     const close = (): void =>
       runTask(this.logs.close(), () => {
         this.journal.close(done);
@@ -340,6 +412,8 @@ interface Recovered {
   readonly ledgers: Map<bigint, LedgerState>;
   readonly logs: EntryLogs;
   readonly findings: Findings;
+  readonly space: DiskSpace;
+  readonly checkpointFile: CheckpointFile;
 }
 
 interface PendingCheckpoint {
@@ -358,9 +432,4 @@ function headOf(record: Entry): EntryHead {
   const head = entryHeadOf(bodyOf(record));
   assert(head !== undefined, "only entries with a header are journaled");
   return head;
-}
-
-function noteLac(ledger: LedgerState, lac: number, packet: Uint8Array): void {
-  ledger.explicitLac = packet;
-  ledger.lac = Math.max(ledger.lac, lac);
 }

@@ -11,6 +11,9 @@ const batchMax = 256;
 /** A recursive delete of the cluster's root removes ledgers before the cookies. The grace period lets it reach them. */
 const graceMax: Micros = 60 * second;
 
+/** A bookie that is short of space collects this many times as often. */
+const urgency = 30;
+
 export interface GarbageCollectorOptions {
   readonly clock: Clock;
   readonly ledgers: LedgerStore;
@@ -33,6 +36,8 @@ export class GarbageCollector {
   private readonly options: GarbageCollectorOptions;
   private timer: Timer | undefined;
   private deleted = 0;
+  /** The earliest start of a forced round. Infinity during a round. */
+  private forcibleAt: Micros = 0;
   private stopped = false;
 
   constructor(options: GarbageCollectorOptions) {
@@ -45,11 +50,24 @@ export class GarbageCollector {
     this.timer = clock.at(clock.monotonic() + interval, () => this.run());
   }
 
+  /** Call while disk space is short. Starts the next round early; the grace period stays the same. */
+  force(): void {
+    if (this.stopped || this.options.clock.monotonic() < this.forcibleAt) return;
+    this.timer?.cancel();
+    this.run();
+  }
+
   private run(): void {
+    const { clock, interval } = this.options;
+    const startedAt = clock.monotonic();
+    this.forcibleAt = Number.POSITIVE_INFINITY;
     this.deleted = 0;
     runTask(this.round(), () => {
       // If a round is aborted, the next one finishes its work.
       if (this.stopped) return;
+      // Pause for at least as long as the round took, to limit the load on the metadata servers.
+      const now = clock.monotonic();
+      this.forcibleAt = now + Math.max(interval / urgency, now - startedAt);
       if (this.deleted > 0) this.options.done(this.deleted);
       this.scheduleRound();
     });

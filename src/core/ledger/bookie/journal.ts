@@ -27,7 +27,7 @@ export type JournalRecord =
   | { readonly kind: "fence"; readonly ledgerId: bigint }
   | { readonly kind: "lac"; readonly ledgerId: bigint; readonly lac: number; readonly packet: Uint8Array };
 
-type WrittenRecord = JournalRecord | ({ readonly kind: "part" } & EntryPart);
+export type WrittenRecord = JournalRecord | ({ readonly kind: "part" } & EntryPart);
 
 export interface JournalEvents {
   /** The disk failed. Nothing is acknowledged from now on. */
@@ -251,13 +251,24 @@ export class Journal {
     this.store.lookForRoom();
   }
 
+  /** Gives up some preallocated space, for a compaction on the same disk. */
+  lendSpace(done: Done<boolean>): void {
+    this.store.releaseReservedSpace(done);
+  }
+
+  reclaimSpace(): void {
+    this.store.preallocator.reclaimSpace();
+  }
+
   close(done: () => void): void {
     this.store.close(done);
   }
 }
 
 /** The journal must hold every record after the checkpoint's mark. */
-function flawOf({ damage: [damage], start, end }: Recovered, mark: number): string | undefined {
+function flawOf({ damage: ranges, start, end }: Recovered, mark: number): string | undefined {
+  // Earlier records are never read again: the entry logs and the checkpoint have their content.
+  const damage = ranges.find(({ last }) => last > mark);
   if (damage !== undefined) return `records ${damage.first} to ${damage.last} of the journal cannot be read`;
   if (start.index <= mark && mark <= end.index) return undefined;
   const held = `records ${start.index + 1} to ${end.index}`;
@@ -276,7 +287,7 @@ function encodeControlRecord(w: ByteWriter, record: Exclude<WrittenRecord, { kin
 }
 
 /** @throws LogError damaged. */
-function decodeRecord(entry: Entry): WrittenRecord {
+export function decodeRecord(entry: Entry): WrittenRecord {
   if (entry.kind === "data") return { kind: "entry", entry: bodyOf(entry) };
   const r = new ByteReader(bodyOf(entry));
   const kind = r.u8();

@@ -1,4 +1,5 @@
 import type { ByteReader, ByteWriter } from "../../base/bytes.ts";
+import { sameBytes } from "../../base/bytes.ts";
 
 /** Size limit for a master key and for an explicit LAC packet. */
 export const controlFieldBytesMax = 1_024;
@@ -7,7 +8,7 @@ export const controlFieldBytesMax = 1_024;
 export interface LedgerState {
   readonly id: bigint;
   /** Required to write or fence. The first request for the ledger sets it. */
-  readonly masterKey: Uint8Array;
+  masterKey: Uint8Array;
   /** A fenced ledger accepts only recovery adds. */
   fenced: boolean;
   /** The journal index of the fence, if it was set since the last restart. It may not be synced yet. */
@@ -23,6 +24,26 @@ export interface LedgerState {
 export function newLedger(id: bigint, masterKey: Uint8Array): LedgerState {
   const key = masterKey.slice();
   return { id, masterKey: key, fenced: false, lastEntryId: -1, lac: -1, explicitLac: undefined };
+}
+
+/** Stands for a master key that a salvage could not recover. The next request for the ledger sets it again. */
+export const lostKey: Uint8Array = new TextEncoder().encode("lost in a salvage");
+
+export function hasLostKey({ masterKey }: LedgerState): boolean {
+  return sameBytes(masterKey, lostKey);
+}
+
+/** Applies a journal record that sets a ledger's master key. */
+export function noteKey(ledgers: Map<bigint, LedgerState>, id: bigint, masterKey: Uint8Array): LedgerState {
+  const ledger = ledgers.get(id) ?? newLedger(id, masterKey);
+  if (hasLostKey(ledger)) ledger.masterKey = masterKey.slice();
+  ledgers.set(id, ledger);
+  return ledger;
+}
+
+export function noteLac(ledger: LedgerState, lac: number, packet: Uint8Array): void {
+  ledger.explicitLac = packet;
+  ledger.lac = Math.max(ledger.lac, lac);
 }
 
 const none = new Uint8Array(0);

@@ -36,6 +36,8 @@ export interface GuardOptions extends Pick<Expectation, "id" | "root" | "instanc
   readonly directory: string;
   readonly ledgers: LedgerStore;
   readonly store: EntryStore;
+  /** The content for the cookie's znode, which changes with the bookie's directories. */
+  readonly cookie: Uint8Array;
   /** Called after each check. */
   checked(): void;
   /** The watermark cannot be written. */
@@ -211,7 +213,7 @@ export class MetadataGuard {
     this.checkRunning();
     let stat: ZnodeStat;
     try {
-      const { data } = cookie;
+      const data = this.options.cookie;
       stat = yield* wait<ZnodeStat>((done) =>
         metadata.set(`${root}/cookies/${id}`, data, cookie.stat.version, done),
       );

@@ -61,12 +61,10 @@ export class WatermarkFile {
 
   /** @throws LogError wrong-version. */
   *open(): Task<void> {
-    const bytes = yield* readWholeFile(this.disk, this.path);
-    if (bytes === undefined) return;
-    const [head, tail] = [bytes.subarray(0, headBytes), bytes.subarray(headBytes)];
-    if (!isSealed(head) || !isSealed(tail)) return;
-    const mark = decodeMark(new ByteReader(head));
-    this.kept = decodeKept(new ByteReader(tail));
+    const saved = yield* readWatermark(this.disk, this.directory);
+    if (saved === undefined) return;
+    const { mark } = saved;
+    this.kept = saved.kept;
     this.file = yield* wait<DiskFile>((done) => this.disk.open(this.path, "existing", done));
     // A killed process may have left its last write in the page cache only.
     yield* this.save(mark);
@@ -97,6 +95,18 @@ export class WatermarkFile {
     this.file = undefined;
     if (file !== undefined) yield* wait<void>((done) => file.close(done));
   }
+}
+
+/** @returns undefined if the file is missing or corrupt. @throws LogError wrong-version. */
+export function* readWatermark(
+  disk: Disk,
+  directory: string,
+): Task<{ readonly mark: Watermark; readonly kept: KeptLedgers } | undefined> {
+  const bytes = yield* readWholeFile(disk, `${directory}/${ledgerFiles.watermark}`);
+  if (bytes === undefined) return undefined;
+  const [head, tail] = [bytes.subarray(0, headBytes), bytes.subarray(headBytes)];
+  if (!isSealed(head) || !isSealed(tail)) return undefined;
+  return { mark: decodeMark(new ByteReader(head)), kept: decodeKept(new ByteReader(tail)) };
 }
 
 /** Writes a checksum of the preceding bytes into the last four. */

@@ -64,11 +64,6 @@ export const bookkeeperKeys: KeyTable = {
       "The user is not checked. Restrict the permissions of the bookie's directories instead.",
     ),
     restrict(
-      "diskUsageThreshold",
-      ["0.95", "0.95f", "0.96", "0.97", "0.98", "0.99"],
-      "A bookie accepts entries until its disk is full. Give it its own volume, or a file system quota.",
-    ),
-    restrict(
       "persistBookieStatusEnabled",
       ["false"],
       "Read-only mode is not remembered across restarts. Set forceReadOnlyBookie=true.",
@@ -114,7 +109,7 @@ export const bookkeeperKeys: KeyTable = {
     codahaleStats* compactionMaxOutstandingRequests compactionRate compactionRateByBytes
     compactionRateByEntries dataIntegrityChecking dataIntegrityStampMissingCookies dbStorage_*
     defaultRocksdbConf delayEnsembleChange desiredNumZonesPerWriteQuorum digestType
-    disableEnsembleChangeFeatureName diskCheckInterval diskUsageLwmThreshold diskUsageWarnThreshold dlog.*
+    disableEnsembleChangeFeatureName diskCheckInterval dlog.*
     enableBookieAddressTracking enableBookieFailureTracking enableBusyWait enableDigestTypeAutodetection
     enableHealthCheck enableLocalTransport enableParallelRecoveryRead enableStatistics
     enableTaskExecutionStats ensemblePlacementPolicyOrderSlowBookies entryFormatterClass

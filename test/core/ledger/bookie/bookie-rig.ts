@@ -8,6 +8,7 @@ import { encodeEntry } from "#core/ledger/protocol/entry";
 import type { BookieRequest } from "#core/ledger/protocol/request";
 import type { BookieResponse } from "#core/ledger/protocol/response";
 import { listedIn } from "#sim/ledger/bookie-reads";
+import { measureVolume } from "#sim/ledger/measure-volume";
 import { calmSettings } from "#sim/settings";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
 import { World } from "#sim/world/world";
@@ -16,7 +17,7 @@ const second = 1_000_000;
 const kibibyte = 1_024;
 
 /** Small, so that journals roll and entries move to entry logs soon. */
-const journal = {
+export const journal = {
   segmentBytes: 64 * kibibyte,
   reserveBytes: 16 * kibibyte,
   batchBytesMax: 32 * kibibyte,
@@ -49,6 +50,7 @@ export class BookieRig {
   readonly found: CorruptData[] = [];
   private readonly process;
   private readonly memtableBytesMax: number;
+  private readonly extraDirectories;
   private transactions = 0n;
   bookie!: Bookie;
   store!: EntryStore;
@@ -57,11 +59,13 @@ export class BookieRig {
     throw error;
   };
 
-  constructor(seed = 1, memtableBytesMax = 4 * kibibyte) {
+  constructor(seed = 1, memtableBytesMax = 4 * kibibyte, extraDirectories: readonly string[] = []) {
     this.world = new World({ seed, settings: calmSettings() });
     this.process = this.world.process("b0");
     this.disk = new DiskWorld(this.world.scheduler, this.process, this.world);
     this.memtableBytesMax = memtableBytesMax;
+    this.extraDirectories = extraDirectories.map((directory) => ({ directory, name: `/${directory}` }));
+    for (const directory of extraDirectories) this.disk.tree.make(directory);
     this.start();
   }
 
@@ -69,8 +73,19 @@ export class BookieRig {
     this.world.begin(this.process);
     this.clock = this.world.clock(this.process);
     const limits = { ...defaultBookieLimits, memtableBytesMax: this.memtableBytesMax };
-    const ports = { disk: new SimDisk(this.disk), random: this.world.randomPort(this.process) };
-    const options = { journalDirectory: "journal", ledgerDirectory: "ledgers", journal, limits };
+    const { extraDirectories } = this;
+    const ports = {
+      disk: new SimDisk(this.disk),
+      random: this.world.randomPort(this.process),
+      measure: measureVolume(this.disk),
+    };
+    const options = {
+      journalDirectory: "journal",
+      ledgerDirectory: "ledgers",
+      extraDirectories,
+      journal,
+      limits,
+    };
     const events = {
       failed: (error: Error): void => this.onFailure(error),
       spaceChanged: (): void => undefined,

@@ -14,6 +14,7 @@ import { formatCluster } from "#core/ledger/metadata/cluster";
 import type { LedgerMetadata } from "#core/ledger/metadata/ledger-metadata";
 import { LedgerStore } from "#core/ledger/metadata/ledger-store";
 import { journal } from "#sim/ledger/bookies";
+import { measureVolume } from "#sim/ledger/measure-volume";
 import { SimEnsemble } from "#sim/metadata/ensemble";
 import { SimMetadata } from "#sim/metadata/sim-metadata";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
@@ -35,7 +36,7 @@ export class BookieHost {
   disk!: DiskWorld;
   isServing = false;
   private readonly cluster: NodeCluster;
-  private readonly config: Partial<BookieConfig>;
+  config: Partial<BookieConfig>;
 
   constructor(cluster: NodeCluster, number: number, config: Partial<BookieConfig>) {
     this.cluster = cluster;
@@ -52,7 +53,7 @@ export class BookieHost {
     this.disk = new DiskWorld(world.scheduler, this.machine, world);
   }
 
-  start(): void {
+  start(refused?: (error: Error) => void): void {
     const { id, machine, events } = this;
     const { world, ensemble } = this.cluster;
     world.begin(machine);
@@ -68,6 +69,7 @@ export class BookieHost {
     const ports = {
       ...{ clock, disk: new SimDisk(this.disk), metadata: this.metadata },
       ...{ wire: world.wirePort(machine), random: world.randomPort(machine) },
+      measure: measureVolume(this.disk),
       capacity: () => ({ total: 1, free: 1 }),
     };
     const thrown = (error: Error | undefined): void => {
@@ -79,17 +81,17 @@ export class BookieHost {
       lost: (bookie) => events.push(`lost ${bookie}`),
     });
     this.node.start((error) => {
-      thrown(error);
+      if (error !== undefined) return (refused ?? thrown)(error);
       this.isServing = true;
     });
   }
 
-  kill(): void {
+  kill(how: "kill" | "power" = "kill"): void {
     this.isServing = false;
     this.machine.life += 1;
     this.machine.up = false;
     this.cluster.world.network.onProcessExit(this.machine, "kill");
-    this.disk.onProcessExit("kill");
+    this.disk.onProcessExit(how);
   }
 
   /** The disk of a stopped bookie, for a tool. */
