@@ -61,6 +61,8 @@ export interface RunningSystem {
   readonly name: string;
   /** The leader's client port. */
   readonly port: number;
+  /** The client ports of all servers. */
+  readonly ports: readonly number[];
   /** The leader's data directory. */
   readonly dataDir: string;
   /** Its processes, the leader first. */
@@ -106,7 +108,14 @@ export async function startSystem(
     const { pids } = children;
     const followers = pids.filter((_, at) => at !== leader);
     const dataDir = path.join(directory, `${leader + 1}`);
-    return { name, dataDir, port: clientPorts[leader] ?? 0, pids: [pids[leader] ?? 0, ...followers], stop };
+    return {
+      name,
+      dataDir,
+      ports: clientPorts,
+      port: clientPorts[leader] ?? 0,
+      pids: [pids[leader] ?? 0, ...followers],
+      stop,
+    };
   } catch (error) {
     await stop();
     throw error;

@@ -1,7 +1,7 @@
 /** The `quorumlog/server` entry point, for embedding a node in another program. */
 export type { FaultCode, Retry } from "../core/base/errors.ts";
 export { LogError } from "../core/base/errors.ts";
-export type { Application, Command } from "../core/commitlog/application.ts";
+export type { Application, Command, Restorer } from "../core/commitlog/application.ts";
 export { noOutcome } from "../core/commitlog/application.ts";
 export { SnapshotMap } from "../core/commitlog/snapshot-map.ts";
 export type { CommandCodec, CommandOf, OutcomeOf } from "../core/program/codec.ts";
