@@ -46,6 +46,11 @@ export interface Application {
    * Commands may be applied between the steps, and the restore may be abandoned.
    */
   restorer?(): Restorer;
+  /**
+   * For a program whose commands take long for their size: the bytes of entries that are applied in one turn,
+   * unless one is larger. Default: all that are committed and in memory.
+   */
+  readonly turnBytesMax?: number;
   /** For a program whose commands are never retried: how many outcomes to keep. At least 1,024. */
   readonly keptOutcomesMax?: number;
   /** For a program that keeps data derived from the log in files of its own. */

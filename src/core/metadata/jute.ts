@@ -1,4 +1,5 @@
 import type { ByteReader, ByteWriter } from "../base/bytes.ts";
+import { allocateSlice, SlabAllocator } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 
 /**
@@ -32,20 +33,29 @@ export const boolean: Field<boolean> = {
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-/** For ASCII text up to this length, a loop is faster than TextDecoder. */
+/** For ASCII text up to this length, a loop is faster than TextDecoder and TextEncoder. */
 const shortBytesMax = 64;
 
 function textOf(r: ByteReader, length: number): string {
   const at = r.skip(length);
   const { buffer } = r;
   if (length > shortBytesMax) return decoder.decode(buffer.subarray(at, at + length));
-  let text = "";
+  const codes = new Array<number>(length);
   for (let i = at; i < at + length; i++) {
     const byte = buffer[i] as number;
     if (byte > 127) return decoder.decode(buffer.subarray(at, at + length));
-    text += String.fromCharCode(byte);
+    codes[i - at] = byte;
   }
-  return text;
+  return String.fromCharCode.apply(null, codes);
+}
+
+function putText(w: ByteWriter, text: string): void {
+  const { length } = text;
+  let isShortAscii = length <= shortBytesMax;
+  for (let i = 0; isShortAscii && i < length; i++) isShortAscii = text.charCodeAt(i) <= 127;
+  if (!isShortAscii) return void w.bytes(encoder.encode(text));
+  const at = w.u32(length).reserve(length);
+  for (let i = 0; i < length; i++) w.block[at + i] = text.charCodeAt(i);
 }
 
 /** @returns -1 for null. */
@@ -61,7 +71,7 @@ function lengthOf(r: ByteReader, itemBytesMin: number): number {
 export const ustring: Field<string | null> = {
   put: (w, value) => {
     if (value === null) w.u32(-1);
-    else w.bytes(encoder.encode(value));
+    else putText(w, value);
   },
   get: (r) => {
     const length = lengthOf(r, 1);
@@ -77,9 +87,21 @@ export const buffer: Field<Uint8Array | null> = {
   },
   get: (r) => {
     const length = lengthOf(r, 1);
-    return length < 0 ? null : r.raw(length);
+    return length < 0 ? null : copyOf(r, length);
   },
 };
+
+/** V8 keeps arrays of up to 64 bytes on its heap. For a larger one, the allocation costs far more than the copy. */
+const [pooledBytesMin, pooledBytesMax] = [65, 2_048];
+const pool = new SlabAllocator(16_384);
+
+function copyOf(r: ByteReader, length: number): Uint8Array {
+  if (length < pooledBytesMin || length > pooledBytesMax) return r.raw(length);
+  const at = r.skip(length);
+  const copy = allocateSlice(pool, length);
+  copy.set(r.buffer.subarray(at, at + length));
+  return copy;
+}
 
 /**
  * @param itemBytesMin the minimum size of an item, so that an impossible count is refused before any

@@ -1,6 +1,7 @@
 import { unreachable } from "../base/assert.ts";
 import { sameBytes } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
+import { kibibyte } from "../base/units.ts";
 import type { Application, Command, Restorer } from "../commitlog/application.ts";
 import { noOutcome } from "../commitlog/application.ts";
 import { errors, operations } from "./codes.ts";
@@ -51,6 +52,8 @@ export class MetadataState implements Application {
   index = -1;
   /** Undefined while this node serves no clients, for example during a restart. */
   listener: StateListener | undefined;
+  /** About a thousand small creates. */
+  readonly turnBytesMax: number = 128 * kibibyte;
 
   whyNotAppendable(body: Uint8Array): string | undefined {
     return hasUnknownVersion(body) ? "it starts like a metadata entry of an unknown version" : undefined;

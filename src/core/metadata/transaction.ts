@@ -38,6 +38,7 @@ export interface TransactionContext {
   readonly identities: readonly Identity[];
 }
 
+const knownFlags: readonly number[] = Object.values(createFlags);
 const sequentialFlags: readonly number[] = [
   createFlags.persistentSequential,
   createFlags.ephemeralSequential,
@@ -136,7 +137,7 @@ export class Transaction {
   ): Outcome {
     if (requested === null) return failed(errors.marshalling);
     const { tree, context } = this;
-    const known = Object.values<number>(createFlags).includes(flags) && ttlFlags.includes(flags) === ttl > 0;
+    const known = knownFlags.includes(flags) && ttlFlags.includes(flags) === ttl > 0;
     if (!known || !requested.includes("/") || requested.includes("\0")) return failed(errors.badArguments);
     const stored = storedAcl(acl, context.identities);
     if (stored === undefined) return failed(errors.invalidAcl);

@@ -7,8 +7,8 @@ import { permissions } from "./codes.ts";
 import type { Acl } from "./records.ts";
 import { Children } from "./tree/children.ts";
 import { Hierarchy } from "./tree/hierarchy.ts";
+import type { Span } from "./tree/path-bytes.ts";
 import { decodePath, encodePath, isAbsolute, parentSpan, pathLength } from "./tree/path-bytes.ts";
-import type { Span } from "./tree/path-table.ts";
 import { noSlot, PathTable } from "./tree/path-table.ts";
 import { Rows } from "./tree/rows.ts";
 import { SharedAcls } from "./tree/shared-acls.ts";
@@ -117,13 +117,13 @@ export class Tree {
 
   /** The data is a view of a larger block: do not modify it, and copy it to retain it. */
   get(path: string): Znode | undefined {
-    const slot = this.paths.find(encodePath(path));
+    const slot = this.paths.findText(path);
     return this.exists(slot) ? this.read(slot) : undefined;
   }
 
   /** The node and how many children it has. */
   view(path: string): ZnodeView | undefined {
-    const slot = this.paths.find(encodePath(path));
+    const slot = this.paths.findText(path);
     return this.exists(slot)
       ? { znode: this.read(slot), children: this.hierarchy.childCount(slot) }
       : undefined;
@@ -135,7 +135,7 @@ export class Tree {
 
   /** The number of znodes below a path, at any depth. */
   descendantCount(path: string): number {
-    const slot = this.paths.find(encodePath(path));
+    const slot = this.paths.findText(path);
     return slot === noSlot ? 0 : this.hierarchy.descendantCount(slot);
   }
 
@@ -151,19 +151,18 @@ export class Tree {
 
   put(path: string, znode: Znode): void {
     const { paths } = this;
-    const key = encodePath(path);
     const acl = this.acls.acquire(znode.acl);
-    const found = paths.find(key);
+    const found = paths.findText(path);
     const existed = this.exists(found);
     if (existed) this.retire(found);
     const before = existed ? paths.pathOf(found) : undefined;
     const keepsData = before !== undefined && holdsData(before.bytes, before.end, znode.data);
-    const slot = keepsData ? found : this.allocate(found, key, znode.data?.length ?? 0);
+    const slot = keepsData ? found : this.allocate(found, encodePath(path), znode.data?.length ?? 0);
     const { bytes, end } = paths.pathOf(slot);
     if (!keepsData) writeData(bytes, end, znode.data);
     writeFields(bytes, fieldsAt(bytes, end), znode);
     this.admit(slot, acl);
-    if (!existed) this.link(slot, key);
+    if (!existed) this.link(slot);
   }
 
   /**
@@ -188,12 +187,12 @@ export class Tree {
     bytes.set(from.subarray(key.end, aclAt), end);
     bytes.set(from.subarray(fields, fields + fieldsBytes), fieldsAt(bytes, end));
     this.admit(slot, acl);
-    this.link(slot, key);
+    this.link(slot);
   }
 
   remove(path: string): void {
     const { hierarchy } = this;
-    const slot = this.paths.find(encodePath(path));
+    const slot = this.paths.findText(path);
     assert(this.exists(slot), "only an existing znode is removed");
     this.retire(slot);
     const parent = hierarchy.parentOf(slot);
@@ -273,8 +272,8 @@ export class Tree {
     return slot;
   }
 
-  private link(slot: number, path: Span): void {
-    const parentPath = parentSpan(path);
+  private link(slot: number): void {
+    const parentPath = parentSpan(this.paths.pathOf(slot));
     if (parentPath === undefined) return;
     const parent = this.paths.find(parentPath);
     this.hierarchy.link(slot, parent === noSlot ? this.allocate(noSlot, parentPath, 0) : parent);

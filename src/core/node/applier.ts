@@ -2,6 +2,7 @@ import { assert } from "../base/assert.ts";
 import type { Entry, LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type { StateMachine } from "../commitlog/state-machine.ts";
+import type { Clock } from "../io/clock.ts";
 import type { ReadLimit } from "../storage/log-reader.ts";
 
 /** Where committed entries come from: the window in memory, or else the disk. */
@@ -23,6 +24,12 @@ export interface ApplierEvents {
   programFailed(error: LogError): void;
 }
 
+/** Spreads a backlog of entries over several turns. */
+export interface Pace {
+  readonly turnBytesMax: number;
+  readonly clock: Pick<Clock, "soon">;
+}
+
 const applyBytesMax = 1_048_576;
 
 /** Feeds the state machine with committed entries, in log order, each once. Raft §5.3: "applies log[lastApplied]". */
@@ -31,7 +38,11 @@ export class Applier {
   private readonly source: EntrySource;
   private readonly events: ApplierEvents;
   private readonly entriesMax: number;
+  private readonly pace: Pace | undefined;
+  /** The bytes applied since the applier last waited, or had nothing to apply. */
+  private turnBytes = 0;
   private commitIndex = -1;
+  /** It waits for the disk, or for its next turn. */
   private loading = false;
   private stopped = false;
 
@@ -39,7 +50,14 @@ export class Applier {
    * @param entriesMax the most entries applied at once. Their results must be reported before they are
    * evicted.
    */
-  constructor(machine: StateMachine, source: EntrySource, events: ApplierEvents, entriesMax: number) {
+  constructor(
+    machine: StateMachine,
+    source: EntrySource,
+    events: ApplierEvents,
+    entriesMax: number,
+    pace?: Pace,
+  ) {
+    this.pace = pace;
     this.machine = machine;
     this.source = source;
     this.events = events;
@@ -67,20 +85,36 @@ export class Applier {
 
   private advance(): void {
     while (!this.loading && !this.stopped && this.machine.appliedIndex < this.commitIndex) {
+      if (this.pace !== undefined && this.turnBytes >= this.pace.turnBytesMax) return this.pause(this.pace);
       const first = this.machine.appliedIndex + 1;
-      const entries = this.source.fromWindow(first, applyBytesMax);
+      const entries = this.source.fromWindow(first, this.bytesMax);
       if (entries === undefined) return this.load(first);
       assert(entries.length > 0, "a committed entry is in the log");
       this.applyUpTo(entries, this.commitIndex);
     }
+    this.turnBytes = 0;
+  }
+
+  private get bytesMax(): number {
+    return Math.min(applyBytesMax, this.pace?.turnBytesMax ?? applyBytesMax);
+  }
+
+  private pause({ clock }: Pace): void {
+    this.loading = true;
+    clock.soon(() => {
+      this.loading = false;
+      this.turnBytes = 0;
+      this.advance();
+    });
   }
 
   private load(first: number): void {
     this.loading = true;
     // Later entries may be truncated during the read. Only those committed now cannot change.
     const limit = this.commitIndex;
-    this.source.fromDisk(first, { last: limit, bytesMax: applyBytesMax }, (error, value) => {
+    this.source.fromDisk(first, { last: limit, bytesMax: this.bytesMax }, (error, value) => {
       this.loading = false;
+      this.turnBytes = 0;
       if (this.stopped) return;
       // A snapshot has covered these entries in the meantime.
       if (this.machine.appliedIndex >= first) return this.advance();
@@ -99,6 +133,7 @@ export class Applier {
       const part =
         committed.length <= this.entriesMax ? committed : committed.slice(at, at + this.entriesMax);
       if (!this.apply(part)) return;
+      if (this.pace !== undefined) for (const { size } of part) this.turnBytes += size;
       this.events.applied(part);
     }
   }

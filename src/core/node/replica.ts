@@ -168,6 +168,7 @@ export class Replica {
   private makeApplier(): Applier {
     const { groupConfig, health, ports } = this.options;
     const { trace } = ports;
+    const turnBytesMax = groupConfig.application?.turnBytesMax;
     return new Applier(
       this.commitLog,
       {
@@ -192,6 +193,7 @@ export class Replica {
         programFailed: ({ message }) => health.set("failed", message),
       },
       groupConfig.application === undefined ? Number.POSITIVE_INFINITY : commandsMax,
+      turnBytesMax === undefined ? undefined : { turnBytesMax, clock: ports.clock },
     );
   }
 

@@ -4,7 +4,7 @@ import * as path from "node:path";
 import type { Logger } from "pino";
 import type { NodeId } from "../../core/base/brand.ts";
 import { nodeId } from "../../core/base/brand.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { kibibyte, millisecond } from "../../core/base/units.ts";
 import type { MetadataLimits } from "../../core/metadata/limits.ts";
 import { defaultMetadataLimits, keptLog } from "../../core/metadata/limits.ts";
 import { MetadataService } from "../../core/metadata/service.ts";
@@ -28,6 +28,8 @@ import { RefusalLog } from "./refusal-log.ts";
 import { lineOf } from "./server-lines.ts";
 import type { ZookeeperConfig } from "./zookeeper-config.ts";
 
+/** At startup, what one read returns is decoded and applied in one turn. */
+const startupReads = { readBytesMax: 128 * kibibyte, snapshotReadBytes: 512 * kibibyte };
 /** The placeholder address of a standalone node, which does not listen for peers. */
 const standaloneAddress = "127.0.0.1:0";
 const refusalLogMs = 1_000;
@@ -112,7 +114,7 @@ export class MetadataNode {
       listen: own,
       groups,
       readOnly: false,
-      limits: defaultLimits,
+      limits: { ...defaultLimits, ...startupReads },
     };
     this.raft.create(nodeConfig, network);
     defineMetadataMetrics(metrics.registry, this.service, refusalLog.counts);

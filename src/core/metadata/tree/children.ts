@@ -1,7 +1,7 @@
 import type { ByteWriter } from "../../base/bytes.ts";
 import { childOf } from "../path.ts";
 import type { Hierarchy } from "./hierarchy.ts";
-import { decodePath, encodePath, nameSpan } from "./path-bytes.ts";
+import { decodePath, nameSpan } from "./path-bytes.ts";
 import type { PathTable } from "./path-table.ts";
 import { noSlot } from "./path-table.ts";
 
@@ -17,12 +17,12 @@ export class Children implements Iterable<string> {
     this.paths = paths;
     this.hierarchy = hierarchy;
     this.parent = parent;
-    this.slot = paths.find(encodePath(parent));
+    this.slot = paths.findText(parent);
     this.size = this.slot === noSlot ? 0 : hierarchy.childCount(this.slot);
   }
 
   has(name: string): boolean {
-    const child = this.paths.find(encodePath(childOf(this.parent, name)));
+    const child = this.paths.findText(childOf(this.parent, name));
     return this.size > 0 && child !== noSlot && this.hierarchy.parentOf(child) === this.slot;
   }
 

@@ -1,4 +1,9 @@
-import type { Span } from "./path-table.ts";
+/** A range of bytes. */
+export interface Span {
+  readonly bytes: Uint8Array;
+  readonly start: number;
+  readonly end: number;
+}
 
 const slash = 0x2f;
 const encoder = new TextEncoder();
@@ -44,4 +49,12 @@ export function nameSpan({ bytes, start, end }: Span): Span {
   let at = end;
   while (at > start && bytes[at - 1] !== slash) at--;
   return { bytes, start: at, end };
+}
+
+export function isSame(one: Span, other: Span): boolean {
+  const length = one.end - one.start;
+  if (length !== other.end - other.start) return false;
+  for (let at = 0; at < length; at++)
+    if (one.bytes[one.start + at] !== other.bytes[other.start + at]) return false;
+  return true;
 }

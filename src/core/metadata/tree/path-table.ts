@@ -1,18 +1,18 @@
 import { getU32, putU32 } from "../../base/bytes.ts";
 import { Arena } from "./arena.ts";
+import type { Span } from "./path-bytes.ts";
+import { encodePath, isSame } from "./path-bytes.ts";
 import { Rows } from "./rows.ts";
-
-/** A range of bytes. */
-export interface Span {
-  readonly bytes: Uint8Array;
-  readonly start: number;
-  readonly end: number;
-}
 
 /** Slots are numbered from 1. */
 export const noSlot = 0;
 /** `next` links the slots of one bucket, or the free slots. */
 const [hashColumn, nextColumn] = [0, 1];
+
+interface Lookup {
+  path: string | undefined;
+  slot: number;
+}
 
 /**
  * A hash table from a path in UTF-8 to a value of bytes, outside the JavaScript heap. Each entry has a slot, a
@@ -29,6 +29,10 @@ export class PathTable {
   private round = 1;
   private firstFree = noSlot;
   private size = 0;
+  private readonly recent: [Lookup, Lookup] = [
+    { path: undefined, slot: noSlot },
+    { path: undefined, slot: noSlot },
+  ];
 
   constructor() {
     this.slots.add();
@@ -49,6 +53,20 @@ export class PathTable {
     return slot;
   }
 
+  /** `find` for a path as text. A write asks for the same two paths many times, so those are remembered. */
+  findText(path: string): number {
+    const { recent } = this;
+    const [first, second] = [recent[0], recent[1]];
+    if (path === first.path) return first.slot;
+    if (path !== second.path) {
+      second.path = path;
+      second.slot = this.find(encodePath(path));
+    }
+    recent[0] = second;
+    recent[1] = first;
+    return second.slot;
+  }
+
   /** Adds an entry for a new path, with a value of zeros. @returns its slot. */
   add(path: Span, valueBytes: number): number {
     const { slots } = this;
@@ -58,6 +76,7 @@ export class PathTable {
     this.addToBucket(slot);
     this.allocate(slot, path, valueBytes);
     this.size += 1;
+    this.forget(noSlot);
     if (this.size > this.buckets.length) this.splitBucket();
     return slot;
   }
@@ -82,6 +101,7 @@ export class PathTable {
     slots.set(slot, nextColumn, this.firstFree);
     this.firstFree = slot;
     this.size -= 1;
+    this.forget(slot);
     this.arena.release(slot);
     this.arena.compact();
   }
@@ -91,6 +111,10 @@ export class PathTable {
     const bytes = this.arena.bytesOf(slot);
     const start = this.arena.offsetOf(slot) + 4;
     return { bytes, start, end: start + getU32(bytes, start - 4) };
+  }
+
+  private forget(slot: number): void {
+    for (const lookup of this.recent) if (lookup.slot === slot) lookup.path = undefined;
   }
 
   private allocate(slot: number, { bytes, start, end }: Span, valueBytes: number): void {
@@ -134,12 +158,4 @@ function hashOf({ bytes, start, end }: Span): number {
   for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   return (hash ^ (hash >>> 13)) >> 1;
-}
-
-export function isSame(one: Span, other: Span): boolean {
-  const length = one.end - one.start;
-  if (length !== other.end - other.start) return false;
-  for (let at = 0; at < length; at++)
-    if (one.bytes[one.start + at] !== other.bytes[other.start + at]) return false;
-  return true;
 }

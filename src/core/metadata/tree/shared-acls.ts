@@ -2,8 +2,8 @@ import { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { openAcl } from "../acl.ts";
 import type { Acl } from "../records.ts";
 import { aclVector } from "../records.ts";
-import type { Span } from "./path-table.ts";
-import { isSame } from "./path-table.ts";
+import type { Span } from "./path-bytes.ts";
+import { isSame } from "./path-bytes.ts";
 
 interface Shared {
   readonly id: number;

@@ -329,6 +329,8 @@ export class ServerMonitor implements ServerView {
     return {
       apply: (command) => this.apply(machine, command),
       whyNotAppendable: (body) => machine.whyNotAppendable(body),
+      // A few entries, so that a backlog is applied over several turns.
+      turnBytesMax: 1_024,
       snapshot: () => inSmallChunks(machine.snapshot()),
       restore: () => this.fail("metadata-snapshots", [], `${this.node} restores a snapshot in one step`),
       restorer: () => {
