@@ -1,5 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
+// Loading the server's code is one long turn, whatever the tree. This puts it before the measurement.
+import "#prod/metadata/metadata-node";
 import { collectGarbage } from "../support/garbage.ts";
 
 /**
