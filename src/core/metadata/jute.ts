@@ -33,7 +33,7 @@ export const boolean: Field<boolean> = {
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-/** For ASCII text up to this length, a loop is faster than TextDecoder and TextEncoder. */
+/** For ASCII text up to this length, a loop is faster than TextDecoder. */
 const shortBytesMax = 64;
 
 function textOf(r: ByteReader, length: number): string {
@@ -49,15 +49,6 @@ function textOf(r: ByteReader, length: number): string {
   return String.fromCharCode.apply(null, codes);
 }
 
-function putText(w: ByteWriter, text: string): void {
-  const { length } = text;
-  let isShortAscii = length <= shortBytesMax;
-  for (let i = 0; isShortAscii && i < length; i++) isShortAscii = text.charCodeAt(i) <= 127;
-  if (!isShortAscii) return void w.bytes(encoder.encode(text));
-  const at = w.u32(length).reserve(length);
-  for (let i = 0; i < length; i++) w.block[at + i] = text.charCodeAt(i);
-}
-
 /** @returns -1 for null. */
 function lengthOf(r: ByteReader, itemBytesMin: number): number {
   const length = r.u32() | 0;
@@ -71,7 +62,7 @@ function lengthOf(r: ByteReader, itemBytesMin: number): number {
 export const ustring: Field<string | null> = {
   put: (w, value) => {
     if (value === null) w.u32(-1);
-    else putText(w, value);
+    else w.bytes(encoder.encode(value));
   },
   get: (r) => {
     const length = lengthOf(r, 1);
