@@ -1,4 +1,5 @@
 import { deepStrictEqual } from "node:assert";
+import * as fs from "node:fs";
 import { expect } from "chai";
 import fc from "fast-check";
 import { ByteWriter } from "#core/base/bytes";
@@ -7,6 +8,7 @@ import { parentOf } from "#core/metadata/path";
 import { MetadataState } from "#core/metadata/state";
 import { Tree } from "#core/metadata/tree";
 import type { Znode } from "#core/metadata/znode";
+import { projectRoot } from "../../support/sources.ts";
 
 const blank = Tree.fresh().get("/") as Znode;
 const aclOf = (user: number) =>
@@ -52,7 +54,7 @@ function expectSame(tree: Tree, model: Map<string, Znode>): void {
   expect([...tree.ephemeralsOf(7n)]).to.have.members(
     all.filter(([, { owner }]) => owner === 7n).map(([path]) => path),
   );
-  expect([...tree.expirable]).to.have.members(all.filter(([, { ttl }]) => ttl > 0).map(([path]) => path));
+  expect([...tree.expirable]).to.have.members(all.filter(([, { ttl, container }]) => ttl > 0 || container).map(([path]) => path));
   expect(tree.bytes).to.equal(
     all.reduce((sum, [path, { data }]) => sum + path.length + (data?.length ?? 0), 0),
   );
@@ -98,6 +100,22 @@ describe("the tree in memory", () => {
       }),
       { numRuns: 50 },
     );
+  });
+
+  it("restores a snapshot of release 54a7d8e, in which a child precedes its parent", () => {
+    const state = new MetadataState();
+    state.restore([
+      new Uint8Array(fs.readFileSync(`${projectRoot}/test/golden/released-54a7d8e/metadata-snapshot.bin`)),
+    ]);
+    const times = { ctime: 1_700_000_000_004, mtime: 1_700_000_000_005 };
+    const common = { ...blank, ...times, czxid: 1, mzxid: 2, pzxid: 3, version: 6, aversion: 7, created: 8 };
+    const acl = [{ perms: 1, id: { scheme: "digest", id: "ann:hash" } }];
+    const expected = new Map(Tree.fresh().entries())
+      .set("/é", { ...common, data: Uint8Array.of(1, 2), acl, container: true })
+      .set("/é/child", { ...common, data: null, owner: -5n })
+      .set("/ttl", { ...common, ttl: 9_000 });
+    expectSame(state.tree, expected);
+    expect([state.zxid, state.index, state.sessions.get(-5n)?.timeoutMs]).to.deep.equal([10, 11, 4_000]);
   });
 
   it("allows another snapshot after one that was closed before its first chunk", () => {
