@@ -54,7 +54,9 @@ function expectSame(tree: Tree, model: Map<string, Znode>): void {
   expect([...tree.ephemeralsOf(7n)]).to.have.members(
     all.filter(([, { owner }]) => owner === 7n).map(([path]) => path),
   );
-  expect([...tree.expirable]).to.have.members(all.filter(([, { ttl, container }]) => ttl > 0 || container).map(([path]) => path));
+  expect([...tree.expirable]).to.have.members(
+    all.filter(([, { ttl, container }]) => ttl > 0 || container).map(([path]) => path),
+  );
   expect(tree.bytes).to.equal(
     all.reduce((sum, [path, { data }]) => sum + path.length + (data?.length ?? 0), 0),
   );
