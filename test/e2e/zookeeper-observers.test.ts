@@ -1,8 +1,10 @@
+import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { promisify } from "node:util";
 import { expect } from "chai";
 import zookeeper from "node-zookeeper-client";
+import { compiledProgram } from "#bench/support/project";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "./support/cluster.ts";
 import { Ensemble, word } from "./support/ensemble.ts";
@@ -64,6 +66,14 @@ describe("two participants and an observer, listed in a dynamic configuration fi
     await ensemble.start(observer);
     await until(observer.port, "srvr", "Mode: observer\nNode count: 5");
     expect(fs.readFileSync(observer.log, "utf8")).to.contain("reconfigEnabled has no effect");
+  });
+
+  it("keep the observer while their files list it", () => {
+    const peer = /=([\d.]+:\d+)/.exec(lines[0])?.[1] ?? "";
+    const args = ["log", "remove", "zk3", "--group", "metadata", "--peers", peer];
+    const { status, stderr } = spawnSync(process.execPath, [compiledProgram("quorumlog"), ...args]);
+    expect(status).to.not.equal(0);
+    expect(String(stderr)).to.contain("lists zk3 as an observer");
   });
 
   it("have no quorum without one participant, although the observer runs", async () => {

@@ -1,5 +1,5 @@
 import type { NodeId } from "../base/brand.ts";
-import type { Roster, RosterMember } from "../node/roster.ts";
+import type { Roster, RosterMember } from "../commitlog/roster.ts";
 import type { ZnodeView } from "./znode.ts";
 
 export const configPath = "/zookeeper/config";

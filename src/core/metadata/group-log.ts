@@ -6,8 +6,8 @@ import type { ClientPorts } from "../client/client.ts";
 import { Client } from "../client/client.ts";
 import type { ClientConfig } from "../client/client-config.ts";
 import type { AppendBatch } from "../commitlog/admission.ts";
+import type { Roster } from "../commitlog/roster.ts";
 import type { Standing } from "../io/trace.ts";
-import type { Roster } from "../node/roster.ts";
 import type { MetadataLog } from "./server.ts";
 
 /** What a server needs from the Raft group on its own node. */

@@ -1,22 +1,9 @@
 import type { NodeId } from "../base/brand.ts";
+import type { Roster, RosterMember } from "../commitlog/roster.ts";
 import type { MembersAt } from "../raft/members.ts";
 import type { RaftView } from "../raft/view.ts";
 import type { PeerAddress } from "./config.ts";
 import { withAddresses } from "./peers/address-book.ts";
-
-export interface RosterMember extends PeerAddress {
-  readonly isVoter: boolean;
-  /** Only the leader knows: whether it responds, and whether it also has nearly the whole log. */
-  readonly isConnected: boolean;
-  readonly isSynced: boolean;
-}
-
-/** The committed members of a group, for the service that runs on it. */
-export interface Roster {
-  /** The entry that set them; -1 for the static configuration. */
-  readonly index: number;
-  readonly members: readonly RosterMember[];
-}
 
 /** @param lagMax how many committed entries a synced member may lack. */
 export function rosterOf(

@@ -106,7 +106,7 @@ describe("configuration files of the Apache servers", () => {
     expect(refused("metadata", ...members(";127.0.0.5:218"), "clientPortAddress=::1")).to.contain(
       "127.0.0.5",
     );
-    expect(refused("metadata", ...members(":observer;218"))).to.contain("Observers are not supported");
+    expect(refused("metadata", ...members(":observer;218"))).to.contain("there are 0 participants");
   });
 
   it("accept master/slave keys where the Raft group gives what they ask for", () => {

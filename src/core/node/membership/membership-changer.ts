@@ -223,6 +223,10 @@ export class MembershipChanger {
       if (!isLeader()) return fail("not-leader", "only the leader changes the membership");
       if (groupFormat() < trimmedFormatVersion && !identities.allSupport(trimmedFormatVersion))
         return fail("unavailable", "not all members have confirmed that they support membership changes");
+      if (change.kind === "remove" && this.options.observers.some(({ node }) => node === change.node)) {
+        const why = `the leader's configuration lists ${change.node} as an observer, so it would be added again`;
+        return fail("bad-configuration", `${why}. Remove it from the voters' files and restart them first`);
+      }
       const membersView = this.membersView();
       let next: readonly Member[];
       try {

@@ -1,4 +1,4 @@
-import type { Roster } from "../../../core/node/roster.ts";
+import type { Roster } from "../../../core/commitlog/roster.ts";
 
 export const configPath = "/zookeeper/config";
 

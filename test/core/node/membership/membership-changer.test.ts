@@ -24,6 +24,7 @@ function rosterUnder(leader: string, votes = true): MembershipChanger {
   return new MembershipChanger({
     self: nodes[0],
     configured: nodes.map((node) => ({ node, address: `${node}:1` })),
+    observers: [],
     clock: { monotonic: () => 0 },
     view,
     identities: {
