@@ -4,6 +4,7 @@ import { version } from "../base/version.ts";
 import { LabelledCounts } from "../metrics/counters.ts";
 import { DiskCounts } from "../metrics/disk-counts.ts";
 import { ProcessMetrics } from "../metrics/process-metrics.ts";
+import type { TlsMaterial } from "../tls/tls-files.ts";
 
 /** A bookie's metrics. */
 export class BookieMetrics extends ProcessMetrics {
@@ -12,8 +13,8 @@ export class BookieMetrics extends ProcessMetrics {
   private readonly refusals = new Map<string, LabelledCounts>();
 
   /** @param node undefined until a metadata server has responded. */
-  constructor(node: () => BookieNode | undefined, directory: string) {
-    super({ version, directory, tls: undefined });
+  constructor(node: () => BookieNode | undefined, directory: string, tls?: TlsMaterial) {
+    super({ version, directory, tls });
     const { registry, disk } = this;
     const gauge = (
       name: string,

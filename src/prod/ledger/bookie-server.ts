@@ -52,7 +52,7 @@ export class BookieServer {
   constructor(settings: BookieSettings, logger: Logger) {
     this.settings = settings;
     this.logger = logger;
-    this.metrics = new BookieMetrics(() => this.node, settings.ledgerDirectory);
+    this.metrics = new BookieMetrics(() => this.node, settings.ledgerDirectory, settings.tls?.material);
     this.wait = new StartupWait(logger);
     this.monitor = new Monitor({
       name: "the bookie",

@@ -59,9 +59,14 @@ export function environmentOptions(): ClusterOptions {
   };
 }
 
+/** Prints a hint if this process is a command, whose own time limit may expire before an error can include it. */
+export function hintToCommand(why: string): void {
+  if (chosen !== undefined) warnOnce(why);
+}
+
 /**
- * Reports once that a bookie failed verification, for a process without a log. The call itself goes on with the other
- * bookies, and may succeed.
+ * Reports once that a server failed verification, for a process without a log. The call itself goes on with the other
+ * servers, and may succeed.
  */
 export function warnOnce(why: string): void {
   if (reported.has(why) || reported.size >= reportedMax) return;

@@ -54,6 +54,7 @@ export class BookieProbe {
   constructor(cluster: LedgerCluster, limits: BookieLimits) {
     this.cluster = cluster;
     this.host = cluster.world.client();
+    cluster.probeHost = cluster.world.world.network.hostOf(this.host.process);
     this.limits = limits;
     this.draws = new Draws(this.host, "probe");
     cluster.whenFormatted(this.host.clock, () => this.after(300 * millisecond, () => this.connect()));

@@ -256,7 +256,9 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
         () => cluster.areFaultsOver,
       );
     const monitored: typeof accept = (connection) => {
-      const monitor = new ConnectionMonitor(this, connection);
+      // Some of the probe's connections have a certificate with the role `read`.
+      const { host, port } = connection.remote;
+      const monitor = new ConnectionMonitor(this, connection, host === cluster.probeHost && port % 8 === 3);
       if (this.options.observers.length > 0) this.connections.push(monitor);
       const handlers = accept(connection);
       return handlers && monitor.around(handlers);

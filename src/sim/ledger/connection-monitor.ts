@@ -43,14 +43,21 @@ export class ConnectionMonitor {
   isOpen = true;
   private readonly bookie: MonitoredBookie;
   private readonly pending = new Map<bigint | string, Pending>();
+  /** Requests that the client's role forbids. The model never sees them, so it also notices if one takes effect. */
+  private readonly denied = new Set<bigint | string>();
+  private readonly mayOnlyRead: boolean;
   private arriving: Pending | undefined;
   private isV2 = false;
   private isMalformed = false;
   /** The client has been slow to take responses, so the bookie may have answered more than it has sent. */
   private wasBlocked = false;
 
-  constructor(bookie: MonitoredBookie, connection: WireConnection) {
+  constructor(bookie: MonitoredBookie, connection: WireConnection, mayOnlyRead = false) {
     this.bookie = bookie;
+    this.mayOnlyRead = mayOnlyRead;
+    if (mayOnlyRead)
+      connection.refusal = (needs) =>
+        needs === "read" ? undefined : `the certificate lacks the role ${needs}`;
     const [send, close] = [connection.send.bind(connection), connection.close.bind(connection)];
     connection.send = (frame) => this.send(frame, send);
     connection.close = () => {
@@ -88,6 +95,11 @@ export class ConnectionMonitor {
     if (this.isMalformed) return;
     this.isV2 = v2 !== undefined;
     const request = v2?.request ?? decodeRequest(frame);
+    const key = v2 === undefined ? request.txnId : keyOfV2Call(v2);
+    const isWrite =
+      ["add", "write-lac", "force"].includes(request.type) ||
+      ("flag" in request && request.flag === "FENCE_LEDGER");
+    if (isWrite && this.mayOnlyRead) return void this.denied.add(key);
     const overhead = frame.length - (request.type === "add" ? request.body.length : 0);
     const isBloated = request.type !== "auth" && overhead > protocolLimits.overheadBytesMax;
     const isExcess = this.pending.size >= limits.connectionRequestsMax;
@@ -99,13 +111,24 @@ export class ConnectionMonitor {
       clock.monotonic(),
     );
     this.arriving = { exchange, batch: v2?.batch, refusal, dueAt: exchange.deadline };
-    this.pending.set(v2 === undefined ? request.txnId : keyOfV2Call(v2), this.arriving);
+    this.pending.set(key, this.arriving);
   }
 
   private send(frame: Uint8Array, send: (frame: Uint8Array) => boolean): boolean {
     const v2 = this.isV2 ? decodeV2Response(frame) : undefined;
     const response = v2?.response ?? decodeResponse(frame);
     const key = v2?.key ?? response.txnId;
+    if (this.denied.has(key)) {
+      if (response.status !== "EUA")
+        this.bookie.monitor.fail(
+          "bookie-response",
+          `answers a write with ${response.status}, although the client may only read`,
+        );
+      const isSent = send(frame);
+      if (isSent) this.denied.delete(key);
+      else this.wasBlocked = true;
+      return isSent;
+    }
     const pending = this.pending.get(key);
     if (pending === undefined) {
       this.bookie.monitor.fail("bookie-response", `sends a response that matches no request: ${key}`);

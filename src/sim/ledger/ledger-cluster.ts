@@ -45,6 +45,8 @@ export class LedgerCluster {
   /** Called while the bookie's model still describes the lost disk. */
   onLostDisk: (bookie: BookieId) => void = () => undefined;
   readonly world: ServiceWorld;
+  /** The address of the client that speaks the bookie protocol directly. */
+  probeHost: string | undefined;
   /** The session of each process since its last restart. */
   private readonly sessions = new Map<string, SimMetadata>();
   private readonly watches = new Map<BookieId, BookieMonitor>();

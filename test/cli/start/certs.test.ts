@@ -32,6 +32,20 @@ describe("quorumlog certs", () => {
     expect((await certs("--client", "writer=read")).code).to.equal(0);
   });
 
+  it("creates a stream cluster's certificates and login, and never replaces the password @slow", async () => {
+    const out = path.join(directory, "stream");
+    const run = (...more: string[]) =>
+      quorumlog(["certs", "--out", out, "--stream-cluster", "a.example, [::1]", ...more]);
+    expect((await run()).stdout.toString()).to.match(/zk2 .*bookie2 .*proxy2 .*zkLoginFile=/s);
+    const login = path.join(out, "login.jaas");
+    const before = fs.readFileSync(login, "utf8");
+    expect(fs.statSync(login).mode & 0o777).to.equal(0o600);
+    fs.rmSync(login);
+    expect((await run("--renew")).code).to.equal(0);
+    expect(fs.readFileSync(login, "utf8")).to.equal(before);
+    expect((await run("--login", "other")).code).to.equal(78);
+  });
+
   it("refuses duplicate names, names that collide with other files, and invalid hosts", async () => {
     const wrong: readonly [args: readonly string[], told: RegExp][] = [
       [["--client", "a=read", "--client", "a=admin"], /a is given twice/],

@@ -30,7 +30,7 @@ function configurations(host: number): Record<string, readonly string[]> {
     `tlsCert=certs/${name}.pem`,
     `tlsKey=certs/${name}-key.pem`,
   ];
-  const cluster = ["clusterTls=all", "zkLoginFile=certs/login.jaas", "zkEnableSecurity=true"];
+  const cluster = ["zkLoginFile=certs/login.jaas", "zkEnableSecurity=true"];
   return {
     [`zk${host}`]: [
       `dataDir=/tmp/data/zk${host}`,
@@ -47,7 +47,7 @@ function configurations(host: number): Record<string, readonly string[]> {
       ...tls(`bookie${host}`),
       ...cluster,
     ],
-    [`proxy${host}`]: [`listenHost=${ip(host)}`, ...tls(`proxy${host}`), ...cluster],
+    [`proxy${host}`]: [`listenHost=${ip(host)}`, ...tls(`proxy${host}`), "clusterTls=all", ...cluster],
   };
 }
 

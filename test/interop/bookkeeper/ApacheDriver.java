@@ -33,6 +33,7 @@ import org.apache.distributedlog.api.AsyncLogReader;
 import org.apache.distributedlog.api.AsyncLogWriter;
 import org.apache.distributedlog.api.namespace.Namespace;
 import org.apache.distributedlog.api.namespace.NamespaceBuilder;
+import org.apache.zookeeper.ZooKeeper;
 import org.apache.zookeeper.server.ServerConfig;
 import org.apache.zookeeper.server.ZooKeeperServerMain;
 
@@ -68,7 +69,14 @@ public class ApacheDriver {
     switch (words[0]) {
       case "servers": return startServers(Path.of(name), Integer.parseInt(words[2]));
       case "zookeeper": startZookeeper(Path.of(name), Integer.parseInt(words[2])); return "true";
-      case "bookie": return startBookie(Path.of(name), Integer.parseInt(words[2]), Integer.parseInt(words[3]), Boolean.parseBoolean(words[4]));
+      case "bookie": return startBookie(Path.of(name), Integer.parseInt(words[2]), Integer.parseInt(words[3]), Boolean.parseBoolean(words[4]), Arrays.copyOfRange(words, 5, words.length));
+      case "property": System.setProperty(name, words[2]); return "true";
+      case "client": clients.put(name, BookKeeper.newBuilder(SecureDriver.with(new ClientConfiguration(), Arrays.copyOfRange(words, 2, words.length)).setMetadataServiceUri(name)).build()); return "true";
+      case "zk-connect": open.put(name, SecureDriver.connect(words[2], Arrays.copyOfRange(words, 3, words.length))); return Boolean.toString(open.get(name) != null);
+      case "zk-who": return SecureDriver.whoAmI((ZooKeeper) open.get(name));
+      case "zk-create": return SecureDriver.createOwn((ZooKeeper) open.get(name), words[2]);
+      case "zk-read": return SecureDriver.read((ZooKeeper) open.get(name), words[2]);
+      case "subject": return SecureDriver.subject(name);
       case "stream-writer": return openStreamWriter(name, words[2], words[3], Arrays.copyOfRange(words, 4, words.length));
       case "write": return write((AsyncLogWriter) open.get(name), Long.parseLong(words[2]), Integer.parseInt(words[3]), Integer.parseInt(words[4]));
       case "end-stream": return text(await(((AsyncLogWriter) open.get(name)).markEndOfStream()));
@@ -109,8 +117,8 @@ public class ApacheDriver {
   }
 
   /** @param isFirst whether to format the cluster first. @return the bookie's id. */
-  static String startBookie(Path directory, int port, int zookeeper, boolean isFirst) throws Exception {
-    ServerConfiguration conf = new ServerConfiguration();
+  static String startBookie(Path directory, int port, int zookeeper, boolean isFirst, String... settings) throws Exception {
+    ServerConfiguration conf = SecureDriver.with(new ServerConfiguration(), settings);
     conf.setMetadataServiceUri("zk+hierarchical://127.0.0.1:" + zookeeper + "/ledgers");
     conf.setBookiePort(port).setAdvertisedAddress("127.0.0.1").setAllowLoopback(true).setListeningInterface("lo");
     conf.setJournalDirName(directory + "/journal").setLedgerDirNames(new String[] {directory + "/ledgers"});

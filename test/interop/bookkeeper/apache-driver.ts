@@ -32,7 +32,11 @@ export class ApacheDriver {
     const options = [
       ...["-Xmx768m", "-XX:MaxDirectMemorySize=512m", ...shortLivedJvm],
       ...opened.flatMap((name) => ["--add-opens", `${name}=ALL-UNNAMED`]),
-      ...["-Dzookeeper.admin.enableServer=false", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"],
+      ...[
+        "-Dfile.encoding=UTF-8",
+        "-Dzookeeper.admin.enableServer=false",
+        "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+      ],
     ];
     this.java = spawn("java", [...options, "-cp", classPath, "ApacheDriver"], {
       stdio: ["pipe", "pipe", log],

@@ -28,10 +28,11 @@ export class SecureCluster {
   private readonly running = new Map<string, { stop(): Promise<void> }>();
   private readonly ports = new Map<string, number>();
 
-  constructor() {
+  /** @param hosts the names in the servers' certificates, besides 127.0.0.1. */
+  constructor(hosts: readonly string[] = ["::1"]) {
     const peers = ["zk1", "bookie"].map((node) => ({ node, address: "127.0.0.1:1" }));
     const clients = (["read", "append", "admin"] as const).map((role) => ({ name: role, role }));
-    makeCredentials({ directory: this.root, peers, clients, hosts: ["::1"], days: 1, renew: false });
+    makeCredentials({ directory: this.root, peers, clients, hosts, days: 1, renew: false });
     this.login = makeLoginFiles(this.root, "cluster");
   }
 

@@ -1,6 +1,7 @@
 import { LogError } from "../../../core/base/errors.ts";
 import type { Metadata } from "../../../core/io/metadata.ts";
 import { isMetadataFault } from "../../../core/io/metadata.ts";
+import { hintToCommand } from "../../tls/command-access.ts";
 import type { Refusal } from "./server-dialler.ts";
 
 const noticeMs = 3_000;
@@ -38,7 +39,10 @@ export async function waitForMetadata(
     timer = setTimeout(resolve, msMax, false);
     refusals = setInterval(() => isRefused() && resolve(false), refusalPollMs);
   });
-  const notice = setTimeout(() => notify(`waiting for a metadata server at ${servers}`), notifyAfterMs);
+  const notice = setTimeout(() => {
+    notify(`waiting for a metadata server at ${servers}`);
+    if (metadata.refusal !== undefined) hintToCommand(metadata.refusal.why);
+  }, notifyAfterMs);
   const hasResponded = await Promise.race([poll(), timeout]);
   clearTimeout(timer);
   clearTimeout(notice);
