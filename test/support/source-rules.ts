@@ -37,6 +37,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/core/metadata/": [
     "src/core/metadata/",
+    "src/core/storage/format/",
     "src/core/base/",
     "src/core/io/",
     "src/core/wire/",

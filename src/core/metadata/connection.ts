@@ -388,6 +388,8 @@ export class ClientConnection implements AcceptedEvents, Watcher {
       const record = records.finish();
       putHeader(call.type === operations.ping ? reservedXids.ping : call.xid, zxid, err);
       if (err === errors.ok) w.raw(record);
+      // The Java client reads a token even from a failed login. Without one it reconnects instead of reporting AuthFailed.
+      else if (call.type === operations.sasl) buffer.put(w, null);
       this.send(w.finish(), !hasLease);
       this.server.measure(call);
       this.isLastResponseQueued ||= last === true;

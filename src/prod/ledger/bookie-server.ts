@@ -25,11 +25,11 @@ import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BookieSettings } from "./bookie-config.ts";
 import { directoriesOnDisk, measureVolume } from "./bookie-disk.ts";
 import { BookieMetrics } from "./bookie-metrics.ts";
-import { bookieNetwork, logAuthenticationFailures } from "./bookie-network.ts";
+import { bookieNetwork } from "./bookie-network.ts";
 import { logCorruption } from "./corruption-log.ts";
 import { withOwnCluster } from "./former-metadata.ts";
 import { logAutoRecovery } from "./recovery-log.ts";
-import { logRefusals } from "./refusal-log.ts";
+import { logAuthenticationFailures, logRefusals } from "./refusal-log.ts";
 
 const connectionsMax = 4_096;
 /** The interval between checks for lost bookies. */

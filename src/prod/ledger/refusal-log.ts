@@ -20,3 +20,13 @@ export function logRefusals(
     logger.warn(`Refused a request (${operation}, ${status})${why === undefined ? "" : `: ${why}`}${more}`);
   };
 }
+
+/** Logs why connections fail authentication. Each is retried, so one line stands for many. */
+export function logAuthenticationFailures(logger: Pick<Logger, "warn">): (why: string) => void {
+  const rateLimiter = new LogRateLimiter();
+  return (why) => {
+    const skipped = rateLimiter.admit("authentication", sameRefusalMs);
+    if (skipped !== undefined)
+      logger.warn(skipped === 0 ? why : `${why} (${skipped} more failures since the last report)`);
+  };
+}

@@ -15,7 +15,7 @@ import { promisedTask } from "../base/promised.ts";
 import { widenWindows } from "../grpc/grpc-acceptor.ts";
 import { GrpcListener } from "../grpc/grpc-listener.ts";
 import { serverOptions } from "../grpc/grpc-options.ts";
-import { logAuthenticationFailures } from "../ledger/bookie-network.ts";
+import { logAuthenticationFailures } from "../ledger/refusal-log.ts";
 import { logMetadataOutage } from "../metadata/log-outage.ts";
 import { logDependency } from "../service/dependency-log.ts";
 import { LogRateLimiter } from "../service/logging.ts";

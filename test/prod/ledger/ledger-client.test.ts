@@ -6,6 +6,7 @@ import pino from "pino";
 import { LedgerFault } from "#core/ledger/fault";
 import { encodeBookieService } from "#core/ledger/metadata/registration";
 import { promised, promisedTask } from "#prod/base/promised";
+import { loadBookieSettings } from "#prod/ledger/bookie-config";
 import { BookieServer } from "#prod/ledger/bookie-server";
 import { formatMetadata, withMetadata } from "#prod/ledger/cluster-tools";
 import { LedgerClient } from "#prod/ledger/ledger-client";
@@ -40,22 +41,11 @@ describe("LedgerClient, against quorumlog's bookies and metadata server", functi
     const zk = { zkServers, zkTimeoutMs: 10_000 };
     await withMetadata(zk, (metadata) => promisedTask(formatMetadata(metadata, "/ledgers")));
     for (const port of await freePorts(3)) {
-      const settings = {
-        ...zk,
-        ledgersRoot: "/ledgers",
-        host: "127.0.0.1",
-        advertised: "127.0.0.1",
-        port,
-        journalDirectory: path.join(work, `${port}/journal`),
-        ledgerDirectory: path.join(work, `${port}/ledgers`),
-        httpPort: 0,
-        collectIntervalMs: 900_000,
-        checkpointIntervalMs: 10_000,
-        readOnly: false,
-        warnings: [],
-      };
-      fs.mkdirSync(settings.journalDirectory, { recursive: true });
-      const bookie = new BookieServer(settings, pino({ level: "silent" }));
+      const file = path.join(work, `${port}.conf`);
+      const lines = [`zkServers=${zkServers}`, "advertisedAddress=127.0.0.1", `bookiePort=${port}`];
+      lines.push(`journalDirectory=${work}/${port}/journal`, `ledgerDirectories=${work}/${port}/ledgers`);
+      fs.writeFileSync(file, lines.join("\n"));
+      const bookie = new BookieServer(loadBookieSettings(file), pino({ level: "silent" }));
       await bookie.start();
       bookies.push(bookie);
     }

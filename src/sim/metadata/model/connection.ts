@@ -296,13 +296,13 @@ export class ModelConnection {
       if (outcome !== undefined && "kind" in outcome) return;
       this.calls.shift();
       const { result, zxid = this.server.state.zxid, isLast }: Reply = outcome ?? { result: this.read(call) };
+      const afterError: Field[] = request.op === "sasl" ? [["token", "bytes", null]] : [];
       const isError = typeof result === "number";
       const header = replyHeader(xid, zxid, isError ? result : codes.ok);
-      this.expect(
-        `the response to ${request.op}`,
-        znodesOf(request),
-        isError ? header : [...header, ...result],
-      );
+      this.expect(`the response to ${request.op}`, znodesOf(request), [
+        ...header,
+        ...(isError ? afterError : result),
+      ]);
       this.closesAfterSending ||= isLast === true;
       this.server.limitWatches();
     }
