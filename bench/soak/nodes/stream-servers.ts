@@ -17,9 +17,17 @@ export interface Server {
   readonly httpPort: number;
 }
 
+export interface BookieServer extends Server {
+  readonly id: string;
+  readonly conf: string;
+  /** Contains its journal and ledger directories. */
+  readonly directory: string;
+}
+
 /** A metadata server, bookies and write proxies as processes, which a soak test starts and stops one by one. */
 export class StreamServers {
   readonly namespace: string;
+  readonly cluster: { readonly zkServers: string; readonly ledgersRoot: string };
   private readonly directory: string;
   private readonly port: number;
   private readonly children: ChildProcess[] = [];
@@ -29,6 +37,7 @@ export class StreamServers {
   constructor(directory: string, port: number) {
     this.directory = directory;
     this.port = port;
+    this.cluster = { zkServers: `127.0.0.1:${port}`, ledgersRoot: "/ledgers" };
     this.namespace = `distributedlog://127.0.0.1:${port}/streams`;
   }
 
@@ -81,7 +90,11 @@ export class StreamServers {
     return [`zkServers=127.0.0.1:${this.port}`, "zkLedgersRootPath=/ledgers", "advertisedAddress=127.0.0.1"];
   }
 
-  async startBookie(settings: readonly string[]): Promise<Server> {
+  /** @param prepare receives the bookie's directory before it starts. */
+  async startBookie(
+    settings: readonly string[],
+    prepare?: (directory: string) => void,
+  ): Promise<BookieServer> {
     const [port, httpPort] = [await freePort(), await freePort()];
     const name = `bookie-${port}`;
     const conf = this.file(`${name}.conf`, [
@@ -92,7 +105,24 @@ export class StreamServers {
       `ledgerDirectories=${this.directory}/${name}/ledgers`,
       ...settings,
     ]);
-    return await this.ready(name, { child: this.spawn(name, [dlog, "bookie", "--conf", conf]), httpPort });
+    const directory = path.join(this.directory, name);
+    prepare?.(directory);
+    const bookie = this.spawnBookie({ id: `127.0.0.1:${port}`, conf, directory, httpPort });
+    await this.ready(name, bookie);
+    return bookie;
+  }
+
+  /** Starts a stopped bookie again, and does not wait for it. */
+  spawnBookie(bookie: Omit<BookieServer, "child">): BookieServer {
+    const child = this.spawn(path.basename(bookie.directory), [dlog, "bookie", "--conf", bookie.conf]);
+    return { ...bookie, child };
+  }
+
+  /** Runs a command of the bookie shell. @returns its standard output. */
+  async bkshell({ conf }: BookieServer, ...args: readonly string[]): Promise<string> {
+    const running = promisify(execFile)(process.execPath, [dlog, "bkshell", "-conf", conf, ...args]);
+    this.children.push(running.child);
+    return (await running).stdout;
   }
 
   async startProxy(settings: readonly string[]): Promise<Server> {
