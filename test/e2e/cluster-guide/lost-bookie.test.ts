@@ -68,24 +68,20 @@ describe("e2e: bookies that lose their disks", function () {
     await start(2);
   });
 
-  it("report what they are waiting for when too many are lost, and serve once that data is abandoned", async () => {
+  it("serve although too many are lost to close a ledger, and leave that to the operator", async () => {
     const ledger = (await type(`node --input-type=module -e '${openLedger}'`)).trim();
     for (const bookie of [1, 2]) await stop(bookie);
     await type("rm -r /tmp/data/bk-1 /tmp/data/bk-2");
-    const [first, second] = [await start(1), await start(2)];
-    for (const output of [first, second]) {
-      expect(output).to.contain(`not serving yet: the disk is empty`);
-      expect(output).to.contain(
-        `lost their disks too, delete the ledger with \`bkshell deleteledger -l ${ledger}\``,
-      );
-    }
-    expect(await type("curl -s localhost:9001/readyz")).to.contain(`ledger ${ledger}`);
-    expect(await type(`grep -c 'of ledger ${ledger} respond' $DLOG_LOG_DIR/dlog-bookie-3181.log`)).to.equal(
-      "1\n",
+    for (const bookie of [1, 2]) await start(bookie);
+    const remedy = `bkshell closeledger -l ${ledger}`;
+    await type(
+      `timeout 60 bash -c 'until grep -q "${remedy}" $DLOG_LOG_DIR/dlog-bookie-3181.log; do sleep 0.5; done'`,
     );
-    await bkshell(`deleteledger -l ${ledger} -f`);
+    expect(await type("curl -s localhost:9001/readyz")).to.contain("waiting for copies");
+    expect(await bkshell(`closeledger -l ${ledger} -f`)).to.contain("Its last entry is 0.");
     const serve = "curl -sf localhost:9001/readyz && curl -sf localhost:9002/readyz";
-    await type(`timeout 30 bash -c 'until ${serve}; do sleep 0.5; done'`);
+    await type(`timeout 60 bash -c 'until ${serve}; do sleep 0.5; done'`);
+    expect(await bkshell(`readledger -l ${ledger} -b 127.0.0.1:3181 -m`)).to.contain("one");
   });
 
   it("report a lost bookie once", async () => {
@@ -99,7 +95,7 @@ describe("e2e: bookies that lose their disks", function () {
     const logs = "cat $DLOG_LOG_DIR/dlog-bookie-318[13].log";
     const lost = "bookie 127.0.0.1:3182 is considered lost";
     // A slow restart above also leaves ledgers under-replicated, so that line alone does not show this loss.
-    for (const line of [lost, "under-replicated ledgers.*\\(1 bookies are needed\\| is lost\\)"])
+    for (const line of [lost, "under-replicated ledgers.*\\(1 bookies are needed\\| must be replaced\\)"])
       await type(`timeout 40 bash -c 'until ${logs} | grep -q "${line}"; do sleep 0.5; done'`);
     expect(await type(`${logs} | grep -c "${lost}"`)).to.equal("1\n");
   });
