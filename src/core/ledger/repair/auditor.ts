@@ -53,13 +53,15 @@ interface Survey {
   readonly epoch: string;
   readonly isDisabled: boolean;
   readonly lacking: Map<bigint, string>;
-  /** The under-replicated ledgers that are retried in every round. */
+  /** The under-replicated ledgers that do not just wait for an absent bookie. */
   readonly retried: Set<bigint>;
   /** Absent bookies that postponed ledgers wait for. */
   readonly awaited: Set<BookieId>;
   readonly listings: Listings;
   /** When to look for new ledgers, and for new entries of the open ones. */
   auditAt: Micros;
+  /** When to retry the ledgers whose repair failed. */
+  retryAt: Micros;
 }
 
 /** One pass over some or all ledgers. */
@@ -107,19 +109,17 @@ export class Auditor {
     this.options = options;
     this.events = events;
     this.open = new OpenLedgers(context, options.openLedgerGrace ?? openLedgerGraceDefault);
-    this.scheduleRound(options.interval);
+    this.scheduleRound();
   }
 
-  private scheduleRound(after: Micros): void {
+  private scheduleRound(): void {
     const { clock } = this.context;
-    this.timer = clock.at(clock.monotonic() + after, () => {
-      const startedAt = clock.monotonic();
+    this.timer = clock.at(clock.monotonic() + this.options.interval, () =>
       runTask(this.round(), () => {
         // The next round finishes any work that a lost connection interrupted.
-        if (!this.isStopped)
-          this.scheduleRound(pauseAfter(clock.monotonic() - startedAt, this.options.interval));
-      });
-    });
+        if (!this.isStopped) this.scheduleRound();
+      }),
+    );
   }
 
   private *round(): Task<void> {
@@ -146,8 +146,8 @@ export class Auditor {
   }
 
   /**
-   * Checks all ledgers when the membership has changed or a bookie has become lost. Otherwise it regularly checks
-   * the open and the new ones, and in each round those whose repair failed.
+   * Checks all ledgers when the membership has changed. Otherwise it regularly checks the open and the new ones,
+   * and more often those whose repair failed or whose bookie has become lost.
    */
   private *repair(epoch: string): Task<Survey> {
     const { context, membership, options } = this;
@@ -163,8 +163,9 @@ export class Auditor {
       this.survey = undefined;
     }
     const previous = this.validSurvey(epoch);
-    const isAuditDue = previous === undefined || context.clock.monotonic() >= previous.auditAt;
-    if (!isAuditDue && previous.retried.size === 0) return previous;
+    const startedAt = context.clock.monotonic();
+    const isAuditDue = previous === undefined || startedAt >= previous.auditAt;
+    if (!isAuditDue && (previous.retried.size === 0 || startedAt < previous.retryAt)) return previous;
     const survey = previous ?? this.newSurvey(epoch);
     // A bookie writes its cookie regularly, so that is a recent transaction.
     const own = yield* wait<ZnodeStat | undefined>((done) =>
@@ -189,6 +190,8 @@ export class Auditor {
     }
     if (!this.isCurrent(survey)) return survey;
     this.survey = survey;
+    const now = context.clock.monotonic();
+    survey.retryAt = now + pauseAfter(now - startedAt, options.interval) - options.interval;
     this.open.retain(survey.lacking);
     if (isAuditDue && pass.unverified === 0) yield* record.publish(zxid);
     return survey;
@@ -197,7 +200,12 @@ export class Auditor {
   private validSurvey(epoch: string): Survey | undefined {
     const { survey, membership } = this;
     if (survey?.epoch !== epoch || !this.isCurrent(survey)) return undefined;
-    return [...survey.awaited].some((bookie) => membership.isLost(bookie)) ? undefined : survey;
+    const lost = [...survey.awaited].filter((bookie) => membership.isLost(bookie));
+    if (lost.length === 0) return survey;
+    for (const bookie of lost) survey.awaited.delete(bookie);
+    for (const ledgerId of survey.lacking.keys()) survey.retried.add(ledgerId);
+    survey.retryAt = 0;
+    return survey;
   }
 
   /** Once false, it stays false for this survey: some of its ledgers may have been skipped. */
@@ -219,6 +227,7 @@ export class Auditor {
       awaited: new Set(),
       listings,
       auditAt: 0,
+      retryAt: 0,
     };
   }
 
