@@ -8,12 +8,12 @@ import type { Soak, SoakContext, SoakResult } from "./support/soak.ts";
 
 /** With three, a writer has no spare and its bookie misses entries. */
 const bookieCount = 3;
-const steps = ["restart", "corrupt", "fill", "replaceDisk", "decommission"] as const;
-const titles = ["restart", "corruption", "full disk", "new disk", "decommission"];
+const steps = ["restart", "corrupt", "salvage", "fill", "replaceDisk", "decommission"] as const;
+const titles = ["restart", "corruption", "salvage", "full disk", "new disk", "decommission"];
 
 export const soak: Soak = {
   summary:
-    "Under load, restarts, corrupts, fills, wipes and decommissions each bookie in turn: every entry ends up with all of its copies.",
+    "Under load, restarts, corrupts, salvages, fills, wipes and decommissions each bookie in turn: every entry ends up with all of its copies.",
   usage: "[--dir DIR]",
   optionHelp: ["--dir DIR          parent of the data directories (the system's temporary directory)"],
   options: { dir: { type: "string" } },

@@ -83,6 +83,14 @@ export class BookieAccidents {
     await this.until("the scrub", async () => (await found()) !== before);
   }
 
+  /** Corrupts its checkpoint, so that it cannot start, and saves its entries. */
+  salvage(index: number): Promise<void> {
+    return this.whileStopped(index, (bookie) => {
+      flip(path.join(bookie.directory, "ledgers", "checkpoint"), 20);
+      return this.servers.bkshell(bookie, "salvage", "-f");
+    });
+  }
+
   async fill(index: number): Promise<void> {
     const bookie = this.at(index);
     const ballast = path.join(bookie.directory, "ballast");

@@ -176,8 +176,11 @@ export class Bookie {
 
   private refusalOf({ body, priority }: AddRequest, isRecoveryAdd: boolean): Status | undefined {
     const { limits } = this.options;
-    const urgent = isRecoveryAdd || (priority ?? 0) >= highPriority;
+    const hasPriority = (priority ?? 0) >= highPriority;
+    const urgent = isRecoveryAdd || hasPriority;
     if (this.readOnly && !urgent) return "EREADONLY";
+    // A recovery has priority. Re-replication has none: its copies would use up the space for compaction.
+    if (this.readOnly && !hasPriority && this.store.isOutOfSpace) return "EREADONLY";
     const { journal, memoryBytes } = this.store;
     if (body.length > (urgent ? journal.recoveryAvailableBytes : journal.availableBytes)) return "EREADONLY";
     const isOverloaded =

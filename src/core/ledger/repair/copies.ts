@@ -35,6 +35,8 @@ export interface Share {
 export interface SettledLedger {
   readonly keys: LedgerKeys;
   readonly metadata: LedgerMetadata;
+  /** Whether a bookie whose disk is full takes the copies too. */
+  readonly isUrgent?: boolean;
 }
 
 /** The entries up to `lastEntryId` that position `index` of fragment `at` stores. */
@@ -130,7 +132,7 @@ function* copyEntry(
       masterKey: keys.masterKey,
       body,
       flag: "RECOVERY_ADD",
-      priority: highPriority,
+      ...(ledger.isUrgent === true ? { priority: highPriority } : {}),
     });
     if (response?.status === "EOK") return body.length;
     if (response?.status !== "ETOOMANYREQUESTS" || attempt === attemptsMax)

@@ -82,7 +82,9 @@ export class CorruptionRepair {
       corruption.lastEntryId,
       isClosed(metadata) ? metadata.lastEntryId : Number.MAX_SAFE_INTEGER,
     );
-    const result = yield* completeOwnShare(context, id, { keys, metadata }, { lastEntryId, copies: true });
+    // Corruption can keep compaction from freeing a full disk.
+    const ledger = { keys, metadata, isUrgent: true };
+    const result = yield* completeOwnShare(context, id, ledger, { lastEntryId, copies: true });
     if (result.problem !== undefined && !isClosed(metadata)) {
       const remedy = `The entry may be unconfirmed, so first close the ledger with \`bkshell closeledger -l ${ledgerId}\``;
       return { ...result, problem: `${result.problem}. ${remedy}` };

@@ -55,6 +55,20 @@ describe("the audit", () => {
     expect(cluster.bookies[1].entryIds(ledgerId)).to.deep.equal(upTo(10));
   });
 
+  it("copies nothing to a full disk until it has space again", () => {
+    const cluster = new NodeCluster(3);
+    const [full, other] = cluster.bookies;
+    const writer = cluster.create();
+    Object.defineProperty(full.node.entries, "isOutOfSpace", { value: true, configurable: true });
+    cluster.until(() => full.node.bookie.readOnly);
+    for (let n = 0; n < 5; n++) cluster.append(writer);
+    cluster.pass(10 * second);
+    expect([full.entryIds(writer.ledgerId), other.node.underReplicatedLedgers]).to.deep.equal([[], 1]);
+    delete full.node.entries.isOutOfSpace;
+    cluster.until(() => cluster.isAllWell);
+    expect(full.entryIds(writer.ledgerId)).to.deep.equal(upTo(5));
+  });
+
   it("asks about a closed ledger once, even when another bookie becomes the auditor", () => {
     const cluster = new NodeCluster(4);
     for (let n = 0; n < 5; n++) cluster.written(3);
