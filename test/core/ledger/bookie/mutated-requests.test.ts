@@ -127,7 +127,8 @@ function survives(frames: readonly Uint8Array[]): void {
     client.ask(frame);
     expect(client.contained).to.deep.equal([]);
   }
-  const ledgers = () => structuredClone([...rig.store.ledgers.values()]);
+  const ledgers = () =>
+    structuredClone([...rig.store.ledgers.values()].map(({ fenceIndex: _, ...durable }) => durable));
   expect(rig.add(bystander, 1)).to.equal("EOK");
   const accepted = ledgers();
   rig.restart("power");
