@@ -22,6 +22,7 @@ export class WireClient {
         this.isClosed = true;
       },
       report: (error: unknown) => void this.contained.push(error),
+      refusal: () => undefined,
       pause: () => undefined,
       resume: () => undefined,
       queuedBytes: () => 0,
