@@ -39,7 +39,7 @@ export class Applier {
   private readonly events: ApplierEvents;
   private readonly entriesMax: number;
   private readonly pace: Pace | undefined;
-  /** The bytes applied since the applier last waited, or had nothing to apply. */
+  /** The bytes applied since the applier last waited. Many commits can arrive before any timer runs. */
   private turnBytes = 0;
   private commitIndex = -1;
   /** It waits for the disk, or for its next turn. */
@@ -92,7 +92,6 @@ export class Applier {
       assert(entries.length > 0, "a committed entry is in the log");
       this.applyUpTo(entries, this.commitIndex);
     }
-    this.turnBytes = 0;
   }
 
   private get bytesMax(): number {

@@ -37,10 +37,10 @@ describe("an applier with a pace", () => {
     expect(reached).to.deep.equal([2, 5, 8, 9]);
   });
 
-  it("does not delay entries that are committed one by one", () => {
+  it("also waits when the entries are committed one by one", () => {
     const { applier, turns } = paced();
     for (const { index } of entries) applier.commit(index);
-    expect([applier.appliedIndex, turns.length]).to.deep.equal([9, 0]);
+    expect([applier.appliedIndex, turns.length]).to.deep.equal([2, 1]);
   });
 
   it("applies nothing after it has stopped", () => {
