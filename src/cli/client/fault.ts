@@ -25,6 +25,11 @@ export function commandFaultOf(error: unknown): CommandFault {
   if (error instanceof QuorumlogError) return new CommandFault(error.code, error.message, error.retry);
   if (error instanceof InputError) return new CommandFault("unreadable-input", error.message);
   if (!(error instanceof MetadataFault)) throw error;
+  if (error.code === "not-authorised")
+    return new CommandFault(
+      error.code,
+      `access to ${error.path} was denied: check --login, and the role of the certificate`,
+    );
   const isLost = error.code === "connection-lost" || error.code === "session-expired";
   return isLost
     ? new CommandFault("metadata-unavailable", error.message, "unknown")

@@ -1,5 +1,7 @@
 import * as readline from "node:readline";
+import { LogError } from "../../core/base/errors.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { commandAccess } from "../../prod/tls/command-access.ts";
 import type { Shell } from "./zk-commands.ts";
 import { CommandError, commandNames, helpText, runCommand } from "./zk-commands.ts";
 import { ZkSession } from "./zk-session.ts";
@@ -26,6 +28,13 @@ export async function zkshellCommand(args: readonly string[]): Promise<number> {
     const helpRequested = servers === "-h" || servers === "--help";
     (helpRequested ? process.stdout : process.stderr).write(usage);
     return helpRequested ? exitCodes.ok : exitCodes.usage;
+  }
+  try {
+    commandAccess();
+  } catch (error) {
+    if (!(error instanceof LogError)) throw error;
+    printError(`dlog zkshell: ${error.message}`);
+    return exitCodes.configuration;
   }
   const isSingleCommand = command.length > 0;
   if (!isSingleCommand) {

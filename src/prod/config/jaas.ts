@@ -29,7 +29,7 @@ const invalid = (file: string, why: string): LogError => new LogError("bad-confi
 
 function tokensOf(file: string, text: string): Token[] {
   const pattern =
-    /\s+|\/\/[^\r\n]*|\/\*[\s\S]*?\*\/|([{};=])|(["'])((?:(?!\2)[^\\\r\n]|\\.)*)\2|([\p{L}\p{N}_$.*@-]+)/uy;
+    /\s+|(?:\/\/|#)[^\r\n]*|\/\*[\s\S]*?\*\/|([{};=])|(["'])((?:(?!\2)[^\\\r\n]|\\.)*)\2|([\p{L}\p{N}_$.*@-]+)/uy;
   const tokens: Token[] = [];
   for (let line = 1; pattern.lastIndex < text.length; ) {
     const [all, mark, , inQuotes, word] = pattern.exec(text) ?? [];

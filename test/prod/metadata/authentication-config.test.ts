@@ -9,6 +9,7 @@ Server {
     user_kafka="a;b//c"
     user_bookie-1='q\\'uote';
 };
+# Java has no such comments, but properties files do.
 Client { org.apache.kafka.common.security.plain.PlainLoginModule required username=kafka password="a;b//c"; };
 `;
 
