@@ -220,15 +220,23 @@ export class LedgerRegistry {
     return undefined;
   }
 
-  /** Describes an entry of a closed ledger that a bookie of its write set lacks, if there is one. */
-  missingCopy(): string | undefined {
-    for (const [ledgerId, metadata] of this.ledgers)
-      for (let entryId = 0; entryId < settledEnd(metadata); entryId++) {
-        const bookie = bookiesOf(metadata, entryId).find(
-          (one) => !this.cluster.watch(one).holdsIntact(ledgerId, entryId),
-        );
-        if (bookie !== undefined) return `entry ${entryId} of ledger ${ledgerId} has no copy on ${bookie}`;
+  /**
+   * Finds a settled entry that a bookie of its write set lacks.
+   * @param has by default, whether the bookie has an intact copy.
+   */
+  missingCopy(
+    ledgerIds: readonly bigint[] = this.ids,
+    has = (bookie: BookieId, ledgerId: bigint, entryId: number): boolean =>
+      this.cluster.watch(bookie).holdsIntact(ledgerId, entryId),
+  ): { readonly ledgerId: bigint; readonly text: string } | undefined {
+    for (const ledgerId of ledgerIds) {
+      const metadata = this.ledgers.get(ledgerId);
+      for (let entryId = 0; metadata !== undefined && entryId < settledEnd(metadata); entryId++) {
+        const bookie = bookiesOf(metadata, entryId).find((one) => !has(one, ledgerId, entryId));
+        if (bookie !== undefined)
+          return { ledgerId, text: `entry ${entryId} of ledger ${ledgerId} has no copy on ${bookie}` };
       }
+    }
     return undefined;
   }
 

@@ -231,7 +231,7 @@ class LedgerService implements SimService {
       this.salvages?.waitingFor() ??
       this.finalState.waitingFor() ??
       this.underReplicatedEntry() ??
-      this.workload.registry.missingCopy() ??
+      this.workload.registry.missingCopy()?.text ??
       this.volumes?.waitingFor()
     );
   }

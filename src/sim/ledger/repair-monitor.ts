@@ -54,7 +54,7 @@ interface Loss {
  * - `ready-has-its-copies`: a ready bookie stores every entry that it lost and that the metadata still places
  *   on it.
  * - `none-lacking-is-true`: no bookie reports 0 under-replicated ledgers while such an entry is missing on
- *   any bookie.
+ *   any bookie, or while a ledger that is older than the last change of the registrations lacks any copy.
  * - `no-needless-fence`: repair fences a ledger only if a bookie of its ensemble was lost while a spare one
  *   was registered.
  * - `no-needless-copy`: repair replaces a bookie only if it was absent for a long time.
@@ -70,6 +70,8 @@ export class RepairMonitor implements BookieObserver {
   private absences: Absence[] = [];
   /** The last absence of each bookie, including earlier ones that an auditor may take for part of it. */
   private readonly outages = new Map<BookieId, { readonly first: Micros; readonly last: Absence }>();
+  /** The changes of registrations after which no bookie has reported 0 under-replicated ledgers yet. */
+  private unaudited: Micros[] = [];
   private readonly wereLost = new Set<BookieId>();
 
   constructor(world: ServiceWorld, cluster: LedgerCluster, register: LedgerRegistry) {
@@ -102,6 +104,7 @@ export class RepairMonitor implements BookieObserver {
   private registrationChanged(bookie: BookieId): void {
     const { ensemble, root } = this.cluster;
     const { now } = this;
+    this.unaudited.push(now);
     const loss = this.losses.get(bookie);
     if (loss !== undefined) loss.visibleAt ??= now;
     const writable = [...ensemble.tree.childrenOf(`${root}/available`)].filter((name) => name !== "readonly");
@@ -212,6 +215,7 @@ export class RepairMonitor implements BookieObserver {
     if (own !== undefined && isReady)
       this.fail("ready-has-its-copies", own.ledgerId, `${own.text}, but reports that it is ready`);
     if (underReplicatedLedgers !== 0) return;
+    this.checkAudited(bookie);
     for (const [other, { visibleAt = this.now }] of this.losses) {
       const missing =
         other === bookie || this.now - visibleAt > noticedWithin ? this.missingOn(other) : undefined;
@@ -222,6 +226,26 @@ export class RepairMonitor implements BookieObserver {
           `${missing.text}, but ${bookie} reports that no ledger is under-replicated`,
         );
     }
+  }
+
+  /** Each change of the registrations invalidates the count until all ledgers have been audited. */
+  private checkAudited(reporter: BookieId): void {
+    const { now, register, cluster } = this;
+    const isNoticed = (at: Micros): boolean => now - at > noticedWithin;
+    const changedAt = this.unaudited.findLast(isNoticed);
+    if (changedAt === undefined || cluster.hadWrongMetadata) return;
+    this.unaudited = this.unaudited.filter((at) => !isNoticed(at));
+    const missing = register.missingCopy(
+      register.ids.filter((ledgerId) => register.changedAt(ledgerId) < changedAt),
+      (bookie, ledgerId, entryId) => {
+        const loss = this.losses.get(bookie);
+        const isLossUnknown = loss !== undefined && !isNoticed(loss.visibleAt ?? now);
+        return isLossUnknown || cluster.watch(bookie).holds(ledgerId, entryId);
+      },
+    );
+    if (missing === undefined) return;
+    const text = `${missing.text}, but ${reporter} reports that no ledger is under-replicated`;
+    this.fail("none-lacking-is-true", missing.ledgerId, text);
   }
 
   private replaces(auditor: BookieId, ledgerId: bigint, { state, fragments }: LedgerMetadata): void {
