@@ -152,7 +152,7 @@ describe("a salvage", () => {
       const before = rig.checksums;
       expect(rig.salvage(false).problems).to.not.be.empty;
       expect(rig.checksums).to.deep.equal(before);
-      rig.salvage();
+      expect(rig.salvage().entries).to.equal(left);
       expect(rig.file("ledgers/returning").length).to.equal(0);
       expect(rig.salvage().problems).to.deep.equal([]);
       expect(rig.start()).to.equal(left);

@@ -45,7 +45,7 @@ export class Inventory {
   readonly logs: FoundLog[] = [];
   /** The entries in the journal. */
   readonly memtable: Memtable = new Memtable();
-  /** Readable copies of entries. An entry may have several. */
+  /** Readable entries. One that is in several logs counts more than once. */
   entries = 0;
   /** The ledgers whose last entry, according to the checkpoint, was not found. */
   readonly shortened: bigint[] = [];
@@ -178,7 +178,8 @@ export class Inventory {
       this.logs.push({ number, directory, isIntact });
       if (isIntact) continue;
       const entries = scanEntryLog(yield* readDamaged(this.disk, path));
-      for (const { ledgerId, entryId } of entries) this.found(ledgerId, entryId, 1);
+      for (const { ledgerId, entryId } of entries)
+        this.found(ledgerId, entryId, this.memtable.get(ledgerId, entryId) === undefined ? 1 : 0);
       // A crash leaves a partial log that no checkpoint lists. That alone is no reason for a salvage.
       if (!listed.has(number) && this.problems.length === 0) continue;
       const name = extras.find((one) => one.directory === directory)?.name ?? ledgerName;
@@ -192,20 +193,29 @@ export class Inventory {
   /** @returns false, and counts nothing, if the log must be rebuilt. Corrupt records are left to the scrub. */
   private *readIndexes(number: number, directory: string): Task<boolean> {
     const home = { directory, report: () => ({ isResolved: false }) };
+    const { memtable } = this;
     const parts = yield* withFile(this.disk, `${directory}/${entryLogName(number)}`, function* (file) {
       try {
         const table = yield* unlessUnreadable(readTable(number, file));
         if (table === undefined) return undefined;
         const log = new EntryLog(number, table, home);
-        for (const ledgerId of log.ledgers)
-          if ((yield* log.locations(ledgerId)) === undefined) return undefined;
-        return table.parts;
+        const counted: { ledgerId: bigint; last: number; count: number }[] = [];
+        for (const [ledgerId, { last }] of table.parts) {
+          const locations = yield* log.locations(ledgerId);
+          if (locations === undefined) return undefined;
+          // Without a checkpoint, the journal repeats entries that were flushed.
+          const { length: count } = locations.filter(
+            ({ entryId }) => memtable.get(ledgerId, entryId) === undefined,
+          );
+          counted.push({ ledgerId, last, count });
+        }
+        return counted;
       } catch (error) {
         if (isDamage(error)) return undefined;
         throw error;
       }
     });
-    for (const [ledgerId, { last, count }] of parts ?? []) this.found(ledgerId, last, count);
+    for (const { ledgerId, last, count } of parts ?? []) this.found(ledgerId, last, count);
     return parts !== undefined;
   }
 }

@@ -48,7 +48,7 @@ export interface SalvageReport {
   /** If there are none, nothing was changed. */
   readonly problems: readonly Problem[];
   readonly ledgers: number;
-  /** Readable copies of entries. */
+  /** Readable entries. */
   readonly entries: number;
   readonly ledgersWithoutKey: number;
   /** Ledgers that are known to have lost their last entries. */
