@@ -58,6 +58,11 @@ export class ProxyMonitor {
       this.wasDisconnected ||= state !== "connected";
     });
     process.onTakeover = (model) => this.checkTakeover(model);
+    // It is no longer the owner, so another writer may take or end the stream before its next write.
+    process.onIdleRelease = (stream) => {
+      for (const model of this.ackedAt.keys()) if (model.name === stream) this.ackedAt.delete(model);
+      this.servedAt.delete(stream);
+    };
     const locks = new LockMonitor(process);
     const latest = new Map<string, PendingWrite>();
     const write = proxy.write.bind(proxy);
