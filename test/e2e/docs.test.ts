@@ -75,6 +75,7 @@ const runElsewhere = [
 const shorter: readonly (readonly [command: RegExp, more: string])[] = [
   [/^npm run bench -- append$/, " --seconds 0.2 --rounds 1 --bytes 1024 --in-flight 256 --alone"],
   [/^npm run bench -- metadata$/, " --seconds 0.2 --servers 1 --in-flight 100 --alone"],
+  [/^npm run bench -- znodes$/, " --count 1000 --alone"],
   [/^npm run bench -- ledger$/, " --seconds 1 --in-flight 1 --alone"],
   [/^npm run bench -- stream$/, " --seconds 1 --streams 1 --in-flight 1 --alone"],
   [/^npm run bench -- sim( --memory.*)?$/, " --short"],
