@@ -47,14 +47,16 @@ describe("e2e: planned work with the bookie shell", function () {
   });
 
   it("checks a bookie, and refuses what would do harm", async () => {
-    const [sanity, again, noSpare] = await Promise.all([
+    const [sanity, again, noSpare, typo] = await Promise.all([
       servers.bkshell(named, "bookiesanity"),
       failure(shell("initnewcluster")),
       failure(shell("decommissionbookie")),
+      failure(shell("listunderreplicated", "-mr", "rack1-c")),
     ]);
     expect(sanity).to.equal("Bookie rack1-b stored and returned 10 entries.\n");
     expect(again).to.contain("/ledgers already exists");
     expect(noSpare).to.contain("Add a bookie first");
+    expect(typo).to.contain("rack1-c is not a bookie of this cluster");
   });
 
   it("lists the ledgers of a failed bookie, and recovers them while auto-recovery is disabled", async () => {

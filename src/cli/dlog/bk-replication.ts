@@ -1,3 +1,4 @@
+import { enrolledBookies } from "../../core/ledger/admin/cookies.ts";
 import { closeAt, findSurvivingEnd } from "../../core/ledger/admin/force-close.ts";
 import { findUnderReplicated } from "../../core/ledger/admin/replication-check.ts";
 import { recoverLedger } from "../../core/ledger/client/recovery.ts";
@@ -13,7 +14,7 @@ import { printError } from "../command/report.ts";
 import { UsageError } from "../command/usage-error.ts";
 import { table, write } from "../log/log-output.ts";
 import type { BkCommand, BkShell } from "./bk-command.ts";
-import { ledgerIdOf, ledgerIdText } from "./bk-command.ts";
+import { bookieIdOf, ledgerIdOf, ledgerIdText } from "./bk-command.ts";
 import { withProgress } from "./bk-long-work.ts";
 
 const json = { short: "json", long: "json", about: "one JSON object per line" };
@@ -74,6 +75,10 @@ async function listunderreplicated(
       ),
   );
   const [only, except] = [options.get("mr"), options.get("emr")];
+  // A mistyped id must not look like a bookie that lacks nothing.
+  const isNamed = found.some(({ bookies }) => bookies.includes(only ?? ""));
+  if (only !== undefined && !isNamed && !(await tools.run(enrolledBookies(tools.store))).includes(only))
+    throw new LedgerFault("bad-arguments", `${bookieIdOf(only)} is not a bookie of this cluster`);
   const rows = found
     .filter(
       ({ bookies }) => (only === undefined || bookies.includes(only)) && !bookies.includes(except ?? ""),

@@ -192,7 +192,8 @@ class LedgerRepair {
     this.lastEntryId = Math.max(this.lastEntryId, reader.lastAddConfirmed);
     const lost = lastFragment(metadata).bookies.find((bookie) => plan.isLost(bookie));
     if (unread !== undefined) {
-      this.problem = lost === undefined ? unread.message : whyNotRecovered(this.ledgerId, unread);
+      const needsRecovery = lost !== undefined || metadata.state === "IN_RECOVERY";
+      this.problem = needsRecovery ? whyNotRecovered(this.ledgerId, unread) : unread.message;
       return true;
     }
     if (lost === undefined) return true;

@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
 import { closeAt, findSurvivingEnd } from "#core/ledger/admin/force-close";
+import { findUnderReplicated } from "#core/ledger/admin/replication-check";
 import { Limbo } from "#core/ledger/bookie/limbo";
 import { WatermarkFile } from "#core/ledger/bookie/watermark";
 import { lastEntry } from "#core/ledger/protocol/request";
@@ -106,6 +107,8 @@ describe("a bookie with a new disk", () => {
     expect(cluster.stored(ledgerId).state).to.equal("IN_RECOVERY");
     expect(wiped.node.notReady.join()).to.contain(`bkshell closeledger -l ${ledgerId}`);
     expect(cluster.bookies.map(({ node }) => node.underReplicatedLedgers)).to.deep.equal([1, 1]);
+    const [listed] = cluster.run(findUnderReplicated(cluster.context, () => undefined));
+    expect(listed.reason).to.contain(wiped.id).and.contain(`bkshell closeledger -l ${ledgerId}`);
     cluster.written(2, pulsar);
     const current = cluster.run(cluster.store.read(ledgerId));
     const end = cluster.run(findSurvivingEnd(cluster.context, keysOf(ledgerId, current.metadata), current));
