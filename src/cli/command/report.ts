@@ -1,5 +1,6 @@
 import { LogError } from "../../core/base/errors.ts";
 import { MetadataFault } from "../../core/io/metadata.ts";
+import { denialOf } from "../../core/ledger/denial.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
@@ -21,8 +22,9 @@ export async function runAndReport(name: string, usage: string, run: () => Promi
     const unwritten = outputErrorOf(error);
     if (unwritten !== undefined) exitOnOutputError(unwritten);
     if (!(error instanceof Error)) throw error;
-    printError(`${name}: ${error.message}${error instanceof UsageError ? `\n${usage}` : ""}`);
-    return codeOf(error);
+    const fault = denialOf(error) ?? error;
+    printError(`${name}: ${fault.message}${fault instanceof UsageError ? `\n${usage}` : ""}`);
+    return codeOf(fault);
   }
 }
 

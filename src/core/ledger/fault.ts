@@ -16,6 +16,8 @@ export type LedgerFaultCode =
   /** The caller chose an entry id twice. */
   | "duplicate-entry"
   | "wrong-password"
+  /** A bookie or a metadata server has refused the client's certificate, its role or its login. */
+  | "not-authorised"
   | "bad-arguments"
   | "entry-too-large"
   /** Fewer bookies are registered than the ensemble needs. */
@@ -44,6 +46,7 @@ const retries: { readonly [code in LedgerFaultCode]: Retry } = {
   "no-such-entry": "never",
   "duplicate-entry": "never",
   "wrong-password": "never",
+  "not-authorised": "never",
   "bad-arguments": "never",
   "entry-too-large": "never",
   "not-enough-bookies": "later",

@@ -1,6 +1,7 @@
 import type { Retry } from "../base/errors.ts";
 import { LogError, QuorumlogError } from "../base/errors.ts";
 import { MetadataFault } from "../io/metadata.ts";
+import { denialOf } from "../ledger/denial.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 
 /** The error codes of a stream. */
@@ -57,6 +58,16 @@ export class StreamFault extends QuorumlogError<StreamFaultCode> {
   constructor(code: StreamFaultCode, message: string, cause?: unknown) {
     super(code, message, retries[code], cause);
   }
+}
+
+/**
+ * Like `streamFaultOf`, for a client's own connections. A proxy that is denied access is merely unavailable to its
+ * clients, who may use another.
+ */
+export function clientFaultOf(stream: string, error: unknown): StreamFault {
+  const denial = error instanceof StreamFault ? undefined : denialOf(error);
+  if (denial === undefined) return streamFaultOf(stream, error);
+  return new StreamFault("not-authorised", `stream ${stream}: ${denial.message}`, error);
 }
 
 /** Converts an error from bookies or metadata servers to a stream fault. */

@@ -7,7 +7,7 @@ import type { Entry } from "../ledger/protocol/entry.ts";
 import { AbandonedSegment } from "./abandoned-segment.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { compareDlsn, firstDlsn } from "./dlsn.ts";
-import { StreamFault, streamFaultOf } from "./fault.ts";
+import { clientFaultOf, StreamFault } from "./fault.ts";
 import { decodeRecords } from "./record.ts";
 import type { Segment } from "./segment.ts";
 import type { StreamPorts } from "./stream-ports.ts";
@@ -106,7 +106,7 @@ export class StreamReader {
       return undefined;
     } catch (error) {
       if (this.closed) return undefined;
-      throw streamFaultOf(this.stream, error);
+      throw clientFaultOf(this.stream, error);
     }
   }
 

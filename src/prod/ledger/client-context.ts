@@ -1,4 +1,5 @@
 import type { LedgerClientLimits } from "../../core/ledger/client/limits.ts";
+import { denialOf } from "../../core/ledger/denial.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import type { Turns } from "../base/turn.ts";
 import type { OptionRules } from "../client/call-options.ts";
@@ -15,8 +16,13 @@ export interface ClientContext {
   readonly callLimits: (options: CallOptions | undefined, rules: OptionRules) => CallLimits;
 }
 
-/** Closing a client makes its servers look unavailable to the calls in flight, but no retry can succeed. */
+/**
+ * The error that a caller sees. Servers look unavailable to a client that they deny access, or that is being
+ * closed, but no retry can succeed.
+ */
 export function faultFor(context: Pick<ClientContext, "isClosed">, error: Error): Error {
+  const denial = denialOf(error);
+  if (denial !== undefined) return denial;
   const isRetriable = error instanceof LedgerFault && error.retry === "later";
   return isRetriable && context.isClosed()
     ? new LedgerFault("client-closed", "the client was closed", error)

@@ -1,5 +1,6 @@
 import type { Task } from "../../core/base/task.ts";
 import { wait } from "../../core/base/task.ts";
+import { isMetadataFault } from "../../core/io/metadata.ts";
 import type { LedgerPorts } from "../../core/ledger/client/bookies.ts";
 import { Bookies } from "../../core/ledger/client/bookies.ts";
 import type { ClientContext } from "../../core/ledger/client/context.ts";
@@ -80,7 +81,11 @@ export class LedgerTools {
     let tools: LedgerTools | undefined;
     try {
       await waitForMetadata(metadata, zkServers, connectMsMax);
-      const layout = await promisedTask(readLayout(metadata, ledgersRoot));
+      const layout = await promisedTask(readLayout(metadata, ledgersRoot)).catch((error: unknown) => {
+        if (!isMetadataFault(error, "no-node")) throw error;
+        const remedy = "check the root, or create a new cluster with `dlog bkshell initnewcluster`";
+        throw new LedgerFault("bad-metadata", `there is no BookKeeper cluster at ${ledgersRoot}; ${remedy}`);
+      });
       tools = new LedgerTools(ports, new LedgerStore(metadata, ledgersRoot, layout), turns);
       return await work(tools);
     } finally {

@@ -2,8 +2,9 @@ import { LogError } from "../../core/base/errors.ts";
 import type { Done, Task } from "../../core/base/task.ts";
 import { runTask } from "../../core/base/task.ts";
 import { isMetadataFault } from "../../core/io/metadata.ts";
+import { denialOf } from "../../core/ledger/denial.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
-import { StreamFault, streamFaultOf } from "../../core/stream/fault.ts";
+import { clientFaultOf, StreamFault } from "../../core/stream/fault.ts";
 import { ProxyClient } from "../../core/stream/proxy-client.ts";
 import { ProxyMembers, proxiesNode } from "../../core/stream/proxy-members.ts";
 import { writeFault } from "../../core/stream/proxy-protocol.ts";
@@ -325,6 +326,8 @@ export class StreamClient {
     this.ports ??= this.cluster.open().catch((error: Error) => {
       this.ports = undefined;
       if (this.isClosed) throw closedFault();
+      const denial = denialOf(error);
+      if (denial !== undefined) throw new StreamFault("not-authorised", denial.message, error);
       if (isMetadataFault(error, "connection-lost") || isMetadataFault(error, "session-expired"))
         throw new StreamFault("unavailable", "no metadata server is reachable", error);
       if (!(error instanceof LogError)) throw error;
@@ -345,7 +348,7 @@ export class StreamClient {
       try {
         return yield* task(ports);
       } catch (error) {
-        const fault = streamFaultOf(stream, error);
+        const fault = clientFaultOf(stream, error);
         if (effect === undefined || (fault.code !== "unavailable" && fault.code !== "closed")) throw fault;
         throw new StreamFault("outcome-unknown", `${fault.message}; ${effect}`, fault);
       }

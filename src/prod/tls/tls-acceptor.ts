@@ -67,7 +67,7 @@ export class TlsAcceptor {
     );
     this.server.on("tlsClientError", (error: NodeJS.ErrnoException, socket) => {
       // A client that simply disconnected is not a handshake failure.
-      if (error.code !== "ECONNRESET") events.failed(error.message, socket.remoteAddress ?? "");
+      if (error.code !== "ECONNRESET") events.failed(whyFailed(error), socket.remoteAddress ?? "");
       socket.destroy();
     });
   }
@@ -144,4 +144,10 @@ function refusalText(error: unknown): string {
     UNABLE_TO_VERIFY_LEAF_SIGNATURE: "its CA is not in this node's tlsCa",
   };
   return descriptions[code] ?? code;
+}
+
+/** OpenSSL's messages contain addresses and source paths, and describe plaintext as a wrong version. */
+function whyFailed({ code, message, reason }: NodeJS.ErrnoException & { reason?: string }): string {
+  if (code === "ERR_SSL_WRONG_VERSION_NUMBER") return "this port requires TLS, but the client sent plaintext";
+  return reason ?? message;
 }

@@ -80,6 +80,32 @@ describe("bookies with TLS", () => {
       expect(await ask(bookie, { tls: cluster.tls("client-append") }, fence)).to.equal("ENOENTRY");
     });
 
+    it("is reported as not-authorised by a client that it or the metadata server denies", async () => {
+      const single = { ensembleSize: 1 };
+      const writer = new LedgerClient({ zkServers: cluster.secure, tls: cluster.tls("client-append") });
+      const tls = cluster.tls("client-read");
+      const reader = new LedgerClient({ zkServers: cluster.plain, tls, clusterTls: "bookies" });
+      const secureReader = new LedgerClient({ zkServers: cluster.secure, tls });
+      const plain = new LedgerClient({ zkServers: cluster.plain });
+      const expectDenied = async (call: Promise<unknown>, text: RegExp): Promise<void> => {
+        const fault = await call.catch((error) => error);
+        expect(fault).to.include({ code: "not-authorised" });
+        expect((fault as Error).message).to.match(text);
+      };
+      try {
+        const [open, closed] = [await writer.create(single), await writer.create(single)];
+        await closed.append("one");
+        await closed.close();
+        await expectDenied((await reader.create(single)).append("one"), /to write ledger .* role append/);
+        await expectDenied(plain.open(open.ledgerId, { recover: false }), /to read ledger .* role read/);
+        await expectDenied((await plain.open(closed.ledgerId)).get(0), /to read ledger .* role read/);
+        await expectDenied(secureReader.create(single), /^access to \/ledgers\S* was denied/);
+        await expectDenied(reader.open(open.ledgerId), /to fence ledger .* role append/);
+      } finally {
+        await Promise.all([writer, reader, secureReader, plain].map((client) => client.close()));
+      }
+    });
+
     it("disconnects a client that sends a request together with START_TLS, and answers neither", async () => {
       const socket = net.connect(splitAddress(bookie)).on("error", () => undefined);
       socket.write(

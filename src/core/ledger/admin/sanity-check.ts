@@ -1,6 +1,7 @@
 import { sameBytes } from "../../base/bytes.ts";
 import type { Task } from "../../base/task.ts";
 import type { ClientContext } from "../client/context.ts";
+import { bookieDenial } from "../denial.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { digestOf, masterKeyOf } from "../protocol/digest.ts";
@@ -24,6 +25,7 @@ export function* checkSanity(context: ClientContext, bookie: BookieId, entries: 
   const ledgerId = yield* store.newId();
   const [digest, masterKey] = [digestOf("CRC32C", password), masterKeyOf(password)];
   const failure = (what: string, response: BookieResponse | undefined): LedgerFault => {
+    if (response?.status === "EUA") return bookieDenial(bookie, what, "append");
     const why = response?.status === "EOK" ? "the content differs" : (response?.status ?? "no response");
     return new LedgerFault("bookies-unavailable", `bookie ${bookie} failed to ${what}: ${why}`);
   };

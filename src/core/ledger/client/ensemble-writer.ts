@@ -7,6 +7,7 @@ import { millisecond } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Events } from "../../io/events.ts";
 import { MetadataFault } from "../../io/metadata.ts";
+import { bookieDenial } from "../denial.ts";
 import { handOverEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId, Fragment } from "../metadata/ledger-metadata.ts";
@@ -206,13 +207,10 @@ export class EnsembleWriter {
         return this.settle(entry);
       case "EFENCED":
         return this.end(new LedgerFault("ledger-fenced", `ledger ${this.options.ledgerId} was fenced`));
-      case "EUA":
-        return this.end(
-          new LedgerFault(
-            "wrong-password",
-            `wrong password for ledger ${this.options.ledgerId}, or the bookie requires a certificate with the role append`,
-          ),
-        );
+      case "EUA": {
+        const reused = ", or still stores an earlier ledger with this id and another password";
+        return this.end(bookieDenial(slot.bookie, `write ledger ${this.options.ledgerId}`, "append", reused));
+      }
       case "ETOOMANYREQUESTS":
         if (clock.monotonic() - entry.since >= limits.addTimeout) break;
         clock.at(clock.monotonic() + busyDelay, () => {

@@ -1,5 +1,6 @@
 import type { Done } from "../../base/task.ts";
 import type { Timer } from "../../io/clock.ts";
+import { bookieDenial } from "../denial.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { fragmentOf } from "../metadata/ledger-metadata.ts";
@@ -29,7 +30,7 @@ export function bookiesFor(bookies: Bookies, metadata: LedgerMetadata, entryId: 
 
 /**
  * Reads one entry. Tries the next bookie if one has no valid copy, and speculatively if one is slow.
- * @param done receives the entry; or `no-such-entry`, `damaged`, `bookies-unavailable`.
+ * @param done receives the entry; or `no-such-entry`, `damaged`, `not-authorised`, `bookies-unavailable`.
  */
 export function readEntry(
   context: ClientContext,
@@ -50,6 +51,7 @@ class EntryRead {
   private readonly done: Done<Entry>;
   private sent = 0;
   private refused = 0;
+  private denials = 0;
   private corruption: unknown;
   private readonly refusals: string[] = [];
   private isMissing = true;
@@ -102,6 +104,7 @@ class EntryRead {
       }
     } else if (response?.status !== "ENOENTRY" && response?.status !== "ENOLEDGER") this.isMissing = false;
     this.refused += 1;
+    if (response?.status === "EUA") this.denials += 1;
     this.refusals.push(
       `${bookie}: ${this.corruption === undefined ? (response?.status ?? "no response") : "damaged"}`,
     );
@@ -110,6 +113,8 @@ class EntryRead {
   }
 
   private fault(): LedgerFault {
+    if (this.denials === this.refused)
+      return bookieDenial(this.bookies[0] as BookieId, `read ledger ${this.keys.ledgerId}`, "read");
     const what = `entry ${this.entryId} of ledger ${this.keys.ledgerId} (${this.refusals.join("; ")})`;
     if (!this.isMissing) return new LedgerFault("bookies-unavailable", `cannot read ${what}`);
     if (this.corruption !== undefined)

@@ -2,6 +2,7 @@ import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { millisecond, second } from "../../base/units.ts";
+import { bookieDenial } from "../denial.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { lastFragment } from "../metadata/ledger-metadata.ts";
@@ -178,14 +179,19 @@ export class LedgerReader {
     yield* wait<void>((done) => {
       const answered = bookies.map(() => false);
       let left = bookies.length;
+      let denials = 0;
       for (const [index, bookie] of bookies.entries()) {
-        this.requestLac(bookie, (isKnown) => {
+        this.requestLac(bookie, (isKnown, isDenied) => {
           if (left <= 0) return;
           left -= 1;
           answered[index] = isKnown;
+          if (isDenied) denials += 1;
           if (coversAckQuorums(metadata, answered)) left = 0;
           else if (left > 0) return;
-          const text = `too few bookies of ledger ${this.ledgerId} responded`;
+          if (denials === bookies.length)
+            return done(bookieDenial(bookie, `read ledger ${this.ledgerId}`, "read"), undefined);
+          const silent = bookies.filter((_, at) => !answered[at]).join(", ");
+          const text = `too few bookies of ledger ${this.ledgerId} reported its last entry; ${silent} did not`;
           const isEnough = coversAckQuorums(metadata, answered);
           done(isEnough ? undefined : new LedgerFault("bookies-unavailable", text), undefined);
         });
@@ -220,13 +226,14 @@ export class LedgerReader {
     runTask(this.readLastAddConfirmed(), (error, last) => done(error, last ?? this.confirmed));
   }
 
-  private requestLac(bookie: BookieId, done: (isKnown: boolean) => void): void {
+  private requestLac(bookie: BookieId, done: (isKnown: boolean, isDenied?: boolean) => void): void {
     const { ledgerId, context } = this;
     context.bookies.sendRequest(
       bookie,
       { type: "read-lac", ledgerId },
       context.limits.readTimeout,
       (response) => {
+        if (response?.status === "EUA") return done(false, true);
         if (response?.type === "read-lac") {
           // Ignore a corrupt copy; another bookie has an intact one.
           try {

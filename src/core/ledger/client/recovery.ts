@@ -3,6 +3,7 @@ import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import { mebibyte } from "../../base/units.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
+import { bookieDenial } from "../denial.ts";
 import { handOverEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import { checkWrittenBack } from "../invariants.ts";
@@ -110,13 +111,11 @@ class Recovery {
         left -= 1;
         if (response?.status === "EUA") {
           left = 0;
-          return done(
-            new LedgerFault(
-              "wrong-password",
-              `wrong password for ledger ${ledgerId}, or the bookie requires a certificate with the role append`,
-            ),
-            undefined,
-          );
+          const denial = bookieDenial(bookies[index] as string, `fence ledger ${ledgerId}`, "append");
+          if (metadata.password !== undefined) return done(denial, undefined);
+          // Old metadata has no password, so only the bookies can check it.
+          const text = `wrong password for ledger ${ledgerId}, or ${denial.message}`;
+          return done(new LedgerFault("wrong-password", text), undefined);
         }
         fenced[index] = confirmsFence(response);
         confirmed = Math.max(confirmed, this.confirmedIn(response));
