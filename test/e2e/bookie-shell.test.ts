@@ -47,16 +47,18 @@ describe("e2e: planned work with the bookie shell", function () {
   });
 
   it("checks a bookie, and refuses what would do harm", async () => {
-    const [sanity, again, noSpare, typo] = await Promise.all([
+    const [sanity, again, noSpare, typo, noLedger] = await Promise.all([
       servers.bkshell(named, "bookiesanity"),
       failure(shell("initnewcluster")),
       failure(shell("decommissionbookie")),
       failure(shell("listunderreplicated", "-mr", "rack1-c")),
+      failure(shell("recover", "-f", "-l", "999", "rack1-b")),
     ]);
     expect(sanity).to.equal("Bookie rack1-b stored and returned 10 entries.\n");
     expect(again).to.contain("/ledgers already exists");
     expect(noSpare).to.contain("Add a bookie first");
     expect(typo).to.contain("rack1-c is not a bookie of this cluster");
+    expect(noLedger).to.contain("there is no ledger 999");
   });
 
   it("lists the ledgers of a failed bookie, and recovers them while auto-recovery is disabled", async () => {
@@ -76,6 +78,9 @@ describe("e2e: planned work with the bookie shell", function () {
 
   it("decommissions a running bookie", async () => {
     await servers.startBookie(settings);
+    expect(await failure(shell("recover", "-f", first.id)))
+      .to.match(/is running and writable/)
+      .and.not.contain("Waiting");
     expect(await shell("decommissionbookie")).to.equal(`Moved 1 ledgers (3 entries) off ${first.id}.\n`);
     await stopOwned(first.child);
     expect(await shell("listunderreplicated", "-c")).to.equal("0\n");

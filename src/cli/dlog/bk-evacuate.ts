@@ -1,5 +1,6 @@
 import { second } from "../../core/base/units.ts";
 import { anyVersion } from "../../core/io/metadata.ts";
+import { requireAccess } from "../../core/ledger/admin/access.ts";
 import { enrolledBookies } from "../../core/ledger/admin/cookies.ts";
 import { decommission, readOnlyWithin } from "../../core/ledger/admin/decommission.ts";
 import type { Dependents, EvacuationOptions, Progress } from "../../core/ledger/admin/evacuation.ts";
@@ -8,6 +9,7 @@ import { LedgerFault } from "../../core/ledger/fault.ts";
 import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { decommissioningPath, isSwitchSet, setSwitch } from "../../core/ledger/metadata/switches.ts";
 import { unlessMissing } from "../../core/ledger/metadata/unless-missing.ts";
+import { isResponsive } from "../../core/ledger/repair/copies.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { LedgerTools } from "../../prod/ledger/ledger-tools.ts";
 import { confirm } from "../command/confirm.ts";
@@ -129,10 +131,12 @@ async function decommissionbookie(tools: LedgerTools, shell: BkShell, args: Dash
   if (args.options.has("cancel")) {
     const wasSet = await tools.run(isSwitchSet(port, root, mark));
     await tools.run(setSwitch(port, root, mark, false));
+    if (args.options.has("json")) await write(`${JSON.stringify({ bookie: id, cancelled: wasSet })}\n`);
     printError(wasSet ? `${id} takes writes again.` : `${id} is not being decommissioned.`);
     return wasSet;
   }
   const watcher = new Watcher(shell, args);
+  await tools.run(requireAccess(context));
   const unfinished = `${id} is not decommissioned, and may be read-only. Run this command again to continue, or add -cancel.`;
   const result = await withProgress(
     () => watcher.describe(),
@@ -150,13 +154,16 @@ async function recover(tools: LedgerTools, shell: BkShell, args: DashArguments):
   if (bookies.length === 0) throw new UsageError("specify the bookies whose entries are to be re-replicated");
   if (options.has("d") && (options.has("l") || options.has("sk")))
     throw new UsageError("-d needs every ledger to be moved, so it excludes -l and -sk");
+  const ledgerId = options.has("l") ? ledgerIdOf(options.get("l"), shell.idFormat) : undefined;
+  if (ledgerId !== undefined && (await tools.run(tools.versionOf(ledgerId))) === undefined)
+    throw new LedgerFault("no-such-ledger", `there is no ledger ${ledgerIdText(ledgerId, shell.idFormat)}`);
   const watcher = new Watcher(shell, args);
   const evacuation = new Evacuation(tools.context, bookies, {
     ...watcher.options,
     // The operator has declared the bookies lost, and writers have noticed that by now.
     openLedgerGrace: 0,
     ...(options.has("sku") ? { patience: 0 } : {}),
-    ledgerId: options.has("l") ? ledgerIdOf(options.get("l"), shell.idFormat) : undefined,
+    ledgerId,
     skipsOpen: options.has("sk"),
   });
   const run = <T>(work: () => Promise<T>): Promise<T> =>
@@ -171,15 +178,16 @@ async function recover(tools: LedgerTools, shell: BkShell, args: DashArguments):
     if (options.has("dr")) await tools.run(evacuation.requireSpares(dependents));
     return true;
   }
+  await tools.run(requireAccess(tools.context));
   await tools.run(evacuation.requireSpares(dependents));
+  const registered = await tools.run(evacuation.awaitReadOnly(0));
+  if (registered !== undefined && (await tools.run(isResponsive(tools.context, registered))))
+    throw stillWritable(registered);
   const question = `Move ${dependents.size} ledgers off ${bookies.join(", ")}? Open ones are closed.`;
   if (!options.has("f") && !(await confirm(question, "-f", process.stderr))) return false;
+  if (registered !== undefined) printError(`Waiting for the registration of ${registered} to expire.`);
   const writable = await run(() => tools.run(evacuation.awaitReadOnly(readOnlyWithin)));
-  if (writable !== undefined)
-    throw new LedgerFault(
-      "bad-arguments",
-      `${writable} is running and writable. Use decommissionbookie to remove it`,
-    );
+  if (writable !== undefined) throw stillWritable(writable);
   await run(async () => {
     let left = await tools.run(evacuation.dependents());
     while (left.size > 0 && (await tools.run(evacuation.move(left.keys()))))
@@ -192,6 +200,13 @@ async function recover(tools: LedgerTools, shell: BkShell, args: DashArguments):
       unlessMissing<void>((done) => port.remove(`${root}/cookies/${bookie}`, anyVersion, done)),
     );
   return isDone;
+}
+
+function stillWritable(bookie: BookieId): LedgerFault {
+  return new LedgerFault(
+    "bad-arguments",
+    `${bookie} is running and writable. Use decommissionbookie to remove it`,
+  );
 }
 
 async function listDependents(

@@ -16,7 +16,7 @@ import { integerOption } from "./bk-command.ts";
 
 interface BookieInfo {
   readonly bookie: BookieId;
-  readonly state: "read-write" | "read-only" | "not responding" | "down";
+  readonly state: "read-write" | "read-only" | "not responding" | "access denied" | "down";
   readonly decommissioning: boolean;
   readonly freeBytes: number | null;
   readonly totalBytes: number | null;
@@ -51,9 +51,10 @@ async function bookieinfo(tools: LedgerTools, { options }: DashArguments): Promi
     const response =
       mode === "down" ? undefined : await tools.run(callBookie(tools.context, bookie, request));
     const info = response?.type === "bookie-info" && response.status === "EOK" ? response : undefined;
+    const failure = response?.status === "EUA" ? "access denied" : "not responding";
     return {
       bookie,
-      state: info === undefined && mode !== "down" ? "not responding" : mode,
+      state: info === undefined && mode !== "down" ? failure : mode,
       decommissioning: await tools.run(isSwitchSet(port, root, decommissioningPath(bookie))),
       freeBytes: info?.freeDiskSpace ?? null,
       totalBytes: info?.totalDiskCapacity ?? null,
@@ -63,7 +64,7 @@ async function bookieinfo(tools: LedgerTools, { options }: DashArguments): Promi
   if (options.has("json")) for (const info of infos) await write(`${JSON.stringify(info)}\n`);
   else if (infos.length === 0) printError("The cluster has no bookies.");
   else await write(`${infoTable(infos)}\n`);
-  return infos.every(({ state }) => state !== "not responding");
+  return infos.every(({ state }) => state !== "not responding" && state !== "access denied");
 }
 
 function infoTable(infos: readonly BookieInfo[]): string {

@@ -1,3 +1,4 @@
+import { requireAccess } from "../../core/ledger/admin/access.ts";
 import { enrolledBookies } from "../../core/ledger/admin/cookies.ts";
 import { closeAt, findSurvivingEnd } from "../../core/ledger/admin/force-close.ts";
 import { findUnderReplicated } from "../../core/ledger/admin/replication-check.ts";
@@ -63,6 +64,7 @@ async function listunderreplicated(
   { idFormat }: BkShell,
   { options }: DashArguments,
 ): Promise<boolean> {
+  await tools.run(requireAccess(tools.context));
   let progress = "Listing the ledgers";
   const found = await withProgress(
     () => progress,

@@ -2,12 +2,14 @@ import { once } from "node:events";
 import * as fs from "node:fs";
 import * as net from "node:net";
 import { expect } from "chai";
+import { requireAccess } from "#core/ledger/admin/access";
 import type { OutgoingRequest } from "#core/ledger/protocol/frames";
 import { bookieProtocol, decodeResponse, encodeOutgoingRequest } from "#core/ledger/protocol/frames";
 import { splitAddress } from "#prod/base/address";
 import { Turns } from "#prod/base/turn";
 import { bookieNetwork } from "#prod/ledger/bookie-network";
 import { LedgerClient } from "#prod/ledger/ledger-client";
+import { LedgerTools } from "#prod/ledger/ledger-tools";
 import { readAccess } from "#prod/tls/cluster-access";
 import type { ClusterOptions } from "#prod/tls/cluster-options";
 import { framed } from "#prod/wire/start-tls";
@@ -99,6 +101,9 @@ describe("bookies with TLS", () => {
         await expectDenied((await reader.create(single)).append("one"), /to write ledger .* role append/);
         await expectDenied(plain.open(open.ledgerId, { recover: false }), /to read ledger .* role read/);
         await expectDenied((await plain.open(closed.ledgerId)).get(0), /to read ledger .* role read/);
+        const settings = { zkServers: cluster.plain, zkTimeoutMs: 4_000, ledgersRoot: "/ledgers" };
+        const check = LedgerTools.use(settings, (tools) => tools.run(requireAccess(tools.context)));
+        await expectDenied(check, /denied permission to read: it requires TLS/);
         await expectDenied(secureReader.create(single), /^access to \/ledgers\S* was denied/);
         await expectDenied(reader.open(open.ledgerId), /to fence ledger .* role append/);
       } finally {

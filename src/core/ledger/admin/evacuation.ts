@@ -153,14 +153,14 @@ export class Evacuation {
       whyReadOnly: undefined,
       open: this.open,
       listings: new Listings(context, (bookie) => apache.has(bookie)),
+      onCopy: () => this.report({ copiedEntries: this.current.copiedEntries + 1 }),
     };
   }
 
   private *moveOne(plan: RepairPlan, ledgerId: bigint): Task<RepairResult> {
     const { copied, problem, metadata } = yield* repairLedger(this.context, plan, ledgerId);
     const isMoved = !this.isDependent(metadata);
-    const { movedLedgers, copiedEntries } = this.current;
-    this.report({ movedLedgers: movedLedgers + Number(isMoved), copiedEntries: copiedEntries + copied });
+    this.report({ movedLedgers: this.current.movedLedgers + Number(isMoved) });
     return { copied, problem: isMoved ? undefined : (problem ?? "its ensemble has changed") };
   }
 

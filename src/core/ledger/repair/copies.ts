@@ -37,6 +37,8 @@ export interface SettledLedger {
   readonly metadata: LedgerMetadata;
   /** Whether a bookie whose disk is full takes the copies too. */
   readonly isUrgent?: boolean;
+  /** Called after each entry that is copied. */
+  readonly onCopy?: (() => void) | undefined;
 }
 
 /** The entries up to `lastEntryId` that position `index` of fragment `at` stores. */
@@ -94,6 +96,7 @@ export function copyShare(
       const isLost = error instanceof LedgerFault && error.code === "no-such-entry";
       if (error === undefined) copied += 1;
       else if (!isLost || ++lost > lostEntriesMax) next = Number.POSITIVE_INFINITY;
+      if (error === undefined) ledger.onCopy?.();
       window.received(bytes);
       advance();
     };

@@ -34,6 +34,8 @@ export interface RepairPlan {
   /** If undefined, no open ledger is fenced. */
   readonly open: OpenLedgers | undefined;
   readonly listings: Listings;
+  /** Called after each entry that is copied. */
+  readonly onCopy?: () => void;
 }
 
 export interface LedgerOutcome extends RepairResult {
@@ -226,7 +228,7 @@ class LedgerRepair {
     const { metadata } = this.current;
     const share = shareOf(metadata, at, index, this.lastEntryId);
     const bookie = (metadata.fragments[at] as Fragment).bookies[index] as BookieId;
-    const ledger: SettledLedger = { keys, metadata };
+    const ledger: SettledLedger = { keys, metadata, onCopy: plan.onCopy };
     const belongsToWriter = !isClosed(metadata) && at === metadata.fragments.length - 1;
     if (plan.isLost(bookie) && !belongsToWriter) {
       this.requireWritable(bookie, `bookie ${bookie} must be replaced`);

@@ -43,6 +43,15 @@ describe("decommissioning", () => {
     }
   });
 
+  it("reports progress within a ledger", () => {
+    const cluster = new NodeCluster(2);
+    const leaving = hostOf(cluster, cluster.written(3, single));
+    const seen = new Set();
+    const progress = ({ movedLedgers, copiedEntries }) => seen.add(`${movedLedgers}/${copiedEntries}`);
+    cluster.run(decommission(cluster.context, leaving.id, { ...options, progress }));
+    expect([...seen]).to.deep.equal(["0/0", "0/1", "0/2", "0/3", "1/3"]);
+  });
+
   it("changes nothing if there is no bookie to move to, or the id is unknown", () => {
     const cluster = new NodeCluster(3);
     cluster.written(1);
