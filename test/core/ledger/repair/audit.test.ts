@@ -44,6 +44,32 @@ describe("the audit", () => {
     expect(cluster.append(writer)).to.equal(21);
   });
 
+  it("copies the entries of a ledger that was closed and audited while a bookie was down", () => {
+    const cluster = new NodeCluster(3);
+    const writer = cluster.create();
+    const [other, , restarted] = cluster.bookies;
+    restarted.kill();
+    for (let n = 0; n < 3; n++) cluster.append(writer);
+    cluster.call((done) => writer.close(done));
+    cluster.pass(repair.lostAfter / 2);
+    expect(other.node.underReplicatedLedgers).to.equal(1);
+    restarted.start();
+    cluster.until(() => cluster.isAllWell);
+    expect(restarted.entryIds(writer.ledgerId)).to.deep.equal(upTo(3));
+  });
+
+  it("does not rely on what it verified on a former disk", () => {
+    const cluster = new NodeCluster(3);
+    const ledgerId = cluster.written(3);
+    cluster.pass(10 * second);
+    const [other, , wiped] = cluster.bookies;
+    wiped.restartWithNewDisk();
+    cluster.until(() => wiped.isServing);
+    wiped.node.autoRecovery.pause();
+    cluster.pass(5 * second);
+    expect([other.node.underReplicatedLedgers, wiped.entryIds(ledgerId)]).to.deep.equal([0, upTo(3)]);
+  });
+
   it("finds a ledger that a registered bookie has never heard of", () => {
     const cluster = new NodeCluster(3);
     let ledgerId = -1n;
