@@ -6,7 +6,7 @@ import { ledgerScenario } from "./support/ledger-scenario.ts";
 export const ledgerSalvage: Scenario = ledgerScenario(
   {
     name: "ledger-salvage",
-    summary: "bookies lose a part of their files, are salvaged, and rejoin",
+    summary: "bookies lose some files, are salvaged, and rejoin",
     faults: {
       "process.powerLoss": [0, 0.5],
       "process.downMax": [100 * millisecond, 2 * second],

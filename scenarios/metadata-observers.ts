@@ -5,7 +5,7 @@ import { metadata } from "./metadata.ts";
 export const metadataObservers: Scenario = {
   ...metadata,
   name: "metadata-observers",
-  summary: "metadata ensembles of any size, with observers that serve clients",
+  summary: "ensembles of any size, with observers that serve clients",
   roles: { server: [1, 2, 3, 4], observer: [1, 2] },
   rolesMin: { server: 1, observer: 1 },
 };

@@ -216,6 +216,7 @@ export class RepairMonitor implements BookieObserver {
       this.fail("ready-has-its-copies", own.ledgerId, `${own.text}, but reports that it is ready`);
     if (underReplicatedLedgers !== 0) return;
     this.checkAudited(bookie);
+    this.checkAllRegistered(bookie);
     for (const [other, { visibleAt = this.now }] of this.losses) {
       const missing =
         other === bookie || this.now - visibleAt > noticedWithin ? this.missingOn(other) : undefined;
@@ -246,6 +247,20 @@ export class RepairMonitor implements BookieObserver {
     if (missing === undefined) return;
     const text = `${missing.text}, but ${reporter} reports that no ledger is under-replicated`;
     this.fail("none-lacking-is-true", missing.ledgerId, text);
+  }
+
+  /** The copies on an unregistered bookie do not count. */
+  private checkAllRegistered(reporter: BookieId): void {
+    const { now, register } = this;
+    for (const { bookie, from, until } of this.absences) {
+      if (until !== undefined || now - from <= noticedWithin || this.cluster.hadWrongMetadata) continue;
+      const isOn = (id: bigint): boolean =>
+        register.of(id)?.fragments.some(({ bookies }) => bookies.includes(bookie)) === true;
+      const ledgerId = register.ids.find((id) => register.changedAt(id) < from && isOn(id));
+      if (ledgerId === undefined) continue;
+      const text = `${bookie} of ledger ${ledgerId} is not registered, but ${reporter} reports that no ledger is under-replicated`;
+      this.fail("none-lacking-is-true", ledgerId, text);
+    }
   }
 
   private replaces(auditor: BookieId, ledgerId: bigint, { state, fragments }: LedgerMetadata): void {

@@ -21,6 +21,7 @@ describe("a bookie and version 2 of the protocol", () => {
       close: () => {
         state.isClosed = true;
       },
+      refusal: () => undefined,
       pause: () => undefined,
       resume: () => undefined,
       queuedBytes: () => 0,
