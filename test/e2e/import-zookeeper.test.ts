@@ -50,8 +50,16 @@ describe("e2e: quorumlog import zookeeper", function () {
     expect(await readAllZnodes(client)).to.deep.equal(expected);
   });
 
+  it("accepts the id 0, as server.N lines do", async () => {
+    const to = path.join(ensemble.root, "zero");
+    const run = await quorumlog(["import", "zookeeper", "--from", source, "--to", to, "--servers", "0"]);
+    expect(run.code, run.stderr).to.equal(0);
+    expect(fs.readFileSync(path.join(to, "myid"), "utf8")).to.equal("0\n");
+  });
+
   it("reports invalid arguments and a missing source", async () => {
-    for (const args of [[], ["--to", ""], ["--to", "x", "--servers", "1,1"], ["--to", "x", "--servers", "0"]])
+    const wrongIds = ["1,1", "256", "1,", "1,2,3,4,5,6,7,8"].map((ids) => ["--to", "x", "--servers", ids]);
+    for (const args of [[], ["--to", ""], ...wrongIds])
       expect(
         (await quorumlog(["import", "zookeeper", "--from", source, ...args])).code,
         args.join(),

@@ -1,9 +1,9 @@
 import { Command, InvalidArgumentError } from "commander";
 import { LogError } from "../../core/base/errors.ts";
-import { membersMax } from "../../core/raft/members.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { importZookeeper } from "../../prod/metadata/import/import-zookeeper.ts";
+import { participantsMax } from "../../prod/metadata/server-lines.ts";
 import type { Finish } from "../command/commander.ts";
 import { matching, runActions } from "../command/commander.ts";
 import { errorJson } from "../command/error-json.ts";
@@ -62,25 +62,38 @@ export function importCommand(args: readonly string[]): Promise<number> {
 }
 
 function serverIds(text: string): readonly number[] {
-  const ids = text.split(",").map((id) => (/^\s*\d{1,3}\s*$/.test(id) ? Number(id) : 0));
-  if (ids.length <= membersMax && new Set(ids).size === ids.length && ids.every((id) => id >= 1 && id <= 255))
+  const ids = text.split(",").map((id) => (/^\s*\d{1,3}\s*$/.test(id) ? Number(id) : -1));
+  if (
+    ids.length <= participantsMax &&
+    new Set(ids).size === ids.length &&
+    ids.every((id) => id >= 0 && id <= 255)
+  )
     return ids.sort((a, b) => a - b);
   throw new InvalidArgumentError(
-    `Allowed: up to ${membersMax} different ids from 1 to 255, separated by commas.`,
+    `Allowed: up to ${participantsMax} different ids from 0 to 255, separated by commas. Do not list observers.`,
   );
 }
 
 async function run(values: Values): Promise<number> {
-  const { from, fromLog = from, servers, snapshotOnly = false, ignoreDigest = false, json = false } = values;
+  const { from, fromLog = from, to, servers } = values;
+  const { dryRun = false, snapshotOnly = false, ignoreDigest = false, json = false } = values;
   const interrupt = new Interrupt();
   const line = new ProgressLine();
   const progress = (step: string, done: number, total: number): void => {
     if (interrupt.requested) throw new LogError("cancelled", "the import was interrupted");
     line.show(step, done, total);
   };
-  const to = values.dryRun === true ? undefined : values.to;
   try {
-    const options = { dataDir: from, dataLogDir: fromLog, to, servers, snapshotOnly, ignoreDigest, progress };
+    const options = {
+      dataDir: from,
+      dataLogDir: fromLog,
+      to,
+      dryRun,
+      servers,
+      snapshotOnly,
+      ignoreDigest,
+      progress,
+    };
     const summary = await importZookeeper(options).finally(() => line.clear());
     for (const warning of summary.warnings) process.stderr.write(`warning: ${escapeControls(warning)}\n`);
     await write(json ? `${JSON.stringify(summary)}\n` : summaryText(summary));

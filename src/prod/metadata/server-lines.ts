@@ -39,7 +39,7 @@ export const serverRules: RulesOf<ServerValues> = {
 
 type Config = ReaderOf<ServerValues>;
 
-const participantsMax = 7;
+export const participantsMax = 7;
 /** A file that is not a dynamic configuration has many other keys; a few are enough to identify it. */
 const foreignKeysMax = 5;
 const hostPattern = String.raw`(\[[^\]]+\]|[^:;[\]]+)`;

@@ -5,6 +5,7 @@ import { corrupt } from "../../../core/metadata/import/input.ts";
 import { startOfEpoch } from "../../../core/metadata/import/zxid.ts";
 import { readSmallFile, whyUnreadable } from "../../base/read-file.ts";
 import { apacheDirectory } from "../data-directory.ts";
+import { processWith, serverWithDataIn } from "./apache-processes.ts";
 
 /** A snapshot or a transaction log. */
 export interface ApacheFile {
@@ -89,7 +90,7 @@ export function unreadable(file: string, cause: unknown): LogError {
 
 /**
  * ZooKeeper does not lock its directory. A running server is recognized by a file that has changed since
- * `before`, or, on Linux, by a log that a visible process has open.
+ * `before`, or, on Linux, by a visible process. A server that has not written since its start has no log open.
  * @throws LogError directory-in-use.
  */
 export function checkStopped(directories: ApacheDirectories, before: ApacheFiles): void {
@@ -100,24 +101,7 @@ export function checkStopped(directories: ApacheDirectories, before: ApacheFiles
   const last = before.logs.at(-1);
   const pid = last && processWith(fs.realpathSync(last.path));
   if (pid !== undefined) throw inUse(`process ${pid} has ${last?.path} open`);
-}
-
-function processWith(file: string): string | undefined {
-  const others = orNothing(() => fs.readdirSync("/proc"))?.filter(
-    (name) => /^\d+$/.test(name) && name !== `${process.pid}`,
-  );
-  return others?.find((pid) =>
-    orNothing(() => fs.readdirSync(`/proc/${pid}/fd`))?.some(
-      (fd) => orNothing(() => fs.readlinkSync(`/proc/${pid}/fd/${fd}`)) === file,
-    ),
-  );
-}
-
-/** There may be no /proc, and a process may have exited or belong to another user. */
-function orNothing<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
+  const server = serverWithDataIn(innerDirectory(directories.dataDir));
+  if (server !== undefined)
+    throw inUse(`process ${server} is a ZooKeeper server that uses ${directories.dataDir}`);
 }

@@ -50,11 +50,17 @@ export class Destination {
     return this.isSingle ? under : path.join(under, `server.${id}`);
   }
 
-  /** Claims the directory, and discards an earlier import that was interrupted. @throws LogError. */
-  async open(source: ApacheFiles): Promise<void> {
+  /** Changes nothing. @throws LogError unless the directory is new or empty, and outside the source. */
+  async check(source: ApacheFiles): Promise<void> {
     await this.guarded(async () => {
       this.checkOutside(source);
       this.checkEmpty();
+    });
+  }
+
+  /** After `check`: claims the directory, and discards an earlier import that was interrupted. @throws LogError. */
+  async open(): Promise<void> {
+    await this.guarded(async () => {
       makeDirectories(this.staging);
       this.lock = await lockDirectory(this.staging);
       this.checkEmpty();
@@ -66,6 +72,7 @@ export class Destination {
   private checkOutside({ snapshots, logs }: ApacheFiles): void {
     let existing = this.directory;
     while (!fs.existsSync(existing)) existing = path.dirname(existing);
+    if (!fs.statSync(existing).isDirectory()) throw refusal(`${existing} is not a directory`);
     const own = path.join(fs.realpathSync(existing), path.relative(existing, this.directory), path.sep);
     for (const file of [...snapshots.slice(0, 1), ...logs.slice(0, 1)])
       if (own.startsWith(path.join(fs.realpathSync(path.dirname(file.path)), path.sep)))

@@ -11,6 +11,8 @@ import { differencesIn } from "./unsupported.ts";
 export interface ImportOptions extends ApacheDirectories, ReadOptions {
   /** Undefined to verify the source without writing anything. */
   readonly to: string | undefined;
+  /** Only check that `to` can be used. */
+  readonly dryRun?: boolean;
   /** The ids of the new servers. Default: 1, if the source is a standalone server. */
   readonly servers: readonly number[] | undefined;
 }
@@ -45,9 +47,11 @@ export async function importZookeeper(options: ImportOptions): Promise<ImportSum
       `${options.dataDir} is from a member of an ensemble. ` +
         "Import only once, with the ids of all new servers, such as --servers 1,2,3, or --servers 1 for a single server",
     );
-  const destination = to === undefined ? undefined : new Destination(to, servers ?? [1]);
+  const planned = to === undefined ? undefined : new Destination(to, servers ?? [1]);
+  await planned?.check(files);
+  const destination = options.dryRun === true ? undefined : planned;
   try {
-    await destination?.open(files);
+    await destination?.open();
     const { state, lastZxid, warnings, ...source } = await readApacheState(files, options);
     const { tree, sessions } = state;
     const differences = differencesIn(tree);

@@ -143,6 +143,13 @@ describe("importZookeeper", () => {
     expect(fs.readdirSync(from, { recursive: true })).to.have.length(7);
   });
 
+  it("checks the destination in a dry run, and writes nothing", async () => {
+    expect(await refusal({ to: from, dryRun: true })).to.match(/not empty/);
+    expect(await refusal({ to: inner("log.1/new"), dryRun: true })).to.match(/log\.1 is not a directory/);
+    expect((await run({ to: path.join(to, "new"), dryRun: true })).servers).to.deep.equal([]);
+    expect(fs.readdirSync(to)).to.deep.equal([]);
+  });
+
   it("leaves nothing when it is cancelled while it writes", async () => {
     const progress = (step: string): void => {
       if (step.includes("zk2")) throw new LogError("cancelled", "interrupted");
@@ -170,6 +177,23 @@ describe("importZookeeper", () => {
       fs.closeSync(log);
     }
   });
+
+  for (const args of [["zoo.cfg"], ["2181", "from"]])
+    it(`refuses the source of an idle server with the arguments ${args.join(" ")}, but not a copy`, async function () {
+      if (process.platform !== "linux") skipLoudly(this, "servers are found through /proc");
+      fs.writeFileSync(path.join(root, "zoo.cfg"), `tickTime=2000\ndataDir=${from}\n`);
+      const main = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
+      const server = spawn("sh", ["-c", "read line", main, ...args], { cwd: root });
+      try {
+        await once(server, "spawn");
+        expect(await refusal()).to.include(`directory-in-use: process ${server.pid} is a ZooKeeper server`);
+        const copy = path.join(root, "copy");
+        fs.cpSync(from, copy, { recursive: true });
+        expect(await run({ dataDir: copy, dataLogDir: copy })).to.include({ lastZxid: "0x1e" });
+      } finally {
+        server.kill();
+      }
+    });
 
   describe("with the files that ZooKeeper 3.9.3 wrote", () => {
     beforeEach(() => {
