@@ -66,6 +66,8 @@ function isOneOf({ scheme, id }: Id, identities: readonly Identity[]): boolean {
   if (scheme === "world") return id === "anyone";
   return identities.some((identity) => {
     if (identity.scheme !== scheme) return false;
+    // As in ZooKeeper, the SASL user named `super` matches every entry of that scheme, but no others.
+    if (scheme === "sasl" && identity.id === "super") return true;
     return scheme === "ip" ? inNetwork(identity.id, id ?? "") : identity.id === id;
   });
 }

@@ -98,8 +98,7 @@ const howToEnable: { readonly [scheme in ProvidedScheme]: string } = {
 };
 
 function superUsersOf(config: Config, schemes: readonly ProvidedScheme[]): readonly Identity[] {
-  // As in ZooKeeper, the SASL user named `super` always is one.
-  const users: Identity[] = [{ scheme: "sasl", id: "super" }];
+  const users: Identity[] = [];
   const settings = [
     config.setting("superUser"),
     ...config.numbered("superUser.N"),

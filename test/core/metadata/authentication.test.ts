@@ -1,7 +1,8 @@
 import { expect } from "chai";
 import fc from "fast-check";
+import { permits } from "#core/metadata/acl";
 import type { AuthenticationPolicy } from "#core/metadata/authentication";
-import { errors, operations } from "#core/metadata/codes";
+import { errors, operations, permissions } from "#core/metadata/codes";
 import { challengeOf, respondTo, verify } from "#core/metadata/digest-md5";
 import { buffer } from "#core/metadata/jute";
 import { clientInfos, createRequest } from "#core/metadata/records";
@@ -10,6 +11,17 @@ import { InProcessLog, RawClient, serverOn } from "./support/own-log.ts";
 import { TestClient } from "./support/test-client.ts";
 
 const random = Uint8Array.of(1, 2, 3);
+
+describe("the SASL user named super", () => {
+  it("has the permissions of every sasl entry, and of no other", () => {
+    const may = (perms: number, scheme: string, id: string): boolean =>
+      permits([{ perms: permissions.read, id: { scheme, id } }], perms, [{ scheme: "sasl", id: "super" }]);
+    expect(may(permissions.read, "sasl", "kafka")).to.equal(true);
+    expect(may(permissions.write, "sasl", "kafka")).to.equal(false);
+    expect(may(permissions.read, "digest", "kafka:x")).to.equal(false);
+    expect(may(permissions.read, "ip", "10.0.0.0/8")).to.equal(false);
+  });
+});
 
 describe("DIGEST-MD5", () => {
   const text = fc.string({ unit: "grapheme", minLength: 1 });

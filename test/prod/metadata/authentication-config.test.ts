@@ -45,7 +45,7 @@ describe("the metadata server's authentication settings", () => {
     ];
     const { schemes, superUsers, required } = load(jaas.replace("Server", "Zk"), ...lines);
     expect({ schemes, required }).to.deep.equal({ schemes: ["sasl"], required: ["sasl"] });
-    expect(superUsers.map(({ id }) => id)).to.deep.equal(["super", "kafka"]);
+    expect(superUsers.map(({ id }) => id)).to.deep.equal(["kafka"]);
   });
 
   it("refuse Kerberos by name, and other faults without quoting a password", () => {
