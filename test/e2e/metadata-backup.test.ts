@@ -39,6 +39,17 @@ describe("e2e: a backup of a metadata server", function () {
     const names = await call<string[]>((done) => client.getChildren("/", done));
     expect(names).to.have.members(["zookeeper", "kept", "here"]);
     client.close();
+
+    const other = path.join(ensemble.root, "other");
+    fs.mkdirSync(other);
+    fs.writeFileSync(path.join(other, "myid"), "2\n");
+    const plan = (await quorumlog(["recover", "--from", backup, "--data", other, "--yes"])).stdout.toString();
+    expect(plan, "the server that myid names").to.include("first node, zk2");
+    const sizes = fs
+      .readdirSync(other, { recursive: true, encoding: "utf8" })
+      .map((name) => fs.statSync(path.join(other, name)).size);
+    const announced = Number(/needs up to (\d+) MiB/.exec(plan)?.[1]) * 2 ** 20;
+    expect(sizes.reduce((sum, size) => sum + size)).to.be.at.most(announced);
   });
 });
 

@@ -11,14 +11,16 @@ export interface Plan {
   readonly remains: RecoverableLog;
   /** The last entry of the new log. */
   readonly last: number;
+  /** The disk space that it needs at most. */
+  readonly bytes: number;
 }
 
-export function planText({ data, from, node, remains, last }: Plan): string {
+export function planText({ data, from, node, remains, last, bytes }: Plan): string {
   const { first, group } = remains;
   return `${node} will start a new group ${group}, with entries ${first} to ${last} of ${from}:
 - It is the only voter at first. Nodes of the former group are refused until they join with empty directories.
 - Entries that existed only on the lost nodes are gone. The last entries may never have been committed.
-- Any existing log in ${data} is set aside there, not deleted. The new one needs ${Math.ceil(remains.bytes / mebibyte)} MiB of disk space.
+- Any existing log in ${data} is set aside there, not deleted. The new one needs up to ${Math.ceil(bytes / mebibyte)} MiB of disk space.
 `;
 }
 

@@ -3,9 +3,16 @@ import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import type { RecoverableLog } from "../../prod/copy/new-group.ts";
-import { finishInterrupted, makeNewGroup, ownerOf, recoverableLogOf } from "../../prod/copy/new-group.ts";
+import {
+  finishInterrupted,
+  makeNewGroup,
+  ownerOf,
+  recoverableLogOf,
+  spaceForCopy,
+} from "../../prod/copy/new-group.ts";
 import type { ReadableLog } from "../../prod/copy/open-to-read.ts";
 import { openToRead } from "../../prod/copy/open-to-read.ts";
+import { metadataGroup, serverNamedIn } from "../../prod/metadata/data-directory.ts";
 import { runCommander } from "../command/commander.ts";
 import { confirm } from "../command/confirm.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
@@ -46,7 +53,7 @@ export function recoverProgram(): Command {
     .option("--compare <directory...>", "other nodes' directories; fail if one has a longer log")
     .option(
       "--self-id <id>",
-      "the id of the new group's first node (default: the node whose log is read)",
+      "the id of the new group's first node (default: the owner of --data or its myid, else the node whose log is read)",
       idOf,
     )
     .option("--until <n>", "the last index to keep", indexOf)
@@ -101,8 +108,10 @@ async function recover(values: Values, open: ReadableLog[]): Promise<number> {
     const text = `${from} has never been part of a group: there is nothing to recover`;
     throw new LogError("bad-configuration", text);
   }
-  const node = selfId ?? (await ownerOf(data)) ?? own.remains.node;
-  const plan: Plan = { data, from, node, remains: own.remains, last: lastOf(own.remains, until) };
+  const named = own.remains.group === metadataGroup ? serverNamedIn(data) : undefined;
+  const node = selfId ?? (await ownerOf(data)) ?? named ?? own.remains.node;
+  const last = lastOf(own.remains, until);
+  const plan: Plan = { data, from, node, remains: own.remains, last, bytes: spaceForCopy(own.log) };
   await write(planText(plan));
   if (!yes && !process.stdin.isTTY)
     throw new UsageError("standard input is not a terminal; use --yes to skip the prompt");

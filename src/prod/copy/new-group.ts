@@ -7,6 +7,7 @@ import { DiskFault } from "../../core/io/disk.ts";
 import type { Member } from "../../core/raft/members.ts";
 import { trimmedFormatVersion } from "../../core/storage/format/format.ts";
 import { readIdentity } from "../../core/storage/format/identity.ts";
+import { defaultStoreLimits } from "../../core/storage/options.ts";
 import { promisedTask } from "../base/promised.ts";
 import { makeDirectories } from "../ports/directory.ts";
 import { lockDirectory } from "../ports/lock.ts";
@@ -57,6 +58,13 @@ export function recoverableLogOf({
     flaw: (corruptRange !== undefined && last === corruptRange.first - 1 ? unread : differs) || undefined,
     end: end.index,
   };
+}
+
+/** The disk space of a copy: its entries, its snapshot, and the rest of its last segment and the preallocated one. */
+export function spaceForCopy(log: ReadableLog): number {
+  const snapshotBytes = Math.max(0, ...log.store.snapshots.all.map(({ bytes }) => bytes));
+  const { segmentBytes, reserveBytes } = defaultStoreLimits;
+  return recoverableLogOf(log).bytes + snapshotBytes + 2 * segmentBytes + reserveBytes;
 }
 
 /** Compares logs as an election does: by last term, then by length. */

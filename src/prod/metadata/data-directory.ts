@@ -1,9 +1,9 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { GroupId } from "../../core/base/brand.ts";
-import { groupId } from "../../core/base/brand.ts";
+import type { GroupId, NodeId } from "../../core/base/brand.ts";
+import { groupId, nodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
-import { namesIn } from "../base/read-file.ts";
+import { namesIn, readSmallFile } from "../base/read-file.ts";
 
 /** Our files, within dataLogDir. */
 export const ownDirectory = "quorumlog";
@@ -15,6 +15,17 @@ export const unfinishedImport = "import.unfinished";
 /** Apache ZooKeeper's files. */
 export const apacheDirectory = "version-2";
 const apacheFile = /^(snapshot|log)\.[0-9a-f]+(\.\w+)?$/;
+export const myidBytesMax = 64;
+
+/** The server that the directory's file `myid` names; undefined if there is no valid one. */
+export function serverNamedIn(directory: string): NodeId | undefined {
+  try {
+    const text = readSmallFile(path.join(directory, "myid"), myidBytesMax).toString("latin1").trim();
+    return /^\d{1,3}$/.test(text) ? nodeId(`zk${Number(text)}`) : undefined;
+  } catch {
+    return undefined;
+  }
+}
 
 /**
  * Refuses directories that hold a tree which this server would not serve. Clients would otherwise find an empty or outdated one.

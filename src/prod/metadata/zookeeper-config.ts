@@ -18,6 +18,7 @@ import { httpRules, logRules, serviceSettingsOf } from "../config/service-keys.t
 import { readServerTls, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 import { authenticationRules, readAuthentication } from "./authentication-config.ts";
+import { myidBytesMax } from "./data-directory.ts";
 import type { ZookeeperServer } from "./server-lines.ts";
 import { checkPeerType, readServers, serverRules } from "./server-lines.ts";
 
@@ -97,8 +98,6 @@ type Config = ConfigReader<ValuesOf<typeof rules>>;
 
 /** The keys that a metadata server honours. */
 export const metadataKeys: readonly string[] = Object.keys(rules);
-
-const myidBytesMax = 64;
 
 /**
  * Reads a ZooKeeper configuration file.
