@@ -10,6 +10,7 @@ export type RefusalKind =
   | "session-expired"
   | "watch-limit"
   | "slow-reader"
+  | "authentication"
   | "certificate"
   | "unsupported"
   | "word";

@@ -12,7 +12,6 @@ import type { PeerAddress } from "../../core/node/config.ts";
 import { defaultLimits } from "../../core/node/config.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
 import { version } from "../base/version.ts";
-import { LogRateLimiter } from "../service/logging.ts";
 import { peersOnly } from "../service/peers-only.ts";
 import { RaftNode } from "../service/raft-node.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
@@ -32,7 +31,6 @@ import type { ZookeeperConfig } from "./zookeeper-config.ts";
 const startupReads = { readBytesMax: 128 * kibibyte, snapshotReadBytes: 512 * kibibyte };
 /** The placeholder address of a standalone node, which does not listen for peers. */
 const standaloneAddress = "127.0.0.1:0";
-const refusalLogMs = 1_000;
 
 /** A metadata server in this process, with its Raft node. */
 export class MetadataNode {
@@ -68,7 +66,6 @@ export class MetadataNode {
     });
     const { turns, clock, random, tcp, contained, metrics, monitor } = this.raft;
     const network = new InProcessNetwork(own, clock, isStandalone ? undefined : tcp);
-    const refusals = new LogRateLimiter();
     this.service = new MetadataService({
       self,
       group,
@@ -94,10 +91,7 @@ export class MetadataNode {
       extendedTypes: config.extendedTypes,
       superDigest: config.superDigest,
       authentication: config.authentication,
-      onUnauthenticated: (host, why) => {
-        const skipped = refusals.admit("unauthenticated", refusalLogMs);
-        if (skipped !== undefined) logger.warn({ host, skipped }, `disconnected a client: ${why}`);
-      },
+      onUnauthenticated: (host, why) => refusalLog.unauthenticated(host, why),
       words: config.words,
       about: environment(),
       limits: limitsOf(config),

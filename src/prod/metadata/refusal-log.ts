@@ -26,6 +26,10 @@ export class RefusalLog {
     this.logger[isExpiry ? "info" : "warn"](fields, message);
   }
 
+  unauthenticated(host: string, why: string): void {
+    this.refused({ kind: "authentication", host, message: `disconnected a client: ${why}` });
+  }
+
   /** The port has closed a connection before the server saw it. */
   rejected(host: string, why: string): void {
     this.refused({ kind: "port", host, message: `refused a connection: ${why}` });

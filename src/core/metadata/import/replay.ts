@@ -87,9 +87,13 @@ export class Replay {
     for (const owner of [...tree.owners()])
       if (!sessions.has(owner))
         for (const path of [...tree.ephemeralsOf(owner)]) this.delete(path, this.zxid);
-    // The configuration lists the former servers.
-    for (const [path, znode] of Tree.fresh().entries())
-      if (path === "/zookeeper/config" || tree.get(path) === undefined) tree.put(path, znode);
+    for (const [path, znode] of Tree.fresh().entries()) {
+      const former = tree.get(path);
+      if (former === undefined) tree.put(path, znode);
+      // The configuration lists the former servers, so only its ACL is kept.
+      else if (path === "/zookeeper/config")
+        tree.put(path, { ...znode, acl: former.acl, aversion: former.aversion });
+    }
     return { tree, sessions, zxid: Math.max(this.zxid, startOfEpoch(epoch)), index: 0 };
   }
 

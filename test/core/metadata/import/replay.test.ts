@@ -5,11 +5,14 @@ import type { ModelRequest } from "#bench/metadata/apache-model";
 import { ApacheModel, modelRequest } from "#bench/metadata/apache-model";
 import { concatBytes } from "#core/base/bytes";
 import { LogError } from "#core/base/errors";
+import { configPath } from "#core/metadata/ensemble-config";
 import { parseLog } from "#core/metadata/import/apache-log";
 import { parseSnapshot } from "#core/metadata/import/apache-snapshot";
 import { parse } from "#core/metadata/import/input";
 import { Replay } from "#core/metadata/import/replay";
 import { follows, startOfEpoch } from "#core/metadata/import/zxid";
+import { Tree } from "#core/metadata/tree";
+import type { Znode } from "#core/metadata/znode";
 
 const requests = (minLength: number, maxLength: number) =>
   fc.array(modelRequest, { minLength, maxLength, size: "max" });
@@ -83,6 +86,14 @@ describe("reading Apache ZooKeeper's files", () => {
       ),
       { numRuns: 300 },
     );
+  });
+
+  it("keeps the ACL of /zookeeper/config, but not the former servers", () => {
+    const replay = new Replay(parse(parseSnapshot(), [new ApacheModel().snapshot()]), 0);
+    const fresh = Tree.fresh().get(configPath) as Znode;
+    const restricted = { ...fresh, acl: [{ perms: 31, id: { scheme: "sasl", id: "admin" } }], aversion: 2 };
+    replay.tree.put(configPath, { ...restricted, data: new TextEncoder().encode("server.1=old:1:2") });
+    deepStrictEqual(replay.finish(0).tree.get(configPath), restricted);
   });
 
   it("reads a log that was cut at any byte up to its last whole record", () => {
