@@ -3,6 +3,7 @@ import { sameBytes } from "#core/base/bytes";
 import { MetadataFault } from "#core/io/metadata";
 import { EntryStream } from "#core/ledger/client/entry-stream";
 import type { LedgerWriter } from "#core/ledger/client/ledger-writer";
+import { LedgerFault } from "#core/ledger/fault";
 import { encodeLedgerMetadata } from "#core/ledger/metadata/metadata-codec";
 import type { Entry } from "#core/ledger/protocol/entry";
 import { payloadBytesMax } from "#core/ledger/protocol/entry";
@@ -293,6 +294,19 @@ describe("ledgers with caller-assigned ids, and deferred sync", () => {
     cluster.append(writer, "e2");
     expect(cluster.call((done) => writer.close(done))).equal(2);
     expect(cluster.texts(client, cluster.open(client, writer.ledgerId))).deep.equal(texts(3));
+  });
+
+  it("fails a force that completes after a failed writer has closed the ledger before its entries", () => {
+    const cluster = new LedgerCluster(3);
+    const writer = cluster.create(cluster.client(), { deferredSync: true });
+    cluster.append(writer, "e0");
+    const results = [];
+    writer.force((error, upTo) => results.push(error?.code ?? upTo));
+    cluster.until(() => cluster.bookies.some(({ requests }) => requests.at(-1)?.type === "force"));
+    writer.abandon(new LedgerFault("not-enough-bookies", "two bookies have failed"));
+    expect(cluster.call((done) => writer.close(done))).equal(-1);
+    cluster.until(() => results.length > 0);
+    expect(results).deep.equal(["not-enough-bookies"]);
   });
 
   it("deletes", () => {

@@ -274,7 +274,9 @@ export class LedgerWriter {
   /** With `deferredSync`: when `done` is called, every append acknowledged before this call is durable. */
   force(done: Done<number>): void {
     const bytes = this.storedBytes;
-    this.entries.force((error, upTo) => {
+    this.entries.force((failure, upTo) => {
+      // Once the writer has stopped, a close may already have ended the ledger at the last confirmed entry.
+      const error = failure ?? (upTo > this.confirmed ? this.entries.fault : undefined);
       if (error === undefined) this.confirm(upTo, bytes);
       done(error && (this.entries.fault?.asPermanent() ?? error), this.confirmed);
     });
