@@ -131,7 +131,12 @@ export interface BookieRoleOptions {
  * Short timeouts, so that the remaining copies finish soon after the faults end, even if connections are dead
  * by then.
  */
-const shortTimeouts = { ...clientLimits, readTimeout: 2 * second, addTimeout: 2 * second };
+const shortTimeouts = {
+  ...clientLimits,
+  readAheadEntriesMax: 16,
+  readTimeout: 2 * second,
+  addTimeout: 2 * second,
+};
 
 /** A bookie that cannot reach its metadata, or whose disk fails, exits, and its supervisor restarts it. */
 class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {

@@ -14,8 +14,8 @@ import { decodeEntry } from "../protocol/entry.ts";
 import { freeDiskSpace, highPriority, lastEntry } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 
-/** Maximum number of concurrent entry copies. It is low because client traffic has priority. */
-const copiesMax = 16;
+/** Limits on the copies of one ledger that are in flight. Small entries need many, because each waits for a sync. */
+const copiesMax = 128;
 const copyBytesMax: number = mebibyte;
 /** A share is abandoned for this round once this many of its entries have no copy left. */
 const lostEntriesMax = 1_000;
@@ -82,7 +82,8 @@ export function copyShare(
   has: Has,
 ): Task<number> {
   return wait<number>((done) => {
-    const window = new ReadWindow({ entriesMax: copiesMax, bytesMax: copyBytesMax });
+    const entriesMax = Math.min(copiesMax, context.limits.readAheadEntriesMax);
+    const window = new ReadWindow({ entriesMax, bytesMax: copyBytesMax });
     let next = share.first;
     let inFlight = 0;
     let copied = 0;
