@@ -91,7 +91,12 @@ describe("e2e: bad input", function () {
         await Promise.all(methods.map((method) => callRudely(port, method, bytes)));
     }
     await eventually("more appends", async () => (load.history.acked > before + 20 ? true : undefined));
-    const statuses = await cluster.statuses(cluster.client());
+    const client = cluster.client();
+    // A busy machine may delay a status beyond its timeout.
+    const statuses = await eventually("the status of every node", async () => {
+      const seen = await cluster.statuses(client);
+      return seen.length === pids.length ? seen : undefined;
+    });
     expect(statuses.map(({ pid }) => pid)).to.have.members(pids);
   });
 
