@@ -9,7 +9,7 @@ import { isMetadataFault } from "../../io/metadata.ts";
 import type { ClientContext } from "../client/context.ts";
 import { isClosed } from "../client/context.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
-import type { BookieId } from "../metadata/ledger-metadata.ts";
+import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { AuditRecord } from "./audit-record.ts";
 import type { LedgerOutcome, RepairPlan } from "./ledger-repair.ts";
 import { repairLedger } from "./ledger-repair.ts";
@@ -261,7 +261,8 @@ export class Auditor {
     } catch (error) {
       outcome = { copied: 0, problem: (error as Error).message };
     }
-    const { metadata, verifiedUpTo, problem, isPostponed } = outcome;
+    const { metadata, verifiedUpTo, problem } = outcome;
+    const isPostponed = outcome.isPostponed === true || this.needsNewBookie(plan, metadata);
     const isOpen = metadata !== undefined && !isClosed(metadata);
     const isDeleted = metadata === undefined && problem === undefined;
     if (isOpen) pass.open += 1;
@@ -272,9 +273,15 @@ export class Auditor {
     }
     if (problem === undefined) survey.lacking.delete(ledgerId);
     else survey.lacking.set(ledgerId, problem);
-    if (problem === undefined || isPostponed === true) survey.retried.delete(ledgerId);
+    if (problem === undefined || isPostponed) survey.retried.delete(ledgerId);
     else survey.retried.add(ledgerId);
     return outcome;
+  }
+
+  /** No lost bookie of the ledger can be replaced until another one registers, so only the regular audit retries it. */
+  private needsNewBookie(plan: RepairPlan, metadata: LedgerMetadata | undefined): boolean {
+    const affected = metadata?.fragments.filter(({ bookies }) => bookies.some(plan.isLost)) ?? [];
+    return affected.length > 0 && !affected.some(({ bookies }) => this.membership.hasOtherThan(bookies));
   }
 
   /**

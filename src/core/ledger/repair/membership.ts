@@ -95,6 +95,11 @@ export class Membership {
     return !this.view.registered.has(bookie);
   }
 
+  /** Whether any bookie outside this ensemble is registered. */
+  hasOtherThan(ensemble: readonly BookieId[]): boolean {
+    return [...this.view.registered].some((bookie) => !ensemble.includes(bookie));
+  }
+
   /** False while the membership is unknown. */
   isLost(bookie: BookieId): boolean {
     if (this.epoch === undefined || !this.isAbsent(bookie)) return false;

@@ -113,6 +113,25 @@ describe("the audit", () => {
     expect(first.listings).to.equal(15);
   });
 
+  it("does not retry in every round while there is no bookie to copy to", () => {
+    const cluster = new NodeCluster(3);
+    const path = cluster.store.pathOf(cluster.written(3));
+    const [lost, ...others] = cluster.bookies;
+    lost.kill();
+    cluster.pass(repair.lostAfter + 5 * second);
+    let reads = 0;
+    for (const { metadata } of others) {
+      const get = metadata.get.bind(metadata);
+      metadata.get = (read, ...rest) => {
+        reads += Number(read === path);
+        get(read, ...rest);
+      };
+    }
+    cluster.pass(20 * repair.interval);
+    expect(reads).to.be.within(1, 4);
+    expect(others[0].node.underReplicatedLedgers).to.equal(1);
+  });
+
   it("verifies every ledger again after the interval of full audits", () => {
     const cluster = new NodeCluster(3, { repair: { ...repair, fullAuditInterval: 20 * second } });
     const ledgerId = cluster.written(3);
