@@ -396,7 +396,9 @@ export class PeerIdentities {
   private save(identity: Identity, reason: string): void {
     this.store(identity, () => {
       const { self, group, trace } = this.options;
-      trace.emit({ kind: "standing", node: self, group, standing: standingOf(identity.stage), reason });
+      // The log may list an observer before its stage is saved. It needs no vote, so it stays a member.
+      const standing = this.isObserving ? "member" : standingOf(identity.stage);
+      trace.emit({ kind: "standing", node: self, group, standing, reason });
       this.events.announce();
       this.events.stageChanged(identity.stage, reason);
       if (identity.stage === "active")
