@@ -1,5 +1,6 @@
 import * as os from "node:os";
 import { expect } from "chai";
+import { retry } from "#bench/support/processes";
 import { promised } from "#prod/base/promised";
 import { protectTree } from "#prod/metadata/client/protect-tree";
 import { serversOf } from "#prod/metadata/client/server-dialler";
@@ -24,6 +25,11 @@ describe("the metadata client with TLS and a login", () => {
     cluster = new SecureCluster();
     login = cluster.login.client;
     await cluster.metadata();
+    // Until a new ensemble has switched its format, a write with a SASL ACL loses its connection.
+    let attempt = 0;
+    const protectedWrite = () =>
+      cluster.session(cluster.plain, { login, zkEnableSecurity: true }, create(`/ready-${attempt++}`));
+    await retry("the server accepts no SASL ACL", protectedWrite, 15_000);
   });
   after(() => cluster.stop());
 
