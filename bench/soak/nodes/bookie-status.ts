@@ -35,7 +35,7 @@ export async function isReady({ httpPort }: Server): Promise<boolean> {
   return response.ok;
 }
 
-/** What the manual tells an operator to wait for. */
+/** The condition that an operator must wait for between two disk replacements. */
 export async function isAllWell(bookies: readonly Server[]): Promise<boolean> {
   for (const bookie of bookies)
     if (!(await isReady(bookie)) || (await lackingLedgers(bookie)) !== 0) return false;

@@ -5,7 +5,7 @@ import { printError } from "../command/report.ts";
 
 /**
  * Runs work that can be abandoned at any point, and shows its progress.
- * @param interrupted what to tell an operator who presses Ctrl-C.
+ * @param interrupted the message to print after Ctrl-C.
  */
 export async function withProgress<T>(
   describe: () => string,

@@ -129,7 +129,7 @@ describe("interop: TLS and logins with Apache's ZooKeeper client and BookKeeper 
     }
   });
 
-  it("tells ZooKeeper's client that a login is required", async () => {
+  it("reports to ZooKeeper's client that a login is required", async () => {
     for (const name of ["a", "b"]) await cluster.stopServer(name);
     await cluster.metadata("sessionRequireClientSASLAuth=true");
     await apache.run("zk-connect", "anonymous", cluster.plain);

@@ -195,7 +195,7 @@ function dialWith(dialler: ServerDialler, connection: ConnectionManager, states:
   };
 }
 
-/** The library disconnects on a response of a type that it does not know, so it is told that this is a delete. */
+/** The library disconnects on a response of a type that it does not know, so this one is presented as a delete. */
 function syncRequest(): object {
   const header = { xid: 0, type: operations.delete };
   const toBuffer = (): Buffer => {
