@@ -6,7 +6,7 @@ import { parseArgs, promisify } from "node:util";
 import { mebibyte } from "#core/base/units";
 import { createsPerMulti, LargeTree } from "./metadata/large-tree.ts";
 import type { MetadataSystem, RunningSystem } from "./metadata/systems.ts";
-import { apacheRelease, quorumlog, startSystem } from "./metadata/systems.ts";
+import { apacheRelease, apacheVersion, quorumlog, startSystem } from "./metadata/systems.ts";
 import type { ProbeReport } from "./metadata/turn-probe.ts";
 import { cpuSecondsOf, memoryOf } from "./support/process-stats.ts";
 import { retry } from "./support/processes.ts";
@@ -26,7 +26,6 @@ kills the servers with SIGKILL and restarts them. An ensemble also refills a ser
   --json             one JSON object instead of the table`;
 
 const exitUsage = 64;
-const apacheVersion = "3.9.3";
 /** Apache's default is a snapshot per 100,000 transactions. This keeps it at one per 100,000 creates. */
 const apacheLines = [`snapCount=${100_000 / createsPerMulti}`];
 const listings = 20;

@@ -1,55 +1,56 @@
-import { drive } from "../append/drive.ts";
-import type { Load, LoadResult, Peer, PeerRun } from "../peers/peer.ts";
+import { drive } from "../compare/drive.ts";
+import type { Load, System, Turn } from "../compare/system.ts";
 import { ApacheRocketMq, benchTopic } from "../peers/rocketmq.ts";
 import { missingJava } from "../support/java.ts";
+import { ownVersion } from "../support/project.ts";
 import type { Prepared } from "./light-client.ts";
 import { LightClient, prepareSend, queueCount } from "./light-client.ts";
 import { LocalBrokerGroup } from "./local-broker-group.ts";
 
-export interface Brokers {
+interface Brokers {
   readonly leader: string;
-  /** The leader's comes first. */
   readonly pids: readonly number[];
 }
 
 /** Sends single messages to all queues of a topic, over one connection. */
-export async function driveSends({ leader, pids }: Brokers, topic: string, load: Load): Promise<LoadResult> {
+async function driveSends({ leader, pids }: Brokers, load: Load, seconds: number): Promise<Turn> {
   const client = await LightClient.connect(leader);
   const body = new Uint8Array(load.bytes).fill(65);
-  const sends = Array.from({ length: queueCount }, (_, queue) => prepareSend(topic, queue, body));
+  const sends = Array.from({ length: queueCount }, (_, queue) => prepareSend(benchTopic, queue, body));
+  const send = (_: Uint8Array, worker: number) => client.call(sends[worker % queueCount] as Prepared);
   try {
-    return await drive(
-      { pids, append: (_, worker) => client.call(sends[worker % queueCount] as Prepared) },
-      load,
-    );
+    return await drive({ pids, send }, load, seconds);
   } finally {
     client.close();
   }
 }
 
-export const quorumlogBrokers: Peer = {
+export const quorumlogBrokers: System = {
   name: "quorumlog brokers",
-  note: "a majority has synced it",
-  missing: () => undefined,
-  start: async (directory): Promise<PeerRun> => {
+  note: "after a majority has synced it",
+  start: async (directory) => {
     const group = await LocalBrokerGroup.start(directory);
     await group.createTopic(benchTopic);
     return {
-      drive: async (load) => driveSends(await group.roles(), benchTopic, load),
+      version: ownVersion,
+      drive: async (load, seconds) => driveSends(await group.roles(), load, seconds),
       stop: () => group.stop(),
     };
   },
 };
 
-export const apacheBrokers: Peer = {
-  name: "Apache RocketMQ in DLedger mode",
-  note: "a majority has it in memory; enableBatchPush=true",
+export const apacheBrokers: System = {
+  name: "RocketMQ in DLedger mode",
+  note: "before it is synced; enableBatchPush=true",
+  warmUp: "jvm",
+  isBusyWhenIdle: true,
   missing: missingJava,
-  start: async (directory): Promise<PeerRun> => {
+  start: async (directory) => {
     const apache = await ApacheRocketMq.open(directory);
     const leader = await apache.startServers();
     return {
-      drive: (load) => driveSends({ leader, pids: [] }, benchTopic, load),
+      version: apache.java.versionOf("rocketmq-broker"),
+      drive: (load, seconds) => driveSends({ leader, pids: apache.java.pids }, load, seconds),
       stop: () => apache.stopServers(),
     };
   },

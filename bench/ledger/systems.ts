@@ -1,80 +1,78 @@
 import { LedgerClient } from "#prod/ledger/ledger-client";
 import type { LedgerEntry } from "#prod/ledger/ledger-options";
 import type { ReadHandle } from "#prod/ledger/read-handle";
-import { drive } from "../append/drive.ts";
+import { drive } from "../compare/drive.ts";
+import type { Figures, Running, System } from "../compare/system.ts";
 import { ApacheBookKeeper } from "../peers/bookkeeper.ts";
+import { missingJava } from "../support/java.ts";
 import { LocalCluster } from "../support/local-cluster.ts";
 import { memoryOf } from "../support/process-stats.ts";
+import { ownVersion } from "../support/project.ts";
 
-export interface LedgerLoad {
-  /** Appends in flight. */
-  readonly inFlight: number;
-  readonly bytes: number;
-  readonly seconds: number;
-}
-
-export interface LedgerFigures {
-  readonly perSecond: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
-  /** Sequential reads of the closed ledger, from its first entry. */
-  readonly readsPerSecond: number;
-  /** Reads of random entries, one at a time. */
-  readonly randomReadsPerSecond: number;
-}
-
-/** Three local bookies, and a client in a separate process. */
-export interface RunningLedgers {
-  readonly name: string;
-  load(load: LedgerLoad): Promise<LedgerFigures>;
-  stop(): Promise<void>;
-}
-
-/** Each entry is on all three bookies, and acknowledged once two have synced it. */
 const quorums = { ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 2, digestType: "CRC32C" } as const;
-/** JIT warm-up before measurement starts, as in the load generator for Apache BookKeeper. */
-const warmUpSeconds = 5;
+const note = "after a majority has synced it";
+/** LedgerLoad.java reads as many entries. */
 const readsMax = 200_000;
 const randomReads = 3_000;
 
-/** The bookies of `dlog local`. */
-export class QuorumlogLedgers implements RunningLedgers {
-  readonly name = "quorumlog";
-  private readonly local: LocalCluster;
-  private readonly client: LedgerClient;
+/** @param readsBack after each load, close the ledger and measure reads of it. */
+export function ledgerSystems({ alone, readsBack }: { alone: boolean; readsBack: boolean }): System[] {
+  const ours: System = { name: "quorumlog", note, start: (directory) => startOurs(directory, readsBack) };
+  const apache: System = {
+    name: "BookKeeper",
+    note,
+    warmUp: "jvm",
+    missing: missingJava,
+    start: async (directory) => {
+      const cluster = await ApacheBookKeeper.start(directory);
+      const { finishLoad, ...running } = await cluster.startClient(["LedgerLoad", cluster.metadataUri]);
+      return readsBack ? { ...running, finishLoad } : running;
+    },
+  };
+  return alone ? [ours] : [ours, apache];
+}
 
-  private constructor(local: LocalCluster) {
-    this.local = local;
-    this.client = new LedgerClient({ zkServers: local.servers, ledgersRoot: local.ledgersRoot });
-  }
+async function startLocal(directory?: string) {
+  const local = await LocalCluster.start(directory);
+  const client = new LedgerClient({ zkServers: local.servers, ledgersRoot: local.ledgersRoot });
+  const stop = async (): Promise<void> => {
+    await client.close();
+    await local.stop();
+  };
+  return { local, client, stop };
+}
 
-  static async start(): Promise<QuorumlogLedgers> {
-    return new QuorumlogLedgers(await LocalCluster.start());
-  }
-
-  async load({ inFlight, bytes, seconds }: LedgerLoad): Promise<LedgerFigures> {
-    const ledger = await this.client.create(quorums);
-    const driven = { pids: [], append: (data: Uint8Array): Promise<unknown> => ledger.append(data) };
-    await drive(driven, { bytes, inFlight, seconds: Math.min(warmUpSeconds, seconds) });
-    const { perSecond, p50Ms, p99Ms } = await drive(driven, { bytes, inFlight, seconds });
-    const last = await ledger.close();
-    const reader = await this.client.open(ledger.ledgerId);
-    const count = Math.min(last + 1, readsMax);
-    const inOrder = await secondsOf(() => readAll(reader.read({ to: count - 1 })));
-    const anywhere = await secondsOf(() => readRandomly(reader, count));
-    const readsPerSecond = Math.round(count / inOrder);
+async function startOurs(directory: string, readsBack: boolean): Promise<Running> {
+  const { local, client, stop } = await startLocal(directory);
+  let current: ReturnType<LedgerClient["create"]> | undefined;
+  const open = (): ReturnType<LedgerClient["create"]> => (current ??= client.create(quorums));
+  const finishLoad = async (): Promise<Figures> => {
+    const ledger = await open();
+    current = undefined;
+    const count = Math.min((await ledger.close()) + 1, readsMax);
+    const reader = await client.open(ledger.ledgerId);
     return {
-      perSecond,
-      p50Ms,
-      p99Ms,
-      readsPerSecond,
-      randomReadsPerSecond: Math.round(randomReads / anywhere),
+      "reads/s": await rateOf(count, () => readAll(reader.read({ to: count - 1 }))),
+      "random reads/s": await rateOf(randomReads, () => readRandomly(reader, count)),
     };
-  }
+  };
+  return {
+    version: ownVersion,
+    drive: async (load, seconds) => {
+      const ledger = await open();
+      const pids = [...local.metadataPids, ...local.bookiePids];
+      return drive({ pids, send: (data) => ledger.append(data) }, load, seconds);
+    },
+    ...(readsBack && { finishLoad }),
+    stop,
+  };
+}
 
-  /** Writes `bytes` bytes to one ledger and reads them back. @returns each bookie's peak memory in MiB. */
-  async fill(bytes: number, entryBytes: number): Promise<readonly number[]> {
-    const ledger = await this.client.create(quorums);
+/** Writes `bytes` bytes to one ledger and reads them back. @returns each bookie's peak memory in MiB. */
+export async function fillLedger(bytes: number, entryBytes: number): Promise<readonly number[]> {
+  const { local, client, stop } = await startLocal();
+  try {
+    const ledger = await client.create(quorums);
     const entry = new Uint8Array(entryBytes).fill(65);
     let left = Math.ceil(bytes / entryBytes);
     const worker = async (): Promise<void> => {
@@ -82,20 +80,17 @@ export class QuorumlogLedgers implements RunningLedgers {
     };
     await Promise.all(Array.from({ length: 256 }, worker));
     await ledger.close();
-    await readAll((await this.client.open(ledger.ledgerId)).read());
-    return this.local.bookiePids.map((pid) => memoryOf(pid)?.residentMaxMiB ?? Number.NaN);
-  }
-
-  async stop(): Promise<void> {
-    await this.client.close();
-    await this.local.stop();
+    await readAll((await client.open(ledger.ledgerId)).read());
+    return local.bookiePids.map((pid) => memoryOf(pid)?.residentMaxMiB ?? Number.NaN);
+  } finally {
+    await stop();
   }
 }
 
-async function secondsOf(run: () => Promise<void>): Promise<number> {
+async function rateOf(operations: number, run: () => Promise<void>): Promise<number> {
   const begun = performance.now();
   await run();
-  return (performance.now() - begun) / 1_000;
+  return Math.round((operations * 1_000) / (performance.now() - begun));
 }
 
 async function readAll(entries: AsyncIterable<LedgerEntry>): Promise<void> {
@@ -106,40 +101,4 @@ async function readAll(entries: AsyncIterable<LedgerEntry>): Promise<void> {
 
 async function readRandomly(reader: ReadHandle, count: number): Promise<void> {
   for (let read = 0; read < randomReads; read++) await reader.get(Math.floor(Math.random() * count));
-}
-
-/** Apache BookKeeper's own client and servers. */
-export class ApacheLedgers implements RunningLedgers {
-  readonly name = "Apache BookKeeper";
-  private readonly cluster: ApacheBookKeeper;
-
-  private constructor(cluster: ApacheBookKeeper) {
-    this.cluster = cluster;
-  }
-
-  static async start(directory: string): Promise<ApacheLedgers> {
-    return new ApacheLedgers(await ApacheBookKeeper.start(directory));
-  }
-
-  async load({ inFlight, bytes, seconds }: LedgerLoad): Promise<LedgerFigures> {
-    const { cluster } = this;
-    const figures = await cluster.load<{ readonly [name: string]: number }>(
-      "LedgerLoad",
-      cluster.metadataUri,
-      seconds,
-      [inFlight, bytes],
-    );
-    const figure = (name: string): number => figures[name] ?? Number.NaN;
-    return {
-      perSecond: figure("acked_per_s"),
-      p50Ms: figure("p50_ms"),
-      p99Ms: figure("p99_ms"),
-      readsPerSecond: figure("reads_per_s"),
-      randomReadsPerSecond: figure("random_reads_per_s"),
-    };
-  }
-
-  stop(): Promise<void> {
-    return this.cluster.stop();
-  }
 }

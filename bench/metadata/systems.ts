@@ -27,18 +27,8 @@ export const quorumlog: MetadataSystem = {
   missing: () => undefined,
 };
 
-export const apacheZookeeper: MetadataSystem = {
-  name: "Apache ZooKeeper",
-  program: "java",
-  // The heap size that ZooKeeper's start script sets.
-  args: async () => [
-    "-Xmx1000m",
-    "-cp",
-    await classPathOf("bench/peers/zookeeper"),
-    "org.apache.zookeeper.server.quorum.QuorumPeerMain",
-  ],
-  missing: missingJava,
-};
+/** The release that benchmarks compare with. */
+export const apacheVersion = "3.9.7";
 
 /** The class path of a release of Apache ZooKeeper. Maven downloads it on first use. */
 export function apacheClassPath(version: string): Promise<string> {
@@ -53,12 +43,15 @@ export function apacheClassPath(version: string): Promise<string> {
 /** A release of Apache ZooKeeper, with options for its JVM. */
 export function apacheRelease(version: string, jvm: readonly string[]): MetadataSystem {
   const main = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
-  const args = async (): Promise<string[]> => [...jvm, "-cp", await apacheClassPath(version), main];
-  return { ...apacheZookeeper, name: `Apache ZooKeeper ${version}`, args };
+  const logging = `-Dlogback.configurationFile=${path.join(projectRoot, "bench/peers/zookeeper/logback.xml")}`;
+  const args = async (): Promise<string[]> => [...jvm, logging, "-cp", await apacheClassPath(version), main];
+  return { name: `Apache ZooKeeper ${version}`, program: "java", args, missing: missingJava };
 }
 
 export interface RunningSystem {
   readonly name: string;
+  /** The release of ZooKeeper that the leader reports. */
+  readonly version: string;
   /** The leader's client port. */
   readonly port: number;
   /** The client ports of all servers. */
@@ -104,12 +97,13 @@ export async function startSystem(
   }
   const stop = (): Promise<void> => children.stop();
   try {
-    const leader = await retry(name, () => leaderOf(clientPorts), startMsMax);
+    const { leader, version } = await retry(name, () => leaderOf(clientPorts), startMsMax);
     const { pids } = children;
     const followers = pids.filter((_, at) => at !== leader);
     const dataDir = path.join(directory, `${leader + 1}`);
     return {
       name,
+      version,
       dataDir,
       ports: clientPorts,
       port: clientPorts[leader] ?? 0,
@@ -122,9 +116,12 @@ export async function startSystem(
   }
 }
 
-async function leaderOf(ports: readonly number[]): Promise<number> {
-  for (const [at, port] of ports.entries())
-    if (/^Mode: (leader|standalone)$/m.test(await summaryOf(port))) return at;
+async function leaderOf(ports: readonly number[]): Promise<{ leader: number; version: string }> {
+  for (const [leader, port] of ports.entries()) {
+    const summary = await summaryOf(port);
+    const version = /^Zookeeper version: ([\d.]+)/.exec(summary)?.[1] ?? "unknown";
+    if (/^Mode: (leader|standalone)$/m.test(summary)) return { leader, version };
+  }
   throw new Error("no server reports that it is the leader");
 }
 

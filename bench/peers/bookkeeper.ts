@@ -1,4 +1,5 @@
 import * as path from "node:path";
+import type { Running } from "../compare/system.ts";
 import { writeConfig } from "../support/config-file.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { isListening } from "../support/processes.ts";
@@ -25,7 +26,7 @@ export class ApacheBookKeeper {
   }
 
   static async start(directory: string): Promise<ApacheBookKeeper> {
-    const java = await JavaProcesses.open("bookkeeper", directory, jvmOptions);
+    const java = await JavaProcesses.open("bench/peers/bookkeeper", directory, jvmOptions);
     const [port = 0, ...bookiePorts] = await freePorts(4);
     const cluster = new ApacheBookKeeper(java, port);
     try {
@@ -64,6 +65,12 @@ export class ApacheBookKeeper {
         journalDirectories: path.join(directory, `${port}/journal`),
         ledgerDirectories: path.join(directory, `${port}/ledgers`),
         metadataServiceUri: this.metadataUri,
+        // The storage that Apache's conf/bk_server.conf selects. Without that file, an older one is the default.
+        ledgerStorageClass: "org.apache.bookkeeper.bookie.storage.ldb.DbLedgerStorage",
+        // By default a lone entry waits 2 ms for others to share its sync.
+        journalFlushWhenQueueEmpty: true,
+        // Adds skip a thread pool, as in Apache Pulsar's configuration.
+        numAddWorkerThreads: 0,
         diskUsageThreshold: 0.99,
         diskUsageWarnThreshold: 0.98,
       }),
@@ -80,14 +87,9 @@ export class ApacheBookKeeper {
     for (const port of ports) await this.java.waitFor(`the bookie on port ${port}`, () => isListening(port));
   }
 
-  /** Runs a program of bench/peers/bookkeeper. Its arguments are a URI, the duration, and further numbers. */
-  load<Figures>(
-    program: "LedgerLoad" | "StreamLoad",
-    uri: string,
-    seconds: number,
-    rest: readonly number[],
-  ): Promise<Figures> {
-    return this.java.load([...memory("1g"), program, uri, ...[seconds, ...rest].map(String)], seconds);
+  /** Starts a load generator of bench/peers/bookkeeper. Stopping it also stops the servers. */
+  startClient(args: readonly string[]): Promise<Required<Running>> {
+    return this.java.startClient("bookkeeper-server", [...memory("1g"), ...args]);
   }
 
   stop(): Promise<void> {

@@ -1,21 +1,21 @@
 import * as path from "node:path";
 import { Client, credentials } from "@grpc/grpc-js";
-import { drive } from "../append/drive.ts";
+import { drive } from "../compare/drive.ts";
+import type { Running, System } from "../compare/system.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { Children, isInstalled, retry } from "../support/processes.ts";
-import type { Peer, PeerRun } from "./peer.ts";
 
 /** A three-member etcd cluster. Each append is a put of a new key. */
-export const etcd: Peer = {
-  name: "etcd, 3 members",
-  note: "a majority has synced it",
+export const etcd: System = {
+  name: "etcd",
+  note: "after a majority has synced it",
   missing: () => (isInstalled("etcd") ? undefined : "etcd is not installed (Debian: etcd-server)"),
   start,
 };
 
 const callTimeoutMs = 10_000;
 
-async function start(directory: string): Promise<PeerRun> {
+async function start(directory: string): Promise<Running> {
   const children = new Children();
   const ports = await freePorts(6);
   const url = (port: number | undefined): string => `http://127.0.0.1:${port}`;
@@ -42,7 +42,7 @@ async function start(directory: string): Promise<PeerRun> {
     return children.stop();
   };
   try {
-    const leader = await retry("etcd", () => leaderOf(clients));
+    const { leader, version } = await retry("etcd", () => leaderOf(clients));
     let keys = 0;
     const append = (payload: Uint8Array): Promise<Buffer> => {
       keys += 1;
@@ -52,7 +52,11 @@ async function start(directory: string): Promise<PeerRun> {
     await retry("etcd", () => append(Buffer.from("first")));
     const { pids } = children;
     const leaderFirst = [pids[leader] ?? 0, ...pids.filter((_, at) => at !== leader)];
-    return { drive: (load) => drive({ pids: leaderFirst, append }, load), stop };
+    return {
+      version,
+      drive: (load, seconds) => drive({ pids: leaderFirst, send: append }, load, seconds),
+      stop,
+    };
   } catch (error) {
     await stop();
     throw error;
@@ -69,14 +73,14 @@ function call(client: Client, method: string, request: Buffer): Promise<Buffer> 
   });
 }
 
-/** The index of the member that reports itself as the leader. */
-async function leaderOf(clients: readonly Client[]): Promise<number> {
+/** The index of the member that reports itself as the leader, and its version. */
+async function leaderOf(clients: readonly Client[]): Promise<{ leader: number; version: string }> {
   for (const [at, client] of clients.entries()) {
     const answer = await call(client, "/etcdserverpb.Maintenance/Status", Buffer.alloc(0));
-    // `StatusResponse { ResponseHeader header = 1 { member_id = 2 }; uint64 leader = 4; }`
+    // `StatusResponse { ResponseHeader header = 1 { member_id = 2 }; string version = 2; uint64 leader = 4; }`
     const status = fieldsOf(answer);
     const own = fieldsOf(status.get(1) as Buffer).get(2);
-    if (own !== undefined && own === status.get(4)) return at;
+    if (own !== undefined && own === status.get(4)) return { leader: at, version: String(status.get(2)) };
   }
   throw new Error("no member is the leader");
 }

@@ -1,9 +1,13 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
+import { createInterface } from "node:readline";
+import { settleMsOf, startClocks } from "../compare/drive.ts";
+import type { Running } from "../compare/system.ts";
 import { classPathOf } from "../support/java.ts";
 import { Abandoned, retry, spawnOwned, stopOwned } from "../support/processes.ts";
 
 const startMsMax = 180_000;
+const replyPrefix = "turns: ";
 const openedPackages = [
   "java.lang",
   "java.nio",
@@ -24,15 +28,24 @@ export class JavaProcesses {
     this.options = options;
   }
 
-  /** @param peer the folder under bench/peers with the system's `pom.xml`. @param options for every JVM. */
-  static async open(peer: string, directory: string, options: readonly string[]): Promise<JavaProcesses> {
+  /** @param sources the folder with the system's `pom.xml`. @param options for every JVM. */
+  static async open(sources: string, directory: string, options: readonly string[]): Promise<JavaProcesses> {
     return new JavaProcesses(directory, [
       // Netty and the storage engines need reflective access to these packages.
       ...openedPackages.map((name) => `--add-opens=java.base/${name}=ALL-UNNAMED`),
       // The load generators format numbers for JSON, so the decimal separator must not depend on the locale.
       "-Duser.language=en",
-      ...["-cp", await classPathOf(`bench/peers/${peer}`), ...options],
+      ...["-cp", await classPathOf(sources, ["bench/peers/Turns.java"]), ...options],
     ]);
+  }
+
+  get pids(): readonly number[] {
+    return [...this.servers.values()].map(({ pid = 0 }) => pid);
+  }
+
+  /** The version of a library on the servers' class path. Not every system reports one over the network. */
+  versionOf(artifact: string): string {
+    return new RegExp(`/${artifact}-(\\d[^/]*)\\.jar`).exec(this.options.join(" "))?.[1] ?? "unknown";
   }
 
   startServer(name: string, args: readonly string[]): void {
@@ -51,10 +64,53 @@ export class JavaProcesses {
     );
   }
 
-  /** Runs a load generator. @returns the JSON object that it prints last. */
-  async load<Figures>(args: readonly string[], seconds: number): Promise<Figures> {
-    const stdout = await this.run(args, startMsMax + seconds * 1_000);
-    return JSON.parse(stdout.trim().split("\n").at(-1) ?? "") as Figures;
+  /**
+   * Starts a load generator that is built on Turns.java. If that fails, it stops the servers.
+   * @param artifact the library that determines the system's version.
+   */
+  async startClient(artifact: string, args: readonly string[]): Promise<Required<Running>> {
+    const errors = fs.openSync(path.join(this.directory, "client.err"), "w");
+    const child = spawnOwned("java", [...this.options, ...args], ["pipe", "pipe", errors]);
+    fs.closeSync(errors);
+    // If the client has exited, the next reply reports it.
+    child.stdin?.on("error", () => undefined);
+    const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream })[Symbol.asyncIterator]();
+    const reply = async (afterSeconds = 0): Promise<string> => {
+      const timer = setTimeout(() => child.kill("SIGKILL"), startMsMax + afterSeconds * 1_000);
+      try {
+        for (let line = await lines.next(); !line.done; line = await lines.next())
+          if (line.value.startsWith(replyPrefix)) return line.value.slice(replyPrefix.length);
+        throw new Error(`the Java client exited or timed out: ${this.read("client.err").slice(-1_000)}`);
+      } finally {
+        clearTimeout(timer);
+      }
+    };
+    const stop = async (): Promise<void> => {
+      await stopOwned(child);
+      await this.stop();
+    };
+    await reply().catch(async (error) => {
+      await stop();
+      throw error;
+    });
+    return {
+      version: this.versionOf(artifact),
+      drive: async (load, seconds) => {
+        const numbers = [load.inFlight, load.bytes, settleMsOf(load, seconds), Math.round(seconds * 1_000)];
+        child.stdin?.write(`turn ${numbers.join(" ")}\n`);
+        await reply();
+        const stopClocks = startClocks(this.pids, child.pid ?? 0);
+        await reply(seconds);
+        const clocks = stopClocks();
+        const latenciesMicros = JSON.parse(await reply()) as number[];
+        return { ...clocks, latenciesMs: latenciesMicros.map((micros) => micros / 1_000) };
+      },
+      finishLoad: async () => {
+        child.stdin?.write("finish\n");
+        return JSON.parse(await reply());
+      },
+      stop,
+    };
   }
 
   /** Waits until a condition holds. Fails at once, with the server's output, if a server exits. */

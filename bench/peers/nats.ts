@@ -3,25 +3,34 @@ import * as fs from "node:fs";
 import * as net from "node:net";
 import * as os from "node:os";
 import * as path from "node:path";
-import { drive } from "../append/drive.ts";
+import { drive } from "../compare/drive.ts";
+import type { Running, System } from "../compare/system.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { Children, isInstalled, retry } from "../support/processes.ts";
-import type { Peer, PeerRun } from "./peer.ts";
 
-/**
- * A file-backed NATS JetStream stream, replicated on three servers.
- * @param program name or path of the server.
- * @param always whether the server syncs every write before acknowledging it, which is not its default.
- */
-export function nats(program: string, always: boolean): Peer {
+export const natsUsage = "  --nats-server FILE the NATS server (nats-server on the PATH)";
+const install = "run `go install github.com/nats-io/nats-server/v2@v2.15.3`, or use --nats-server FILE";
+
+export interface NatsOptions {
+  /** Name or path of the server. */
+  readonly program?: string | undefined;
+  /** Whether the server syncs every write before acknowledging it, which is not its default. */
+  readonly always: boolean;
+  /** Appends are distributed over this many streams. */
+  readonly streams?: number;
+}
+
+/** File-backed NATS JetStream streams, replicated on three servers. */
+export function nats({ program = "nats-server", always, streams = 1 }: NatsOptions): System {
+  const names = Array.from({ length: streams }, (_, at) => `bench-${at}`);
   return {
-    name: always ? "JetStream R3, sync" : "JetStream R3",
-    note: always ? "synced (sync_interval: always)" : "before it is synced (sync_interval 2 min)",
+    name: always ? "JetStream, synced" : "JetStream as shipped",
+    note: always ? "after it is synced (sync_interval: always)" : "before it is synced",
     missing: () => {
-      if (!isInstalled(program)) return `${program} is not installed (Debian: nats-server)`;
+      if (!isInstalled(program)) return `${program} is not installed; ${install}`;
       return always ? checkSyncAlways(program) : undefined;
     },
-    start: (directory) => startNats({ program, always, directory, streams: ["bench"] }),
+    start: (directory) => start({ program, always, directory, streams: names }),
   };
 }
 
@@ -38,7 +47,7 @@ function checkSyncAlways(program: string): string | undefined {
     const tried = spawnSync(program, ["-t", "-c", file], { encoding: "utf8" });
     if (tried.status === 0) return undefined;
     const version = spawnSync(program, ["--version"], { encoding: "utf8" }).stdout.trim();
-    return `${version} does not support sync_interval: always (use --nats-server PATH to select 2.10 or newer)`;
+    return `${version} does not support sync_interval: always; ${install}`;
   } finally {
     fs.rmSync(directory, { recursive: true, force: true });
   }
@@ -59,7 +68,7 @@ function configuration(of: {
   ].join("\n");
 }
 
-export interface NatsOptions {
+interface StartOptions {
   readonly program: string;
   readonly always: boolean;
   readonly directory: string;
@@ -67,7 +76,7 @@ export interface NatsOptions {
   readonly streams: readonly string[];
 }
 
-export async function startNats({ program, always, directory, streams }: NatsOptions): Promise<PeerRun> {
+async function start({ program, always, directory, streams }: StartOptions): Promise<Running> {
   const children = new Children();
   const ports = await freePorts(6);
   const routes = ports.slice(3).map((port) => `nats://127.0.0.1:${port}`);
@@ -108,7 +117,11 @@ export async function startNats({ program, always, directory, streams }: NatsOpt
     await Promise.all(streams.map((_, at) => retry("JetStream", () => append(Buffer.from("first"), at))));
     const { pids } = children;
     const leaderFirst = [pids[leader] ?? 0, ...pids.filter((_, at) => at !== leader)];
-    return { drive: (load) => drive({ pids: leaderFirst, append }, load), stop };
+    return {
+      version: own.serverVersion,
+      drive: (load, seconds) => drive({ pids: leaderFirst, send: append }, load, seconds),
+      stop,
+    };
   } catch (error) {
     await stop();
     throw error;
@@ -137,11 +150,13 @@ async function createStream(client: NatsClient, name: string): Promise<number> {
 }
 
 function throwOnError(answer: string): void {
-  if (/"error"/.test(answer)) throw new Error(answer);
+  // A status such as "503 No Responders" arrives as a header instead of JSON.
+  if (!answer.startsWith("{") || answer.includes('"error"')) throw new Error(answer.trim());
 }
 
 /** The subset of the NATS client protocol that request and reply need. */
 class NatsClient {
+  serverVersion = "unknown";
   private readonly socket: net.Socket;
   private readonly waiting = new Map<string, (answer: string) => void>();
   private received: Buffer = Buffer.alloc(0);
@@ -200,6 +215,7 @@ class NatsClient {
     for (let end = this.received.indexOf("\r\n"); end >= 0; end = this.received.indexOf("\r\n")) {
       const words = this.received.toString("latin1", 0, end).split(" ");
       let next = end + 2;
+      if (words[0] === "INFO") this.serverVersion = JSON.parse(words.slice(1).join(" ")).version;
       if (words[0] === "PING") this.socket.write("PONG\r\n");
       if (words[0] === "MSG" || words[0] === "HMSG") {
         const length = Number(words.at(-1));

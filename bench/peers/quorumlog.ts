@@ -1,34 +1,34 @@
 import type { LogClientOptions } from "#prod/client/client-options";
 import { LogClient } from "#prod/client/log-client";
-import { drive } from "../append/drive.ts";
+import { drive } from "../compare/drive.ts";
+import type { Running, System } from "../compare/system.ts";
 import type { ClusterOptions } from "../support/cluster.ts";
 import { LogCluster } from "../support/cluster.ts";
 import type { OtherBuild } from "../support/other-build.ts";
 import { retry } from "../support/processes.ts";
-import type { Peer, PeerRun } from "./peer.ts";
+import { ownVersion } from "../support/project.ts";
 
 /** quorumlog itself, behind the same interface as the others. */
-export const quorumlog: Peer = {
-  name: "quorumlog, 3 nodes",
-  note: "a majority has synced it; batches what is in flight",
-  missing: () => undefined,
+export const quorumlog: System = {
+  name: "quorumlog",
+  note: "after a majority has synced it",
   start: (directory) => start({ directory }),
 };
 
 /** quorumlog with TLS on all connections. */
-export const quorumlogWithTls: Peer = {
+export const quorumlogWithTls: System = {
   ...quorumlog,
   name: "quorumlog, TLS",
   start: (directory) => start({ directory, secured: true }),
 };
 
 /** The nodes and the client of another build. */
-export function quorumlogOf(build: OtherBuild, name: string): Peer {
+export function quorumlogOf(build: OtherBuild, name: string): System {
   return { ...quorumlog, name: `quorumlog, ${name}`, start: (directory) => start({ directory, build }) };
 }
 
 /** quorumlog with size-based retention, so that segment files are recycled. */
-export function quorumlogWithRetention(bytes: string): Peer {
+export function quorumlogWithRetention(bytes: string): System {
   const flags = ["--retention-bytes", bytes];
   return {
     ...quorumlog,
@@ -41,7 +41,7 @@ interface StartOptions extends Pick<ClusterOptions, "directory" | "flags" | "sec
   readonly build?: OtherBuild;
 }
 
-async function start({ build, ...options }: StartOptions): Promise<PeerRun> {
+async function start({ build, ...options }: StartOptions): Promise<Running> {
   const cluster = await LogCluster.start({ ...options, ...(build && { program: build.program }) });
   const { peers, clientTls: tls } = cluster;
   const clientOptions: LogClientOptions = { peers, name: "bench", ...(tls && { tls }) };
@@ -56,10 +56,14 @@ async function start({ build, ...options }: StartOptions): Promise<PeerRun> {
     const followers = cluster.nodes.filter((node) => node !== leader);
     const driven = {
       pids: [leader, ...followers].map(({ pid }) => pid),
-      append: (payload: Uint8Array) => client.append(payload),
+      send: (payload: Uint8Array) => client.append(payload),
       syncs: async () => (await leader.metrics()).get("quorumlog_syncs_total") ?? 0,
     };
-    return { drive: (load) => drive(driven, load), stop };
+    return {
+      version: build ? "other" : ownVersion,
+      drive: (load, seconds) => drive(driven, load, seconds),
+      stop,
+    };
   } catch (error) {
     await stop();
     throw error;

@@ -30,7 +30,7 @@ async function createTopic(client: RemotingClient, nameServer: string): Promise<
 
 /** Apache RocketMQ: its servers in DLedger mode. */
 export class ApacheRocketMq {
-  private readonly java: JavaProcesses;
+  readonly java: JavaProcesses;
   private readonly directory: string;
 
   private constructor(java: JavaProcesses, directory: string) {
@@ -41,7 +41,10 @@ export class ApacheRocketMq {
   /** @param directory for data and logs. */
   static async open(directory: string): Promise<ApacheRocketMq> {
     const options = ["-XX:+UseSerialGC", `-Duser.home=${directory}`, `-Drocketmq.home.dir=${directory}`];
-    return new ApacheRocketMq(await JavaProcesses.open("rocketmq", directory, options), directory);
+    return new ApacheRocketMq(
+      await JavaProcesses.open("bench/peers/rocketmq", directory, options),
+      directory,
+    );
   }
 
   /** Starts a name server and three brokers, and creates the topic. @returns the leader's address. */

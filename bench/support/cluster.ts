@@ -1,6 +1,8 @@
 import type { ChildProcess } from "node:child_process";
 import * as fs from "node:fs";
+import * as http from "node:http";
 import * as path from "node:path";
+import { text as readText } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { checkedPeers } from "#prod/base/peer-list";
 import { makeCredentials } from "#prod/tls/credentials";
@@ -126,7 +128,13 @@ export class ClusterNode {
   async metrics(timeoutMs = 2_000): Promise<Metrics> {
     if (this.ended) throw new Abandoned(`node ${this.id} was ended with its cluster`);
     const signal = AbortSignal.timeout(timeoutMs);
-    const text = await (await fetch(`http://127.0.0.1:${this.httpPort}/metrics`, { signal })).text();
+    // The first use of fetch compiles WebAssembly in the background, which would disturb a cold measurement.
+    const response = await new Promise<http.IncomingMessage>((resolve, reject) =>
+      http
+        .get(`http://127.0.0.1:${this.httpPort}/metrics`, { signal, agent: false }, resolve)
+        .on("error", reject),
+    );
+    const text = await readText(response);
     const values = new Map<string, number>();
     for (const line of text.split("\n")) {
       const found = /^([a-z_]+)(\{.*\})? (\S+)$/.exec(line);

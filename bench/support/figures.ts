@@ -12,3 +12,7 @@ export function median(values: readonly number[]): number {
 export function round(value: number): number {
   return Math.round(value * 1_000) / 1_000;
 }
+
+export function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}

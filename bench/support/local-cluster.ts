@@ -12,13 +12,19 @@ export class LocalCluster {
   readonly namespace: string;
   readonly ledgersRoot: string;
   readonly bookiePids: readonly number[];
+  readonly proxyPids: readonly number[];
+  readonly metadataPids: readonly number[];
   readonly stop: () => Promise<void>;
 
   private constructor(output: string, stop: () => Promise<void>) {
     this.namespace = /distributedlog:\S+/.exec(output)?.[0] ?? "";
     this.servers = new URL(this.namespace).host;
     this.ledgersRoot = /LEDGERS_ROOT=(\S+)/.exec(output)?.[1] ?? "";
-    this.bookiePids = [...output.matchAll(/^bookie .* process (\d+)$/gm)].map(([, pid]) => Number(pid));
+    const pidsOf = (kind: string): number[] =>
+      [...output.matchAll(new RegExp(`^${kind} .* process (\\d+)$`, "gm"))].map(([, pid]) => Number(pid));
+    this.bookiePids = pidsOf("bookie");
+    this.proxyPids = pidsOf("write proxy");
+    this.metadataPids = pidsOf("metadata");
     this.stop = stop;
   }
 

@@ -6,6 +6,8 @@ export const projectRoot: string = path.dirname(
   createRequire(import.meta.url).resolve("quorumlog/package.json"),
 );
 
+export const ownVersion: string = createRequire(import.meta.url)("quorumlog/package.json").version;
+
 /** For build output and class paths of other software. Git ignores it, and it can be deleted at any time. */
 export const cacheDirectory: string = path.join(projectRoot, ".cache");
 

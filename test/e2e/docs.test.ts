@@ -73,15 +73,18 @@ const runElsewhere = [
   "docs/SCALE.md", // test/interop/bookkeeper/apache-servers.test.ts
 ];
 
+const oneTurn = " --seconds 0.2 --rounds 1 --warm-up 0 --alone";
+
 /**
  * Benchmark results are meaningless here, and `npm test` already runs short soaks. These only have to run.
  */
 const shorter: readonly (readonly [command: RegExp, more: string])[] = [
-  [/^npm run bench -- append$/, " --seconds 0.2 --rounds 1 --bytes 1024 --in-flight 256 --alone"],
-  [/^npm run bench -- metadata$/, " --seconds 0.2 --servers 1 --in-flight 100 --alone"],
+  [/^npm run bench -- summary$/, `${oneTurn} --only append-cold`],
+  [/^npm run bench -- append$/, `${oneTurn} --bytes 1024 --in-flight 256`],
+  [/^npm run bench -- metadata$/, `${oneTurn} --servers 1 --in-flight 100`],
   [/^npm run bench -- znodes$/, " --count 1000 --alone"],
-  [/^npm run bench -- ledger$/, " --seconds 1 --in-flight 1 --alone"],
-  [/^npm run bench -- stream$/, " --seconds 1 --streams 1 --in-flight 1 --alone"],
+  [/^npm run bench -- ledger$/, `${oneTurn} --in-flight 1`],
+  [/^npm run bench -- stream$/, `${oneTurn} --streams 1 --in-flight 1`],
   [/^npm run bench -- sim( --memory.*)?$/, " --short"],
   [/^npm run bench -- simulate /, " --rounds 1 --short"],
   [/^npm run soak -- fuzz( --short --json)?$/, " --short --inputs 200 --decoder peer-list"],

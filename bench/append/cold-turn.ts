@@ -1,0 +1,21 @@
+/** A process that starts a system, runs one turn at once, and sends the result to its parent. */
+import * as fs from "node:fs";
+import type { ColdRequest, ColdResponse } from "./systems.ts";
+import { systemOf } from "./systems.ts";
+
+async function run({ choice, directory: parent, load, seconds }: ColdRequest): Promise<ColdResponse> {
+  const directory = fs.mkdtempSync(`${parent}/`);
+  const running = await systemOf(choice).start(directory);
+  try {
+    return { version: running.version, turn: await running.drive(load, seconds) };
+  } finally {
+    await running.stop();
+    fs.rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+// Exit handlers kill the servers. The default action of a signal would skip them.
+for (const event of ["disconnect", "SIGINT", "SIGTERM", "SIGHUP"]) process.once(event, () => process.exit());
+process.send?.(
+  await run(JSON.parse(process.argv[2] ?? "")).catch((error: Error) => ({ error: error.message })),
+);

@@ -1,0 +1,55 @@
+import { quantile, round, sum } from "../support/figures.ts";
+import type { Figures, Load, Turn } from "./system.ts";
+import type { WarmUp } from "./warm-up.ts";
+
+/** Results over all turns together, so that a stall in one of them counts. */
+export interface Totals {
+  readonly perSecond: number;
+  /** The rate of each turn. */
+  readonly turnsPerSecond: readonly number[];
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+  /** CPU time per operation for each server process. The leader comes first if it is known. */
+  readonly serverCpuMicros: readonly number[];
+  readonly clientCpuMicros: number;
+  readonly more: Figures;
+}
+
+/** One system under one load. */
+export interface Cell extends Load, Totals {
+  readonly name: string;
+  readonly version: string;
+  readonly note: string;
+  /** Absent if the system was measured cold. */
+  readonly warmUp?: WarmUp;
+}
+
+/** @throws Error if no operation completed. */
+export function totalsOf(turns: readonly Turn[]): Totals {
+  const latencies = turns.flatMap(({ latenciesMs }) => latenciesMs).sort((a, b) => a - b);
+  if (latencies.length === 0) throw new Error("no operation completed; increase --seconds");
+  const total = (figure: (turn: Turn) => number | undefined): number =>
+    sum(turns.map((turn) => figure(turn) ?? 0));
+  const micros = (seconds: number): number => Math.round((seconds * 1e7) / latencies.length) / 10;
+  const seconds = total((turn) => turn.seconds);
+  const syncs = total((turn) => turn.syncs);
+  return {
+    perSecond: Math.round(latencies.length / seconds),
+    turnsPerSecond: turns.map((turn) => Math.round(turn.latenciesMs.length / turn.seconds)),
+    p50Ms: round(quantile(latencies, 0.5)),
+    p99Ms: round(quantile(latencies, 0.99)),
+    serverCpuMicros: (turns[0]?.serverCpuSeconds ?? []).map((_, at) =>
+      micros(total((turn) => turn.serverCpuSeconds[at])),
+    ),
+    clientCpuMicros: micros(total((turn) => turn.clientCpuSeconds)),
+    more: syncs > 0 ? { "leader syncs/s": Math.round(syncs / seconds) } : {},
+  };
+}
+
+export function isSameLoad(a: Load, b: Load): boolean {
+  return a.operation === b.operation && a.bytes === b.bytes && a.inFlight === b.inFlight;
+}
+
+export function describeLoad({ operation, bytes, inFlight }: Load): string {
+  return `${operation === undefined ? "" : `${operation}, `}${bytes} bytes, ${inFlight} in flight`;
+}
