@@ -31,7 +31,7 @@ function seeds() {
   return [`${first}..${first + derivedSeeds - 1}`];
 }
 
-/** Mutants of the files that the last commit changed, and a few others. Each line holds arguments of `mutants`. */
+/** Mutants of the files that the last commit changed, and a few others. Each line is one argument of `mutants`. */
 function mutants() {
   const read = (file) => JSON.parse(fs.readFileSync(file, "utf8"));
   const diff = spawnSync("git", ["diff", "--name-only", "HEAD~1", "HEAD"], { encoding: "utf8" });
@@ -43,9 +43,8 @@ function mutants() {
     .sort(([a], [b]) => numberFor(a) - numberFor(b));
   const changed = candidates.filter(([name]) => changedFiles.has(read(`test/mutants/${name}.json`).file));
   const chosen = new Map([...candidates.slice(0, derivedMutants), ...changed.slice(0, changedMutantsMax)]);
-  return [...chosen].map(
-    ([name, { scenario }]) => `--only ${name} --scenario ${scenario} --seeds ${mutantSeedsMax}`,
-  );
+  const choices = [...chosen].flatMap(([name, { scenario }]) => ["--only", name, "--scenario", scenario]);
+  return [...choices, "--seeds", mutantSeedsMax];
 }
 
 console.log({ seeds, mutants }[process.argv[2]]().join("\n"));

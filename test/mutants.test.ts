@@ -1,11 +1,11 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
+import { typeFaults } from "#cli/mutants/type-check";
 import { scenarios } from "#scenarios/index";
 import type { Mutant } from "#sim/mutant/mutant";
 import { applyMutant, matches, parseMutant } from "#sim/mutant/mutant";
 import { projectRoot } from "./support/sources.ts";
-import { typeFaults } from "./support/type-check.ts";
 
 const folder = path.join(projectRoot, "test/mutants");
 
@@ -81,13 +81,13 @@ describe("the catalogue of mutants", () => {
     }
   });
 
-  it("holds edits that compile @slow", () => {
+  it("holds edits that compile @slow", async () => {
     const edits = all.map(({ mutant }) => {
       const text = fs.readFileSync(path.join(projectRoot, mutant.file), "utf8");
       return { name: mutant.name, file: mutant.file, text: applyMutant(mutant, text) ?? "" };
     });
     const broken = { name: "planted-fault", file: "src/core/raft/raft.ts", text: "nobody.knows();\n" };
-    expect([...typeFaults([...edits, broken])]).to.deep.equal([
+    expect([...(await typeFaults(projectRoot, [...edits, broken]))]).to.deep.equal([
       ["planted-fault", ["TS2304: Cannot find name 'nobody'."]],
     ]);
   }).timeout(60_000);

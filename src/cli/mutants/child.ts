@@ -2,8 +2,10 @@ import { scenarios } from "#scenarios/index";
 import type { TrialOutcome, TrialRun } from "../../sim/mutant/trial.ts";
 import { runSeed } from "../../sim/run-seed.ts";
 import { limitRuns } from "../sim/processor-limit.ts";
+import type { Request } from "./runner.ts";
+import { switchboard } from "./switchboard.ts";
 
-/** A run that uses more CPU time than this has hung: a normal one takes about half a second. */
+/** A run that uses more CPU time than this has hung: a normal one takes a few seconds. */
 const runSecondsMax = 60;
 
 /**
@@ -23,7 +25,13 @@ function outcomeOf({ scenario: name, seed, assertions }: TrialRun): TrialOutcome
 
 const runBegins = limitRuns(runSecondsMax);
 
-process.on("message", (run: TrialRun) => {
+const reachedAtLoad = [...(switchboard.reached ?? [])];
+switchboard.reached = undefined;
+
+process.on("message", (request: Request) => {
   runBegins();
+  if (request === "reached-at-load") return void process.send?.(reachedAtLoad);
+  const { run, mutant } = request;
+  switchboard.active = mutant;
   process.send?.(outcomeOf(run));
 });

@@ -12,6 +12,7 @@ import { UsageError } from "../command/usage-error.ts";
 import type { MutantsOptions } from "./options.ts";
 import { parseMutantsArguments } from "./options.ts";
 import { MutantPool } from "./pool.ts";
+import { FoundRecord } from "./record.ts";
 import { tableOf } from "./table.ts";
 
 const exitSurvivors = 1;
@@ -81,12 +82,12 @@ function scenarioFlaw(mutant: Mutant): string {
   return `unknown scenario "${mutant.scenario}"; available: ${names.join(", ")}`;
 }
 
-function selected(read: readonly ReadMutant[], only: string | undefined): readonly ReadMutant[] {
-  if (only === undefined) return read;
-  const found = read.filter((mutant) => mutant.name === only);
-  if (found.length > 0) return found;
+function selected(read: readonly ReadMutant[], only: readonly string[]): readonly ReadMutant[] {
   const names = read.map((mutant) => mutant.name);
-  throw new UsageError(`--only ${only}: no mutant has this name.${suggestion(only, names)}`);
+  for (const name of only)
+    if (!names.includes(name))
+      throw new UsageError(`--only ${name}: no mutant has this name.${suggestion(name, names)}`);
+  return only.length === 0 ? read : read.filter((mutant) => only.includes(mutant.name));
 }
 
 /** The scenarios to run, in catalogue order. */
@@ -108,11 +109,17 @@ async function runAll(
   options: MutantsOptions,
 ): Promise<{ readonly results: readonly MutantResult[]; readonly interrupted: number | undefined }> {
   const log = (line: string): void => void process.stderr.write(`${line}\n`);
+  const record = options.record === undefined ? undefined : new FoundRecord(options.record);
+  if (options.update && record === undefined)
+    throw new UsageError("--update with --dir needs --record, the file to write");
   const pool = new MutantPool({
     repository,
     scenarios: names,
     seedMax: options.seeds,
     jobs: options.jobs,
+    recordedRun: (name) => record?.runOf(name),
+    onFound: (name, detection) => (options.update ? record?.update(name, detection) : undefined),
+    isolate: options.isolate,
     keep: options.keep,
     shrink: options.shrink,
     log,

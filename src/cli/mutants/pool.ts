@@ -1,19 +1,25 @@
-import { setTimeout as pause } from "node:timers/promises";
 import type { Mutant } from "../../sim/mutant/mutant.ts";
 import type { MutantResult, ShrunkResult } from "../../sim/mutant/result.ts";
 import { shrunkText } from "../../sim/mutant/result.ts";
-import type { TrialOutcome, TrialRun } from "../../sim/mutant/trial.ts";
+import type { Detection, TrialOutcome, TrialRun } from "../../sim/mutant/trial.ts";
 import { Trial } from "../../sim/mutant/trial.ts";
 import { UsageError } from "../command/usage-error.ts";
+import { editsOf } from "./edits.ts";
 import { Runner } from "./runner.ts";
 import { Scratch } from "./scratch.ts";
 import { MutantShrinker } from "./shrink.ts";
+import type { EditedFile } from "./type-check.ts";
 
 export interface PoolOptions {
   readonly repository: string;
   readonly scenarios: readonly string[];
   readonly seedMax: number;
   readonly jobs: number;
+  /** The run that found a mutant before. It is tried first. */
+  readonly recordedRun: (name: string) => TrialRun | undefined;
+  readonly onFound: (name: string, detection: Detection) => void;
+  /** Runs each mutant in its own process. */
+  readonly isolate: boolean;
   /** Keeps the scratch copy of each mutant that was found, for inspection. */
   readonly keep: boolean;
   /** Shrinks the run that found a mutant. */
@@ -22,35 +28,33 @@ export interface PoolOptions {
   readonly log: (line: string) => void;
 }
 
-const idleMs = 50;
+/** A mutant in its own process gets this many runs in a row, because a new process starts slowly. */
+const isolatedRunsPerTurn = 12;
 
-/** A mutant that has been injected and is being tested. Several workers may run its seeds in parallel. */
-interface Active {
-  readonly mutant: Mutant;
-  readonly scratch: Scratch;
+/** A mutant that is being tested. Several workers may run its seeds in parallel. */
+interface Task {
+  readonly edit: EditedFile;
   readonly trial: Trial;
-  readonly startedAt: number;
+  /** The number of its switch in the shared copy. Undefined if it runs in its own copy. */
+  readonly switchNumber: number | undefined;
+  ownCopy?: Scratch;
   workers: number;
+  elapsedMs: number;
 }
 
 /**
- * Tests many mutants, `jobs` runs at a time. Each worker starts a new mutant, or joins an active one if none
- * is left.
+ * Tests many mutants, `jobs` runs at a time. Each worker has a process that can switch between the mutants.
+ * The mutant with the fewest runs is next, so one that is hard to find does not delay the others.
  */
 export class MutantPool {
   private readonly options: PoolOptions;
   private readonly results = new Map<string, MutantResult>();
-  private readonly active: Active[] = [];
+  private readonly tasks = new Set<Task>();
   private readonly runners = new Set<{ stop(): void }>();
   private readonly scratches = new Set<Scratch>();
   /** Whether the unmutated program passes each run that detected something. */
   private readonly baselineResults = new Map<string, Promise<boolean>>();
-  private base: Scratch | undefined;
-  private baseRunner: Runner | undefined;
-  private waiting: Mutant[] = [];
   private stopped = false;
-  /** Mutants that are being injected. An idle worker waits for them. */
-  private preparing = 0;
 
   constructor(options: PoolOptions) {
     this.options = options;
@@ -59,16 +63,15 @@ export class MutantPool {
   /** @returns a result for each mutant, by name. */
   async run(mutants: readonly Mutant[]): Promise<ReadonlyMap<string, MutantResult>> {
     if (mutants.length === 0) return this.results;
-    this.waiting = [...mutants];
     try {
-      this.base = await this.scratchOf(this.options.repository);
-      const flaw = await this.base.compile();
-      if (flaw !== undefined) throw new UsageError(`the program without a mutant does not compile: ${flaw}`);
-      this.baseRunner = this.newRunner(this.base);
-      await Promise.all(Array.from({ length: this.options.jobs }, () => this.work()));
+      const runners = await this.prepare(mutants);
+      await Promise.all(runners.map((runner) => this.work(runner)));
+    } catch (error) {
+      // An interrupt also kills the child processes, so their failure means nothing.
+      if (!this.stopped) throw error;
     } finally {
-      for (const runner of this.runners) runner.stop();
-      await Promise.all([...this.scratches].map((scratch) => scratch.remove()));
+      this.stop();
+      for (const scratch of this.scratches) scratch.remove();
     }
     return this.results;
   }
@@ -79,127 +82,117 @@ export class MutantPool {
     for (const runner of this.runners) runner.stop();
   }
 
-  private async work(): Promise<void> {
-    while (!this.stopped) {
-      const mutant = this.waiting.shift();
-      const task = mutant === undefined ? this.leastStaffed() : await this.begin(mutant);
-      if (task !== undefined) await this.runTrial(task);
-      else if (mutant === undefined && this.preparing === 0) return;
-      else if (mutant === undefined) await pause(idleMs);
+  /** Creates the tasks. @returns the process of each worker. */
+  private async prepare(mutants: readonly Mutant[]): Promise<readonly Runner[]> {
+    const { repository, scenarios, seedMax, jobs, isolate, recordedRun } = this.options;
+    const edits: EditedFile[] = [];
+    for (const [name, edit] of await editsOf(repository, mutants)) {
+      if (typeof edit === "string") this.notFound(name, "invalid", `: ${edit}`);
+      else edits.push(edit);
     }
+    if (this.stopped) return [];
+    const shared = this.newScratch();
+    const switched = shared.injectSwitched(repository, isolate ? [] : edits);
+    const runners = Array.from({ length: jobs }, () => this.newRunner(shared));
+    const reachedAtLoad = await runners[0]?.reachedAtLoad();
+    if (reachedAtLoad === undefined) throw new UsageError("the program without a mutant does not start");
+    // Code that runs while the modules load has had its effect before a switch can be turned on.
+    for (const number of reachedAtLoad) switched.delete(number);
+    const ownScenarios = new Map(mutants.map(({ name, scenario }) => [name, scenario]));
+    for (const [number, edit] of edits.entries()) {
+      const trial = new Trial(scenarios, ownScenarios.get(edit.name), seedMax, recordedRun(edit.name));
+      const switchNumber = switched.has(number) ? number : undefined;
+      this.tasks.add({ edit, trial, switchNumber, workers: 0, elapsedMs: 0 });
+    }
+    return runners;
   }
 
-  /** Of the trials with unassigned runs, the one with the fewest workers. */
-  private leastStaffed(): Active | undefined {
-    const open = this.active.filter(({ trial }) => trial.canTake);
-    return open.sort((a, b) => a.workers - b.workers)[0];
-  }
-
-  private async begin(mutant: Mutant): Promise<Active | undefined> {
-    this.preparing += 1;
-    try {
-      return await this.prepare(mutant);
-    } finally {
-      this.preparing -= 1;
-    }
-  }
-
-  private async prepare(mutant: Mutant): Promise<Active | undefined> {
-    const startedAt = performance.now();
-    const scratch = await this.scratchOf((this.base as Scratch).root);
-    const flaw = await scratch.inject(mutant);
-    // An interrupt also kills the compiler, so its failure means nothing about the mutant.
-    if (this.stopped) {
-      await this.discard(scratch);
-      return undefined;
-    }
-    if (flaw !== undefined) {
-      this.options.log(`${mutant.name}: invalid: ${flaw}`);
-      this.conclude(mutant, startedAt, {
-        found: false,
-        scenario: null,
-        seeds: 0,
-        checker: null,
-        verdict: "invalid",
-      });
-      await this.discard(scratch);
-      return undefined;
-    }
-    const trial = new Trial(this.options.scenarios, mutant.scenario, this.options.seedMax);
-    const task: Active = { mutant, scratch, trial, startedAt, workers: 0 };
-    this.active.push(task);
-    return task;
-  }
-
-  /** One worker's share of a trial: executes runs until none is left. */
-  private async runTrial(task: Active): Promise<void> {
-    const { trial, scratch } = task;
-    const runner = this.newRunner(scratch);
-    task.workers += 1;
-    try {
-      for (let taken = trial.take(); taken !== undefined && !this.stopped; taken = trial.take()) {
-        const outcome = await runner.run(taken.run);
-        if (!this.stopped) trial.record(taken.number, await this.confirm(task, taken.run, outcome));
-      }
-    } finally {
-      runner.stop();
-      this.runners.delete(runner);
+  private async work(shared: Runner): Promise<void> {
+    for (let task = this.nextTask(); task !== undefined && !this.stopped; task = this.nextTask()) {
+      const startedAt = performance.now();
+      task.workers += 1;
+      if (task.switchNumber === undefined) await this.runIsolated(task, shared);
+      else await this.runOnce(task, shared, shared);
       task.workers -= 1;
+      task.elapsedMs += performance.now() - startedAt;
+      if (task.workers === 0 && task.trial.decided) await this.finish(task);
     }
-    if (task.workers === 0 && trial.decided) await this.finish(task);
+  }
+
+  private nextTask(): Task | undefined {
+    const open = [...this.tasks].filter(({ trial }) => trial.canTake);
+    return open.sort((a, b) => a.workers - b.workers || a.trial.begun - b.trial.begun)[0];
+  }
+
+  private async runIsolated(task: Task, shared: Runner): Promise<void> {
+    const runner = this.newRunner(this.ownCopyOf(task));
+    for (let n = 0; n < isolatedRunsPerTurn && task.trial.canTake && !this.stopped; n++)
+      await this.runOnce(task, runner, shared);
+    runner.stop();
+    this.runners.delete(runner);
   }
 
   /** A detection counts only if the unmutated program passes the same run. */
-  private async confirm(task: Active, run: TrialRun, outcome: TrialOutcome): Promise<TrialOutcome> {
-    if (outcome.kind !== "detected" || (await this.passesUnmutated(run))) return outcome;
-    this.options.log(
-      `${task.mutant.name}: ${run.scenario} seed ${run.seed} fails without the mutant too, so ${outcome.checker} is not counted`,
-    );
-    return { ...outcome, kind: "unnoticed" };
+  private async runOnce({ edit, trial, switchNumber }: Task, runner: Runner, shared: Runner): Promise<void> {
+    const { number, run } = trial.take() as { number: number; run: TrialRun };
+    let outcome: TrialOutcome = await runner.run(run, switchNumber);
+    if (this.stopped) return;
+    if (outcome.kind === "detected" && !(await this.passesUnmutated(run, shared))) {
+      if (this.stopped) return;
+      this.options.log(
+        `${edit.name}: ${run.scenario} seed ${run.seed} fails without the mutant too, so ${outcome.checker} is not counted`,
+      );
+      outcome = { ...outcome, kind: "unnoticed" };
+    }
+    trial.record(number, outcome);
   }
 
-  private passesUnmutated(run: TrialRun): Promise<boolean> {
+  private passesUnmutated(run: TrialRun, shared: Runner): Promise<boolean> {
     const key = `${run.scenario} ${run.seed} ${run.assertions}`;
-    const known = this.baselineResults.get(key);
-    if (known !== undefined) return known;
-    const runner = this.baseRunner as Runner;
-    const before = this.lastBaselineRun;
-    const answer = before.then(() => runner.run(run)).then(({ verdict }) => verdict === "pass");
-    this.lastBaselineRun = answer;
-    this.baselineResults.set(key, answer);
-    return answer;
+    const passes = this.baselineResults.get(key) ?? shared.run(run).then(({ verdict }) => verdict === "pass");
+    this.baselineResults.set(key, passes);
+    return passes;
   }
-  /** The unmutated program has one process, so its runs are serialized. */
-  private lastBaselineRun: Promise<boolean> = Promise.resolve(true);
 
-  private async finish(task: Active): Promise<void> {
-    const { mutant, trial, startedAt, scratch } = task;
-    this.active.splice(this.active.indexOf(task), 1);
+  private async finish(task: Task): Promise<void> {
+    const { edit, trial } = task;
+    const { name } = edit;
+    this.tasks.delete(task);
     const { detection, runs } = trial;
+    const seconds = Math.round(task.elapsedMs / 10) / 100;
     if (detection === undefined) {
-      const verdict = trial.givenUp === "" ? "survived" : trial.givenUp;
-      this.options.log(`${mutant.name}: ${verdict} after ${runs} runs`);
-      this.conclude(mutant, startedAt, { found: false, scenario: null, seeds: runs, checker: null, verdict });
+      this.notFound(name, trial.givenUp || "survived", ` after ${runs} runs`, { seeds: runs, seconds });
     } else {
       const { run, checker, verdict, message } = detection;
       const assertions = run.assertions ? ", with core's assertions on" : "";
       this.options.log(
-        `${mutant.name}: ${checker} in ${run.scenario} seed ${run.seed}, run ${runs}${assertions}\n  ${message}`,
+        `${name}: ${checker} in ${run.scenario} seed ${run.seed}, run ${runs}${assertions}\n  ${message}`,
       );
-      this.conclude(mutant, startedAt, {
+      this.options.onFound(name, detection);
+      const shrunk = this.options.shrink ? { shrunk: await this.shrunk(this.ownCopyOf(task), run) } : {};
+      const { scenario } = run;
+      this.results.set(name, {
+        name,
         found: true,
-        scenario: run.scenario,
+        scenario,
         seeds: runs,
         checker,
         verdict,
-        ...(this.options.shrink ? { shrunk: await this.shrunk(scratch, run) } : {}),
+        ...shrunk,
+        seconds,
       });
-      if (this.options.keep) return this.keepCopy(scratch, run);
+      if (this.options.keep) return this.keepCopy(this.ownCopyOf(task), run);
     }
-    await this.discard(scratch);
+    if (task.ownCopy !== undefined && this.scratches.delete(task.ownCopy)) task.ownCopy.remove();
+  }
+
+  private notFound(name: string, verdict: string, detail: string, { seeds = 0, seconds = 0 } = {}): void {
+    this.options.log(`${name}: ${verdict}${detail}`);
+    this.results.set(name, { name, found: false, scenario: null, seeds, checker: null, verdict, seconds });
   }
 
   private async shrunk(scratch: Scratch, run: TrialRun): Promise<ShrunkResult | null> {
+    if (this.stopped) return null;
     const shrinker = new MutantShrinker(scratch.root);
     this.runners.add(shrinker);
     try {
@@ -211,31 +204,29 @@ export class MutantPool {
     }
   }
 
-  private conclude(mutant: Mutant, startedAt: number, result: Omit<MutantResult, "name" | "seconds">): void {
-    const seconds = Math.round((performance.now() - startedAt) / 10) / 100;
-    this.results.set(mutant.name, { name: mutant.name, ...result, seconds });
-  }
-
   private newRunner(scratch: Scratch): Runner {
     const runner = new Runner(scratch.root);
     this.runners.add(runner);
     return runner;
   }
 
-  private async scratchOf(root: string): Promise<Scratch> {
-    const scratch = await Scratch.copyOf(root);
+  private newScratch(): Scratch {
+    const scratch = new Scratch(this.options.repository);
     this.scratches.add(scratch);
     return scratch;
+  }
+
+  private ownCopyOf(task: Task): Scratch {
+    if (task.ownCopy === undefined) {
+      task.ownCopy = this.newScratch();
+      task.ownCopy.inject(task.edit);
+    }
+    return task.ownCopy;
   }
 
   private keepCopy(scratch: Scratch, { scenario, seed, assertions }: TrialRun): void {
     this.scratches.delete(scratch);
     const command = `node dist/cli/quorumlog.js sim --seed ${seed} --scenario ${scenario}${assertions ? "" : " --no-assertions"}`;
     this.options.log(`  its copy is kept in ${scratch.root}; to repeat the run there: ${command}`);
-  }
-
-  private async discard(scratch: Scratch): Promise<void> {
-    this.scratches.delete(scratch);
-    await scratch.remove();
   }
 }

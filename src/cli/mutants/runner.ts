@@ -7,6 +7,9 @@ import { limitSignal } from "../sim/processor-limit.ts";
 /** The heap limit keeps a mutant from exhausting the machine's memory. */
 const heapMebibytesMax = 1_024;
 
+/** A message to the child process. */
+export type Request = { readonly run: TrialRun; readonly mutant: number } | "reached-at-load";
+
 /**
  * A process that runs seeds of the program in one scratch copy, one at a time. It is restarted if it had to
  * be stopped.
@@ -19,21 +22,32 @@ export class Runner {
     this.root = root;
   }
 
-  run(run: TrialRun): Promise<TrialOutcome> {
+  /** @param mutant the number of the switch to turn on, if any. */
+  async run(run: TrialRun, mutant = -1): Promise<TrialOutcome> {
+    const outcome = await this.ask<TrialOutcome>({ run, mutant });
+    if (typeof outcome === "string") return { kind: outcome, checker: "", verdict: outcome };
+    // An exception can leave half a message in a module's shared buffer, which would affect the next run.
+    if (outcome.verdict === "crash") this.stop();
+    return outcome;
+  }
+
+  /** The switches that were evaluated while the modules loaded. Undefined if the process failed. */
+  async reachedAtLoad(): Promise<readonly number[] | undefined> {
+    const numbers = await this.ask<readonly number[]>("reached-at-load");
+    return typeof numbers === "string" ? undefined : numbers;
+  }
+
+  private ask<Response>(request: Request): Promise<Response | "hung" | "died"> {
     const child = this.ready();
     return new Promise((resolve) => {
-      const settle = (outcome: TrialOutcome): void => {
+      const settle = (response: Response | "hung" | "died"): void => {
         child.removeAllListeners("message");
         child.removeAllListeners("exit");
-        if (outcome.kind === "hung" || outcome.kind === "died") this.stop();
-        resolve(outcome);
+        resolve(response);
       };
-      child.once("message", (outcome) => settle(outcome as TrialOutcome));
-      child.once("exit", (_, signal) => {
-        const kind = signal === limitSignal ? "hung" : "died";
-        settle({ kind, checker: "", verdict: kind });
-      });
-      child.send(run);
+      child.once("message", (response) => settle(response as Response));
+      child.once("exit", (_, signal) => settle(signal === limitSignal ? "hung" : "died"));
+      child.send(request);
     });
   }
 

@@ -1,104 +1,58 @@
-import { spawn } from "node:child_process";
-import { cpSync } from "node:fs";
-import * as fs from "node:fs/promises";
+import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import type { Mutant } from "../../sim/mutant/mutant.ts";
-import { applyMutant, matches } from "../../sim/mutant/mutant.ts";
+import { combine, javaScriptOf } from "./combine.ts";
+import type { EditedFile } from "./type-check.ts";
 
-/** What a scratch copy needs in order to compile and run. Nothing else is copied. */
-const copied: readonly string[] = [
-  "package.json",
-  "tsconfig.json",
-  "tsconfig.base.json",
-  "src",
-  "scenarios",
-  "bench",
-  "examples",
-  "dist",
-];
+/** Parts of `dist` that no run needs. */
+const omitted = /(\.map|\.d\.ts|[\\/]dist[\\/](\.build|bench|examples))$/;
 
-/**
- * Diagnostics about unused or unreachable code. An injected bug often causes them, and they do not make the
- * mutant invalid.
- */
-export const harmlessDiagnostics: ReadonlySet<number> = new Set([
-  6133, 6138, 6192, 6196, 6198, 6199, 6205, 7027, 7028, 2872, 2873,
-]);
-
-/** A copy of the repository in the system's temporary directory. */
+/** A copy of the compiled program in the system's temporary directory. */
 export class Scratch {
-  readonly root: string;
+  readonly root: string = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-mutant-"));
 
-  private constructor(root: string) {
-    this.root = root;
-  }
-
-  static async copyOf(repository: string): Promise<Scratch> {
-    const root = await fs.mkdtemp(path.join(os.tmpdir(), "quorumlog-mutant-"));
-    for (const name of copied) {
-      const from = path.join(repository, name);
-      // Preserve timestamps, so that the compiler can skip unchanged projects. For thousands of small files,
-      // `cpSync` takes a fifth of the CPU time of `cp`.
-      cpSync(from, path.join(root, name), {
-        recursive: true,
-        preserveTimestamps: true,
-        filter: (source) => !source.endsWith(`${path.sep}lock`),
-      });
+  /** @param original a built repository. */
+  constructor(original: string) {
+    // For hundreds of small files, `cpSync` takes a fifth of the CPU time of `cp`.
+    for (const name of ["package.json", "dist"]) {
+      const filter = (source: string): boolean => !omitted.test(source);
+      fs.cpSync(path.join(original, name), path.join(this.root, name), { recursive: true, filter });
     }
-    // Resolve the link, because a copy of a copy may outlive the intermediate one.
-    const modules = await fs.realpath(path.join(repository, "node_modules"));
-    await fs.symlink(modules, path.join(root, "node_modules"), "junction");
-    return new Scratch(root);
+    const modules = fs.realpathSync(path.join(original, "node_modules"));
+    fs.symlinkSync(modules, path.join(this.root, "node_modules"), "junction");
   }
 
-  /** @returns why the mutant cannot be injected, or undefined if it was injected and the program compiles. */
-  async inject(mutant: Mutant): Promise<string | undefined> {
-    const file = path.join(this.root, mutant.file);
-    let text: string;
-    try {
-      text = await fs.readFile(file, "utf8");
-    } catch {
-      return `${mutant.file} does not exist`;
+  /** Applies one edit permanently. The edited source is written too, for inspection. */
+  inject({ file, text }: EditedFile): void {
+    this.write(file, text);
+    this.write(outputOf(file), javaScriptOf(text));
+  }
+
+  /** Applies all edits, each behind a switch whose number is its index. @returns those that have a switch. */
+  injectSwitched(repository: string, edits: readonly EditedFile[]): Set<number> {
+    const numbers = new Set<number>();
+    for (const file of new Set(edits.map((edit) => edit.file))) {
+      const variants = edits.flatMap((edit, number) =>
+        edit.file === file ? { number, code: javaScriptOf(edit.text) } : [],
+      );
+      const original = javaScriptOf(fs.readFileSync(path.join(repository, file), "utf8"));
+      const { code, switched } = combine(original, variants);
+      this.write(outputOf(file), code);
+      for (const number of switched) numbers.add(number);
     }
-    const edited = applyMutant(mutant, text);
-    if (edited === undefined)
-      return `"find" matches ${matches(mutant, text)} times in ${mutant.file}, not once`;
-    await fs.writeFile(file, edited);
-    const error = await this.compile();
-    return error === undefined ? undefined : `the edit does not compile: ${error}`;
+    return numbers;
   }
 
-  /** @returns the first error; undefined when the program compiles. */
-  async compile(): Promise<string | undefined> {
-    const tsc = path.join(this.root, "node_modules/typescript/bin/tsc");
-    const { code, output } = await run(process.execPath, [tsc, "--build", "--pretty", "false"], this.root);
-    if (code === 0) return undefined;
-    const errors = output.split("\n").filter((line) => /error TS\d+/.test(line));
-    const serious = errors.find((line) => !harmlessDiagnostics.has(Number(/error TS(\d+)/.exec(line)?.[1])));
-    if (serious !== undefined) return serious.trim();
-    return errors.length > 0 ? undefined : `${output.trim().slice(0, 500)} (exit code ${code})`;
+  remove(): void {
+    fs.rmSync(this.root, { recursive: true, force: true, maxRetries: 3 });
   }
 
-  async remove(): Promise<void> {
-    await fs.rm(this.root, { recursive: true, force: true, maxRetries: 3 });
+  private write(file: string, text: string): void {
+    fs.mkdirSync(path.dirname(path.join(this.root, file)), { recursive: true });
+    fs.writeFileSync(path.join(this.root, file), text);
   }
 }
 
-function run(
-  command: string,
-  args: readonly string[],
-  cwd: string,
-): Promise<{ readonly code: number; readonly output: string }> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(command, args, { cwd, stdio: ["ignore", "pipe", "pipe"] });
-    let output = "";
-    const take = (chunk: Buffer): void => {
-      output += chunk.toString("utf8");
-    };
-    child.stdout.on("data", take);
-    child.stderr.on("data", take);
-    child.once("error", reject);
-    child.once("close", (code) => resolve({ code: code ?? 1, output }));
-  });
+function outputOf(source: string): string {
+  return source.replace(/^(src\/)?/, "dist/").replace(/\.ts$/, ".js");
 }

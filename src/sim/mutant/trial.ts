@@ -38,15 +38,19 @@ const brokenRunsMax = 3;
  */
 const ownSeedsPerRound = 12;
 
+/** If the recorded run no longer finds a mutant, this many seeds of its scenario are tried before any other. */
+const recordedScenarioSeeds = 60;
+
 /**
- * The search for a detection: seed 1 of every scenario, then seed 2, and so on, with core's assertions off,
+ * The search for a detection: the recorded run and more seeds of its scenario, if there is a record. Then seed 1 of every scenario, then seed 2, and so on, with core's assertions off,
  * and then again with them on. Each round starts with twelve seeds of the mutant's own scenario. Several
  * workers may execute runs in parallel. The first detection in this order wins, whichever run finishes first.
  */
 export class Trial {
-  /** The first half of the order. The second half repeats it with assertions. */
-  private readonly order: readonly Omit<TrialRun, "assertions">[];
-  private nextRun = 0;
+  /** Lazy, because it has tens of thousands of runs, and most searches end with the first. */
+  private readonly order: Iterator<TrialRun, undefined>;
+  private readonly taken: TrialRun[] = [];
+  private next: TrialRun | undefined;
   private readonly outcomes: (TrialOutcome | undefined)[] = [];
   /** All runs before this one have finished without a detection. */
   private settled = 0;
@@ -56,12 +60,14 @@ export class Trial {
   /** Why the search was abandoned, or "". */
   givenUp: "" | "hung" | "died" = "";
 
-  constructor(scenarios: readonly string[], first: string | undefined, seedMax: number) {
-    this.order = searchOrder(scenarios, first, seedMax);
+  constructor(scenarios: readonly string[], first: string | undefined, seedMax: number, recorded?: TrialRun) {
+    this.order = searchOrder(scenarios, first, seedMax, recorded);
+    this.next = this.order.next().value;
   }
 
-  get runsMax(): number {
-    return this.order.length * 2;
+  /** Runs that have been assigned. */
+  get begun(): number {
+    return this.taken.length;
   }
 
   /** Runs whose outcome counts. */
@@ -70,21 +76,22 @@ export class Trial {
   }
 
   get decided(): boolean {
-    return this.detection !== undefined || this.givenUp !== "" || this.settled === this.runsMax;
+    const isExhausted = this.next === undefined && this.settled === this.taken.length;
+    return this.detection !== undefined || this.givenUp !== "" || isExhausted;
   }
 
   /** Whether there is an unassigned run that may still matter. */
   get canTake(): boolean {
     // An unfinished earlier run may still take precedence over a detection, but a later run cannot.
-    return !this.decided && !this.detectedAhead && this.nextRun < this.runsMax;
+    return !this.decided && !this.detectedAhead && this.next !== undefined;
   }
 
   /** Takes the next unassigned run, with its number. */
   take(): { readonly number: number; readonly run: TrialRun } | undefined {
-    if (!this.canTake) return undefined;
-    const number = this.nextRun;
-    this.nextRun += 1;
-    return { number, run: this.runAt(number) };
+    const run = this.next;
+    if (run === undefined || !this.canTake) return undefined;
+    this.next = this.order.next().value;
+    return { number: this.taken.push(run) - 1, run };
   }
 
   record(number: number, outcome: TrialOutcome): void {
@@ -102,30 +109,44 @@ export class Trial {
     this.settled += 1;
     if (outcome.kind === "detected") {
       const { checker, verdict, message = "" } = outcome;
-      this.detection = { run: this.runAt(number), runs: number + 1, checker, verdict, message };
+      this.detection = { run: this.taken[number] as TrialRun, runs: number + 1, checker, verdict, message };
     } else if (outcome.kind !== "unnoticed") {
       this.broken += 1;
       if (this.broken >= brokenRunsMax) this.givenUp = outcome.kind;
     }
   }
-
-  private runAt(number: number): TrialRun {
-    const run = this.order[number % this.order.length] as Omit<TrialRun, "assertions">;
-    return { ...run, assertions: number >= this.order.length };
-  }
 }
 
-function searchOrder(
+function* searchOrder(
   scenarios: readonly string[],
   own: string | undefined,
   seedMax: number,
-): Omit<TrialRun, "assertions">[] {
-  const order: Omit<TrialRun, "assertions">[] = [];
+  recorded: TrialRun | undefined,
+): Generator<TrialRun, undefined> {
+  const first: TrialRun[] = [];
+  if (recorded !== undefined && scenarios.includes(recorded.scenario)) {
+    if (recorded.seed <= seedMax) first.push(recorded);
+    for (let seed = 1; seed <= Math.min(seedMax, recordedScenarioSeeds); seed++)
+      if (seed !== recorded.seed) first.push({ ...recorded, seed });
+  }
+  yield* first;
+  for (const assertions of [false, true])
+    for (const { scenario, seed } of rounds(scenarios, own, seedMax))
+      if (
+        !first.some((run) => run.scenario === scenario && run.seed === seed && run.assertions === assertions)
+      )
+        yield { scenario, seed, assertions };
+}
+
+function* rounds(
+  scenarios: readonly string[],
+  own: string | undefined,
+  seedMax: number,
+): Generator<Omit<TrialRun, "assertions">> {
   for (let round = 1; round <= seedMax; round++) {
     const ownLast = Math.min(round * ownSeedsPerRound, seedMax);
     for (let seed = 1 + (round - 1) * ownSeedsPerRound; seed <= ownLast; seed++)
-      if (own !== undefined && scenarios.includes(own)) order.push({ scenario: own, seed });
-    for (const scenario of scenarios) if (scenario !== own) order.push({ scenario, seed: round });
+      if (own !== undefined && scenarios.includes(own)) yield { scenario: own, seed };
+    for (const scenario of scenarios) if (scenario !== own) yield { scenario, seed: round };
   }
-  return order;
 }

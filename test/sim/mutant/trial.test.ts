@@ -49,6 +49,24 @@ describe("a mutant's trial", () => {
     expect(new Set(runs).size).to.equal(78);
   });
 
+  it("begins with the recorded run and the other seeds of its scenario, and repeats none of them", () => {
+    const trial = new Trial(["a", "b"], "a", 2, { scenario: "b", seed: 2, assertions: true });
+    expect(carryOut(trial, () => unnoticed)).to.deep.equal([
+      ...["b 2 asserting", "b 1 asserting", "a 1", "a 2", "b 1", "b 2"],
+      ...["a 1 asserting", "a 2 asserting"],
+    ]);
+  });
+
+  it("skips a recorded run that the chosen scenarios or seeds exclude", () => {
+    for (const recorded of [
+      { scenario: "b", seed: 1 },
+      { scenario: "a", seed: 2 },
+    ]) {
+      const trial = new Trial(["a"], undefined, 1, { ...recorded, assertions: false });
+      expect(carryOut(trial, () => unnoticed)).to.deep.equal(["a 1", "a 1 asserting"]);
+    }
+  });
+
   it("ignores an own scenario that is not in the list", () => {
     expect(carryOut(new Trial(["a"], "b", 1), () => unnoticed)).to.deep.equal(["a 1", "a 1 asserting"]);
   });
