@@ -2,6 +2,7 @@ import type { NodeId } from "../base/brand.ts";
 import { HighWaterMark } from "../base/high-water.ts";
 import type { Micros } from "../base/units.ts";
 import type { Intake } from "../io/trace.ts";
+import { CommitNotice } from "./commit-notice.ts";
 
 /**
  * - `probe`: the match point is unknown; one AppendEntries is in flight at a time.
@@ -35,6 +36,7 @@ export class Progress {
   roundAcked = 0;
   /** The highest commitIndex that was sent to it. */
   commitSent = -1;
+  readonly commitNotice: CommitNotice = new CommitNotice();
   /** When the wait for an AppendEntries response started; Infinity if none is in flight. */
   waitingSince: Micros = Number.POSITIVE_INFINITY;
   inFlightBytes = 0;

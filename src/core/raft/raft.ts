@@ -34,6 +34,7 @@ import {
   pump,
   pumpAll,
   retransmit,
+  sendDelayedCommitIndexes,
 } from "./replication.ts";
 import { onAppendEntriesResult, onHeartbeatResult, onMatchAdvanced, stepDownIfStale } from "./responses.ts";
 import { emitRoleChange, RaftState, saveHardState } from "./state.ts";
@@ -221,6 +222,7 @@ export class Raft {
     if (s.now >= s.heartbeatDeadline) beginRound(s);
     // The other voters were removed while these reads were pending, so no response will confirm them.
     if (s.voters.length === 1 && s.reads.length > 0) confirmReads(s);
+    sendDelayedCommitIndexes(s);
     retransmit(s);
     transferTick(s);
   }
@@ -275,7 +277,8 @@ export class Raft {
     }
     let earliest = Math.min(s.heartbeatDeadline, s.quorumDeadline);
     for (const progress of s.progress.values()) {
-      earliest = Math.min(earliest, progress.waitingSince + s.config.retransmitTimeout);
+      const retransmitAt = progress.waitingSince + s.config.retransmitTimeout;
+      earliest = Math.min(earliest, retransmitAt, progress.commitNotice.deadline);
     }
     if (s.transfer !== undefined) earliest = Math.min(earliest, s.transfer.deadline, s.transfer.sendAt);
     return earliest;

@@ -162,6 +162,7 @@ function sendAppend(
   entries: readonly Entry[],
 ): void {
   p.commitSent = s.commitIndex;
+  p.commitNotice.carriedByAppend();
   if (p.state === "probe") {
     p.probeSent = true;
     p.waitingSince = s.now;
@@ -239,15 +240,22 @@ function sendHeartbeat(s: RaftState, p: Progress): void {
   // Never beyond the follower's match index, so that it needs no log check.
   const commitIndex = Math.min(s.commitIndex, p.matchIndex);
   p.commitSent = Math.max(p.commitSent, commitIndex);
+  p.commitNotice.sent();
   send(s, p.peer, { type: "heartbeat", term: s.term, commitIndex, round: s.round });
 }
 
 /**
  * Sends the commit index unless a recent message carried it, so that the follower's readers need not wait for
- * a heartbeat.
+ * a heartbeat. It is delayed if the next AppendEntries is likely to carry it.
  */
 export function sendCommitIndex(s: RaftState, p: Progress): void {
-  if (p.commitSent < Math.min(s.commitIndex, p.matchIndex)) sendHeartbeat(s, p);
+  const isNews = p.commitSent < Math.min(s.commitIndex, p.matchIndex);
+  if (isNews && !p.commitNotice.delay(s.now)) sendHeartbeat(s, p);
+}
+
+/** Sends the delayed commit indexes that no AppendEntries has carried in time. */
+export function sendDelayedCommitIndexes(s: RaftState): void {
+  for (const p of s.progress.values()) if (p.commitNotice.expire(s.now)) sendHeartbeat(s, p);
 }
 
 export function broadcastCommitIndex(s: RaftState): void {
