@@ -237,12 +237,11 @@ export class ClientConnection implements ConnectionEvents {
       case "append":
         return group.append(
           request,
-          reply((appended) => ({
-            type: "appended",
-            requestId,
-            runs: runsOf(appended.indexes, (index) => group.termAt(index)),
-            ...(appended.outcomes !== undefined && { outcomes: appended.outcomes }),
-          })),
+          reply(({ indexes, outcomes }) => {
+            const runs = runsOf(indexes, (index) => group.termAt(index));
+            const type = "appended";
+            return outcomes === undefined ? { type, requestId, runs } : { type, requestId, runs, outcomes };
+          }),
         );
       case "open-session":
         return group.openSession(reply((session) => ({ type: "session-opened", requestId, session })));

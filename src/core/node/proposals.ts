@@ -187,10 +187,9 @@ export class Proposals {
       "an append is proposed only through the leader's admission check",
     );
     admission.appended(entries);
-    this.awaitApplied(current.submitted, [
-      ...current.duplicateIndexes,
-      ...entries.map((entry) => entry.index),
-    ]);
+    const indexes = current.duplicateIndexes.slice();
+    for (const { index } of entries) indexes.push(index);
+    this.awaitApplied(current.submitted, indexes);
   }
 
   /** Raft rejected the proposal: nothing was appended. */

@@ -168,6 +168,7 @@ export class Replica {
   private makeApplier(): Applier {
     const { groupConfig, health, ports } = this.options;
     const { trace } = ports;
+    const { node, group } = this.at;
     const turnBytesMax = groupConfig.application?.turnBytesMax;
     return new Applier(
       this.commitLog,
@@ -182,7 +183,7 @@ export class Replica {
       },
       {
         applied: (entries) => {
-          if (trace.detailed) trace.emit({ kind: "apply", ...this.at, entries });
+          if (trace.detailed) trace.emit({ kind: "apply", node, group, entries });
           this.leadership.applied();
           this.compactor.applied();
           this.checkpoints.applied();
@@ -208,9 +209,14 @@ export class Replica {
       proposalLimits: config.limits,
       view: opened.raft.view,
       clientBytes: () => this.diskSpace.clientBytes(),
-      propose: (request, contents) =>
-        runner.step({ type: "propose", now: this.now, request, contents, more: true }),
-      sendProposed: () => runner.step({ type: "flush", now: this.now }),
+      propose: (request, contents) => {
+        opened.store.beginBatch();
+        runner.step({ type: "propose", now: this.now, request, contents, more: true });
+      },
+      sendProposed: () => {
+        runner.step({ type: "flush", now: this.now });
+        opened.store.endBatch();
+      },
       termAt: (index) => opened.raft.termAt(index),
     });
   }

@@ -16,11 +16,6 @@ import { OpenFiles, openSegmentsDefault } from "./open-files.ts";
 const zeroChunkBytes = 4 * 1_024 * 1_024;
 const zeroBlockBytes = 65_536;
 /**
- * When no append is competing for the disk, a segment is zeroed in this many chunks. Syncing each
- * normal-sized chunk would take a second.
- */
-const unpacedChunkCount = 16;
-/**
  * How many trimmed segments are kept for recycling: one, or this fraction of a long log, which is how much is
  * trimmed at a time.
  */
@@ -157,14 +152,7 @@ export class LogFiles {
       // From now on this file proves that the previous segment existed, even if a power failure loses that
       // one.
       yield* this.syncDirectory();
-      const chunkBytes = Math.max(
-        this.aheadBytes,
-        pace === undefined ? this.segmentBytes / unpacedChunkCount : 0,
-      );
-      for (let at = 0; at < this.segmentBytes; at += chunkBytes) {
-        if (pace !== undefined) yield* pace(at);
-        yield* this.zeroSynced(file, at, Math.min(this.segmentBytes, at + chunkBytes));
-      }
+      yield* pace === undefined ? this.fillAtOnce(file) : this.fillGradually(file, pace);
       yield* wait<void>((done) => this.disk.rename(unfinished, this.path(number), done));
       yield* this.syncDirectory();
     } catch (error) {
@@ -173,6 +161,24 @@ export class LogFiles {
       throw error;
     }
     return this.segment(number, file, this.segmentBytes);
+  }
+
+  /**
+   * Uses small writes, because Linux caches a large write in pages of up to 2 MiB, and then scans the whole
+   * page for each append to it. That tripled the CPU time of a small synced write.
+   */
+  private *fillAtOnce(file: DiskFile): Task<void> {
+    for (let at = 0; at < this.segmentBytes; at += zeroBlockBytes)
+      yield* this.zero(file, at, Math.min(this.segmentBytes, at + zeroBlockBytes));
+    yield* wait<void>((done) => file.sync(done));
+  }
+
+  /** Syncs each chunk, so that no append waits behind a large sync. */
+  private *fillGradually(file: DiskFile, pace: (offset: number) => Task<void>): Task<void> {
+    for (let at = 0; at < this.segmentBytes; at += this.aheadBytes) {
+      yield* pace(at);
+      yield* this.zeroSynced(file, at, Math.min(this.segmentBytes, at + this.aheadBytes));
+    }
   }
 
   /**

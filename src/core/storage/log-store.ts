@@ -61,6 +61,7 @@ export class LogStore {
   private identitySaves = 0;
   private readonly ends: SyncedEnds;
   private closing = false;
+  private batching = false;
 
   constructor(opened: OpenedLog, options: StoreOptions, events: StoreEvents) {
     this.options = options;
@@ -166,6 +167,16 @@ export class LogStore {
     const waiting = this.queue[this.queue.length - 1];
     if (waiting?.kind === "append") for (const entry of entries) waiting.entries.push(entry);
     else this.queue.push({ kind: "append", entries: entries.slice() });
+    this.next();
+  }
+
+  /** Starts no write until `endBatch`, so that the appends in between share one. */
+  beginBatch(): void {
+    this.batching = true;
+  }
+
+  endBatch(): void {
+    this.batching = false;
     this.next();
   }
 
@@ -292,7 +303,7 @@ export class LogStore {
 
   private next(): void {
     assert(this.queue.length <= operationsMax, "the caller bounds the disk queue");
-    if (this.current !== undefined) return;
+    if (this.current !== undefined || this.batching) return;
     const operation = this.queue[0];
     if (operation === undefined) return;
     this.current = operation;

@@ -41,6 +41,10 @@ import { saveTruncation, truncateLog, truncationWithin } from "./truncate.ts";
  */
 const trailingZeroBytes = frameAlignmentBytes;
 
+/** The zeros after a frame's records, by length. */
+const zeros = new Uint8Array(frameAlignmentBytes + trailingZeroBytes);
+const paddings: readonly Uint8Array[] = Array.from(zeros, (_, length) => zeros.subarray(0, length));
+
 /**
  * The single writer of a log's segments. Each method is a task, and only one runs at a time. When one
  * returns, its writes are synced.
@@ -228,8 +232,9 @@ export class LogWriter {
       this.files.seed,
       this.position,
     );
-    const parts = [header, ...recordParts(entries)];
-    if (paddingBytes + tailBytes > 0) parts.push(new Uint8Array(paddingBytes + tailBytes));
+    const parts = recordParts(entries);
+    parts.unshift(header);
+    if (paddingBytes + tailBytes > 0) parts.push(paddings[paddingBytes + tailBytes] as Uint8Array);
     // A segment that grew needs a header with its new length.
     const needsSegmentHeader = fresh || grows;
     if (needsSegmentHeader) parts.unshift(this.files.header(segment, generation, this.end, syncedPosition));

@@ -17,6 +17,8 @@ export class OpenFiles {
   /** Pinned files: the active segment and the next one. */
   private written: DiskFile | undefined;
   private next: DiskFile | undefined;
+  /** The last file of `open`, if it is known. Appends use the same one again and again. */
+  private newest: CachedFile | undefined;
 
   constructor(disk: Disk, openMax: number) {
     this.disk = disk;
@@ -46,11 +48,14 @@ export class OpenFiles {
   }
 
   touch(file: CachedFile): void {
+    if (file === this.newest) return;
     this.open.delete(file);
     this.open.add(file);
+    this.newest = file;
   }
 
   closed(file: CachedFile): void {
+    this.newest = undefined;
     this.open.delete(file);
   }
 
@@ -164,12 +169,12 @@ class CachedFile implements DiskFile {
       done(error, value);
       this.files.closeIdle();
     };
-    this.whenOpen((error, file) => (error === undefined ? begin(file, end) : end(error, undefined as never)));
+    this.files.touch(this);
+    if (this.file !== undefined) return begin(this.file, end);
+    this.reopen((error, file) => (error === undefined ? begin(file, end) : end(error, undefined as never)));
   }
 
-  private whenOpen(then: Done<DiskFile>): void {
-    this.files.touch(this);
-    if (this.file !== undefined) return then(undefined, this.file);
+  private reopen(then: Done<DiskFile>): void {
     this.waiting.push(then);
     if (this.waiting.length > 1) return;
     this.files.disk.open(this.path, "existing", (error, file) => {

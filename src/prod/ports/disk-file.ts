@@ -133,24 +133,19 @@ export class OpenFile implements DiskFile {
   }
 
   private writeTo(fd: number, offset: number, parts: readonly Uint8Array[], complete: Done<void>): void {
-    const more = (at: number, waiting: readonly Uint8Array[]): void => {
-      if (waiting.length === 0) {
-        complete(undefined, undefined);
-        return;
-      }
-      const now = waiting.slice(0, partsMax);
-      fs.writev(fd, now, at, (error, count) => {
-        if (error !== null) return complete(error, undefined);
-        // A write of zero bytes without an error would otherwise be retried forever.
-        if (count === 0)
-          return complete(new DiskFault("io", `write ${this.name}: nothing was written`), undefined);
-        this.meter?.wrote(count);
-        more(at + count, [...rest(now, count), ...waiting.slice(partsMax)]);
-      });
-    };
-    const filled = parts.filter((part) => part.length > 0);
-    if (filled.length > 0) more(offset, filled);
-    else setImmediate(complete, undefined, undefined);
+    let bytes = 0;
+    for (const part of parts) bytes += part.length;
+    if (bytes === 0) return void setImmediate(complete, undefined, undefined);
+    const now = parts.length > partsMax ? rest(parts, 0).slice(0, partsMax) : parts;
+    fs.writev(fd, now, offset, (error, count) => {
+      if (error !== null) return complete(error, undefined);
+      // A write of zero bytes without an error would otherwise be retried forever.
+      if (count === 0)
+        return complete(new DiskFault("io", `write ${this.name}: nothing was written`), undefined);
+      this.meter?.wrote(count);
+      if (count === bytes) complete(undefined, undefined);
+      else this.writeTo(fd, offset + count, rest(parts, count), complete);
+    });
   }
 
   sync(done: Done<void>): void {
@@ -207,6 +202,9 @@ function openDsync(path: string, fd: number, done: (fd: number | undefined) => v
   // cache.
   if (process.platform !== "linux" || flag === undefined) return done(undefined);
   fs.open(path, fs.constants.O_WRONLY | flag, (error, syncing) => {
+    // The file has been renamed.
+    const link = `/proc/self/fd/${fd}`;
+    if (error?.code === "ENOENT" && path !== link) return openDsync(link, fd, done);
     if (error !== null) return done(undefined);
     fs.fstat(fd, (_error, known) =>
       fs.fstat(syncing, (_failed, again) => {
@@ -219,7 +217,7 @@ function openDsync(path: string, fd: number, done: (fd: number | undefined) => v
   });
 }
 
-/** The remainder of `parts` after the first `count` bytes. */
+/** The remainder of `parts` after the first `count` bytes. It does not start with an empty part. */
 function rest(parts: readonly Uint8Array[], count: number): Uint8Array[] {
   let at = 0;
   while (at < parts.length && count >= (parts[at] as Uint8Array).length) {

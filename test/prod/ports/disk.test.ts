@@ -211,6 +211,16 @@ describe("the file disk", () => {
     for (const open of [file, other]) await settle<void>((done) => open.close(done));
   });
 
+  it("needs no separate sync for a synced write to a file that was renamed", async function () {
+    if (process.platform !== "linux") return skipLoudly(this, "O_DSYNC is used only on Linux");
+    const file = await settle<DiskFile>((done) => disk.open("g0/first", "new", done));
+    await settle<void>((done) => disk.rename("g0/first", "g0/second", done));
+    file.sync = () => expect.fail("the write was not synchronous");
+    await settle<void>((done) => file.writeSynced(0, [bytes("abc")], done));
+    expect(text(path.join(root, "g0/second"))).to.equal("abc");
+    await settle<void>((done) => file.close(done));
+  });
+
   it("classifies faults as missing, exists, or otherwise io", async () => {
     const open = (name: string, mode: "existing" | "new") =>
       faultOf(settle<DiskFile>((done) => disk.open(name, mode, done)));

@@ -1,4 +1,13 @@
-import { getU16, getU32, getU64, putU16, putU32, putU64 } from "../../base/bytes.ts";
+import {
+  allocateSlice,
+  getU16,
+  getU32,
+  getU64,
+  putU16,
+  putU32,
+  putU64,
+  SlabAllocator,
+} from "../../base/bytes.ts";
 import { crc32c, crcOf, crcUpdateU32 } from "../../base/crc32c.ts";
 import type { LogEnd } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
@@ -57,8 +66,11 @@ export function positionSeed(directory: number, position: number): number {
   return crcOf(crcUpdateU32(upper, position >>> 0));
 }
 
+/** V8 keeps a separate array of this size on its heap, and moves it out at some cost when it is written. */
+const headers = new SlabAllocator(64 * batchHeaderBytes);
+
 export function encodeBatchHeader(header: BatchHeader, directory: number, position: number): Uint8Array {
-  const bytes = new Uint8Array(batchHeaderBytes);
+  const bytes = allocateSlice(headers, batchHeaderBytes);
   putU32(bytes, 0, batchMagic);
   putU16(bytes, 8, formatVersion);
   putU32(bytes, 12, header.generation);
