@@ -1,6 +1,6 @@
 import type { Appended, ClientResponse } from "../commitlog/protocol.ts";
 import type { AppendCall } from "./append-queue.ts";
-import type { Turn } from "./client-event.ts";
+import type { ClientEffect, Turn } from "./client-event.ts";
 import type { Link, Waiter } from "./link.ts";
 
 /** The callbacks of the appender that sent a frame. */
@@ -45,14 +45,14 @@ export class AppendFrame implements Waiter {
   }
 
   /**
-   * The calls for which this attempt still counts, each with the offset of its first body in the frame.
+   * Visits the calls for which this attempt still counts, each with the offset of its first body in the frame.
    * Excludes calls that have finished or moved to another session.
    */
-  *current(): Iterable<{ readonly call: AppendCall; readonly offset: number }> {
+  forEachCurrent(visit: (call: AppendCall, offset: number) => void): void {
     let offset = 0;
     for (const call of this.calls) {
       const sequence = this.session === 0 ? 0 : this.firstSequence + offset;
-      if (call.state !== "gone" && call.sequence === sequence) yield { call, offset };
+      if (call.state !== "gone" && call.sequence === sequence) visit(call, offset);
       offset += call.bodies.length;
     }
   }
@@ -80,9 +80,15 @@ export interface Result extends Pick<Appended, "outcomes"> {
   readonly indexes: readonly number[];
 }
 
-/** Extracts the result of the call whose entries are [start, end). */
-export function resultOf({ indexes, terms, outcomes }: AssignedIndexes, start: number, end: number): Result {
-  const result = { term: terms[end - 1] as number, indexes: indexes.slice(start, end) };
+/** The result of the call whose entries start at offset `start` of the frame. */
+export function resultOf(
+  { call, bodies }: AppendCall,
+  { indexes, terms, outcomes }: AssignedIndexes,
+  start: number,
+): ClientEffect {
+  const end = start + bodies.length;
+  const term = terms[end - 1] as number;
+  const result = { type: "appended", call, term, indexes: indexes.slice(start, end) } as const;
   return outcomes === undefined ? result : { ...result, outcomes: outcomes.slice(start, end) };
 }
 

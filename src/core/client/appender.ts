@@ -61,16 +61,18 @@ export class Appender {
 
   /** Why an append is rejected up front; undefined if it can be queued. */
   refusal(bodies: readonly Uint8Array[]): LogError | undefined {
-    const { pendingAppendsMax, pendingBytesMax } = this.config;
-    const bytes = bytesOf(bodies);
-    const error = tooLarge(bodies, bytes, this.config);
-    if (error !== undefined) return error;
-    if (this.queue.size < pendingAppendsMax && this.queue.bytes + bytes <= pendingBytesMax) return undefined;
+    const error = tooLarge(bodies, bytesOf(bodies), this.config);
+    if (error !== undefined || this.hasSpaceFor(bodies)) return error;
     this.drainWanted = true;
     return new LogError(
       "pending-full",
       `${this.queue.size} appends of ${this.queue.bytes} bytes are pending`,
     );
+  }
+
+  hasSpaceFor(bodies: readonly Uint8Array[]): boolean {
+    const { pendingAppendsMax, pendingBytesMax } = this.config;
+    return this.queue.size < pendingAppendsMax && this.queue.bytes + bytesOf(bodies) <= pendingBytesMax;
   }
 
   /** Whether there is something to send at `now`. */
@@ -204,13 +206,10 @@ export class Appender {
       return;
     }
     if (!this.counts(frame)) return;
-    for (const { call, offset } of frame.current()) {
-      if (call.state === "live") {
-        const result = resultOf(assigned, offset, offset + call.bodies.length);
-        turn.out.push({ type: "appended", call: call.call, ...result });
-      }
+    frame.forEachCurrent((call, offset) => {
+      if (call.state === "live") turn.out.push(resultOf(call, assigned, offset));
       this.queue.remove(call);
-    }
+    });
     this.onSuccess();
     this.binding.settle(turn);
     this.drained(turn);
@@ -225,7 +224,9 @@ export class Appender {
     this.frames.delete(frame.number);
     this.inFlight -= frame.entries;
     if (!this.counts(frame)) return;
-    for (const { call } of frame.current()) call.attemptsInFlight -= 1;
+    frame.forEachCurrent((call) => {
+      call.attemptsInFlight -= 1;
+    });
   }
 
   /** A late response for an earlier session is ignored. */
@@ -236,7 +237,7 @@ export class Appender {
   /** The frame's attempts ended with an unknown outcome. */
   private markUncertain(frame: AppendFrame, turn: Turn): void {
     if (!this.counts(frame)) return;
-    for (const { call } of frame.current()) {
+    frame.forEachCurrent((call) => {
       call.uncertain = true;
       // Without a session, a retry could append a duplicate.
       if (!this.config.sessions)
@@ -245,7 +246,7 @@ export class Appender {
           unknownOutcome("the connection or the leader was lost before the response arrived"),
           turn,
         );
-    }
+    });
     if (this.config.sessions) this.rewind(frame.position);
     this.binding.settle(turn);
     this.drained(turn);
@@ -271,12 +272,12 @@ export class Appender {
   }
 
   private frameFailedPermanently(frame: AppendFrame, error: LogError, turn: Turn): void {
-    for (const { call } of frame.current()) {
+    frame.forEachCurrent((call) => {
       // Session expiry is handled below: calls whose attempts were all rejected continue in the next session.
-      if (call.attemptsInFlight > 0 || error.code === "session-expired") continue;
+      if (call.attemptsInFlight > 0 || error.code === "session-expired") return;
       const last = call.uncertain ? unknownOutcome(error.message, error) : error;
       this.fail(call, last, turn);
-    }
+    });
     if (this.config.sessions) this.binding.expire(turn);
     this.drained(turn);
   }

@@ -57,6 +57,15 @@ export class ClientMachine {
     return undefined;
   }
 
+  hasSpaceFor(bodies: readonly Uint8Array[]): boolean {
+    return this.appender.hasSpaceFor(bodies);
+  }
+
+  /** Whether a `flush` effect is still to be answered. */
+  get awaitsFlush(): boolean {
+    return this.flushing;
+  }
+
   /** Processes one event. Appends effects to `out` in the order in which they must be executed. */
   step(event: ClientEvent, out: ClientEffect[]): void {
     this.now = event.now;

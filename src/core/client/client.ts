@@ -137,6 +137,11 @@ export class Client {
     return this.handle(call);
   }
 
+  /** Whether the queue has space for an append of these bodies. */
+  hasSpaceFor(bodies: readonly Uint8Array[]): boolean {
+    return this.machine.hasSpaceFor(bodies);
+  }
+
   /** Reads the entry at an index. May fail with `internal-entry` or `index-out-of-range`. */
   get(index: number, options: ReadOptions, done: Done<LogEntry>): CancelHandle {
     const request = { kind: "get", index, linearizable: options.linearizable ?? true } as const;
@@ -278,7 +283,8 @@ export class Client {
       if (this.deferred.length === 0) this.ports.clock.soon(() => this.notifyDeferred());
       this.deferred.push(effect);
     }
-    this.armTimer();
+    // One flush follows all the calls of a turn, and arms the timer.
+    if (!this.machine.awaitsFlush) this.armTimer();
   }
 
   private notifyDeferred(): void {

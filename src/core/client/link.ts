@@ -170,15 +170,22 @@ export class Link {
     if (this.outstanding.size === 0) this.busySince = turn.now;
     const large = request.type === "tail" || request.type === "get";
     this.sent += 1;
-    const [bytes, sentAt, order] = [largeBytesOf(request), turn.now, this.sent];
-    this.outstanding.set(id, { waiter, bytes, large, sentAt, order, extra });
+    const sentAt = turn.now;
+    this.outstanding.set(id, {
+      waiter,
+      bytes: largeBytesOf(request),
+      large,
+      sentAt,
+      order: this.sent,
+      extra,
+    });
     this.dueAt = Math.min(this.dueAt, sentAt + this.config.requestTimeout + extra);
   }
 
   private sendRequest(request: Unnumbered<ClientRequest>, turn: Turn): number {
     const id = this.shared.request;
     this.shared.request = id === 0xffff_ffff ? 1 : id + 1;
-    const numbered = { ...request, requestId: id } as ClientRequest;
+    const numbered = { requestId: id, ...request } as ClientRequest;
     turn.out.push({ type: "send", connection: this.connection, request: numbered });
     return id;
   }

@@ -1,5 +1,6 @@
 import { unreachable } from "../base/assert.ts";
 import type { ByteReader, ByteWriter } from "../base/bytes.ts";
+import { putU32 } from "../base/bytes.ts";
 import type { MembersChange } from "../raft/members.ts";
 import type { Append, ClientHello, ClientRequest } from "./protocol.ts";
 import {
@@ -47,9 +48,7 @@ export function encodeRequest(w: ByteWriter, m: ClientRequest): void {
       w.text(m.name.slice(0, nameBytesMax / 4)).text(m.token);
       return;
     case "append":
-      w.u64(m.session).u64(m.firstSequence).u32(m.bodies.length);
-      for (const body of m.bodies) w.bytes(body);
-      return;
+      return encodeAppend(w, m);
     case "get":
       w.u64(m.index).u8(m.linearizable ? 1 : 0);
       return;
@@ -81,6 +80,20 @@ export function encodeRequest(w: ByteWriter, m: ClientRequest): void {
       return;
     default:
       unreachable(m);
+  }
+}
+
+function encodeAppend(w: ByteWriter, { session, firstSequence, bodies }: Append): void {
+  w.u64(session).u64(firstSequence).u32(bodies.length);
+  // One reservation: a writer that grows body by body allocates and copies a large frame several times.
+  let bytes = 0;
+  for (const body of bodies) bytes += 4 + body.length;
+  let at = w.reserve(bytes);
+  const { block } = w;
+  for (const body of bodies) {
+    putU32(block, at, body.length);
+    block.set(body, at + 4);
+    at += 4 + body.length;
   }
 }
 

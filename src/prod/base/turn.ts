@@ -6,36 +6,26 @@ import type { Micros } from "../../core/base/units.ts";
  * same timestamp.
  */
 export class Turns {
-  private sampled: Micros;
-  private sampledWall: Micros;
-  private fresh = true;
-
-  constructor() {
-    this.sampled = hostMicros();
-    this.sampledWall = Date.now() * 1_000;
-  }
+  /** -1 until the clock is read in this turn. */
+  private sampled: Micros = -1;
+  private sampledWall: Micros = -1;
 
   /** Begins a turn: the next read samples the system clocks again. */
   enter(): void {
-    this.fresh = false;
+    this.sampled = -1;
+    this.sampledWall = -1;
   }
 
   /** Microseconds of the host's monotonic clock, from an arbitrary origin. */
   now(): Micros {
-    if (!this.fresh) this.sample();
+    if (this.sampled === -1) this.sampled = hostMicros();
     return this.sampled;
   }
 
   /** Microseconds since the Unix epoch. */
   wall(): Micros {
-    if (!this.fresh) this.sample();
+    if (this.sampledWall === -1) this.sampledWall = Date.now() * 1_000;
     return this.sampledWall;
-  }
-
-  private sample(): void {
-    this.sampled = hostMicros();
-    this.sampledWall = Date.now() * 1_000;
-    this.fresh = true;
   }
 }
 

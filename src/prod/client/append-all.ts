@@ -108,12 +108,11 @@ export interface AppendAllOptions<T> {
   readonly signal: CallOptions["signal"];
 }
 
-/** The position and outcome of each entry of a result. */
-export function* appendedOf({ indexes, term, outcomes }: AppendResult): Generator<Appended> {
-  for (const [at, index] of indexes.entries()) {
-    const outcome = outcomes?.[at];
-    yield outcome === undefined ? { index, term } : { index, term, outcome: outcome.slice() };
-  }
+/** The position and outcome of one entry of a result. */
+export function appendedAt({ indexes, term, outcomes }: AppendResult, at = 0): Appended {
+  const index = indexes[at] as number;
+  const outcome = outcomes?.[at];
+  return outcome === undefined ? { index, term } : { index, term, outcome: outcome.slice() };
 }
 
 /** Splits a batch that the nodes reject as too large. A log with an application has a lower limit. */
@@ -156,7 +155,8 @@ export function appendAll<T>(
     if (signal?.aborted === true) abort();
     try {
       for (let batch = await reader.take(); batch !== undefined; batch = await reader.take()) {
-        for await (const result of appendSplit(batch, append)) yield* appendedOf(result);
+        for await (const result of appendSplit(batch, append))
+          for (let at = 0; at < result.indexes.length; at++) yield appendedAt(result, at);
       }
     } finally {
       signal?.removeEventListener("abort", abort);

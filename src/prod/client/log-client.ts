@@ -19,7 +19,7 @@ import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
 import { DialNetwork } from "../wire/dial-network.ts";
 import type { EntrySource } from "./append-all.ts";
-import { appendAll, appendedOf } from "./append-all.ts";
+import { appendAll, appendedAt } from "./append-all.ts";
 import type { Waiter } from "./backpressure-queue.ts";
 import { BackpressureQueue, unlessFull } from "./backpressure-queue.ts";
 import {
@@ -114,11 +114,7 @@ export class LogClient {
    * @throws LogError; `outcome-unknown` if the entry may be in the log.
    */
   append(data: Uint8Array | string, options: CallOptions = {}): Promise<Appended> {
-    return this.submit(
-      () => [this.copies.of(data)],
-      options,
-      (result) => [...appendedOf(result)][0] as Appended,
-    );
+    return this.submit(() => [this.copies.of(data)], options, appendedAt);
   }
 
   /** Appends entries atomically and in order. */
@@ -159,32 +155,44 @@ export class LogClient {
   ): Promise<T> {
     return this.call(options, (done, started) => {
       const bodies = bodiesOf();
-      const deadline = this.clock.monotonic() + this.micros(options);
+      const timeout = this.micros(options);
       const onResult: Done<AppendResult> = (error, result) =>
         done(error, error === undefined ? pick(result) : (undefined as T));
-      let timer: Timer | undefined;
-      const waiter: Waiter = {
-        bytes: bodies.reduce((sum, body) => sum + body.length, 0),
-        tryBegin: () =>
-          unlessFull(() => {
-            started(this.client.append(bodies, { timeout: deadline - this.clock.monotonic() }, onResult));
-            timer?.cancel();
-          }),
-        refuse: (error) => {
-          timer?.cancel();
-          done(error, undefined as T);
-        },
-      };
-      if (!this.backpressure.submit(waiter)) return;
-      const leave = (code: "timeout" | "cancelled", why: string): void => {
-        if (this.backpressure.withdraw(waiter))
-          waiter.refuse(new LogError(code, `${why}; nothing was appended`));
-      };
-      timer = this.clock.at(deadline, () =>
-        leave("timeout", "the client's queue stayed full until the timeout"),
-      );
-      started({ cancel: () => leave("cancelled", "cancelled while queued") });
+      if (this.backpressure.isEmpty && this.client.hasSpaceFor(bodies))
+        started(this.client.append(bodies, { timeout }, onResult));
+      else this.appendWhenDrained(bodies, timeout, onResult, started);
     });
+  }
+
+  private appendWhenDrained(
+    bodies: readonly Uint8Array[],
+    timeout: Micros,
+    onResult: Done<AppendResult>,
+    started: (handle: CancelHandle) => void,
+  ): void {
+    const deadline = this.clock.monotonic() + timeout;
+    let timer: Timer | undefined;
+    const waiter: Waiter = {
+      bytes: bodies.reduce((sum, body) => sum + body.length, 0),
+      tryBegin: () =>
+        unlessFull(() => {
+          started(this.client.append(bodies, { timeout: deadline - this.clock.monotonic() }, onResult));
+          timer?.cancel();
+        }),
+      refuse: (error) => {
+        timer?.cancel();
+        onResult(error, undefined as never);
+      },
+    };
+    if (!this.backpressure.submit(waiter)) return;
+    const leave = (code: "timeout" | "cancelled", why: string): void => {
+      if (this.backpressure.withdraw(waiter))
+        waiter.refuse(new LogError(code, `${why}; nothing was appended`));
+    };
+    timer = this.clock.at(deadline, () =>
+      leave("timeout", "the client's queue stayed full until the timeout"),
+    );
+    started({ cancel: () => leave("cancelled", "cancelled while queued") });
   }
 
   /** @throws LogError index-out-of-range, internal-entry, timeout, ... */

@@ -35,16 +35,16 @@ export class SocketDuplex implements Duplex {
     this.notifiesOnError = notifiesOnError;
   }
 
-  write(frames: readonly OutgoingFrame[], done: () => void): boolean {
+  write(frames: readonly OutgoingFrame[], done: () => void): void {
     const { socket } = this;
     const parts = partsOf(frames);
     const last = parts.pop();
-    if (last === undefined) return true;
+    if (last === undefined) return;
+    if (parts.length === 0) return void socket.write(last, done);
     socket.cork();
     for (const part of parts) socket.write(part);
-    const canWriteMore = socket.write(last, () => done());
+    socket.write(last, done);
     socket.uncork();
-    return canWriteMore;
   }
 
   end(): void {
@@ -87,22 +87,23 @@ function partsOf(frames: readonly OutgoingFrame[]): Uint8Array[] {
   const parts: Uint8Array[] = [];
   let from = 0;
   let at = 0;
-  const put = (piece: Uint8Array): void => {
-    if (copiedOf(piece) > 0) small.set(piece, at);
-    else if (piece.length > 0) {
-      parts.push(small.subarray(from, at), piece);
-      from = at;
-    }
-    at += copiedOf(piece);
-  };
   for (const { first, rest, bytes } of frames) {
     putU32(small, at, bytes);
     at += lengthBytes;
-    put(first);
-    for (const piece of rest) put(piece);
+    for (let n = -1; n < rest.length; n++) {
+      const piece = n < 0 ? first : (rest[n] as Uint8Array);
+      if (piece.length <= copiedBytesMax) {
+        small.set(piece, at);
+        at += piece.length;
+        continue;
+      }
+      if (at > from) parts.push(small.subarray(from, at));
+      parts.push(piece);
+      from = at;
+    }
   }
-  if (at > from) parts.push(small.subarray(from, at));
-  return parts.filter((part) => part.length > 0);
+  if (at > from) parts.push(from === 0 ? small : small.subarray(from, at));
+  return parts;
 }
 
 function copiedOf({ length }: Uint8Array): number {

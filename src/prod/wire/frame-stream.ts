@@ -18,10 +18,8 @@ export function outgoing(first: Uint8Array, rest: readonly Uint8Array[] = []): O
 
 /** The writing side of a frame transport: a socket or a gRPC stream. */
 export interface Duplex {
-  /**
-   * @returns false if the caller should wait for `drain`. `done` is called once the bytes reach the kernel.
-   */
-  write(frames: readonly OutgoingFrame[], done: () => void): boolean;
+  /** `done` is called once the bytes reach the kernel. */
+  write(frames: readonly OutgoingFrame[], done: () => void): void;
   /** Closes this side gracefully. */
   end(): void;
   /** Aborts the stream. */
@@ -144,25 +142,25 @@ export class FrameStream implements Connection {
   private schedule(): void {
     if (this.scheduled || this.writing || !this.ready || this.queue.length === 0) return;
     this.scheduled = true;
-    process.nextTick(() => {
-      this.scheduled = false;
-      this.flush();
-    });
+    process.nextTick(this.flush);
   }
 
-  private flush(): void {
+  private readonly flush = (): void => {
+    this.scheduled = false;
     if (this.writing || this.ended || this.queue.length === 0) return;
     this.writing = true;
-    this.writeBatch(() => {
-      this.writing = false;
-      if (this.ended) return;
-      this.flush();
-      if (!this.refused) return;
-      this.refused = false;
-      this.turns.enter();
-      this.events?.drained();
-    });
-  }
+    this.writeBatch(this.written);
+  };
+
+  private readonly written = (): void => {
+    this.writing = false;
+    if (this.ended) return;
+    this.flush();
+    if (!this.refused) return;
+    this.refused = false;
+    this.turns.enter();
+    this.events?.drained();
+  };
 
   /**
    * Only one write is in flight. We wait for its callback, which is stricter than the return value of
