@@ -35,6 +35,8 @@ export interface Exchange {
   readonly invalid: Status | undefined;
   /** When a long poll times out; the time of arrival for other requests. */
   readonly deadline: Micros;
+  /** For an add: until when the bookie must report tailing readers. */
+  readonly tailedUntil: Micros;
   version?: Version;
   lacBody?: number;
 }
@@ -44,6 +46,7 @@ export interface Outcome {
   readonly batch?: BatchLimits & { readonly entries: readonly Uint8Array[] };
   readonly conditions: Conditions;
   readonly now: Micros;
+  readonly isV2?: boolean;
 }
 
 /**
@@ -80,7 +83,10 @@ export class BookieModel {
     const waitMs = isLongPoll(request) ? Math.min(request.timeoutMs ?? 0, limits.longPollMsMax) : 0;
     const invalid = statusOfInvalid(request, limits.entryBytesMax);
     const deadline = now + Math.max(0, waitMs) * millisecond;
-    const exchange = { request, tick: ++this.ticks, ledger, known, possible, conditions, invalid, deadline };
+    const { tailedUntil } = ledger;
+    const tick = ++this.ticks;
+    const exchange = { request, tick, ledger, known, possible, conditions, invalid, deadline, tailedUntil };
+    ledger.wasPolled ||= waitMs > 0;
     if (invalid === undefined) admit(exchange);
     return exchange;
   }
@@ -118,8 +124,12 @@ export class BookieModel {
         mayRefuse(request, status, conditions) || mayRefuse(request, status, outcome.conditions);
       return isJustified ? undefined : ["bookie-refuses-with-cause", "nothing prevents it from serving"];
     }
+    if (isLongPoll(request) && status === "EOK")
+      exchange.ledger.tailedUntil = Math.max(exchange.ledger.tailedUntil, exchange.deadline);
     return (
-      this.flawOfAccess(exchange, status) ?? (status === "EUA" ? undefined : this.flawOf(exchange, outcome))
+      flawOfTailed(exchange, outcome) ??
+      this.flawOfAccess(exchange, status) ??
+      (status === "EUA" ? undefined : this.flawOf(exchange, outcome))
     );
   }
 
@@ -246,6 +256,15 @@ function admit(exchange: Exchange): void {
     }
   }
   ledger.possible = { keys, lac, isFenced };
+}
+
+/** Writers rely on this report to wake readers, and to save the cost if there are none. */
+function flawOfTailed({ ledger, tailedUntil }: Exchange, { response, now, isV2 }: Outcome): Flaw | undefined {
+  if (response.type !== "add" || response.status !== "EOK" || isV2 === true) return undefined;
+  if (response.tailed !== undefined)
+    return ledger.wasPolled ? undefined : wrong("no reader has polled the ledger");
+  const isTailed = now < tailedUntil && !ledger.isCollected;
+  return isTailed ? ["reader-is-woken", "it does not report its tailing readers"] : undefined;
 }
 
 function wrong(why: string): Flaw {

@@ -62,6 +62,9 @@ export class LedgerBounds {
   deniedAbove: number = never;
   /** The bookie has deleted the ledger. A restart may bring back parts of it, so no lower bound holds. */
   isCollected = false;
+  /** Whether a long poll has ever arrived, and the latest deadline of those that were answered. */
+  wasPolled = false;
+  tailedUntil = 0;
   /**
    * Entries of which a copy is corrupt, and the tick at which that happened. They leave this map when the
    * bookie proves to have another copy.
@@ -127,6 +130,7 @@ export class LedgerBounds {
   }
 
   restarted(): void {
+    this.tailedUntil = 0;
     this.known = this.durable;
     for (const versions of this.entries.values())
       for (const version of versions) if (!version.isDurable) version.knownAt = never;

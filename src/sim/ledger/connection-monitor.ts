@@ -154,6 +154,7 @@ export class ConnectionMonitor {
         response,
         conditions: this.bookie.conditions(exchange.request),
         now: clock.monotonic(),
+        isV2: this.isV2,
       };
       const flaw = monitor.model.respond(
         exchange,

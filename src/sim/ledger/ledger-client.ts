@@ -16,6 +16,7 @@ import type { JournalCrashes } from "./journal-crashes.ts";
 import type { ClusterPorts, LedgerCluster } from "./ledger-cluster.ts";
 import type { LedgerModel } from "./ledger-model.ts";
 import type { LedgerRegistry } from "./ledger-registry.ts";
+import { WakeMonitor } from "./wake-monitor.ts";
 
 const watchdogInterval: Micros = 500 * millisecond;
 /** A connection may be dead without the client knowing, so the first attempts may fail even when all is calm. */
@@ -65,6 +66,7 @@ export class LedgerClient {
   readonly name: string;
   readonly metadata: Metadata;
   readonly ledgers: Ledgers;
+  readonly wakes: WakeMonitor;
   private readonly life: number;
   private readonly pending = new Set<Pending>();
   /** When a metadata server last answered a read of each ledger's znode. */
@@ -84,6 +86,7 @@ export class LedgerClient {
       { clock, random, network: wire, metadata, events },
       { root: cluster.root, limits },
     );
+    this.wakes = new WakeMonitor(this);
     disturbances.follow(this.name, metadata);
     this.watchMetadataReads();
     this.watchProgress();

@@ -34,6 +34,7 @@ export class WriterWorkload {
     this.draws = draws;
     this.writer = writer;
     this.model = model;
+    client.wakes.watch(writer, model);
   }
 
   /** Some ledgers are left open, and their writer resumes after a silence in which they may have been recovered. */
@@ -148,6 +149,7 @@ export class WriterWorkload {
       if (id !== entryId)
         client.fail("acknowledged-in-order", model, `append ${entryId} returned the id ${id}`);
       model.acknowledge(entryId, client.now);
+      client.wakes.checkSoon(model.ledgerId);
       if (this.inFlight === 0) client.emit("has acknowledgements for", model, { upTo: entryId });
       const length = model.isOrdered ? model.lengthAt(model.confirmed) : writer.length;
       if (writer.lastAddConfirmed !== model.confirmed || writer.length !== length)
@@ -235,6 +237,7 @@ export class WriterWorkload {
         `force returned ${upTo}; expected ${before} to ${model.acknowledged}`,
       );
     model.confirm(upTo, client.now);
+    client.wakes.checkSoon(model.ledgerId);
   }
 
   private *readOwn(): Task<void> {

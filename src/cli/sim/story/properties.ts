@@ -340,6 +340,11 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A bookie refuses valid requests exactly when a limit, its disk or its metadata requires it.",
   },
+  "reader-is-woken": {
+    subject: "service",
+    sentence:
+      "A bookie reports its tailing readers to the writer, which confirms its last entry there without delay.",
+  },
   "bookie-lac": {
     subject: "service",
     sentence:

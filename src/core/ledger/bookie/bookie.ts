@@ -162,16 +162,15 @@ export class Bookie {
     if (ledger === undefined) return this.refuse(request, "EUA", respond);
     if (ledger.fenced && !isRecoveryAdd) return this.refuse(request, "EFENCED", respond);
     const index = critical("journaling an entry", () => this.store.add(ledger, body));
-    const added = (): void => respond({ type: "add", txnId, status: "EOK", ledgerId, entryId });
-    const notify = (): void => this.polls.confirmed(ledgerId, ledger.lac);
-    if (((request.writeFlags ?? 0) & deferredSync) !== 0) {
-      added();
-      return this.store.journal.whenDurable(index, notify);
-    }
-    this.store.journal.whenDurable(index, () => {
-      added();
-      notify();
-    });
+    const added = (): void => {
+      const isTailed =
+        ledger.tailedUntil !== undefined && ledger.tailedUntil > this.options.clock.monotonic();
+      respond({ type: "add", txnId, status: "EOK", ledgerId, entryId, tailed: isTailed ? 1 : undefined });
+    };
+    if (((request.writeFlags ?? 0) & deferredSync) !== 0) added();
+    else this.store.journal.whenDurable(index, added);
+    // The LAC that the entry carries covers only entries that an ack quorum has already synced.
+    this.polls.confirmed(ledgerId, ledger.lac);
   }
 
   private refusalOf({ body, priority }: AddRequest, isRecoveryAdd: boolean): Status | undefined {
@@ -218,10 +217,13 @@ export class Bookie {
       piggyback
         ? reads((finished) => this.answerLongPoll(ledger, request, waited, followedBy(respond, finished)))
         : find(ledger, true);
-    if (ledger.lac > previousLac || timeoutMs <= 0) return arrived(false);
+    if (timeoutMs <= 0) return arrived(false);
+    const timeout = Math.min(timeoutMs, this.options.limits.longPollMsMax) * millisecond;
+    // This outlasts the response, because the next entry may arrive before the reader's next poll.
+    ledger.tailedUntil = Math.max(ledger.tailedUntil ?? 0, this.options.clock.monotonic() + timeout);
+    if (ledger.lac > previousLac) return arrived(false);
     if (this.polls.count >= this.options.limits.longPollsMax)
       return this.refuse(request, "ETOOMANYREQUESTS", respond);
-    const timeout = Math.min(timeoutMs, this.options.limits.longPollMsMax) * millisecond;
     this.polls.wait(ledgerId, previousLac, timeout, () => arrived(true));
   }
 

@@ -43,8 +43,9 @@ export class LongPolls {
 
   /** @param lac Infinity if the ledger will get no more entries. */
   confirmed(ledgerId: bigint, lac: number): void {
-    for (const waiting of [...(this.ledgers.get(ledgerId) ?? [])])
-      if (lac > waiting.above) this.end(ledgerId, waiting);
+    const readers = this.count === 0 ? undefined : this.ledgers.get(ledgerId);
+    if (readers === undefined) return;
+    for (const waiting of [...readers]) if (lac > waiting.above) this.end(ledgerId, waiting);
   }
 
   /** Completes all waiting polls. */

@@ -42,6 +42,8 @@ export interface EnsembleWriterOptions {
   readonly deferredSync: boolean;
   /** Publishes a new ensemble before any entry depends on it. An error fails the writer. */
   readonly publish: (fragment: Fragment) => Task<void>;
+  /** Called when a bookie has stored an entry that readers are waiting for. */
+  readonly onTailed?: (bookie: BookieId, entryId: number) => void;
   /** Called when the number of pending entries drops, and when the writer ends. */
   readonly onCapacity?: () => void;
 }
@@ -183,6 +185,8 @@ export class EnsembleWriter {
     const { entryId, part } = entry;
     entry.outstanding |= 1 << positionInWriteSet(this.options.quorums, entryId, index);
     const onResult = (response: BookieResponse | undefined): void => {
+      if (response?.type === "add" && response.tailed !== undefined)
+        this.options.onTailed?.(slot.bookie, entryId);
       if (this.failure === undefined && this.slots[index] === slot && !slot.failed)
         this.handleResponse(entry, index, slot, response);
     };

@@ -1,6 +1,5 @@
 import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
-import type { Timer } from "../../io/clock.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
 import { handOverEvent, ledgerEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
@@ -8,11 +7,12 @@ import { checkConfirmed, checkEnsemble, checkNewFragment } from "../invariants.t
 import type { BookieId, Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { fragmentsMax, lastFragment } from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
-import { encodeEntry, encodeLac, payloadBytesMax } from "../protocol/entry.ts";
+import { encodeEntry, payloadBytesMax } from "../protocol/entry.ts";
 import type { ClientContext, LedgerKeys } from "./context.ts";
 import { ledgerFaultOf, writeFaultOf } from "./context.ts";
 import { EnsembleWriter } from "./ensemble-writer.ts";
 import { EntrySpace } from "./entry-space.ts";
+import { LacAnnouncer } from "./lac-announcer.ts";
 import { LedgerReader } from "./ledger-reader.ts";
 
 export interface WriterOptions {
@@ -44,9 +44,7 @@ export class LedgerWriter {
   private storedBytes = 0;
   private confirmed = -1;
   private confirmedBytes = 0;
-  /** The last add confirmed that has been sent to bookies. */
-  private writtenLac = -1;
-  private lacTimer: Timer | undefined;
+  private readonly announcer: LacAnnouncer;
   /** Shared by all appends that were in flight when the writer failed. */
   private uncertain: LedgerFault | undefined;
   private closing: "no" | "draining" | "closed" = "no";
@@ -61,6 +59,7 @@ export class LedgerWriter {
     this.options = options;
     const { metadata } = created;
     context.writers.add(this);
+    this.announcer = new LacAnnouncer(context, keys, this);
     this.entries = new EnsembleWriter(context, {
       ledgerId: keys.ledgerId,
       masterKey: keys.masterKey,
@@ -71,6 +70,7 @@ export class LedgerWriter {
       recovery: false,
       deferredSync: options.deferredSync,
       publish: (fragment) => this.publishEnsemble(fragment),
+      onTailed: (bookie, entryId) => this.announcer.awaited(bookie, entryId),
       onCapacity: () => {
         if (this.entries.fault !== undefined) context.writers.delete(this);
         if (this.entries.pendingEntries === 0) this.space.release();
@@ -91,6 +91,11 @@ export class LedgerWriter {
   /** Payload bytes up to and including the last confirmed entry. */
   get length(): number {
     return this.confirmedBytes;
+  }
+
+  /** Whether the writer has neither failed nor begun to close. */
+  get isWritable(): boolean {
+    return this.closing === "no" && this.entries.fault === undefined;
   }
 
   /** A reader for the entries that are confirmed now. @param isBrief see `ReaderOptions`. */
@@ -120,7 +125,7 @@ export class LedgerWriter {
       done(error && this.inFlightFault(error as LedgerFault), entryId);
       this.notifyIfDrained();
     });
-    this.writtenLac = Math.max(this.writtenLac, this.confirmed);
+    this.announcer.piggybacked();
   }
 
   /** A bookie may have stored an append that was in flight, and then a recovery keeps it. Only one after a gap is certainly lost. */
@@ -171,36 +176,7 @@ export class LedgerWriter {
     checkConfirmed({ entryId, bytes }, { entryId: this.entries.lastStored, bytes: this.storedBytes });
     this.confirmed = entryId;
     this.confirmedBytes = bytes;
-    this.armLacTimer();
-  }
-
-  // ---- The last add confirmed, for readers
-
-  /**
-   * Each entry piggybacks the last add confirmed. When the writer goes idle, an explicit LAC has to announce
-   * the final entries.
-   */
-  private armLacTimer(): void {
-    const { clock, limits } = this.context;
-    if (this.lacTimer !== undefined || limits.explicitLacDelay === 0) return;
-    const from = this.confirmed;
-    this.lacTimer = clock.at(clock.monotonic() + limits.explicitLacDelay, () => {
-      this.lacTimer = undefined;
-      if (this.closing !== "no" || this.entries.fault !== undefined || this.writtenLac >= this.confirmed)
-        return;
-      if (this.confirmed === from) this.writeLac();
-      else this.armLacTimer();
-    });
-  }
-
-  private writeLac(): void {
-    const { ledgerId, confirmed: lac } = this;
-    const { digest, masterKey } = this.keys;
-    const body = encodeLac(digest, ledgerId, lac);
-    this.writtenLac = lac;
-    const request = { type: "write-lac" as const, ledgerId, lac, masterKey, body };
-    for (const bookie of lastFragment(this.metadata).bookies)
-      this.context.bookies.sendRequest(bookie, request, this.context.limits.addTimeout, () => {});
+    this.announcer.advanced();
   }
 
   // ---- Metadata
@@ -267,7 +243,7 @@ export class LedgerWriter {
 
   /** Leaves the ledger open, as a crash would. The next client that opens it with recovery closes it. */
   abandon(fault: LedgerFault): void {
-    this.lacTimer?.cancel();
+    this.announcer.stop();
     if (this.closing !== "closed") this.entries.end(fault);
   }
 
@@ -307,7 +283,7 @@ export class LedgerWriter {
       yield* wait<number>((resume) => this.force(resume));
     // Fail the entries after a gap in the caller's ids: they can never be read.
     this.entries.end(new LedgerFault("ledger-closed", `ledger ${this.ledgerId} is closed`));
-    this.lacTimer?.cancel();
+    this.announcer.stop();
     if (this.context.bookies.isClosed && this.closing !== "closed")
       throw new LedgerFault("client-closed", "the client was closed");
     const [lastEntryId, length] = [this.confirmed, this.confirmedBytes];

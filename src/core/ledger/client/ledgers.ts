@@ -69,7 +69,7 @@ export class Ledgers {
   readonly limits: LedgerClientLimits;
   private readonly ports: LedgerPorts;
   private readonly root: string;
-  private readonly bookies: Bookies;
+  readonly bookies: Bookies;
   private context: ClientContext | undefined;
   private tokens = 0;
   private isClosed = false;

@@ -14,8 +14,8 @@ export interface LedgerClientLimits {
   /** How long a bookie holds a long poll from a reader at the end of the ledger. */
   readonly longPollTimeout: Micros;
   /**
-   * A writer that is idle for this long sends an explicit LAC, so that readers see its last entry. 0 disables
-   * it. A busy writer needs none, because each entry piggybacks the LAC.
+   * A writer that is idle for this long sends an explicit LAC to all its bookies. 0 disables that. Bookies that
+   * report tailing readers receive one without delay.
    */
   readonly explicitLacDelay: Micros;
   /** How long a failed bookie is avoided, if there are alternatives. */

@@ -40,6 +40,11 @@ export interface AddResponse extends Response {
   readonly type: "add";
   readonly ledgerId: bigint;
   readonly entryId: number;
+  /**
+   * 1 if readers are tailing the ledger at this bookie, so the writer should confirm the entry without delay. This field is
+   * our extension: Apache's bookies never send it, and Apache's clients skip it.
+   */
+  readonly tailed?: number | undefined;
 }
 
 export interface AuthResponse extends Response, AuthMessage {
@@ -112,6 +117,8 @@ export const addResponse: MessageType<Part<AddResponse>> = message<Part<AddRespo
   status: ownStatus,
   ledgerId,
   entryId: required(3, integer),
+  // Far from the numbers that later versions of BookKeeper may assign.
+  tailed: optional(2_000, integer),
 });
 
 /** For WRITE_LAC and FORCE_LEDGER. */
