@@ -1,4 +1,5 @@
 import { crc32 } from "../base/crc32.ts";
+import { NumberMap } from "../base/number-map.ts";
 import type { Done } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import { mebibyte, millisecond, second } from "../base/units.ts";
@@ -11,6 +12,7 @@ import { isRejected, writeFault } from "./proxy-protocol.ts";
 
 interface Write {
   readonly id: number;
+  readonly route: Route;
   readonly payload: Uint8Array;
   readonly txid: bigint | undefined;
   readonly startedAt: Micros;
@@ -22,8 +24,8 @@ interface Write {
 interface Route {
   readonly stream: string;
   waiting: Write[];
-  /** Writes in flight, by id. */
-  readonly sent: Map<number, Write>;
+  /** The number of writes in flight. They are all on `link`. */
+  sent: number;
   /** Writes that a proxy rejected. They are resent in order once nothing else is in flight. */
   rejected: Write[];
   attempt: number;
@@ -41,8 +43,8 @@ interface Link {
   readonly address: string;
   readonly startedAt: Micros;
   readonly link: ProxyLink;
-  /** The route of each write in flight, by write id. */
-  readonly inFlight: Map<number, Route>;
+  /** Writes in flight, by id. */
+  readonly inFlight: NumberMap<Write>;
   isOpen: boolean;
   /** When the proxy last responded to any write. */
   heardAt: Micros;
@@ -117,13 +119,12 @@ export class ProxyClient {
    * @returns an id for `withdraw`; undefined if the record is refused.
    */
   write(stream: string, payload: Uint8Array, txid: bigint | undefined, done: Done<Dlsn>): number | undefined {
-    const refuse = (fault: StreamFault): undefined =>
-      void this.clock.soon(() => done(fault, undefined as never));
-    if (this.isClosed) return refuse(new StreamFault("closed", "the client was closed"));
+    if (this.isClosed) return this.refuse(done, new StreamFault("closed", "the client was closed"));
     const invalid = writeFault(stream, payload);
-    if (invalid !== undefined) return refuse(invalid);
+    if (invalid !== undefined) return this.refuse(done, invalid);
     if (!this.hasCapacity(payload.length))
-      return refuse(
+      return this.refuse(
+        done,
         new StreamFault("pending-full", `${this.pendingBytes} bytes are already waiting for proxies`),
       );
     this.ids += 1;
@@ -131,10 +132,22 @@ export class ProxyClient {
     this.pendingBytes += payload.length;
     const route = this.routeOf(stream);
     this.active.add(route);
-    route.waiting.push({ id: this.ids, payload, txid, startedAt: this.clock.monotonic(), sentAt: 0, done });
+    route.waiting.push({
+      id: this.ids,
+      route,
+      payload,
+      txid,
+      startedAt: this.clock.monotonic(),
+      sentAt: 0,
+      done,
+    });
     this.sweepSoon();
     this.pump(route);
     return this.ids;
+  }
+
+  private refuse(done: Done<Dlsn>, fault: StreamFault): undefined {
+    this.clock.soon(() => done(fault, undefined as never));
   }
 
   /** Whether `write` would accept a record of this size now, instead of reporting `pending-full`. */
@@ -164,7 +177,7 @@ export class ProxyClient {
     const route: Route = {
       stream,
       waiting: [],
-      sent: new Map(),
+      sent: 0,
       rejected: [],
       attempt: this.firstAttempt,
       redirects: 0,
@@ -187,7 +200,7 @@ export class ProxyClient {
 
   private pump(route: Route): void {
     if (route.rejected.length > 0) {
-      if (route.sent.size > 0) return;
+      if (route.sent > 0) return;
       route.waiting = [...route.rejected.sort((a, b) => a.id - b.id), ...route.waiting];
       route.rejected = [];
       route.attempt += 1;
@@ -199,8 +212,8 @@ export class ProxyClient {
     const { stream, attempt } = route;
     for (const write of route.waiting.splice(0)) {
       write.sentAt = this.clock.monotonic();
-      route.sent.set(write.id, write);
-      link.inFlight.set(write.id, route);
+      route.sent += 1;
+      link.inFlight.set(write.id, write);
       link.link.send({ id: write.id, attempt, stream, txid: write.txid, payload: write.payload });
     }
   }
@@ -224,7 +237,7 @@ export class ProxyClient {
     const link: Link = {
       address,
       startedAt: this.clock.monotonic(),
-      inFlight: new Map(),
+      inFlight: new NumberMap(),
       isOpen: false,
       heardAt: 0,
       link: this.network.dial(address, {
@@ -242,11 +255,11 @@ export class ProxyClient {
 
   private handleResponse(link: Link, id: number, outcome: ProxyOutcome): void {
     link.heardAt = this.clock.monotonic();
-    const route = link.inFlight.get(id);
-    const write = route?.sent.get(id);
-    if (route === undefined || write === undefined) return;
+    const write = id < 0 ? undefined : link.inFlight.get(id);
+    if (write === undefined) return;
+    const { route } = write;
     link.inFlight.delete(id);
-    route.sent.delete(id);
+    route.sent -= 1;
     if (isRejected(outcome)) {
       if ("fault" in outcome) route.reason = `: ${outcome.fault.message}`;
       if (route.rejected.length === 0)
@@ -258,7 +271,7 @@ export class ProxyClient {
       route.reason = "";
       this.end(write, undefined, outcome.dlsn);
     }
-    if (route.rejected.length === 0 || route.sent.size > 0) return;
+    if (route.rejected.length === 0 || route.sent > 0) return;
     route.link = undefined;
     this.pump(route);
   }
@@ -284,16 +297,15 @@ export class ProxyClient {
     this.avoid(link.address);
     const why = `lost the connection to the proxy at ${link.address} before it responded: ${reason}`;
     const fault = new StreamFault("outcome-unknown", `${why}; the record may or may not be in the stream`);
-    for (const route of this.routes.values()) {
-      if (route.link !== link) continue;
+    const unanswered = takeInFlight(link);
+    const routes = [...this.routes.values()].filter((route) => route.link === link);
+    for (const route of routes) {
       route.link = undefined;
       route.owner = undefined;
       route.reason = `: ${link.address}: ${reason}`;
-      const unanswered = [...route.sent.values()];
-      route.sent.clear();
-      for (const write of unanswered) this.end(write, fault);
-      this.pump(route);
     }
+    for (const write of unanswered) this.end(write, fault);
+    for (const route of routes) this.pump(route);
   }
 
   private end(write: Write, error: StreamFault | undefined, dlsn?: Dlsn): void {
@@ -317,11 +329,11 @@ export class ProxyClient {
     const now = this.clock.monotonic();
     const { connectTimeout, acceptTimeout } = this.limits;
     for (const [address, until] of this.avoided) if (until <= now) this.avoided.delete(address);
-    for (const link of [...this.links.values()])
+    for (const link of [...this.links.values()]) {
       if (!link.isOpen && now - link.startedAt >= connectTimeout) this.lost(link, "it is unreachable");
+      else if (this.isOverdue(link, now)) this.lost(link, "it does not respond");
+    }
     for (const route of this.active) {
-      if (route.link !== undefined && this.isOverdue(route, route.link, now))
-        this.lost(route.link, "it does not respond");
       const late = route.waiting.findLastIndex(({ startedAt }) => now - startedAt >= acceptTimeout);
       if (late >= 0) {
         const fault = new StreamFault("unavailable", this.whyNotAccepted(route));
@@ -332,11 +344,12 @@ export class ProxyClient {
     }
   }
 
-  private isOverdue({ sent }: Route, { heardAt }: Link, now: Micros): boolean {
-    const [oldest] = sent.values();
-    if (oldest === undefined) return false;
+  private isOverdue({ inFlight, heardAt }: Link, now: Micros): boolean {
+    if (inFlight.size === 0) return false;
+    let oldest = now;
+    for (const { sentAt } of inFlight.values()) oldest = Math.min(oldest, sentAt);
     const { responseTimeout, backlogTimeout } = this.limits;
-    return now - Math.max(oldest.sentAt, heardAt) >= responseTimeout || now - oldest.sentAt >= backlogTimeout;
+    return now - Math.max(oldest, heardAt) >= responseTimeout || now - oldest >= backlogTimeout;
   }
 
   /** The known reason why a stream's records are still unacknowledged; undefined if none is pending. */
@@ -356,6 +369,7 @@ export class ProxyClient {
   /** Fails records in flight with `outcome-unknown`, and unsent ones with `closed`. */
   close(): void {
     this.isClosed = true;
+    const unanswered = [...this.links.values()].flatMap(takeInFlight);
     for (const { link } of this.links.values()) link.close();
     this.links.clear();
     const fault = new StreamFault("closed", "the client was closed");
@@ -363,8 +377,8 @@ export class ProxyClient {
       "outcome-unknown",
       "the client was closed before a proxy responded",
     );
-    for (const { sent, rejected, waiting } of this.routes.values()) {
-      for (const write of sent.values()) this.end(write, unknownOutcome);
+    for (const write of unanswered) this.end(write, unknownOutcome);
+    for (const { rejected, waiting } of this.routes.values()) {
       // Empty the queues, because a backoff timer may still fire for this route.
       for (const write of [...rejected.splice(0), ...waiting.splice(0)]) this.end(write, fault);
     }
@@ -373,6 +387,16 @@ export class ProxyClient {
   }
 }
 
+/** Removes a link's writes in flight. @returns them in call order. */
+function takeInFlight({ inFlight }: Link): Write[] {
+  const writes = inFlight.values();
+  for (const { id, route } of writes) {
+    inFlight.delete(id);
+    route.sent -= 1;
+  }
+  return writes;
+}
+
 function hasPending({ waiting, sent, rejected }: Route): boolean {
-  return waiting.length + sent.size + rejected.length > 0;
+  return waiting.length + sent + rejected.length > 0;
 }

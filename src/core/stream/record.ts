@@ -1,5 +1,6 @@
 import { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
+import { bigintOfWords, highWordOf, lowWordOf } from "../ledger/protocol/words.ts";
 import { decompressLz4 } from "./lz4-block.ts";
 
 /**
@@ -60,7 +61,7 @@ export function encodeRecords(records: readonly StreamRecord[]): Uint8Array {
     const flag = (control ? flags.control : 0) | (endOfStream ? flags.endOfStream : 0);
     // The position occupies bits 16 to 47.
     w.u32(position >>> 16).u32(((position & 0xffff) << 16) | flag);
-    w.u32(Number(BigInt.asUintN(32, txid >> 32n))).u32(Number(BigInt.asUintN(32, txid)));
+    w.u32(highWordOf(txid)).u32(lowWordOf(txid));
     w.bytes(payload);
   }
   return w.finish();
@@ -106,7 +107,8 @@ function decompressed(r: ByteReader, flagsHere: number): Uint8Array {
 function readRecord(r: ByteReader, records: StreamRecord[]): number {
   const high = r.u32();
   const low = r.u32();
-  const txid = (BigInt(r.u32() | 0) << 32n) | BigInt(r.u32());
+  const txidHigh = r.u32();
+  const txid = bigintOfWords(r.u32(), txidHigh, true);
   const payload = readPayload(r);
   const position = (high & 0xffff) * 0x1_0000 + (low >>> 16);
   const control = (low & flags.control) !== 0;

@@ -24,9 +24,15 @@ function canExist(name: unknown): boolean {
   );
 }
 
+/** Every record is checked, and most go to the same stream as the previous one. */
+let lastValidName = "stream";
+
 /** @returns why no stream can have this name; undefined if one can. */
 export function nameFault(name: string): StreamFault | undefined {
-  return canExist(name) ? undefined : new StreamFault("bad-arguments", invalidName(name));
+  if (name === lastValidName) return undefined;
+  if (!canExist(name)) return new StreamFault("bad-arguments", invalidName(name));
+  lastValidName = name;
+  return undefined;
 }
 
 /** @throws LogError bad-configuration unless a new stream may have this name. */

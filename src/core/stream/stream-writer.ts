@@ -17,7 +17,7 @@ import type { StreamCounters } from "./stream-store.ts";
 import type { StreamEnd } from "./takeover.ts";
 import { completedBy, takeOver } from "./takeover.ts";
 
-const defaultEntryBytesTarget = 64 * kibibyte;
+const defaultEntryBytesTarget = 256 * kibibyte;
 
 interface QueuedRecord {
   readonly payload: Uint8Array;
@@ -87,35 +87,42 @@ export class StreamWriter {
 
   /** @param txid must not be lower than the previous one. Defaults to the current time in milliseconds. */
   append(payload: Uint8Array, txid: bigint | undefined, done: Done<Dlsn>): void {
-    const refuse = (fault: StreamFault): void => this.ports.clock.soon(() => done(fault, undefined as never));
-    const { lastTxid, stream } = this;
-    const now = BigInt(Math.floor(this.ports.clock.wall() / millisecond));
-    const assignedTxid = txid ?? (now > lastTxid ? now : lastTxid);
-    if (this.failure !== undefined) return refuse(this.failure);
-    if (this.closing) return refuse(new StreamFault("closed", `the writer of stream ${stream} is closed`));
-    if (payload.length > recordBytesMax)
-      return refuse(
-        new StreamFault(
-          "record-too-large",
-          `the record has ${payload.length} bytes; the limit is ${recordBytesMax}`,
-        ),
-      );
-    if (assignedTxid < lastTxid)
-      return refuse(
-        new StreamFault(
-          "txid-too-low",
-          `transaction id ${assignedTxid} is lower than the previous one, ${lastTxid}`,
-        ),
-      );
-    if (this.pendingBytes + payload.length > this.config.pendingBytesMax)
-      return refuse(
-        new StreamFault("pending-full", `${this.pendingBytes} bytes are already waiting for bookies`),
-      );
+    const assignedTxid = txid ?? this.defaultTxid();
+    const fault = this.refusalOf(payload, assignedTxid);
+    if (fault !== undefined) return this.refuse(done, fault);
     this.lastTxid = assignedTxid;
     this.waiting.push({ payload, txid: assignedTxid, done });
     this.waitingBytes += payload.length;
     this.pendingBytes += payload.length;
     this.flushSoon();
+  }
+
+  private defaultTxid(): bigint {
+    const nowMs = Math.floor(this.ports.clock.wall() / millisecond);
+    return nowMs > this.lastTxid ? BigInt(nowMs) : this.lastTxid;
+  }
+
+  private refusalOf({ length }: Uint8Array, txid: bigint): StreamFault | undefined {
+    const { lastTxid, pendingBytes } = this;
+    if (this.failure !== undefined) return this.failure;
+    if (this.closing) return new StreamFault("closed", `the writer of stream ${this.stream} is closed`);
+    if (length > recordBytesMax)
+      return new StreamFault(
+        "record-too-large",
+        `the record has ${length} bytes; the limit is ${recordBytesMax}`,
+      );
+    if (txid < lastTxid)
+      return new StreamFault(
+        "txid-too-low",
+        `transaction id ${txid} is lower than the previous one, ${lastTxid}`,
+      );
+    if (pendingBytes + length > this.config.pendingBytesMax)
+      return new StreamFault("pending-full", `${pendingBytes} bytes are already waiting for bookies`);
+    return undefined;
+  }
+
+  private refuse(done: Done<Dlsn>, fault: StreamFault): void {
+    this.ports.clock.soon(() => done(fault, undefined as never));
   }
 
   private flushSoon(): void {
@@ -183,7 +190,8 @@ export class StreamWriter {
         checkAcknowledged(open.last, last);
         open.last = last;
       }
-      for (const [at, one] of batch.entries()) {
+      for (let at = 0; at < batch.length; at++) {
+        const one = batch[at] as QueuedRecord;
         this.pendingBytes -= one.payload.length;
         if (this.failure !== undefined) one.done(this.failure, undefined as never);
         else one.done(undefined, { segment: open.segment.sequence, entryId, slot: at });

@@ -51,8 +51,13 @@ export function contain(
   try {
     handle();
   } catch (error) {
-    if (isFatal(error)) throw error;
-    connection.report(error);
+    reportUnlessFatal(connection, error);
     failed(error);
   }
+}
+
+/** The `catch` of `contain`, for a path that is too hot to allocate its callbacks. */
+export function reportUnlessFatal(connection: Pick<WireConnection, "report">, error: unknown): void {
+  if (isFatal(error)) throw error;
+  connection.report(error);
 }

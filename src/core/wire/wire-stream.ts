@@ -159,7 +159,7 @@ export class WireStream implements OutboundWire, PipeEvents {
     return !this.finished && !this.paused && !this.remoteEnded && this.reader.isWaiting;
   }
 
-  send(first: Uint8Array, rest: readonly Uint8Array[] = []): boolean {
+  send(first: Uint8Array, rest: readonly Uint8Array[] = noPieces): boolean {
     // Frames sent on a closed connection are lost, just as if it had closed a moment later.
     if (this.finished || this.localEnded) return true;
     let bytes = first.length;
@@ -273,6 +273,10 @@ export class WireStream implements OutboundWire, PipeEvents {
   }
 
   private enqueue(pieces: readonly Uint8Array[], bytes: number): void {
+    if (this.isUp && this.pipeWritable && this.queue.length === 0 && !this.finished) {
+      this.pipeWritable = this.pipe.write(pieces);
+      return;
+    }
     this.queue.push({ pieces, bytes });
     this.queued += bytes;
     this.flush();
@@ -292,7 +296,9 @@ export class WireStream implements OutboundWire, PipeEvents {
     if (isCopied) slab.set(first, from + lengthBytes);
     this.slabFilled = end;
     const start = slab.subarray(from, end);
-    return isCopied ? [start, ...rest] : [start, first, ...rest];
+    const pieces = isCopied ? [start] : [start, first];
+    for (const piece of rest) pieces.push(piece);
+    return pieces;
   }
 
   private flush(): void {
@@ -357,3 +363,4 @@ export class WireStream implements OutboundWire, PipeEvents {
 }
 
 const emptyBuffer: Uint8Array = new Uint8Array(0);
+const noPieces: readonly Uint8Array[] = [];

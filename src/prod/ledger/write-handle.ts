@@ -1,9 +1,10 @@
 import type { LedgerWriter } from "../../core/ledger/client/ledger-writer.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import type { Waiter } from "../client/backpressure-queue.ts";
-import { BackpressureQueue, unlessFull } from "../client/backpressure-queue.ts";
+import { BackpressureQueue } from "../client/backpressure-queue.ts";
 import type { OptionRules } from "../client/call-options.ts";
 import { tolerantCall } from "../client/call-options.ts";
+import type { CallLimits } from "../client/calls.ts";
 import { EntryCopies } from "../client/client-input.ts";
 import type { CallOptions } from "../client/client-options.ts";
 import type { ClientContext } from "./client-context.ts";
@@ -53,21 +54,44 @@ export class WriteHandle {
   append(data: Uint8Array | string, options?: AppendEntryOptions): Promise<number> {
     try {
       const limits = this.context.callLimits(options, appendRules);
-      const copy = argument(() => this.copies.of(data));
+      const payload = data instanceof Uint8Array ? data : argument(() => this.copies.of(data));
       const entryId = options?.entryId === undefined ? undefined : checkedEntryId(options.entryId);
-      return this.context.calls.run<number>(limits, (done, call) => {
-        const waiter: Waiter = {
-          bytes: copy.length,
-          tryBegin: () => unlessFull(() => this.writer.append(copy, done, entryId)),
-          refuse: (error) => done(error, -1),
-        };
-        call.abandon = () =>
-          this.queue.withdraw(waiter) ? undefined : "the entry may or may not be in the ledger";
-        this.queue.submit(waiter);
-      });
+      const canBeInterrupted = limits.timeoutMs !== undefined || limits.signal !== undefined;
+      if (canBeInterrupted || this.mustWait(payload)) return this.submit(payload, entryId, limits);
+      this.context.turns.enter();
+      return new Promise((resolve, reject) =>
+        this.writer.append(
+          payload,
+          (error, id) => (error === undefined ? resolve(id) : reject(error)),
+          entryId,
+        ),
+      );
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  private mustWait({ length }: Uint8Array): boolean {
+    return !this.queue.isEmpty || this.writer.isFull(length);
+  }
+
+  private submit(data: Uint8Array, entryId: number | undefined, limits: CallLimits): Promise<number> {
+    // The writer copies an entry when it accepts it.
+    const payload = this.mustWait(data) ? this.copies.of(data) : data;
+    return this.context.calls.run<number>(limits, (done, call) => {
+      const waiter: Waiter = {
+        bytes: payload.length,
+        tryBegin: () => {
+          if (this.writer.isFull(payload.length)) return false;
+          this.writer.append(payload, done, entryId);
+          return true;
+        },
+        refuse: (error) => done(error, -1),
+      };
+      call.abandon = () =>
+        this.queue.withdraw(waiter) ? undefined : "the entry may or may not be in the ledger";
+      this.queue.submit(waiter);
+    });
   }
 
   /** With `deferredSync`: waits until all acknowledged entries are synced. @returns the last such entry. */

@@ -15,6 +15,7 @@ const options: ChannelOptions = {
   "grpc.keepalive_time_ms": 3_000,
   "grpc.keepalive_timeout_ms": 3_000,
   "grpc.enable_retries": 0,
+  "grpc.enable_channelz": 0,
 };
 
 interface Dialling {

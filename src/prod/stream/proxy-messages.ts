@@ -1,15 +1,15 @@
 import type { MethodDefinition } from "@grpc/grpc-js";
-import type { MessageType } from "../../core/ledger/protocol/protobuf.ts";
+import { sameBytes } from "../../core/base/bytes.ts";
+import { text } from "../../core/ledger/protocol/protobuf.ts";
 import {
-  bytes,
-  int64,
-  integer,
-  message,
-  optional,
-  repeated,
-  text,
-} from "../../core/ledger/protocol/protobuf.ts";
-import { ProtoReader, ProtoWriter } from "../../core/ledger/protocol/protobuf-bytes.ts";
+  bytesOfBigint,
+  bytesOfDelimited,
+  bytesOfInteger,
+  lengthDelimited,
+  ProtoReader,
+  ProtoWriter,
+} from "../../core/ledger/protocol/protobuf-bytes.ts";
+import type { Dlsn } from "../../core/stream/dlsn.ts";
 import { isStreamFaultCode, StreamFault } from "../../core/stream/fault.ts";
 import type { ProxyOutcome, ProxyWrite } from "../../core/stream/proxy-protocol.ts";
 
@@ -19,75 +19,62 @@ export interface WriteResult {
   readonly outcome: ProxyOutcome;
 }
 
-// The messages of `streams.proto`. A sender may omit any field that is zero or empty.
+// The messages of `streams.proto`. A sender may omit any field that is zero or empty. They are coded field by field,
+// because interpreting a description took a quarter of the CPU time of a client and of a proxy. Each tag is one byte.
 
-interface WireRecord {
-  readonly id?: number;
-  readonly attempt?: number;
-  readonly stream?: string;
-  readonly data?: Uint8Array;
-  readonly txid?: bigint | undefined;
+const itemTag = 1 * 8 + lengthDelimited;
+const recordTags = {
+  id: 1 * 8,
+  attempt: 2 * 8,
+  stream: 3 * 8 + lengthDelimited,
+  data: 4 * 8 + lengthDelimited,
+  txid: 5 * 8,
+} as const;
+const outcomeTags = {
+  id: 1 * 8,
+  place: 2 * 8 + lengthDelimited,
+  owner: 3 * 8 + lengthDelimited,
+  refusal: 4 * 8 + lengthDelimited,
+} as const;
+const placeTags = { segment: 1 * 8, entry: 2 * 8, slot: 3 * 8 } as const;
+const refusalTags = { code: 1 * 8 + lengthDelimited, message: 2 * 8 + lengthDelimited } as const;
+
+const noBytes: Uint8Array = new Uint8Array(0);
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** Encodes a message that consists of one repeated field. */
+function encodeItems<T>(
+  items: readonly T[],
+  sizeOf: (item: T) => number,
+  put: (to: ProtoWriter, item: T) => void,
+): Buffer {
+  const sizes = items.map(sizeOf);
+  let total = 0;
+  for (const size of sizes) total += 1 + bytesOfDelimited(size);
+  // `finish` checks that every byte was written.
+  const message = Buffer.allocUnsafe(total);
+  const to = new ProtoWriter(plain(message));
+  for (let at = 0; at < items.length; at++)
+    put(to.uint32(itemTag).uint32(sizes[at] as number), items[at] as T);
+  to.finish();
+  return message;
 }
 
-interface WireDlsn {
-  readonly segment?: number;
-  readonly entry?: number;
-  readonly slot?: number;
-}
-
-interface WireRefusal {
-  readonly code?: string;
-  readonly message?: string;
-}
-
-interface WireOutcome {
-  readonly id?: number;
-  readonly place?: WireDlsn;
-  readonly owner?: string;
-  readonly refusal?: WireRefusal;
-}
-
-const writeRequest = message<{ readonly records: readonly WireRecord[] }>({
-  records: repeated(
-    1,
-    message<WireRecord>({
-      id: optional(1, integer),
-      attempt: optional(2, integer),
-      stream: optional(3, text),
-      data: optional(4, bytes),
-      txid: optional(5, int64),
-    }),
-  ),
-});
-
-const place = message<WireDlsn>({
-  segment: optional(1, integer),
-  entry: optional(2, integer),
-  slot: optional(3, integer),
-});
-
-const writeResponse = message<{ readonly outcomes: readonly WireOutcome[] }>({
-  outcomes: repeated(
-    1,
-    message<WireOutcome>({
-      id: optional(1, integer),
-      place: optional(2, place),
-      owner: optional(3, text),
-      refusal: optional(4, message<WireRefusal>({ code: optional(1, text), message: optional(2, text) })),
-    }),
-  ),
-});
-
-function encoded<T>(type: MessageType<T>, value: T): Buffer {
-  const writer = new ProtoWriter(type.sizeOfFields(value));
-  type.putFields(writer, value);
-  const { buffer, byteOffset, length } = writer.finish();
-  return Buffer.from(buffer, byteOffset, length);
+function decodeItems<T>(message: Buffer, get: (from: ProtoReader) => T): T[] {
+  const from = new ProtoReader(plain(message));
+  const items: T[] = [];
+  while (from.hasMore) {
+    const tag = from.tag();
+    if (tag === itemTag) items.push(get(from.nested()));
+    else from.skip(tag);
+  }
+  return items;
 }
 
 /** Byte fields are plain Uint8Array views, because Buffer's `slice` does not copy. */
-function decoded<T>(type: MessageType<T>, { buffer, byteOffset, length }: Buffer): T {
-  return type.getFields(new ProtoReader(new Uint8Array(buffer, byteOffset, length)), {});
+function plain({ buffer, byteOffset, length }: Buffer): Uint8Array {
+  return new Uint8Array(buffer, byteOffset, length);
 }
 
 /** One message carries records or outcomes up to this, or a single larger one. Both ends accept four times as much. */
@@ -123,49 +110,144 @@ export function splitIntoMessages<T>(items: readonly T[], bytesOf: (item: T) => 
 
 /** `WriteRequest`. */
 export function encodeWrites(writes: readonly ProxyWrite[]): Buffer {
-  return encoded(writeRequest, {
-    records: writes.map(({ payload, ...write }) => ({ ...write, data: payload })),
+  const names = new Map<string, Uint8Array>();
+  for (const { stream } of writes) if (!names.has(stream)) names.set(stream, encoder.encode(stream));
+  const sizeOf = ({ id, attempt, stream, payload, txid }: ProxyWrite): number => {
+    const numbers =
+      bytesOfInteger(id) + bytesOfInteger(attempt) + (txid === undefined ? 0 : 1 + bytesOfBigint(txid));
+    return (
+      4 +
+      numbers +
+      bytesOfDelimited((names.get(stream) as Uint8Array).length) +
+      bytesOfDelimited(payload.length)
+    );
+  };
+  return encodeItems(writes, sizeOf, (to, { id, attempt, stream, payload, txid }) => {
+    to.uint32(recordTags.id).integer(id);
+    to.uint32(recordTags.attempt).integer(attempt);
+    to.uint32(recordTags.stream).delimited(names.get(stream) as Uint8Array);
+    to.uint32(recordTags.data).delimited(payload);
+    if (txid !== undefined) to.uint32(recordTags.txid).bigint(txid);
   });
 }
 
 /** @throws LogError malformed-frame */
 export function decodeWrites(request: Buffer): readonly ProxyWrite[] {
-  return decoded(writeRequest, request).records.map(
-    ({ id = 0, attempt = 0, stream = "", txid, data = new Uint8Array(0) }) => {
-      return { id, attempt, stream, txid, payload: data };
-    },
-  );
+  // Consecutive records usually share their stream, so they share its decoded name too.
+  let lastName = noBytes;
+  let stream = "";
+  return decodeItems(request, (from) => {
+    let id = 0;
+    let attempt = 0;
+    let name = noBytes;
+    let payload = noBytes;
+    let txid: bigint | undefined;
+    while (from.hasMore) {
+      const tag = from.tag();
+      if (tag === recordTags.id) id = from.integer();
+      else if (tag === recordTags.attempt) attempt = from.integer();
+      else if (tag === recordTags.stream) name = from.slice();
+      else if (tag === recordTags.data) payload = from.slice();
+      else if (tag === recordTags.txid) txid = from.bigint(true);
+      else from.skip(tag);
+    }
+    if (!sameBytes(name, lastName)) stream = decoder.decode(name);
+    lastName = name;
+    return { id, attempt, stream, txid, payload };
+  });
 }
 
 /** `WriteResponse`. */
 export function encodeResults(results: readonly WriteResult[]): Buffer {
-  return encoded(writeResponse, {
-    outcomes: results.map(({ id, outcome }) => ({ id, ...wireOutcome(outcome) })),
-  });
+  return encodeItems(results, sizeOfResult, putResult);
 }
 
-function wireOutcome(outcome: ProxyOutcome): WireOutcome {
-  if ("owner" in outcome) return { owner: outcome.owner };
-  if ("fault" in outcome) return { refusal: { code: outcome.fault.code, message: outcome.fault.message } };
-  const { segment, entryId, slot } = outcome.dlsn;
-  return { place: { segment, entry: entryId, slot } };
+function sizeOfResult({ id, outcome }: WriteResult): number {
+  const idAndTags = 2 + bytesOfInteger(id);
+  if ("dlsn" in outcome) return idAndTags + bytesOfDelimited(sizeOfPlace(outcome.dlsn));
+  if ("owner" in outcome) return idAndTags + text.size(outcome.owner);
+  return idAndTags + bytesOfDelimited(sizeOfRefusal(outcome.fault));
+}
+
+function sizeOfPlace({ segment, entryId, slot }: Dlsn): number {
+  return 3 + bytesOfInteger(segment) + bytesOfInteger(entryId) + bytesOfInteger(slot);
+}
+
+function sizeOfRefusal({ code, message }: StreamFault): number {
+  return 2 + text.size(code) + text.size(message);
+}
+
+function putResult(to: ProtoWriter, { id, outcome }: WriteResult): void {
+  to.uint32(outcomeTags.id).integer(id);
+  if ("dlsn" in outcome) {
+    const { dlsn } = outcome;
+    to.uint32(outcomeTags.place).uint32(sizeOfPlace(dlsn));
+    to.uint32(placeTags.segment).integer(dlsn.segment);
+    to.uint32(placeTags.entry).integer(dlsn.entryId);
+    to.uint32(placeTags.slot).integer(dlsn.slot);
+  } else if ("owner" in outcome) text.put(to.uint32(outcomeTags.owner), outcome.owner);
+  else {
+    to.uint32(outcomeTags.refusal).uint32(sizeOfRefusal(outcome.fault));
+    text.put(to.uint32(refusalTags.code), outcome.fault.code);
+    text.put(to.uint32(refusalTags.message), outcome.fault.message);
+  }
 }
 
 /** @throws LogError malformed-frame */
 export function decodeResults(response: Buffer): readonly WriteResult[] {
-  return decoded(writeResponse, response).outcomes.map(({ id = 0, ...outcome }) => {
-    return { id, outcome: outcomeOf(outcome) };
+  // A proxy refuses many records for one reason, and an error is expensive to create.
+  let last: StreamFault | undefined;
+  const faultOf = ({ code: given, message }: Refusal): StreamFault => {
+    const code = isStreamFaultCode(given) ? given : "outcome-unknown";
+    if (last?.code !== code || last.message !== message) last = new StreamFault(code, message);
+    return last;
+  };
+  return decodeItems<WriteResult>(response, (from) => {
+    let id = 0;
+    let dlsn: Dlsn | undefined;
+    let owner: string | undefined;
+    let refusal = missingOutcome;
+    while (from.hasMore) {
+      const tag = from.tag();
+      if (tag === outcomeTags.id) id = from.integer();
+      else if (tag === outcomeTags.place) dlsn = getPlace(from.nested());
+      else if (tag === outcomeTags.owner) owner = decoder.decode(from.slice());
+      else if (tag === outcomeTags.refusal) refusal = getRefusal(from.nested());
+      else from.skip(tag);
+    }
+    if (dlsn !== undefined) return { id, outcome: { dlsn } };
+    return { id, outcome: owner === undefined ? { fault: faultOf(refusal) } : { owner } };
   });
 }
 
-function outcomeOf({ place: at, owner, refusal }: WireOutcome): ProxyOutcome {
-  if (at !== undefined) {
-    const { segment = 0, entry = 0, slot = 0 } = at;
-    return { dlsn: { segment, entryId: entry, slot } };
+function getPlace(from: ProtoReader): Dlsn {
+  const dlsn = { segment: 0, entryId: 0, slot: 0 };
+  while (from.hasMore) {
+    const tag = from.tag();
+    if (tag === placeTags.segment) dlsn.segment = from.integer();
+    else if (tag === placeTags.entry) dlsn.entryId = from.integer();
+    else if (tag === placeTags.slot) dlsn.slot = from.integer();
+    else from.skip(tag);
   }
-  if (owner !== undefined) return { owner };
-  const { code = "", message = "" } = refusal ?? { message: "the proxy's response is malformed" };
-  return { fault: new StreamFault(isStreamFaultCode(code) ? code : "outcome-unknown", message) };
+  return dlsn;
+}
+
+interface Refusal {
+  readonly code: string;
+  readonly message: string;
+}
+
+const missingOutcome: Refusal = { code: "", message: "the proxy's response is malformed" };
+
+function getRefusal(from: ProtoReader): Refusal {
+  const refusal = { code: "", message: "" };
+  while (from.hasMore) {
+    const tag = from.tag();
+    if (tag === refusalTags.code) refusal.code = decoder.decode(from.slice());
+    else if (tag === refusalTags.message) refusal.message = decoder.decode(from.slice());
+    else from.skip(tag);
+  }
+  return refusal;
 }
 
 /** The service `Streams` of `streams.proto`. */

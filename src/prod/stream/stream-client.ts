@@ -168,10 +168,36 @@ export class StreamClient {
       const limits = this.limits(options, appendRules);
       const txid = options?.txid === undefined ? undefined : checkedTxid(options.txid);
       const payload = typeof data === "string" ? new TextEncoder().encode(data) : this.copies.of(data);
-      return this.write(stream, payload, txid, limits);
+      const canBeInterrupted = limits.timeoutMs !== undefined || limits.signal !== undefined;
+      const mustWait = !this.backpressure.isEmpty || !this.proxies.hasCapacity(payload.length);
+      return canBeInterrupted || mustWait
+        ? this.write(stream, payload, txid, limits)
+        : this.send(stream, payload, txid);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  /** The common case of `write`, without its bookkeeping. */
+  private send(stream: string, payload: Uint8Array, txid: bigint | undefined): Promise<Dlsn> {
+    this.cluster.turns.enter();
+    this.beginWrite(stream, payload);
+    return new Promise((resolve, reject) => {
+      this.proxies.write(stream, payload, txid, (error, dlsn) => {
+        if (error === undefined) resolve(dlsn);
+        else reject(error);
+        this.admitSoon();
+      });
+    });
+  }
+
+  /** Checks a record, and starts to follow the list of proxies. */
+  private beginWrite(stream: string, payload: Uint8Array): void {
+    const fault = this.isClosed ? closedFault() : writeFault(stream, payload);
+    if (fault !== undefined) throw fault;
+    this.members ??= new ProxyMembers(this.cluster, `${this.cluster.namespace}/${proxiesNode}`, (all) =>
+      this.proxies.setProxies(all),
+    );
   }
 
   private write(
@@ -181,11 +207,7 @@ export class StreamClient {
     limits: CallLimits,
   ): Promise<Dlsn> {
     return this.calls.run<Dlsn>(limits, (done, call) => {
-      const fault = this.isClosed ? closedFault() : writeFault(stream, payload);
-      if (fault !== undefined) throw fault;
-      this.members ??= new ProxyMembers(this.cluster, `${this.cluster.namespace}/${proxiesNode}`, (all) =>
-        this.proxies.setProxies(all),
-      );
+      this.beginWrite(stream, payload);
       let id: number | undefined;
       const written: Done<Dlsn> = (error, dlsn) => {
         done(error, dlsn);

@@ -261,7 +261,7 @@ function admit(exchange: Exchange): void {
 /** Writers rely on this report to wake readers, and to save the cost if there are none. */
 function flawOfTailed({ ledger, tailedUntil }: Exchange, { response, now, isV2 }: Outcome): Flaw | undefined {
   if (response.type !== "add" || response.status !== "EOK" || isV2 === true) return undefined;
-  if (response.tailed !== undefined)
+  if (response.tailed === true)
     return ledger.wasPolled ? undefined : wrong("no reader has polled the ledger");
   const isTailed = now < tailedUntil && !ledger.isCollected;
   return isTailed ? ["reader-is-woken", "it does not report its tailing readers"] : undefined;

@@ -34,12 +34,18 @@ export class ReaderWorkload {
     const { client, draws, kept } = this;
     client.workload.onCreated.set(client.name, (model) => {
       if (!client.isActive || draws.oneIn(2)) return;
-      client.ports.clock.soon(() => client.spawn(this.openAndKeep(model, false)));
+      client.ports.clock.soon(() => client.spawn(this.openNew(model)));
     });
     client.metadata.onSession((state) => {
       if (state !== "connected" && kept.length > 0 && client.isActive)
         client.spawn(this.readBeyondEnd(...draws.of(kept)));
     });
+  }
+
+  /** Tails some new ledgers, so that their writers have readers to wake. */
+  private *openNew(model: LedgerModel): Task<void> {
+    const reader = yield* this.openAndKeep(model, false);
+    if (this.draws.oneIn(2)) yield* this.scan(model, reader, { from: 0, to: all, follow: true }, 3 * second);
   }
 
   private *openAndKeep(model: LedgerModel, recover: boolean): Task<LedgerReader> {

@@ -20,16 +20,16 @@ export class WakeMonitor {
     this.client = client;
     const { bookies } = client.ledgers;
     const sendRequest = bookies.sendRequest.bind(bookies);
-    bookies.sendRequest = (bookie, request, timeout, onResponse, part) => {
+    bookies.sendRequest = (bookie, request, timeout, onResponse) => {
       if (request.type === "write-lac") this.watched.get(request.ledgerId)?.sent.set(bookie, request.lac);
       const observe: typeof onResponse = (response) => {
         onResponse(response);
-        if (response?.type !== "add" || response.tailed === undefined) return;
+        if (response?.type !== "add" || response.tailed !== true) return;
         const awaited = this.watched.get(response.ledgerId)?.awaited;
         awaited?.set(bookie, Math.max(awaited.get(bookie) ?? -1, response.entryId));
         this.checkSoon(response.ledgerId);
       };
-      sendRequest(bookie, request, timeout, request.type === "add" ? observe : onResponse, part);
+      sendRequest(bookie, request, timeout, request.type === "add" ? observe : onResponse);
     };
   }
 

@@ -2,7 +2,7 @@ import { LogError } from "../../base/errors.ts";
 import { kibibyte } from "../../base/units.ts";
 import type { CloseReason } from "../../io/network.ts";
 import type { AcceptedEvents, WireConnection } from "../../io/wire.ts";
-import { contain } from "../../wire/containment.ts";
+import { reportUnlessFatal } from "../../wire/containment.ts";
 import { decodeRequest, encodeResponse } from "../protocol/frames.ts";
 import type { V2Request } from "../protocol/frames-v2.ts";
 import { decodeV2Request } from "../protocol/frames-v2.ts";
@@ -32,12 +32,12 @@ function refusalFrame(v2Request: V2Request, status: Status): Uint8Array {
  * responses, the bookie stops reading its requests.
  */
 export class BookieConnection implements AcceptedEvents {
-  private readonly connection: WireConnection;
-  private readonly bookie: Bookie;
+  readonly connection: WireConnection;
+  readonly bookie: Bookie;
   private readonly limits: BookieLimits;
   private readonly forget: () => void;
   private readonly unsent: Uint8Array[] = [];
-  private readonly reads: ReadQueue;
+  readonly reads: ReadQueue;
   private outstanding = 0;
   private isV2 = false;
   private open = true;
@@ -70,51 +70,7 @@ export class BookieConnection implements AcceptedEvents {
       return;
     }
     this.outstanding += 1;
-    let isAnswered = false;
-    const answer = (response: Uint8Array): void => {
-      if (isAnswered) return;
-      isAnswered = true;
-      this.answer(response);
-    };
-    // EIO leaves open whether the request took effect.
-    const fail = (): void => answer(refusalFrame(v2Request, "EIO"));
-    const respond = (encode: () => Uint8Array): void => {
-      // Most responses are encoded in a later turn, outside the guard of the stream.
-      contain(this.connection, () => answer(encode()), fail);
-    };
-    const schedule: ScheduleRead = (read) =>
-      this.reads.schedule((finished) =>
-        contain(
-          this.connection,
-          () => read(finished),
-          () => {
-            fail();
-            finished();
-          },
-        ),
-      );
-    contain(this.connection, () => this.serve(v2Request, respond, schedule), fail);
-  }
-
-  private serve(
-    v2Request: V2Request,
-    respond: (encode: () => Uint8Array) => void,
-    schedule: ScheduleRead,
-  ): void {
-    const { bookie } = this;
-    if (v2Request.type === "single")
-      return bookie.handle(
-        v2Request.request,
-        (response) => respond(() => v2Request.encode(response)),
-        schedule,
-      );
-    // A batch counts as one read until it is complete, because it holds its entries until then.
-    schedule((finished) =>
-      readBatch(bookie.handle.bind(bookie), v2Request.batch, (status, entries) => {
-        respond(() => v2Request.encode(status, entries));
-        finished();
-      }),
-    );
+    new Call(this, v2Request).serve();
   }
 
   private refusalOf(v2Request: V2Request, frameBytes: number): Status | undefined {
@@ -159,7 +115,8 @@ export class BookieConnection implements AcceptedEvents {
     return v2Request;
   }
 
-  private answer(frame: Uint8Array): void {
+  /** Sends the response to an outstanding request. */
+  answer(frame: Uint8Array): void {
     this.outstanding -= 1;
     this.send(frame);
     if (this.ending) this.endWhenAnswered();
@@ -206,5 +163,68 @@ export class BookieConnection implements AcceptedEvents {
     this.open = false;
     this.unsent.length = 0;
     this.forget();
+  }
+}
+
+/** One request, which gets exactly one response even if serving it throws. */
+class Call {
+  private readonly owner: BookieConnection;
+  private readonly decoded: V2Request;
+  private isAnswered = false;
+
+  constructor(owner: BookieConnection, decoded: V2Request) {
+    this.owner = owner;
+    this.decoded = decoded;
+  }
+
+  serve(): void {
+    const { decoded } = this;
+    const { bookie } = this.owner;
+    const schedule: ScheduleRead = (read) => this.schedule(read);
+    try {
+      if (decoded.type === "single")
+        return bookie.handle(decoded.request, (response) => this.respond(decoded.encode, response), schedule);
+      // A batch counts as one read until it is complete, because it holds its entries until then.
+      schedule((finished) =>
+        readBatch(bookie.handle.bind(bookie), decoded.batch, (status, entries) => {
+          this.respond((found) => decoded.encode(status, found), entries);
+          finished();
+        }),
+      );
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  private schedule(read: Parameters<ScheduleRead>[0]): void {
+    this.owner.reads.schedule((finished) => {
+      try {
+        read(finished);
+      } catch (error) {
+        this.fail(error);
+        finished();
+      }
+    });
+  }
+
+  /** Most responses are encoded in a later turn, outside the guard of the stream. */
+  private respond<T>(encode: (response: T) => Uint8Array, response: T): void {
+    try {
+      this.answer(encode(response));
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  /** EIO leaves open whether the request took effect. */
+  private fail(error: unknown): void {
+    reportUnlessFatal(this.owner.connection, error);
+    this.answer(refusalFrame(this.decoded, "EIO"));
+  }
+
+  private answer(frame: Uint8Array): void {
+    if (this.isAnswered) return;
+    this.isAnswered = true;
+    this.owner.answer(frame);
   }
 }

@@ -1,4 +1,5 @@
 import { sameBytes } from "../../base/bytes.ts";
+import type { Micros } from "../../base/units.ts";
 import { millisecond } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Events } from "../../io/events.ts";
@@ -63,6 +64,8 @@ export class Bookie {
   private readonly options: BookieOptions;
   private readonly store: EntryStore;
   private readonly polls: LongPolls;
+  /** Until when a ledger counts as having tailing readers. */
+  private readonly tailedUntil = new WeakMap<LedgerState, Micros>();
 
   constructor(options: BookieOptions) {
     this.options = options;
@@ -163,9 +166,9 @@ export class Bookie {
     if (ledger.fenced && !isRecoveryAdd) return this.refuse(request, "EFENCED", respond);
     const index = critical("journaling an entry", () => this.store.add(ledger, body));
     const added = (): void => {
-      const isTailed =
-        ledger.tailedUntil !== undefined && ledger.tailedUntil > this.options.clock.monotonic();
-      respond({ type: "add", txnId, status: "EOK", ledgerId, entryId, tailed: isTailed ? 1 : undefined });
+      const until = this.tailedUntil.get(ledger);
+      const tailed = until !== undefined && until > this.options.clock.monotonic();
+      respond({ type: "add", txnId, status: "EOK", ledgerId, entryId, tailed });
     };
     if (((request.writeFlags ?? 0) & deferredSync) !== 0) added();
     else this.store.journal.whenDurable(index, added);
@@ -220,7 +223,8 @@ export class Bookie {
     if (timeoutMs <= 0) return arrived(false);
     const timeout = Math.min(timeoutMs, this.options.limits.longPollMsMax) * millisecond;
     // This outlasts the response, because the next entry may arrive before the reader's next poll.
-    ledger.tailedUntil = Math.max(ledger.tailedUntil ?? 0, this.options.clock.monotonic() + timeout);
+    const deadline = this.options.clock.monotonic() + timeout;
+    this.tailedUntil.set(ledger, Math.max(this.tailedUntil.get(ledger) ?? 0, deadline));
     if (ledger.lac > previousLac) return arrived(false);
     if (this.polls.count >= this.options.limits.longPollsMax)
       return this.refuse(request, "ETOOMANYREQUESTS", respond);

@@ -1,4 +1,4 @@
-import { ByteWriter, concatBytes, putU32, putU64 } from "../../base/bytes.ts";
+import { ByteWriter, putU32, putU64 } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc32c.ts";
 import { bodyChecksumOf, bodyOf } from "../../base/entry.ts";
 import type { Task } from "../../base/task.ts";
@@ -28,8 +28,9 @@ interface Ledger {
  */
 export class EntryLogWriter {
   private readonly file: DiskFile;
-  private pieces: Uint8Array[] = [];
-  private pieceBytes = 0;
+  /** The next chunk. The buffer is reused, because only one write is in flight. */
+  private chunk: Uint8Array = new Uint8Array(0);
+  private chunkBytes = 0;
   private written = 0;
   private readonly ledgers: Ledger[] = [];
 
@@ -38,30 +39,46 @@ export class EntryLogWriter {
   }
 
   private get position(): number {
-    return this.written + this.pieceBytes;
+    return this.written + this.chunkBytes;
   }
 
-  private put(...pieces: readonly Uint8Array[]): void {
-    for (const piece of pieces) {
-      this.pieces.push(piece);
-      this.pieceBytes += piece.length;
+  get isFull(): boolean {
+    return this.chunkBytes >= writeBytes;
+  }
+
+  /** @returns the offset of that many new bytes in `chunk`. */
+  private reserve(bytes: number): number {
+    const at = this.chunkBytes;
+    this.chunkBytes += bytes;
+    if (this.chunkBytes > this.chunk.length) {
+      const larger = new Uint8Array(2 * this.chunkBytes);
+      larger.set(this.chunk.subarray(0, at));
+      this.chunk = larger;
     }
+    return at;
   }
 
-  private *flush(): Task<void> {
-    const { pieces, written } = this;
-    if (pieces.length === 0) return;
-    this.pieces = [];
-    this.written += this.pieceBytes;
-    this.pieceBytes = 0;
-    yield* wait<void>((done) => this.file.writeSynced(written, [concatBytes(pieces)], done));
+  private put(bytes: Uint8Array): void {
+    const at = this.reserve(bytes.length);
+    this.chunk.set(bytes, at);
   }
 
-  /**
-   * Entries must arrive sorted by ledger, then by entry id. The caller must not modify their bytes
-   * afterwards.
-   */
+  *flush(): Task<void> {
+    const { chunk, chunkBytes, written } = this;
+    if (chunkBytes === 0) return;
+    this.written += chunkBytes;
+    this.chunkBytes = 0;
+    yield* wait<void>((done) => this.file.writeSynced(written, [chunk.subarray(0, chunkBytes)], done));
+  }
+
+  /** Entries must arrive sorted by ledger, then by entry id. */
   *add(ledgerId: bigint, entryId: number, entry: Uint8Array, checksum: number): Task<void> {
+    this.buffer(ledgerId, entryId, entry, checksum);
+    if (this.isFull) yield* this.flush();
+  }
+
+  /** Like `add`, but the caller must `flush` when the writer `isFull`. */
+  buffer(ledgerId: bigint, entryId: number, entry: Uint8Array, checksum: number): void {
     let ledger = this.ledgers.at(-1);
     if (ledger?.ledgerId !== ledgerId) {
       ledger = {
@@ -78,11 +95,10 @@ export class EntryLogWriter {
     ledger.count += 1;
     ledger.last = entryId;
     ledger.bytes += recordHeadBytes + entry.length + indexRowBytes;
-    const head = new Uint8Array(recordHeadBytes);
-    putU32(head, 0, entry.length);
-    putU32(head, 4, checksum);
-    this.put(head, entry);
-    if (this.pieceBytes >= writeBytes) yield* this.flush();
+    const at = this.reserve(recordHeadBytes + entry.length);
+    putU32(this.chunk, at, entry.length);
+    putU32(this.chunk, at + 4, checksum);
+    this.chunk.set(entry, at + recordHeadBytes);
   }
 
   /** When this returns, the file's content is durable but its directory entry is not. */
@@ -95,13 +111,14 @@ export class EntryLogWriter {
       const rows = index.u32(0).finish();
       putU32(rows, rows.length - 4, crc32c(rows, 0, rows.length - 4));
       this.put(rows);
-      if (this.pieceBytes >= writeBytes) yield* this.flush();
+      if (this.isFull) yield* this.flush();
       putId(table, ledgerId);
       table.u64(part.indexOffset).u32(count).u64(first).u64(last).u64(part.bytes);
     }
     const tableOffset = this.position;
     const tableBytes = table.finish();
-    this.put(tableBytes, footerOf(tableOffset, parts.size, crc32c(tableBytes)));
+    this.put(tableBytes);
+    this.put(footerOf(tableOffset, parts.size, crc32c(tableBytes)));
     yield* this.flush();
     return { file: this.file, parts, bytes: this.position };
   }
@@ -139,6 +156,8 @@ export function* writeFile(
 export function* addMemtable(writer: EntryLogWriter, memtable: Memtable): Task<void> {
   // Reuse the checksum that the journal computed.
   for (const { ledgerId, entries } of memtable.sorted())
-    for (const [entryId, record] of entries)
-      yield* writer.add(ledgerId, entryId, bodyOf(record), bodyChecksumOf(record));
+    for (const [entryId, record] of entries) {
+      writer.buffer(ledgerId, entryId, bodyOf(record), bodyChecksumOf(record));
+      if (writer.isFull) yield* writer.flush();
+    }
 }

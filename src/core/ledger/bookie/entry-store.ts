@@ -3,9 +3,7 @@ import type { Entry } from "../../base/entry.ts";
 import { bodyOf } from "../../base/entry.ts";
 import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
-import type { Disk } from "../../io/disk.ts";
 import { isFull } from "../../io/disk.ts";
-import type { Random } from "../../io/random.ts";
 import type { StoreLimits } from "../../storage/options.ts";
 import { checkMark } from "../invariants.ts";
 import type { EntryHead } from "../protocol/entry.ts";
@@ -20,7 +18,7 @@ import { EntryLogs } from "./entry-logs.ts";
 import type { ExtraDirectory } from "./extra-directories.ts";
 import type { CorruptData } from "./findings.ts";
 import { Findings } from "./findings.ts";
-import type { JournalRecord } from "./journal.ts";
+import type { JournalPorts, JournalRecord } from "./journal.ts";
 import { Journal } from "./journal.ts";
 import type { LedgerState } from "./ledger-state.ts";
 import { noteKey, noteLac } from "./ledger-state.ts";
@@ -44,9 +42,7 @@ export interface EntryStoreEvents {
   corruptionFound?(data: CorruptData): void;
 }
 
-interface Ports {
-  readonly disk: Disk;
-  readonly random: Random;
+interface Ports extends JournalPorts {
   readonly measure?: MeasureVolume | undefined;
 }
 
@@ -162,7 +158,7 @@ export class EntryStore {
   private replay(record: JournalRecord, written: Entry): void {
     this.markPosition ??= written.pos;
     if (record.kind === "entry") {
-      const head = headOf(written);
+      const head = headOf(record.entry);
       const ledger = this.ledgers.get(head.ledgerId);
       // Skip the entry if its ledger was deleted and a later checkpoint has dropped it.
       if (ledger !== undefined) this.cacheEntry(ledger, head, written);
@@ -189,7 +185,7 @@ export class EntryStore {
   add(ledger: LedgerState, entry: Uint8Array): number {
     const record = this.journal.append({ kind: "entry", entry });
     // The memtable shares the journal's buffers, which hold little else, instead of copying the entry.
-    this.cacheEntry(ledger, headOf(record), record);
+    this.cacheEntry(ledger, headOf(entry), record);
     if (this.space.update(this.memoryBytes)) this.events.spaceChanged();
     this.checkpointIfFull();
     return record.index;
@@ -428,8 +424,8 @@ interface PendingCheckpoint {
   readonly change: LogsChange;
 }
 
-function headOf(record: Entry): EntryHead {
-  const head = entryHeadOf(bodyOf(record));
+function headOf(entry: Uint8Array): EntryHead {
+  const head = entryHeadOf(entry);
   assert(head !== undefined, "only entries with a header are journaled");
   return head;
 }

@@ -6,6 +6,7 @@ import { bodyOf, encodeEntries, endOf, entryBodyBytesMax } from "../../base/entr
 import { LogError } from "../../base/errors.ts";
 import type { Done } from "../../base/task.ts";
 import { mebibyte } from "../../base/units.ts";
+import type { Clock } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Random } from "../../io/random.ts";
 import { trimmedFormatVersion } from "../../storage/format/format.ts";
@@ -36,6 +37,13 @@ export interface JournalEvents {
   spaceChanged(): void;
 }
 
+export interface JournalPorts {
+  readonly disk: Disk;
+  readonly random: Random;
+  /** With it, requests that arrive together share a write. Otherwise the first starts one, and the others wait for it. */
+  readonly clock?: Pick<Clock, "soon"> | undefined;
+}
+
 interface Waiter {
   readonly index: number;
   readonly durable: () => void;
@@ -61,13 +69,18 @@ export class Journal {
   private waiting: Waiter[] = [];
   private nextWaiter = 0;
   private durableIndex: number;
-  private unsynced: { index: number; bytes: number }[] = [];
+  /** The sizes of the records after `durableIndex`. */
+  private readonly unsyncedSizes: number[] = [];
+  /** Records that the store has not been given yet. */
+  private batch: Entry[] = [];
+  private readonly clock: JournalPorts["clock"];
   /** Bytes that have been appended but not yet synced. */
   unsyncedBytes = 0;
 
   private readonly controlReserveBytes: number;
 
-  private constructor(store: LogStore, end: LogEnd, reserveBytes: number) {
+  private constructor(store: LogStore, end: LogEnd, reserveBytes: number, clock: JournalPorts["clock"]) {
+    this.clock = clock;
     this.store = store;
     this.controlReserveBytes = Math.floor(reserveBytes / 2);
     this.end = end;
@@ -79,7 +92,7 @@ export class Journal {
    * @param replay is called with every record after the mark, in order.
    */
   static open(
-    ports: { readonly disk: Disk; readonly random: Random },
+    ports: JournalPorts,
     options: { readonly directory: string; readonly mark: number } & StoreLimits,
     events: JournalEvents,
     replay: (record: JournalRecord, written: Entry) => void,
@@ -117,7 +130,7 @@ export class Journal {
           return opened.store.close(() =>
             done(new LogError("damaged", flaw, { retry: "never" }), undefined as never),
           );
-        journal = new Journal(opened.store, recovered.end, options.reserveBytes);
+        journal = new Journal(opened.store, recovered.end, options.reserveBytes, ports.clock);
         const begin = (): void => journal?.replay(mark + 1, replay, done);
         // Mark the directory as in use, so that a missing file counts as data loss from now on.
         const { identity } = opened.store;
@@ -200,10 +213,19 @@ export class Journal {
     const [entry] = encodeEntries(this.end, term, [content], this.space);
     assert(entry !== undefined, "one content encodes to one record");
     this.end = endOf(entry);
-    this.unsynced.push({ index: entry.index, bytes: entry.size });
+    this.unsyncedSizes.push(entry.size);
     this.unsyncedBytes += entry.size;
-    this.store.append([entry]);
+    this.batch.push(entry);
+    if (this.clock === undefined) this.flush();
+    else if (this.batch.length === 1) this.clock.soon(() => this.flush());
     return entry;
+  }
+
+  private flush(): void {
+    const { batch } = this;
+    if (batch.length === 0) return;
+    this.batch = [];
+    this.store.append(batch);
   }
 
   /** Calls `durable` once all records up to `index` are synced; synchronously if they already are. */
@@ -218,14 +240,8 @@ export class Journal {
 
   private synced(index: number): void {
     checkSynced(index, this.end.index);
+    for (const bytes of this.unsyncedSizes.splice(0, index - this.durableIndex)) this.unsyncedBytes -= bytes;
     this.durableIndex = index;
-    let done = 0;
-    for (const { index: at, bytes } of this.unsynced) {
-      if (at > index) break;
-      this.unsyncedBytes -= bytes;
-      done += 1;
-    }
-    this.unsynced.splice(0, done);
     while (this.nextWaiter < this.waiting.length) {
       const next = this.waiting[this.nextWaiter] as Waiter;
       if (next.index > index) break;
@@ -244,7 +260,7 @@ export class Journal {
 
   /** Writes a sync marker if the journal is idle, as the Raft log does. @returns false if it is not idle. */
   markIdle(): boolean {
-    return this.store.markIdle();
+    return this.batch.length === 0 && this.store.markIdle();
   }
 
   checkDiskSpace(): void {
@@ -261,6 +277,7 @@ export class Journal {
   }
 
   close(done: () => void): void {
+    this.flush();
     this.store.close(done);
   }
 }

@@ -1,6 +1,5 @@
 import type { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { sameBytes } from "../../base/bytes.ts";
-import type { Micros } from "../../base/units.ts";
 
 /** Size limit for a master key and for an explicit LAC packet. */
 export const controlFieldBytesMax = 1_024;
@@ -14,8 +13,6 @@ export interface LedgerState {
   fenced: boolean;
   /** The journal index of the fence, if it was set since the last restart. It may not be synced yet. */
   fenceIndex?: number;
-  /** Until when the ledger counts as having tailing readers. It is not persisted. */
-  tailedUntil?: Micros;
   /** The highest stored entry id; -1 for none. */
   lastEntryId: number;
   /** The highest last add confirmed (LAC) that an entry or the writer has reported. */

@@ -34,11 +34,24 @@ export class Memtable {
   }
 
   /** Sorted by ledger, then by entry id. */
-  *sorted(): Iterable<{ readonly ledgerId: bigint; readonly entries: readonly [number, Entry][] }> {
+  *sorted(): Iterable<{ readonly ledgerId: bigint; readonly entries: Iterable<[number, Entry]> }> {
     const ids = [...this.ledgers.keys()].sort((a, b) => (a < b ? -1 : 1));
     for (const ledgerId of ids) {
-      const entries = [...(this.ledgers.get(ledgerId) ?? [])].sort(([a], [b]) => a - b);
-      yield { ledgerId, entries };
+      const entries = this.ledgers.get(ledgerId) ?? new Map<number, Entry>();
+      // Entries nearly always arrive in order, and sorting a full memtable would stall all requests.
+      yield {
+        ledgerId,
+        entries: isAscending(entries.keys()) ? entries : [...entries].sort(([a], [b]) => a - b),
+      };
     }
   }
+}
+
+function isAscending(ids: Iterable<number>): boolean {
+  let previous = -1;
+  for (const id of ids) {
+    if (id < previous) return false;
+    previous = id;
+  }
+  return true;
 }

@@ -4,7 +4,7 @@ import { millisecond } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { OutboundWire, WireNetwork } from "../../io/wire.ts";
 import type { OutgoingRequest } from "../protocol/frames.ts";
-import { bookieProtocol, decodeResponse, encodeOutgoingRequest } from "../protocol/frames.ts";
+import { bookieProtocol, decodeResponse, encodePieces } from "../protocol/frames.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 
 /**
@@ -16,9 +16,8 @@ interface PendingRequest {
   /** 0 until it is sent. */
   txnId: number;
   readonly request: OutgoingRequest;
-  /** The request's body, if it is already encoded. */
-  readonly part: Uint8Array | undefined;
-  readonly since: Micros;
+  /** The link's `activity` when the request was issued. */
+  readonly activity: number;
   readonly deadline: Micros;
   readonly onResponse: ResponseHandler;
 }
@@ -26,11 +25,17 @@ interface PendingRequest {
 /** The resolution of timeouts. */
 const sweepInterval: Micros = 100 * millisecond;
 
-const nothing: Uint8Array = new Uint8Array(0);
-
 export interface LinkPorts {
   readonly clock: Clock;
   readonly network: WireNetwork;
+}
+
+export interface LinkOptions {
+  readonly idleMax: Micros;
+  /** Resolves the bookie's address; undefined if it is unknown. */
+  resolve(done: (address: string | undefined) => void): void;
+  /** Called before a request completes without a response. */
+  unanswered(): void;
 }
 
 /**
@@ -39,9 +44,7 @@ export interface LinkPorts {
  */
 export class BookieLink {
   private readonly ports: LinkPorts;
-  private readonly idleMax: Micros;
-  /** Resolves the bookie's address; undefined if it is unknown. */
-  private readonly resolve: (done: (address: string | undefined) => void) => void;
+  private readonly options: LinkOptions;
   private wire: OutboundWire | undefined;
   /** Identifies the current connection, so that events from earlier ones are ignored. */
   private generation = 0;
@@ -53,17 +56,14 @@ export class BookieLink {
   private readonly waiting = new NumberMap<PendingRequest>();
   private nextTxnId = 1;
   private sweeper: Timer | undefined;
-  /** When the connection opened or last received a response. */
-  private lastActivityAt: Micros = 0;
+  /** The sweeper is waiting to close the idle connection. */
+  private isIdle = false;
+  /** Counts established connections and responses. */
+  private activity = 0;
 
-  constructor(
-    ports: LinkPorts,
-    idleMax: Micros,
-    resolve: (done: (address: string | undefined) => void) => void,
-  ) {
+  constructor(ports: LinkPorts, options: LinkOptions) {
     this.ports = ports;
-    this.idleMax = idleMax;
-    this.resolve = resolve;
+    this.options = options;
   }
 
   /** Changes whenever the connection does. */
@@ -72,17 +72,13 @@ export class BookieLink {
   }
 
   /** @param onResponse is called once, asynchronously. */
-  sendRequest(
-    request: OutgoingRequest,
-    timeout: Micros,
-    onResponse: ResponseHandler,
-    part?: Uint8Array,
-  ): void {
-    const since = this.ports.clock.monotonic();
-    this.unsent.push({ txnId: 0, request, part, since, deadline: since + timeout, onResponse });
-    if (this.waiting.size === 0 && this.unsent.length === 1) this.sweepAfter(sweepInterval);
-    if (this.isOpen && !this.isFull) this.flush();
-    else if (!this.isOpen && !this.isConnecting) this.connect();
+  sendRequest(request: OutgoingRequest, timeout: Micros, onResponse: ResponseHandler): void {
+    const deadline = this.ports.clock.monotonic() + timeout;
+    const pending = { txnId: 0, request, activity: this.activity, deadline, onResponse };
+    if (this.sweeper === undefined || this.isIdle) this.sweepAfter(sweepInterval, false);
+    if (this.isOpen && !this.isFull && this.send(pending)) return;
+    this.unsent.push(pending);
+    if (!this.isOpen && !this.isConnecting) this.connect();
   }
 
   /** Completes all pending requests without a response. */
@@ -105,7 +101,7 @@ export class BookieLink {
     this.isConnecting = true;
     this.generation += 1;
     const generation = this.generation;
-    this.resolve((address) => {
+    this.options.resolve((address) => {
       if (generation !== this.generation) return;
       if (address === undefined) return this.failAll();
       this.wire = this.ports.network.connect(address, bookieProtocol, {
@@ -113,7 +109,7 @@ export class BookieLink {
           if (generation !== this.generation) return;
           this.isOpen = true;
           this.isConnecting = false;
-          this.lastActivityAt = this.ports.clock.monotonic();
+          this.activity += 1;
           this.flush();
         },
         frame: (frame) => {
@@ -133,23 +129,22 @@ export class BookieLink {
     let sent = 0;
     this.isFull = false;
     for (const pending of this.unsent) {
-      const txnId = this.nextTxnId;
-      this.isFull = !this.send(pending, BigInt(txnId));
-      if (this.isFull) break;
-      this.nextTxnId += 1;
-      pending.txnId = txnId;
-      this.waiting.set(txnId, pending);
+      if (!this.send(pending)) break;
       sent += 1;
     }
     if (sent > 0) this.unsent.splice(0, sent);
   }
 
-  private send({ request, part }: PendingRequest, txnId: bigint): boolean {
-    const { wire } = this;
-    if (wire === undefined) return false;
-    if (part === undefined) return wire.send(encodeOutgoingRequest(request, txnId));
-    // The encoded body is shared by all bookies that receive this request.
-    return wire.send(encodeOutgoingRequest(request, txnId, nothing), [part]);
+  /** @returns false if the send buffer is full. */
+  private send(pending: PendingRequest): boolean {
+    const txnId = this.nextTxnId;
+    const { first, rest } = encodePieces(pending.request, BigInt(txnId));
+    this.isFull = this.wire?.send(first, rest) !== true;
+    if (this.isFull) return false;
+    this.nextTxnId += 1;
+    pending.txnId = txnId;
+    this.waiting.set(txnId, pending);
+    return true;
   }
 
   private receive(frame: Uint8Array): void {
@@ -160,7 +155,7 @@ export class BookieLink {
       // The peer does not speak the bookie protocol.
       return this.failAll();
     }
-    this.lastActivityAt = this.ports.clock.monotonic();
+    this.activity += 1;
     const txnId = Number(response.txnId);
     const pending = this.waiting.get(txnId);
     if (pending === undefined) return;
@@ -175,18 +170,27 @@ export class BookieLink {
     for (const { txnId } of waiting) this.waiting.delete(txnId);
     const ended = [...waiting, ...this.unsent];
     this.unsent = [];
-    for (const { onResponse } of ended) onResponse(undefined);
+    this.completeUnanswered(ended);
   }
 
-  private sweepAfter(delay: Micros): void {
+  private completeUnanswered(requests: readonly PendingRequest[]): void {
+    for (const { onResponse } of requests) {
+      this.options.unanswered();
+      onResponse(undefined);
+    }
+  }
+
+  private sweepAfter(delay: Micros, isIdle: boolean): void {
     const { clock } = this.ports;
     this.sweeper?.cancel();
+    this.isIdle = isIdle;
     this.sweeper = clock.at(clock.monotonic() + delay, () => {
       this.sweeper = undefined;
+      if (isIdle) return this.disconnect();
       this.sweep(clock.monotonic());
       if (this.sweeper !== undefined) return;
-      if (this.waiting.size > 0 || this.unsent.length > 0) this.sweepAfter(sweepInterval);
-      else if (this.wire !== undefined) this.sweepAfter(this.idleMax);
+      if (this.waiting.size > 0 || this.unsent.length > 0) this.sweepAfter(sweepInterval, false);
+      else if (this.wire !== undefined) this.sweepAfter(this.options.idleMax, true);
     });
   }
 
@@ -203,10 +207,7 @@ export class BookieLink {
     }
     // A bookie that has been silent since an expired request was issued is down or partitioned. The next
     // request reconnects.
-    const isSilent = expired.some(({ since }) => since >= this.lastActivityAt);
-    if (isSilent) this.failAll();
-    else if (this.waiting.size === 0 && this.unsent.length === 0 && now - this.lastActivityAt >= this.idleMax)
-      this.disconnect();
-    for (const { onResponse } of expired) onResponse(undefined);
+    if (expired.some(({ activity }) => activity === this.activity)) this.failAll();
+    this.completeUnanswered(expired);
   }
 }

@@ -11,7 +11,6 @@ import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { bookieIds, readBookie } from "../metadata/registration.ts";
 import type { OutgoingRequest } from "../protocol/frames.ts";
-import type { BookieResponse } from "../protocol/response.ts";
 import type { ResponseHandler } from "./bookie-link.ts";
 import { BookieLink } from "./bookie-link.ts";
 import type { LedgerClientLimits } from "./limits.ts";
@@ -60,28 +59,25 @@ export class Bookies {
     this.replacements = new Replacements(ports.clock, ports.metadata, root);
   }
 
-  /**
-   * @param onResponse is called once, asynchronously.
-   * @param part the encoded request body, if several bookies receive the same request.
-   */
+  /** @param onResponse is called once, asynchronously. */
   sendRequest(
     bookie: BookieId,
     request: OutgoingRequest,
     timeout: Micros,
     onResponse: ResponseHandler,
-    part?: Uint8Array,
   ): void {
     if (this.isStopped) return this.ports.clock.soon(() => onResponse(undefined));
-    let link = this.links.get(bookie);
-    if (link === undefined) {
-      link = new BookieLink(this.ports, this.limits.linkIdleMax, (done) => this.resolve(bookie, done));
-      this.links.set(bookie, link);
-    }
-    const handleResponse = (response: BookieResponse | undefined): void => {
-      if (response === undefined) this.suspect(bookie);
-      onResponse(response);
-    };
-    link.sendRequest(request, timeout, handleResponse, part);
+    (this.links.get(bookie) ?? this.createLink(bookie)).sendRequest(request, timeout, onResponse);
+  }
+
+  private createLink(bookie: BookieId): BookieLink {
+    const link = new BookieLink(this.ports, {
+      idleMax: this.limits.linkIdleMax,
+      resolve: (done) => this.resolve(bookie, done),
+      unanswered: () => this.suspect(bookie),
+    });
+    this.links.set(bookie, link);
+    return link;
   }
 
   /**

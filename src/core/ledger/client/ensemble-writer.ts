@@ -11,18 +11,16 @@ import { bookieDenial } from "../denial.ts";
 import { handOverEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId, Fragment } from "../metadata/ledger-metadata.ts";
-import type { OutgoingRequest } from "../protocol/frames.ts";
-import { encodePart } from "../protocol/frames.ts";
+import type { AddRequest } from "../protocol/request.ts";
 import { deferredSync, highPriority } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 import type { Bookies } from "./bookies.ts";
-import { EntrySpace } from "./entry-space.ts";
 import { forceAt, hasEntries, UnsyncedEntries } from "./force.ts";
 import type { LedgerClientLimits } from "./limits.ts";
 import { portableRequestBytes } from "./limits.ts";
 import { hasAckQuorums } from "./placement.ts";
 import type { Quorums } from "./schedule.ts";
-import { positionInWriteSet, writeSet } from "./schedule.ts";
+import { positionInWriteSet } from "./schedule.ts";
 
 export interface EnsembleWriterOptions {
   readonly ledgerId: bigint;
@@ -68,8 +66,7 @@ interface Slot {
 
 interface PendingEntry {
   readonly entryId: number;
-  /** The encoded request, without the frame header. All bookies receive the same bytes. */
-  readonly part: Uint8Array;
+  readonly request: Omit<AddRequest, "txnId">;
   readonly since: Micros;
   /** Bit mask of the write set positions that have stored the entry. */
   acked: number;
@@ -94,12 +91,9 @@ const urgentDelay: Micros = 250 * millisecond;
 export class EnsembleWriter {
   private readonly ports: EnsembleWriterPorts;
   private readonly options: EnsembleWriterOptions;
-  /** Template for the frame header of each request. */
-  private readonly head: OutgoingRequest;
   private slots: Slot[];
   /** Entries that are unacknowledged or still have a request in flight. */
   private readonly entries = new NumberMap<PendingEntry>();
-  private readonly space = new EntrySpace();
   private last: number;
   /** With deferred sync: the last entry that a force has made durable. */
   private lastForced = -1;
@@ -125,7 +119,6 @@ export class EnsembleWriter {
     this.options = options;
     this.slots = options.bookies.map(slotOf);
     this.last = options.lastStored;
-    this.head = this.addRequestOf(0, new Uint8Array(0));
     for (const slot of this.slots) slot.failed = options.absent?.includes(slot.bookie) === true;
     if (this.slots.some(({ failed }) => failed)) this.continueDegraded();
   }
@@ -151,7 +144,10 @@ export class EnsembleWriter {
     return entryId <= this.last || this.entries.has(entryId);
   }
 
-  /** @param stored is called once, after the callbacks of all earlier entries. */
+  /**
+   * @param body is sent without a copy, so it must never be modified.
+   * @param stored is called once, after the callbacks of all earlier entries.
+   */
   add(entryId: number, body: Uint8Array, stored: Done<void>): void {
     assert(!this.has(entryId), "an entry is written once");
     if (this.failure !== undefined) {
@@ -159,14 +155,16 @@ export class EnsembleWriter {
       return this.ports.clock.soon(() => stored(failure, undefined));
     }
     const since = this.ports.clock.monotonic();
-    const part = encodePart(this.addRequestOf(entryId, body), this.space.allocator(this.entries.size));
-    const entry: PendingEntry = { entryId, part, since, acked: 0, outstanding: 0, stored };
+    const request = this.addRequestOf(entryId, body);
+    const entry: PendingEntry = { entryId, request, since, acked: 0, outstanding: 0, stored };
     this.entries.set(entryId, entry);
-    this.bytes += part.length;
-    for (const index of writeSet(this.options.quorums, entryId)) this.send(entry, index);
+    this.bytes += body.length;
+    const { ensembleSize, writeQuorumSize } = this.options.quorums;
+    for (let position = 0; position < writeQuorumSize; position++)
+      this.send(entry, (entryId + position) % ensembleSize);
   }
 
-  private addRequestOf(entryId: number, body: Uint8Array): OutgoingRequest {
+  private addRequestOf(entryId: number, body: Uint8Array): PendingEntry["request"] {
     const { ledgerId, masterKey, recovery } = this.options;
     return {
       type: "add",
@@ -174,23 +172,23 @@ export class EnsembleWriter {
       entryId,
       masterKey,
       body,
-      ...(this.options.deferredSync ? { writeFlags: deferredSync } : {}),
-      ...(recovery ? { flag: "RECOVERY_ADD" as const, priority: highPriority } : {}),
+      writeFlags: this.options.deferredSync ? deferredSync : undefined,
+      flag: recovery ? "RECOVERY_ADD" : undefined,
+      priority: recovery ? highPriority : undefined,
     };
   }
 
   private send(entry: PendingEntry, index: number): void {
     const slot = this.slots[index] as Slot;
     if (slot.failed) return;
-    const { entryId, part } = entry;
+    const { entryId, request } = entry;
     entry.outstanding |= 1 << positionInWriteSet(this.options.quorums, entryId, index);
     const onResult = (response: BookieResponse | undefined): void => {
-      if (response?.type === "add" && response.tailed !== undefined)
-        this.options.onTailed?.(slot.bookie, entryId);
+      if (response?.type === "add" && response.tailed === true) this.options.onTailed?.(slot.bookie, entryId);
       if (this.failure === undefined && this.slots[index] === slot && !slot.failed)
         this.handleResponse(entry, index, slot, response);
     };
-    this.ports.bookies.sendRequest(slot.bookie, this.head, this.ports.limits.addTimeout, onResult, part);
+    this.ports.bookies.sendRequest(slot.bookie, request, this.ports.limits.addTimeout, onResult);
   }
 
   private handleResponse(
@@ -264,11 +262,8 @@ export class EnsembleWriter {
   /** Drops an entry that is acknowledged and has no request in flight. */
   private settle(entry: PendingEntry): void {
     if (entry.stored !== undefined || entry.outstanding !== 0 || !this.entries.delete(entry.entryId)) return;
-    this.bytes -= entry.part.length;
-    if (this.entries.size === 0) this.space.release();
-    const waiting = this.settled;
-    this.settled = [];
-    for (const notify of waiting) notify();
+    this.bytes -= entry.request.body.length;
+    if (this.settled.length > 0) for (const notify of this.settled.splice(0)) notify();
     this.options.onCapacity?.();
   }
 
@@ -325,9 +320,9 @@ export class EnsembleWriter {
   /** Bookies with a lower limit drop the connection or refuse the entry each time, and would be replaced forever. */
   private checkNotTooLarge(): void {
     const next = this.entries.get(this.last + 1);
-    if (next === undefined || next.part.length <= portableRequestBytes) return;
+    if (next === undefined || next.request.body.length <= portableRequestBytes) return;
     if (this.ports.clock.monotonic() - next.since < 4 * this.ports.limits.addTimeout) return;
-    const what = `entry ${next.entryId} of ledger ${this.options.ledgerId} (${next.part.length} bytes)`;
+    const what = `entry ${next.entryId} of ledger ${this.options.ledgerId} (${next.request.body.length} bytes)`;
     const remedy = "check that the bookies are running and accept entries of this size";
     throw new LedgerFault("not-enough-bookies", `no ack quorum has stored ${what}; ${remedy}`);
   }
@@ -452,7 +447,6 @@ export class EnsembleWriter {
     const waiting = [...this.entries.values()].sort((a, b) => a.entryId - b.entryId);
     for (const { entryId } of waiting) this.entries.delete(entryId);
     this.bytes = 0;
-    this.space.release();
     const { failure, settled } = this;
     this.settled = [];
     for (const { stored } of waiting) stored?.(failure, undefined);

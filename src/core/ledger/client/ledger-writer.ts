@@ -104,7 +104,7 @@ export class LedgerWriter {
   }
 
   /**
-   * @param payload must not be modified until `done` is called.
+   * @param payload is copied.
    * @param done receives the entry's id once it and all earlier entries are stored.
    * @param ownId only with `ownEntryIds`.
    * @throws LedgerFault pending-full while too many appends are in flight; ledger-closed; entry-too-large;
@@ -138,22 +138,27 @@ export class LedgerWriter {
   }
 
   private admit(payload: Uint8Array): void {
-    const { ledgerId, context, entries } = this;
+    const { ledgerId, entries } = this;
     if (entries.fault !== undefined) throw entries.fault.asPermanent();
     if (this.closing !== "no") throw new LedgerFault("ledger-closed", `ledger ${ledgerId} is closed`);
     if (payload.length > payloadBytesMax) {
       const text = `the entry has ${payload.length} bytes; the limit is ${payloadBytesMax}`;
       throw new LedgerFault("entry-too-large", text);
     }
-    const { pendingAddsMax, pendingBytesMax } = context.limits;
-    const isFull =
-      entries.pendingEntries >= pendingAddsMax || entries.pendingBytes + payload.length > pendingBytesMax;
-    // A payload that exceeds the limit by itself is admitted when nothing else is pending.
-    if (isFull && entries.pendingEntries > 0)
+    if (this.isFull(payload.length))
       throw new LedgerFault(
         "pending-full",
         `${entries.pendingEntries} appends are already waiting for the bookies`,
       );
+  }
+
+  /** Whether `append` would refuse a payload of this size with `pending-full`. */
+  isFull(bytes: number): boolean {
+    const { pendingEntries, pendingBytes } = this.entries;
+    const { pendingAddsMax, pendingBytesMax } = this.context.limits;
+    // A payload that exceeds the limit by itself is admitted when nothing else is pending.
+    if (pendingEntries === 0 || !this.isWritable || bytes > payloadBytesMax) return false;
+    return pendingEntries >= pendingAddsMax || pendingBytes + bytes > pendingBytesMax;
   }
 
   private assignEntryId(ownId: number | undefined): number {
@@ -259,7 +264,7 @@ export class LedgerWriter {
   }
 
   private notifyIfDrained(): void {
-    if (this.entries.has(this.entries.lastStored + 1)) return;
+    if (this.drained.length === 0 || this.entries.has(this.entries.lastStored + 1)) return;
     const { drained } = this;
     this.drained = [];
     for (const notify of drained) notify();

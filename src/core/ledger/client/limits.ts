@@ -42,7 +42,7 @@ export const defaultLedgerClientLimits: LedgerClientLimits = {
 };
 
 /**
- * Every bookie accepts a request of this size. Larger ones exceed the limit of earlier versions and, from 5
+ * Every bookie accepts an entry of this size. Larger ones exceed the limit of earlier versions and, from 5
  * MiB, Apache's default.
  */
 export const portableRequestBytes: number = 4 * mebibyte;

@@ -92,7 +92,7 @@ export function encodeLedgerMetadata(metadata: LedgerMetadata): Uint8Array {
     encoded.set(body, head.length);
     return encoded;
   }
-  const to = new ProtoWriter(head.length + format.size(written));
+  const to = new ProtoWriter(new Uint8Array(head.length + format.size(written)));
   to.raw(head);
   format.put(to, written);
   return to.finish();

@@ -45,7 +45,7 @@ const format: MessageType<BookieService> = message<BookieService>({
 export const bookieEndpoint = "bookie";
 
 export function encodeBookieService(service: BookieService): Uint8Array {
-  const to = new ProtoWriter(format.sizeOfFields(service));
+  const to = new ProtoWriter(new Uint8Array(format.sizeOfFields(service)));
   format.putFields(to, service);
   return to.finish();
 }

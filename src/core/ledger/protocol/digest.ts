@@ -1,4 +1,4 @@
-import { concatBytes, putU32, sameBytes } from "../../base/bytes.ts";
+import { concatBytes, getU32, putU32, sameBytes } from "../../base/bytes.ts";
 import { crc32 } from "../../base/crc32.ts";
 import { crc32c } from "../../base/crc32c.ts";
 import { sha1 } from "../../base/sha1.ts";
@@ -30,49 +30,51 @@ export interface Digest {
 export function digestOf(type: DigestType, password: Uint8Array): Digest {
   switch (type) {
     case "CRC32":
-      return digest(type, 8, checksum(crc32));
+      return checksum(type, 8, crc32);
     case "CRC32C":
-      return digest(type, 4, checksum(crc32c));
+      return checksum(type, 4, crc32c);
     case "HMAC":
-      return digest(type, 20, hmacSha1(keyOf("mac", password)));
+      return hmacSha1(keyOf("mac", password));
     case "DUMMY":
-      return digest(type, 0, () => {});
+      return { type, bytes: 0, seal: () => undefined, verify: () => true };
   }
 }
 
-/** Writes the digest of [0, at) and [from, end) of `packet` to the end of `to`, which is all zero. */
-type Compute = (packet: Uint8Array, at: number, from: number, to: Uint8Array) => void;
-
-function digest(type: DigestType, bytes: number, compute: Compute): Digest {
+/** @param bytes 4, or 8 for a checksum that is stored after four zeros. */
+function checksum(type: DigestType, bytes: number, crc: typeof crc32c): Digest {
+  const compute = (packet: Uint8Array, at: number): number =>
+    crc(packet, at + bytes, packet.length, crc(packet, 0, at));
   return {
     type,
     bytes,
     seal(packet, at) {
-      compute(packet, at, at + bytes, packet.subarray(at, at + bytes).fill(0));
+      putU32(packet, at, 0);
+      putU32(packet, at + bytes - 4, compute(packet, at));
     },
-    verify(packet, at) {
-      const expected = new Uint8Array(bytes);
-      compute(packet, at, at + bytes, expected);
-      return sameBytes(packet.subarray(at, at + bytes), expected);
-    },
+    verify: (packet, at) =>
+      packet.length >= at + bytes &&
+      (bytes === 4 || getU32(packet, at) === 0) &&
+      getU32(packet, at + bytes - 4) === compute(packet, at),
   };
 }
 
-function checksum(crc: typeof crc32c): Compute {
-  return (packet, at, from, to) =>
-    putU32(to, to.length - 4, crc(packet, from, packet.length, crc(packet, 0, at)));
-}
-
 /** Source: RFC 2104. */
-function hmacSha1(key: Uint8Array): Compute {
+function hmacSha1(key: Uint8Array): Digest {
+  const bytes = 20;
   const inner = new Uint8Array(64).fill(0x36);
   const outer = new Uint8Array(64).fill(0x5c);
   for (const [i, byte] of key.entries()) {
     inner[i] = byte ^ 0x36;
     outer[i] = byte ^ 0x5c;
   }
-  return (packet, at, from, to) =>
-    to.set(
-      sha1(concatBytes([outer, sha1(concatBytes([inner, packet.subarray(0, at), packet.subarray(from)]))])),
+  const compute = (packet: Uint8Array, at: number): Uint8Array =>
+    sha1(
+      concatBytes([outer, sha1(concatBytes([inner, packet.subarray(0, at), packet.subarray(at + bytes)]))]),
     );
+  return {
+    type: "HMAC",
+    bytes,
+    seal: (packet, at) => packet.set(compute(packet, at), at),
+    verify: (packet, at) => sameBytes(packet.subarray(at, at + bytes), compute(packet, at)),
+  };
 }

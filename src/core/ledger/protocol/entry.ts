@@ -1,6 +1,7 @@
 import { allocateSlice, getU32, putU32, SlabAllocator } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
 import type { Digest } from "./digest.ts";
+import { bigintOfWords, highWordOf, lowWordOf } from "./words.ts";
 
 /**
  * An entry as bookies store and transmit it:
@@ -118,10 +119,10 @@ export function getInteger(from: Uint8Array, at: number): number {
 }
 
 export function putBigint(to: Uint8Array, at: number, value: bigint): void {
-  putU32(to, at, Number(BigInt.asUintN(32, value >> 32n)));
-  putU32(to, at + 4, Number(BigInt.asUintN(32, value)));
+  putU32(to, at, highWordOf(value));
+  putU32(to, at + 4, lowWordOf(value));
 }
 
 export function getBigint(from: Uint8Array, at: number): bigint {
-  return (BigInt(getU32(from, at) | 0) << 32n) | BigInt(getU32(from, at + 4));
+  return bigintOfWords(getU32(from, at + 4), getU32(from, at), true);
 }

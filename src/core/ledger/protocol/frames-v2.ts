@@ -207,7 +207,7 @@ export const batchEntryBytes = 4;
 
 function encodeAuthResponse(head: number, response: BookieResponse): Uint8Array {
   if (response.type !== "auth") return encodeV2Response(head, response.status, { ledgerId: 0n, entryId: 0 });
-  const to = new ProtoWriter(headBytes + authMessage.sizeOfFields(response));
+  const to = new ProtoWriter(new Uint8Array(headBytes + authMessage.sizeOfFields(response)));
   const start = new Uint8Array(headBytes);
   putU32(start, 0, head);
   to.raw(start);

@@ -1,14 +1,28 @@
-import type { SlabAllocator } from "../../base/bytes.ts";
+import { concatBytes } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
 import { kibibyte } from "../../base/units.ts";
 import type { WireProtocol } from "../../io/wire.ts";
+import {
+  addResponse,
+  bytesOfAddPrefix,
+  encodeAddSuffix,
+  getAddRequest,
+  putAddPrefix,
+} from "./add-messages.ts";
 import { entryBytesMax } from "./entry.ts";
 import type { MessageType } from "./protobuf.ts";
-import { integer, message, optional, required, uint64 } from "./protobuf.ts";
-import { bytesOfTag, bytesOfWords, lengthDelimited, ProtoReader, ProtoWriter } from "./protobuf-bytes.ts";
+import { missingField } from "./protobuf.ts";
+import {
+  bytesOfBigint,
+  bytesOfDelimited,
+  bytesOfInteger,
+  bytesOfTag,
+  lengthDelimited,
+  ProtoReader,
+  ProtoWriter,
+} from "./protobuf-bytes.ts";
 import type { BookieRequest } from "./request.ts";
 import {
-  addRequest,
   authMessage,
   bookieInfoRequest,
   empty,
@@ -18,7 +32,6 @@ import {
 } from "./request.ts";
 import type { BookieResponse } from "./response.ts";
 import {
-  addResponse,
   bookieInfoResponse,
   ledgerResponse,
   listEntriesResponse,
@@ -72,13 +85,17 @@ interface Shape {
   readonly operation: number;
   /** The field that holds the operation's body, in both requests and responses. */
   readonly field: number;
-  readonly request: MessageType<object>;
-  readonly response: MessageType<object>;
+  readonly response: Body;
 }
 
-const shapes: { readonly [operation in Operation]: Shape } = {
+type Body = Pick<MessageType<object>, "sizeOfFields" | "putFields" | "getFields">;
+
+/** The request of an add is coded in pieces, so it has no `request`. */
+const shapes: { readonly add: Shape } & {
+  readonly [operation in Exclude<Operation, "add">]: Shape & { readonly request: Body };
+} = {
   read: { operation: 1, field: 100, request: readRequest, response: readResponse },
-  add: { operation: 2, field: 101, request: addRequest, response: addResponse },
+  add: { operation: 2, field: 101, response: addResponse },
   auth: { operation: 5, field: 102, request: authMessage, response: authMessage },
   "write-lac": { operation: 6, field: 103, request: writeLacRequest, response: ledgerResponse },
   "read-lac": { operation: 7, field: 104, request: ledgerRequest, response: readLacResponse },
@@ -104,15 +121,41 @@ interface Header {
   readonly priority?: number | undefined;
 }
 
-const header = message<Header>({
-  version: required(1, integer),
-  operation: required(2, integer),
-  txnId: required(3, uint64),
-  priority: optional(4, integer),
-});
-
 const headerTag = 8 + lengthDelimited;
 const statusTag = 16;
+const headerTags = { version: 1 * 8, operation: 2 * 8, txnId: 3 * 8, priority: 4 * 8 } as const;
+
+/** Starts a frame: writes its header, and leaves `restBytes` for the caller. */
+function frameWriter({ version, operation, txnId, priority }: Header, restBytes: number): ProtoWriter {
+  let size = 3 + bytesOfInteger(version) + bytesOfInteger(operation) + bytesOfBigint(txnId);
+  if (priority !== undefined) size += 1 + bytesOfInteger(priority);
+  const to = new ProtoWriter(new Uint8Array(1 + bytesOfDelimited(size) + restBytes));
+  to.uint32(headerTag).uint32(size);
+  to.uint32(headerTags.version).integer(version);
+  to.uint32(headerTags.operation).integer(operation);
+  to.uint32(headerTags.txnId).bigint(txnId);
+  if (priority !== undefined) to.uint32(headerTags.priority).integer(priority);
+  return to;
+}
+
+function getHeader(from: ProtoReader): Header {
+  let version: number | undefined;
+  let operation: number | undefined;
+  let txnId: bigint | undefined;
+  let priority: number | undefined;
+  while (from.hasMore) {
+    const tag = from.tag();
+    if (tag === headerTags.version) version = from.integer();
+    else if (tag === headerTags.operation) operation = from.integer();
+    else if (tag === headerTags.txnId) txnId = from.bigint(false);
+    else if (tag === headerTags.priority) priority = from.integer();
+    else from.skip(tag);
+  }
+  if (version === undefined) throw missingField("version");
+  if (operation === undefined) throw missingField("operation");
+  if (txnId === undefined) throw missingField("txnId");
+  return { version, operation, txnId, priority };
+}
 
 export function operationOf(message: OutgoingRequest | BookieResponse): number {
   return message.type === "unserved" || message.type === "bare"
@@ -129,52 +172,58 @@ type WithoutTransaction<T> = T extends unknown ? Omit<T, "txnId"> : never;
 /** A request before its connection has assigned a transaction id. */
 export type OutgoingRequest = WithoutTransaction<BookieRequest>;
 
-/**
- * @param part the request's body, if it is already encoded; it is the same for every bookie. Empty if the
- * caller sends it as a separate buffer.
- */
-export function encodeOutgoingRequest(
-  outgoing: OutgoingRequest,
-  txnId: bigint,
-  part: Uint8Array = encodePart(outgoing),
-): Uint8Array {
-  const { priority, version = protocolVersion } = outgoing;
-  const head = { version, operation: operationOf(outgoing), txnId, priority };
-  const to = new ProtoWriter(bytesOfTag(headerTag) + header.size(head) + part.length);
-  header.put(to.words(headerTag, 0), head);
-  to.raw(part);
-  return to.finish();
+/** A frame in the form of `Connection.send`. An add refers to its entry, which all its bookies share, without a copy. */
+export interface FramePieces {
+  readonly first: Uint8Array;
+  readonly rest: readonly Uint8Array[];
 }
 
 const noBytes: Uint8Array = new Uint8Array(0);
+const noPieces: readonly Uint8Array[] = [];
 
-/** Encodes a request's body. @param space the shared buffer to allocate from. */
-export function encodePart(outgoing: OutgoingRequest, space?: SlabAllocator): Uint8Array {
-  if (outgoing.type === "unserved") return noBytes;
-  const { field, request } = shapes[outgoing.type];
-  const bytes = request.sizeOfFields(outgoing);
-  const to = new ProtoWriter(sizeOfPart(field, bytes), space);
-  request.putFields(to.words(field * 8 + lengthDelimited, 0).words(bytes, 0), outgoing);
-  return to.finish();
+export function encodeOutgoingRequest(outgoing: OutgoingRequest, txnId: bigint): Uint8Array {
+  const { first, rest } = encodePieces(outgoing, txnId);
+  return rest.length === 0 ? first : concatBytes([first, ...rest]);
 }
 
-function sizeOfPart(field: number, bytes: number): number {
-  return bytesOfTag(field * 8) + bytesOfWords(bytes, 0) + bytes;
+export function encodePieces(outgoing: OutgoingRequest, txnId: bigint): FramePieces {
+  const { priority, version = protocolVersion } = outgoing;
+  const head = { version, operation: operationOf(outgoing), txnId, priority };
+  if (outgoing.type === "unserved") return { first: frameWriter(head, 0).finish(), rest: noPieces };
+  if (outgoing.type === "add") {
+    const { body } = outgoing;
+    const suffix = encodeAddSuffix(outgoing);
+    const restBytes = body.length + (suffix?.length ?? 0);
+    const bytes = bytesOfAddPrefix(outgoing) + restBytes;
+    const to = frameWriter(head, sizeOfPart(shapes.add, bytes) - restBytes);
+    putAddPrefix(startPart(to, shapes.add, bytes), outgoing);
+    return { first: to.finish(), rest: suffix === undefined ? [body] : [body, suffix] };
+  }
+  const shape = shapes[outgoing.type];
+  const bytes = shape.request.sizeOfFields(outgoing);
+  const to = frameWriter(head, sizeOfPart(shape, bytes));
+  shape.request.putFields(startPart(to, shape, bytes), outgoing);
+  return { first: to.finish(), rest: noPieces };
+}
+
+function sizeOfPart({ field }: Shape, bytes: number): number {
+  return bytesOfTag(field * 8) + bytesOfDelimited(bytes);
+}
+
+function startPart(to: ProtoWriter, { field }: Shape, bytes: number): ProtoWriter {
+  return to.uint32(field * 8 + lengthDelimited).uint32(bytes);
 }
 
 /** @returns a frame for the wire port. */
 export function encodeResponse(response: BookieResponse): Uint8Array {
   const { txnId, status } = response;
-  const head = { version: protocolVersion, operation: operationOf(response), txnId };
-  let size = bytesOfTag(headerTag) + header.size(head) + bytesOfTag(statusTag) + statusType.size(status);
+  const head = { version: protocolVersion, operation: operationOf(response), txnId, priority: undefined };
   const shape = response.type === "bare" ? undefined : shapes[response.type];
   const bytes = shape?.response.sizeOfFields(response) ?? 0;
-  if (shape !== undefined) size += sizeOfPart(shape.field, bytes);
-  const to = new ProtoWriter(size);
-  header.put(to.words(headerTag, 0), head);
-  statusType.put(to.words(statusTag, 0), status);
-  if (shape !== undefined)
-    shape.response.putFields(to.words(shape.field * 8 + lengthDelimited, 0).words(bytes, 0), response);
+  const partBytes = shape === undefined ? 0 : sizeOfPart(shape, bytes);
+  const to = frameWriter(head, bytesOfTag(statusTag) + statusType.size(status) + partBytes);
+  statusType.put(to.uint32(statusTag), status);
+  shape?.response.putFields(startPart(to, shape, bytes), response);
   return to.finish();
 }
 
@@ -193,7 +242,7 @@ function decodeEnvelope(frame: Uint8Array): Envelope {
   let status: Status | undefined;
   while (from.hasMore) {
     const tag = from.tag();
-    if (tag === headerTag) head = header.get(from);
+    if (tag === headerTag) head = getHeader(from.nested());
     else if (tag === statusTag) status = statusType.get(from);
     else from.skip(tag);
   }
@@ -231,10 +280,11 @@ const defaults = { ledgerId: 0n, entryId: 0, lac: 0, masterKey: noBytes, body: n
  */
 export function decodeRequest(frame: Uint8Array): BookieRequest {
   const { head, operation, part } = decodeEnvelope(frame);
+  if (operation === "add" && part !== undefined) return getAddRequest(part, head);
   const { txnId, priority, version } = head;
   const common = { txnId, priority, version };
   if (operation === undefined) return { type: "unserved", ...common, operation: head.operation };
-  if (part !== undefined)
+  if (operation !== "add" && part !== undefined)
     return shapes[operation].request.getFields(part, { type: operation, ...common }) as BookieRequest;
   if (operation === "auth") return { type: "auth", ...common, authPluginName: "", payload: noBytes };
   return { type: operation, ...common, ...defaults } as BookieRequest;

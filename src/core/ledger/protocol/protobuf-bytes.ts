@@ -1,7 +1,6 @@
 import { assert } from "../../base/assert.ts";
-import type { SlabAllocator } from "../../base/bytes.ts";
-import { allocateSlice } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
+import { bigintOfWords, highWordOf, lowWordOf } from "./words.ts";
 
 /** Protobuf's wire primitives: varints, tags and lengths. */
 export const varint = 0;
@@ -10,12 +9,12 @@ export const lengthDelimited = 2;
 const fixed32 = 5;
 
 /** The upper 32 bits of an integer, in two's complement. */
-export function highWord(value: number): number {
+function highWord(value: number): number {
   return Math.floor(value / 0x1_0000_0000) >>> 0;
 }
 
 /** How many bytes `ProtoWriter.words` writes. */
-export function bytesOfWords(low: number, high: number): number {
+function bytesOfWords(low: number, high: number): number {
   const bits = high === 0 ? 32 - Math.clz32(low) : 64 - Math.clz32(high);
   return bits <= 7 ? 1 : Math.ceil(bits / 7);
 }
@@ -24,18 +23,50 @@ export function bytesOfTag(tag: number): number {
   return bytesOfWords(tag, 0);
 }
 
+export function bytesOfInteger(value: number): number {
+  return bytesOfWords(value >>> 0, highWord(value));
+}
+
+export function bytesOfBigint(value: bigint): number {
+  return bytesOfWords(lowWordOf(value), highWordOf(value));
+}
+
+/** The size of a string, bytes or a nested message, with its length prefix. */
+export function bytesOfDelimited(length: number): number {
+  return bytesOfWords(length, 0) + length;
+}
+
 /** Writes one message whose size is known. */
 export class ProtoWriter {
   private readonly target: Uint8Array;
   private at = 0;
 
-  /** @param space the shared buffer to allocate from. By default the message gets its own. */
-  constructor(size: number, space?: SlabAllocator) {
-    this.target = space === undefined ? new Uint8Array(size) : allocateSlice(space, size);
+  /** @param target a buffer of exactly the message's size. */
+  constructor(target: Uint8Array) {
+    this.target = target;
+  }
+
+  /** Writes a tag, a length or another unsigned 32-bit number. */
+  uint32(value: number): this {
+    return this.words(value, 0);
+  }
+
+  integer(value: number): this {
+    return this.words(value >>> 0, highWord(value));
+  }
+
+  bigint(value: bigint): this {
+    return this.words(lowWordOf(value), highWordOf(value));
+  }
+
+  /** Writes bytes with their length prefix. */
+  delimited(bytes: Uint8Array): this {
+    this.uint32(bytes.length).raw(bytes);
+    return this;
   }
 
   /** Writes a varint, given as its lower and upper 32 bits. */
-  words(low: number, high: number): this {
+  private words(low: number, high: number): this {
     while (high !== 0 || low > 127) {
       this.target[this.at++] = (low & 127) | 128;
       low = ((low >>> 7) | (high << 25)) >>> 0;
@@ -112,9 +143,7 @@ export class ProtoReader {
 
   bigint(signed: boolean): bigint {
     const low = this.low();
-    if (this.high === 0) return BigInt(low);
-    const value = (BigInt(this.high) << 32n) | BigInt(low);
-    return signed ? BigInt.asIntN(64, value) : value;
+    return bigintOfWords(low, this.high, signed);
   }
 
   tag(): number {
@@ -147,8 +176,10 @@ export class ProtoReader {
   skip(tag: number): void {
     const wireType = tag & 7;
     if (wireType === varint) this.low();
-    else if (wireType === lengthDelimited) this.slice();
-    else if (wireType === fixed64 || wireType === fixed32) {
+    else if (wireType === lengthDelimited) {
+      const length = this.length();
+      this.at += length;
+    } else if (wireType === fixed64 || wireType === fixed32) {
       const bytes = wireType === fixed64 ? 8 : 4;
       if (bytes > this.end - this.at)
         throw new LogError("malformed-frame", "the message ends within a field");

@@ -1,6 +1,13 @@
 import { LogError } from "../../base/errors.ts";
 import type { ProtoReader, ProtoWriter } from "./protobuf-bytes.ts";
-import { bytesOfTag, bytesOfWords, highWord, lengthDelimited, varint } from "./protobuf-bytes.ts";
+import {
+  bytesOfBigint,
+  bytesOfDelimited,
+  bytesOfInteger,
+  bytesOfTag,
+  lengthDelimited,
+  varint,
+} from "./protobuf-bytes.ts";
 
 /**
  * Builds protobuf messages from a description of their fields. Encoding, decoding and the text format share
@@ -23,8 +30,8 @@ export interface ProtoType<T> {
 export const integer: ProtoType<number> = {
   kind: "integer",
   wireType: varint,
-  size: (value) => bytesOfWords(value >>> 0, highWord(value)),
-  put: (to, value) => to.words(value >>> 0, highWord(value)),
+  size: bytesOfInteger,
+  put: (to, value) => to.integer(value),
   get: (from) => from.integer(),
 };
 
@@ -34,16 +41,11 @@ export const int64: ProtoType<bigint> = bigintOf(true);
 export const uint64: ProtoType<bigint> = bigintOf(false);
 
 function bigintOf(signed: boolean): ProtoType<bigint> {
-  const low = (value: bigint): number => Number(BigInt.asUintN(32, value));
-  const high = (value: bigint): number => Number(BigInt.asUintN(32, value >> 32n));
-  // Most values are small, and numbers are several times faster than bigints.
-  const isSmall = (value: bigint): boolean => value >= 0n && value < 0x8000_0000n;
   return {
     kind: "bigint",
     wireType: varint,
-    size: (value) =>
-      isSmall(value) ? bytesOfWords(Number(value), 0) : bytesOfWords(low(value), high(value)),
-    put: (to, value) => (isSmall(value) ? to.words(Number(value), 0) : to.words(low(value), high(value))),
+    size: bytesOfBigint,
+    put: (to, value) => to.bigint(value),
     get: (from) => from.bigint(signed),
   };
 }
@@ -71,8 +73,8 @@ export function enumeration<Name extends string>(
 export const bytes: ProtoType<Uint8Array> = {
   kind: "bytes",
   wireType: lengthDelimited,
-  size: (value) => bytesOfWords(value.length, 0) + value.length,
-  put: (to, value) => to.words(value.length, 0).raw(value),
+  size: (value) => bytesOfDelimited(value.length),
+  put: (to, value) => to.delimited(value),
   get: (from) => from.slice(),
 };
 
@@ -141,12 +143,9 @@ export function message<T extends object>(
     sizeOfFields: (value) => sizeOf(fields, value as Values),
     putFields: (to, value) => putAll(fields, to, value as Values),
     getFields: (from, value) => getAll(fields, from, value as Values) as T,
-    size(value) {
-      const size = type.sizeOfFields(value);
-      return bytesOfWords(size, 0) + size;
-    },
+    size: (value) => bytesOfDelimited(type.sizeOfFields(value)),
     put(to, value) {
-      to.words(type.sizeOfFields(value), 0);
+      to.uint32(type.sizeOfFields(value));
       type.putFields(to, value);
     },
     get: (from) => type.getFields(from.nested(), {}),
@@ -169,8 +168,8 @@ function putAll(fields: readonly NamedField[], to: ProtoWriter, values: Values):
   for (const { name, tag, presence, type } of fields) {
     const value = values[name];
     if (value === undefined) continue;
-    if (presence !== "repeated") type.put(to.words(tag, 0), value);
-    else for (const one of value as unknown[]) type.put(to.words(tag, 0), one);
+    if (presence !== "repeated") type.put(to.uint32(tag), value);
+    else for (const one of value as unknown[]) type.put(to.uint32(tag), one);
   }
 }
 
@@ -189,10 +188,13 @@ function getAll(fields: readonly NamedField[], from: ProtoReader, values: Values
     else values[field.name] = value;
   }
   for (const field of fields) {
-    if (field.presence === "required" && values[field.name] === undefined)
-      throw new LogError("malformed-frame", `a message lacks the required field ${field.name}`);
+    if (field.presence === "required" && values[field.name] === undefined) throw missingField(field.name);
   }
   return values;
+}
+
+export function missingField(name: string): LogError {
+  return new LogError("malformed-frame", `a message lacks the required field ${name}`);
 }
 
 function fieldOf(fields: readonly NamedField[], tag: number): NamedField | undefined {

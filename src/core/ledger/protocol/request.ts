@@ -133,15 +133,6 @@ export const readRequest: MessageType<Part<ReadRequest>> = message<Part<ReadRequ
   flag: optional(100, enumeration({ FENCE_LEDGER: 1, ENTRY_PIGGYBACK: 2 })),
 });
 
-export const addRequest: MessageType<Part<AddRequest>> = message<Part<AddRequest>>({
-  ledgerId,
-  entryId: required(2, integer),
-  masterKey: required(3, bytes),
-  body: required(4, bytes),
-  writeFlags: optional(5, integer),
-  flag: optional(100, enumeration({ RECOVERY_ADD: 1 })),
-});
-
 export const authMessage: MessageType<AuthMessage> = message<AuthMessage>({
   authPluginName: required(1, text),
   payload: required(2, bytes),

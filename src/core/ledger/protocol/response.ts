@@ -41,10 +41,10 @@ export interface AddResponse extends Response {
   readonly ledgerId: bigint;
   readonly entryId: number;
   /**
-   * 1 if readers are tailing the ledger at this bookie, so the writer should confirm the entry without delay. This field is
+   * Readers are tailing the ledger at this bookie, so the writer should confirm the entry without delay. This field is
    * our extension: Apache's bookies never send it, and Apache's clients skip it.
    */
-  readonly tailed?: number | undefined;
+  readonly tailed?: boolean | undefined;
 }
 
 export interface AuthResponse extends Response, AuthMessage {
@@ -111,14 +111,6 @@ export const readResponse: MessageType<Part<ReadResponse>> = message<Part<ReadRe
   body: optional(4, bytes),
   maxLac: optional(5, integer),
   lacUpdateTimestamp: optional(6, integer),
-});
-
-export const addResponse: MessageType<Part<AddResponse>> = message<Part<AddResponse>>({
-  status: ownStatus,
-  ledgerId,
-  entryId: required(3, integer),
-  // Far from the numbers that later versions of BookKeeper may assign.
-  tailed: optional(2_000, integer),
 });
 
 /** For WRITE_LAC and FORCE_LEDGER. */
