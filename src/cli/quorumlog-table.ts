@@ -58,6 +58,13 @@ const commands: readonly Command[] = [
     syntax: async () => (await import("./client/topic.ts")).topicProgram(),
   },
   {
+    name: "status",
+    section: operate,
+    summary: "show every server and what is wrong, or whether one is safe to stop",
+    load: async () => (await import("./status/status.ts")).statusCommand,
+    syntax: async () => (await import("./status/status.ts")).statusProgram(),
+  },
+  {
     name: "namespace",
     section: operate,
     summary: "create or show a namespace for streams",
@@ -147,7 +154,8 @@ async function guess(word: string): Promise<string | undefined> {
 
 /** `quorumlog log`, which also recognises a top-level command typed after it, as in `log dump`. */
 async function logCommand(args: readonly string[]): Promise<number> {
-  if (!commands.some(({ name }) => name === args[0])) return (await import("./log/log.ts")).logCommand(args);
+  const isTopLevel = args[0] !== "status" && commands.some(({ name }) => name === args[0]);
+  if (!isTopLevel) return (await import("./log/log.ts")).logCommand(args);
   return dispatch({ name: "quorumlog log", commands: [], guess: async (word) => `quorumlog ${word}` }, args);
 }
 

@@ -1,58 +1,13 @@
-import type { ChildProcess } from "node:child_process";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import * as readline from "node:readline";
 import { expect } from "chai";
 import { hasExited } from "#cli/command/pid-file";
-import { portCount } from "#cli/dev/ports";
-import { freePorts } from "../support/free-ports.ts";
-import { program } from "./support/cluster.ts";
+import type { Overview } from "#cli/status/diagnose/overview";
+import type { Ready } from "./support/dev.ts";
+import { Background, freeRange } from "./support/dev.ts";
 import type { Run } from "./support/run.ts";
-import { quorumlog } from "./support/run.ts";
-
-interface Ready {
-  readonly services: readonly { readonly role: string; readonly address: string; readonly pid: number }[];
-  readonly environment: Record<string, string>;
-}
-
-async function freeRange(): Promise<number> {
-  for (;;) {
-    const ports = await freePorts(portCount);
-    if (ports.every((port, at) => port - at === ports[0])) return ports[0] as number;
-  }
-}
-
-/** A command that keeps running, with its output as JSON lines. */
-class Background {
-  readonly child: ChildProcess;
-  readonly exited: Promise<unknown[]>;
-  private readonly lines: AsyncIterator<string>;
-  private stderr = "";
-
-  constructor(args: readonly string[], env: object = {}) {
-    const child = spawn(process.execPath, [program, ...args, "--json"], { env: { ...process.env, ...env } });
-    this.child = child;
-    this.exited = once(child, "exit");
-    this.lines = readline.createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-    child.stderr.on("data", (bytes) => {
-      this.stderr += bytes;
-    });
-  }
-
-  async next<T = Record<string, unknown>>(): Promise<T> {
-    const { done, value } = await this.lines.next();
-    if (done) throw new Error(`the command has ended: ${this.stderr}`);
-    return JSON.parse(value) as T;
-  }
-
-  async interrupt(): Promise<unknown> {
-    this.child.kill("SIGINT");
-    return (await this.exited)[0];
-  }
-}
+import { jsonOf, quorumlog } from "./support/run.ts";
 
 describe("e2e: quorumlog dev and the client commands", function () {
   this.timeout(180_000);
@@ -93,6 +48,58 @@ describe("e2e: quorumlog dev and the client commands", function () {
   it("runs every role, and refuses to start on ports that are in use", async () => {
     expect(new Set(ready.services.map(({ role }) => role)).size).to.equal(7);
     expect(await failure(`dev log --base-port ${base}`)).to.deep.equal([69, "port-in-use"]);
+  });
+
+  it("finds every server from one address of each kind", async () => {
+    const seeds = ["log", "metadata", "name-server"].map(
+      (kind) => ready.services.find(({ role }) => role === kind)?.address,
+    );
+    const watch = new Background(["status", ...seeds, "--watch", "--interval", "100ms"]);
+    try {
+      for (;;) {
+        const { health, services } = await watch.next<Overview>();
+        const found = services.flatMap(({ role, servers }) =>
+          servers.map(({ address, pid }) => ({ role, address, pid })),
+        );
+        // The gRPC proxy announces itself once a second.
+        if (health !== "healthy" || !found.some(({ role }) => role === "broker-proxy")) continue;
+        expect(found).to.have.deep.members(
+          ready.services.map(({ role, address, pid }) => ({ role, address, pid })),
+        );
+        break;
+      }
+    } finally {
+      expect(await watch.interrupt()).to.equal(130);
+    }
+  });
+
+  it("reports a paused node, and lets no other node stop meanwhile", async () => {
+    const { pid } = ready.services[1];
+    process.kill(pid, "SIGSTOP");
+    try {
+      const peers = `--peers ${ready.environment.QUORUMLOG_PEERS}`;
+      const [status, other, typo] = await Promise.all(
+        ["", " --safe-to-stop n0", " --safe-to-stop n9"].map((flags) => run(`status ${peers}${flags}`)),
+      );
+      expect([status.code, other.code, typo.code]).to.deep.equal([11, 12, 1]);
+      expect(jsonOf<Overview>(status).problems).to.satisfy((all) =>
+        all.some(({ code, server }) => code === "silent" && server === "n1"),
+      );
+    } finally {
+      process.kill(pid, "SIGCONT");
+    }
+    expect((await rows("status --safe-to-stop n0 --watch")).at(-1)).to.include({ safe: true });
+  });
+
+  it("lets no bookie stop that has the only copy of a ledger", async () => {
+    const [{ ledgerId }] = await rows("ledger create alone --ensemble 1");
+    const [{ fragments }] = await rows(`ledger info ${ledgerId}`);
+    const [holder] = fragments[0].bookies;
+    const other = ready.services.find(({ role, address }) => role === "bookie" && address !== holder);
+    await rows(`status --safe-to-stop ${other.address} --watch`);
+    expect(jsonOf(await run(`status --safe-to-stop ${holder}`))).to.deep.include({
+      reasons: [`Entries of ledger ${ledgerId} have no copy on another bookie.`],
+    });
   });
 
   it("takes a log entry and its index as arguments", async () => {

@@ -210,6 +210,12 @@ describe("npm run soak @slow", () => {
       expect(stdout).to.match(new RegExp(`^  ${name} +[A-Z].*\\.$`, "m"));
   });
 
+  it("restarts the nodes of a log under load, guided only by --safe-to-stop", () => {
+    const { code, stdout, stderr } = run("rolling-restart", "--short", "--json");
+    expect(code, stdout + stderr).to.equal(0);
+    expect(JSON.parse(stdout)).to.include({ verdict: "pass", restarts: 3 });
+  }).timeout(240_000);
+
   it("runs a soak in its thread, and prints one JSON object", () => {
     const { code, stdout } = run(
       "fuzz",

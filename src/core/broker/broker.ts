@@ -76,7 +76,8 @@ export interface BrokerOptions {
   /** Called when the broker gains or loses leadership, and when topics change. */
   readonly changed: () => void;
   /** The table that GET_BROKER_RUNTIME_INFO returns. */
-  readonly about: () => Fields;
+  /** Receives the header fields of the request. */
+  readonly about: (fields: Fields) => Fields;
 }
 
 /**
@@ -271,7 +272,7 @@ export class Broker {
 
   private handle(connection: WireConnection, request: RemotingCommand, reply: Reply): void {
     if (request.code === requests.getBrokerRuntimeInfo)
-      return reply({ body: toJson({ table: this.options.about() }) });
+      return reply({ body: toJson({ table: this.options.about(request.fields) }) });
     if (this.consumers.handle(connection, request, reply, this.isServing)) return;
     if (request.code === requests.checkFilter)
       return reply(checkFilter(this.context.messaging, request.body));

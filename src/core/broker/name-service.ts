@@ -62,6 +62,8 @@ export interface NameServiceOptions {
   readonly events?: Events | undefined;
   /** The keys and values that tools may read. */
   readonly config?: Fields | undefined;
+  /** Reads our own header fields in a request for the cluster's brokers, and returns those of the response. */
+  readonly extension?: ((fields: Fields, connection: WireConnection) => Fields) | undefined;
 }
 
 const encoder = new TextEncoder();
@@ -88,8 +90,10 @@ export class NameService {
   private readonly clock: NameServiceOptions["clock"];
   private readonly events: Events | undefined;
   private readonly config: Fields;
+  private readonly extension: NameServiceOptions["extension"];
 
-  constructor({ clock, events, config = {} }: NameServiceOptions) {
+  constructor({ clock, events, config = {}, extension }: NameServiceOptions) {
+    this.extension = extension;
     this.clock = clock;
     this.events = events;
     this.config = config;
@@ -101,6 +105,12 @@ export class NameService {
     const all = [...this.brokers.values()];
     const groups = new Set(all.map(({ name }) => name)).size;
     return { brokers: all.length, groups, leaders: all.filter(({ id }) => id === 0).length };
+  }
+
+  /** The groups whose topics are known, but which have no registered broker. */
+  get absentGroups(): readonly string[] {
+    const live = this.groups();
+    return [...this.topics.keys()].filter((name) => !live.has(name));
   }
 
   accept(connection: WireConnection): AcceptedEvents {
@@ -144,7 +154,10 @@ export class NameService {
         this.forget(fields["brokerAddr"] ?? "");
         return {};
       case requests.getClusterInfo:
-        return { body: encoder.encode(this.clusterInfo()) };
+        return {
+          body: encoder.encode(this.clusterInfo()),
+          fields: this.extension?.(fields, connection) ?? {},
+        };
       case requests.getRouteOfTopic:
         return this.route(request);
       case requests.getAllTopics:

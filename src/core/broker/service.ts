@@ -49,7 +49,7 @@ export interface BrokerServiceOptions {
   /** Logs a problem that the operator must know about and that no response reports. */
   readonly warn: (text: string) => void;
   readonly connectionsMax: number;
-  readonly about: () => Fields;
+  readonly about: (fields: Fields) => Fields;
 }
 
 /** What a broker process runs alongside the Raft node of its group, in production and in simulation. */

@@ -91,11 +91,14 @@ export const reservedXids = { event: -1, ping: -2, auth: -4 } as const;
 export const fourLetterWords: readonly string[] =
   "ruok isro srvr stat mntr conf envi cons dump wchs wchc wchp dirs srst crst".split(" ");
 
+/** Our own word, for `quorumlog status`. Like `srvr`, it is always enabled. */
+export const reportWord = "qlst";
+
 export const zookeeperProtocol: WireProtocol = {
   name: "zookeeper",
   frameBytesMax: defaultMetadataLimits.requestBytesMax,
   firstFrameBytesMax: 1_024,
   // A long list of children, or data plus its Stat, can exceed the limit for requests.
   answerBytesMax: 64 * mebibyte,
-  words: fourLetterWords,
+  words: [...fourLetterWords, reportWord],
 };

@@ -1,4 +1,5 @@
 import { mebibyte, millisecond } from "../base/units.ts";
+import { reportWord } from "./codes.ts";
 import type { ClientConnection } from "./connection.ts";
 import { sessionText } from "./events.ts";
 import type { MetadataServer } from "./server.ts";
@@ -14,6 +15,8 @@ export interface HostFacts {
   metrics(): Pairs;
   /** For `dirs`. */
   directorySizes(): Pairs;
+  /** For `quorumlog status`. */
+  report?(): string;
 }
 
 /** A listing of watches or sessions is truncated at about this many characters. */
@@ -62,6 +65,7 @@ const notServing = "This ZooKeeper instance is not currently serving requests\n"
 
 /** @param host the client's address. */
 export function runFourLetterWord(server: MetadataServer, word: string, host: string): string {
+  if (word === reportWord && server.host?.report !== undefined) return server.host.report();
   const command = words[word];
   if (command === undefined || !server.words.has(word)) {
     server.refused({ kind: "word", host, message: `refused ${word}: it is not in 4lw.commands.whitelist` });

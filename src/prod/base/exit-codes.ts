@@ -4,8 +4,12 @@ import type { LogError } from "../../core/base/errors.ts";
 export const exitCodes = {
   ok: 0,
   failed: 1,
-  /** From `log status`: a group has no leader or no majority. */
+  /** From `status` and `log status`: a service is unavailable, such as a group without a leader or a majority. */
   unhealthy: 10,
+  /** From `status`: every service works, but something needs attention. */
+  degraded: 11,
+  /** From `status --safe-to-stop`. */
+  notSafe: 12,
   usage: 64,
   noInput: 66,
   unavailable: 69,

@@ -11,6 +11,8 @@ import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
 import { ProcessMetrics } from "../metrics/process-metrics.ts";
 import { useNativeCrc32 } from "../ports/native-crc32.ts";
+import { trafficOf } from "../report/own-report.ts";
+import { reportField } from "../report/report.ts";
 import { logDependency } from "../service/dependency-log.ts";
 import { Monitor } from "../service/monitor.ts";
 import { peersOnly } from "../service/peers-only.ts";
@@ -115,6 +117,16 @@ export class BrokerServer {
     this.raft = new RaftNode({
       name,
       self,
+      role: "broker",
+      facts: () => ({
+        traffic: trafficOf(this.service.broker.messages, this.raft.metrics.disk.syncSeconds),
+        nameServers: settings.nameServers,
+        broker: {
+          group: settings.name,
+          address: joinAddress(host, port),
+          diskShortage: shortageOf(this.disk, settings.diskPercentMax),
+        },
+      }),
       directory: path.join(settings.directory, directory),
       directorySetting: { key: "storePathRootDir", value: settings.directory, origin: "configuration" },
       httpHost: settings.httpHost,
@@ -149,7 +161,7 @@ export class BrokerServer {
       delayMsMax: Math.min(delayMsMax, retentionMs),
       connectionsMax,
       warn: (text) => logger.warn(text),
-      about: () => this.runtimeInfo(),
+      about: (fields) => (reportField in fields ? { [reportField]: this.raft.report() } : this.runtimeInfo()),
     });
     this.info = new RuntimeInfo(this.service);
     if (legacy !== undefined) this.service.state.forgotten = (place) => legacy.forget(place);

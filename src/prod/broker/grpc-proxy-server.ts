@@ -1,8 +1,10 @@
 import type { Logger } from "pino";
 import { LogError } from "../../core/base/errors.ts";
 import { requests, responseCodes } from "../../core/broker/codes.ts";
+import { joinAddress } from "../base/address.ts";
 import { version } from "../base/version.ts";
 import { ProcessMetrics } from "../metrics/process-metrics.ts";
+import { proxyFields } from "../report/report.ts";
 import { logDependency } from "../service/dependency-log.ts";
 import { Monitor } from "../service/monitor.ts";
 import { logContained } from "../wire/contained-log.ts";
@@ -13,6 +15,7 @@ import type { GrpcProxySettings } from "./port-config.ts";
 import { RemotingClient } from "./remoting-client.ts";
 
 const probeIntervalMs = 1_000;
+const withdrawMsMax = 500;
 
 /** A gRPC proxy in this process, with its health and metrics endpoints. */
 export class GrpcProxyServer {
@@ -26,6 +29,7 @@ export class GrpcProxyServer {
   private problem: string | undefined = "the proxy is starting";
   private timer: NodeJS.Timeout | undefined;
   private unwatch = (): void => undefined;
+  private isListening = false;
   private isStopped = false;
 
   constructor(settings: GrpcProxySettings, logger: Logger) {
@@ -49,6 +53,7 @@ export class GrpcProxyServer {
       this.monitor.isStarved,
       this.acl?.control,
     );
+    this.proxy.serveReport(() => this.monitor.report("broker-proxy", { nameServers }));
     this.client = new RemotingClient(tls);
   }
 
@@ -61,6 +66,7 @@ export class GrpcProxyServer {
       await this.stop();
       throw error;
     }
+    this.isListening = true;
     this.acl?.start();
     void this.probe();
     this.unwatch = logDependency(() => this.problem, this.logger);
@@ -76,6 +82,7 @@ export class GrpcProxyServer {
     clearTimeout(this.timer);
     this.acl?.stop();
     this.unwatch();
+    if (this.isListening) await this.withdraw();
     await Promise.all([this.proxy.stop(), this.client.close()]);
     this.monitor.close();
   }
@@ -85,23 +92,40 @@ export class GrpcProxyServer {
     if (!this.isStopped) this.timer = setTimeout(() => void this.probe(), probeIntervalMs);
   }
 
-  /** As for routes, one name server that knows a leader is enough. */
-  private async routingProblem(): Promise<string | undefined> {
+  /** As for routes, one name server that knows a leader is enough. Each learns of this proxy from the request. */
+  private routingProblem(): Promise<string | undefined> {
     const { nameServers } = this.settings;
     let refusal: string | undefined;
-    for (const address of nameServers) {
-      if (this.isStopped) break;
-      try {
-        const { code, body, remark } = await this.client.send(address, requests.getClusterInfo);
-        if (code !== responseCodes.success)
-          refusal = `the name server ${address} refuses requests: ${remark ?? `code ${code}`}`;
-        else if (hasLeader(body)) return undefined;
-        else refusal = noLeaderAt(address);
-      } catch (error) {
-        if (!(error instanceof LogError)) throw error;
-      }
-    }
-    return refusal ?? `no name server responds at ${nameServers.join(" or ")}`;
+    const fields = { [proxyFields.announce]: this.address };
+    return new Promise((resolve, reject) => {
+      const ask = async (address: string): Promise<void> => {
+        try {
+          const { code, body, remark } = await this.client.send(address, requests.getClusterInfo, fields);
+          if (code !== responseCodes.success)
+            refusal = `the name server ${address} refuses requests: ${remark ?? `code ${code}`}`;
+          else if (hasLeader(body)) resolve(undefined);
+          else refusal = noLeaderAt(address);
+        } catch (error) {
+          if (!(error instanceof LogError)) throw error;
+        }
+      };
+      const failed = (): void => resolve(refusal ?? `no name server responds at ${nameServers.join(" or ")}`);
+      Promise.all(nameServers.map(ask)).then(failed, reject);
+    });
+  }
+
+  private get address(): string {
+    return joinAddress(this.settings.host, this.settings.port);
+  }
+
+  /** Otherwise `quorumlog status` would report this proxy as down. */
+  private async withdraw(): Promise<void> {
+    const fields = { [proxyFields.withdraw]: this.address };
+    await Promise.allSettled(
+      this.settings.nameServers.map((address) =>
+        this.client.send(address, requests.getClusterInfo, fields, undefined, withdrawMsMax),
+      ),
+    );
   }
 
   private metrics(): ProcessMetrics {

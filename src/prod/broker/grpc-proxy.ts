@@ -9,6 +9,7 @@ import { GrpcListener } from "../grpc/grpc-listener.ts";
 import { serverOptions } from "../grpc/grpc-options.ts";
 import { loadService } from "../grpc/service-definition.ts";
 import type { ServerTls } from "../log/config.ts";
+import { addReportService } from "../report/report-service.ts";
 import { clientRefusal } from "../tls/access-control.ts";
 import type { Contained } from "../wire/contained-log.ts";
 import { logContained } from "../wire/contained-log.ts";
@@ -101,6 +102,11 @@ export class GrpcProxy {
     const bound = await this.listener.listen(host, port);
     this.renewalTimer = setInterval(() => this.messages.renewals.renewDue(performance.now()), renewalCheckMs);
     return bound;
+  }
+
+  /** Serves the report for `quorumlog status`. Call it before `start`. */
+  serveReport(report: () => string): void {
+    addReportService(this.server, report, (peer) => this.refusal(peer, "read"));
   }
 
   get connections(): number {

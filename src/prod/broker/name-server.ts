@@ -1,17 +1,21 @@
 import type { Logger } from "pino";
 import { NameService } from "../../core/broker/name-service.ts";
+import type { Fields } from "../../core/broker/remoting.ts";
 import { remotingProtocol } from "../../core/broker/remoting.ts";
 import type { Listener } from "../../core/io/network.ts";
+import type { WireConnection } from "../../core/io/wire.ts";
 import { joinAddress } from "../base/address.ts";
 import { promised } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
 import type { ProcessMetrics } from "../metrics/process-metrics.ts";
 import { SystemClock } from "../ports/clock.ts";
+import { listedMax, reportField } from "../report/report.ts";
 import { Monitor } from "../service/monitor.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { PortSettings } from "./port-config.ts";
+import { ProxyDirectory } from "./proxy-directory.ts";
 
 const connectionsMax = 10_000;
 
@@ -21,6 +25,7 @@ export class NameServer {
   private readonly service: NameService;
   private readonly monitor: Monitor;
   private readonly wires: WireTcp;
+  private readonly proxies = new ProxyDirectory();
   private listener: Listener | undefined;
   private isListening = false;
 
@@ -43,8 +48,21 @@ export class NameServer {
       listenPort: String(settings.port),
       logLevel: settings.logLevel,
     };
-    this.service = new NameService({ clock: new SystemClock(turns), config });
+    this.service = new NameService({
+      clock: new SystemClock(turns),
+      config,
+      extension: this.extension.bind(this),
+    });
     this.wires = new WireTcp({ turns, tls, contained: logContained(logger), isStarved });
+  }
+
+  private extension(fields: Fields, connection: WireConnection): Fields {
+    this.proxies.note(fields, connection);
+    if (!(reportField in fields)) return {};
+    const absentGroups = this.service.absentGroups.slice(0, listedMax);
+    return {
+      [reportField]: this.monitor.report("name-server", { proxies: this.proxies.addresses, absentGroups }),
+    };
   }
 
   /** @throws LogError unavailable if a port is in use. */

@@ -9,6 +9,7 @@ import { Metadata, Server, ServerCredentials, status } from "@grpc/grpc-js";
 import { concatBytes } from "../../core/base/bytes.ts";
 import type { CloseReason } from "../../core/io/network.ts";
 import type { Turns } from "../base/turn.ts";
+import { addReportService } from "../report/report-service.ts";
 import type { IncomingBudget } from "../wire/frame-socket.ts";
 import type { Duplex } from "../wire/frame-stream.ts";
 import { bufferLimits, FrameStream } from "../wire/frame-stream.ts";
@@ -40,6 +41,7 @@ export interface GrpcPortOptions {
   readonly turns: Turns;
   /** Without it the plain methods return `UNIMPLEMENTED`, and connections are not counted. */
   readonly service: GrpcService | undefined;
+  readonly report?: (() => string) | undefined;
   readonly security: PortSecurity;
   readonly accept: Accept;
   /** The memory budget for input that has been received but not consumed. */
@@ -73,6 +75,7 @@ export class GrpcPort {
       Session: (call: AnyCall) => this.serve(call),
     });
     if (service !== undefined) this.server.addService(loadHealthService(), { Check: healthOf(service) });
+    if (options.report !== undefined) addReportService(this.server, options.report);
     // TLS is terminated before this point, so gRPC sees plaintext.
     this.injector = this.server.createConnectionInjector(ServerCredentials.createInsecure());
     this.acceptor.attach(this.server);

@@ -18,6 +18,7 @@ import { logMetadataOutage } from "../metadata/log-outage.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { FileDisk } from "../ports/disk.ts";
 import { HostRandom } from "../ports/random.ts";
+import { diskReport, trafficOf } from "../report/own-report.ts";
 import { Monitor } from "../service/monitor.ts";
 import { isOutage, StartupWait } from "../service/startup-wait.ts";
 import { logContained } from "../wire/contained-log.ts";
@@ -80,6 +81,7 @@ export class BookieServer {
         metadata,
         measure: measureVolume((run) => this.clock.soon(run)),
         capacity: () => this.node?.entries?.space.capacity ?? { total: 0, free: 0 },
+        report: () => this.report(),
       },
       {
         metadataProblem: (problem) =>
@@ -132,6 +134,22 @@ export class BookieServer {
 
   get id(): string {
     return this.settings.id;
+  }
+
+  private report(): string {
+    const { node, id } = this;
+    const { disk } = this.metrics;
+    const { ledgerDirectory, extraLedgerDirectories } = this.settings;
+    return this.monitor.report("bookie", {
+      disk: diskReport([ledgerDirectory, ...extraLedgerDirectories], disk.waitingSeconds),
+      traffic: trafficOf(disk.syncSeconds.count, disk.syncSeconds),
+      bookie: {
+        id,
+        isReadOnly: node?.bookie?.readOnly ?? true,
+        corruptLedgers: node?.entries?.corrupt.all.size ?? 0,
+        underReplicatedLedgers: node?.underReplicatedLedgers,
+      },
+    });
   }
 
   private notReady(): readonly string[] {

@@ -12,6 +12,7 @@ import { nodesAt } from "../client/tls-options.ts";
 import { checkServerOptions } from "../config/option-names.ts";
 import { LogService } from "../grpc/log-service.ts";
 import type { Metrics } from "../metrics/metrics.ts";
+import { trafficOf } from "../report/own-report.ts";
 import type { NetworkOptions } from "../service/network.ts";
 import { RaftNode } from "../service/raft-node.ts";
 import { AccessControl } from "../tls/access-control.ts";
@@ -68,6 +69,12 @@ export class QuorumServer<P extends Application = Application> {
     this.raft = new RaftNode({
       name: "the node",
       self: node.self,
+      role: "log",
+      facts: () => {
+        const [status] = this.raft.statuses();
+        const commits = status && this.metrics.countsOf(status.group).commits.seconds;
+        return { traffic: trafficOf((status?.commitIndex ?? -1) + 1, commits) };
+      },
       directory: config.dataDirectory,
       directorySetting: { value: config.dataDirectory, origin },
       httpHost: config.httpHost,

@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import type { HostFacts } from "../../core/metadata/four-letter-words.ts";
+import { joinAddress, splitAddress } from "../base/address.ts";
 import { ownDirectory } from "./data-directory.ts";
 import type { ZookeeperConfig } from "./zookeeper-config.ts";
 
@@ -21,6 +22,16 @@ export function hostFacts(config: ZookeeperConfig): HostFacts {
       ];
     },
   };
+}
+
+/** The client ports of a server: all of this one's, and another's only if its `server.N` line has one. */
+export function clientAddressesOf({ servers, serverId, listeners }: ZookeeperConfig, node: string): string[] {
+  const line = servers.find((server) => server.node === node);
+  const own = node === `zk${serverId}` ? listeners.map(({ address }) => splitAddress(address)) : undefined;
+  return (own ?? (line?.client ? [line.client] : [])).flatMap(({ host, port }) => {
+    const reachable = host === undefined || host === "0.0.0.0" || host === "::" ? line?.host : host;
+    return reachable === undefined ? [] : [joinAddress(reachable, port)];
+  });
 }
 
 const portOf = (address: string | undefined): string => address?.slice(address.lastIndexOf(":") + 1) ?? "-1";

@@ -4,7 +4,7 @@ import * as path from "node:path";
 import type { Logger } from "pino";
 import type { NodeId } from "../../core/base/brand.ts";
 import { nodeId } from "../../core/base/brand.ts";
-import { kibibyte, millisecond } from "../../core/base/units.ts";
+import { kibibyte, millisecond, second } from "../../core/base/units.ts";
 import type { MetadataLimits } from "../../core/metadata/limits.ts";
 import { defaultMetadataLimits, keptLog } from "../../core/metadata/limits.ts";
 import { MetadataService } from "../../core/metadata/service.ts";
@@ -21,7 +21,7 @@ import {
   ownDirectory,
   refuseUnaccountedData,
 } from "./data-directory.ts";
-import { hostFacts } from "./host-facts.ts";
+import { clientAddressesOf, hostFacts } from "./host-facts.ts";
 import { defineMetadataMetrics } from "./metadata-metrics.ts";
 import { RefusalLog } from "./refusal-log.ts";
 import { lineOf } from "./server-lines.ts";
@@ -54,6 +54,12 @@ export class MetadataNode {
     this.raft = new RaftNode({
       name: "the metadata server",
       self,
+      role: "metadata",
+      facts: () => {
+        const { answered = 0, latencySum = 0 } = this.service.server?.totals ?? {};
+        return { traffic: { operations: answered, timed: answered, seconds: latencySum / second } };
+      },
+      clientAddresses: (node) => clientAddressesOf(config, node),
       directory: path.join(config.dataLogDir, ownDirectory),
       directorySetting: { key: "dataDir", value: config.dataLogDir, origin: "configuration" },
       httpHost: config.httpHost,
@@ -85,7 +91,7 @@ export class MetadataNode {
       })),
       onRejected: (host, why) => refusalLog.rejected(host, why),
       onRefused: (refusal) => refusalLog.refused(refusal),
-      host: hostFacts(config),
+      host: { ...hostFacts(config), report: () => this.raft.report() },
       secret: (bytes) => new Uint8Array(randomBytes(bytes)),
       serverId: config.serverId,
       extendedTypes: config.extendedTypes,

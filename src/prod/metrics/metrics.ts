@@ -150,7 +150,7 @@ export class Metrics extends ProcessMetrics implements Trace {
     }
   }
 
-  private countsOf(group: string): GroupCounts {
+  countsOf(group: string): GroupCounts {
     let counts = this.groups.get(group);
     if (counts === undefined) {
       counts = new GroupCounts();

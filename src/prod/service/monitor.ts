@@ -1,7 +1,11 @@
+import { randomUUID } from "node:crypto";
 import type { Logger } from "pino";
 import { isLoopback, originOf } from "../base/address.ts";
 import type { ProcessMetrics } from "../metrics/process-metrics.ts";
+import { ownReport } from "../report/own-report.ts";
+import type { ServiceFacts } from "../report/report.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
+import { expiryOf } from "../tls/tls-files.ts";
 import { DescriptorReserve } from "./descriptor-reserve.ts";
 import { HttpServer } from "./http.ts";
 
@@ -29,6 +33,8 @@ export class Monitor {
   private readonly reserve: DescriptorReserve;
   private http: HttpServer | undefined;
   private metrics: ProcessMetrics | undefined;
+  private readonly instance = randomUUID();
+  private expiresAt: number | undefined;
   private isStopping = false;
 
   constructor(options: MonitorOptions) {
@@ -51,6 +57,16 @@ export class Monitor {
   notReady(): readonly string[] {
     if (this.isStopping) return [`${this.options.name} is stopping`];
     return [...new Set([...(this.isStarved() ? [noDescriptors] : []), ...this.options.notReady()])];
+  }
+
+  /** The server's report for `quorumlog status`, as JSON. */
+  report(role: string, facts: ServiceFacts): string {
+    const { tls } = this.options;
+    this.expiresAt ??= tls && expiryOf(tls);
+    return ownReport(
+      { role, instance: this.instance, notReady: this.notReady(), expiresAt: this.expiresAt },
+      facts,
+    );
   }
 
   /** Call it first, so that probes are answered during a long startup. @throws LogError unavailable. */

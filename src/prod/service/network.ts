@@ -28,6 +28,8 @@ export interface NetworkOptions extends PortSecurityEvents {
   readonly turns: Turns;
   /** The plain methods of the `Log` service. Without it they return `UNIMPLEMENTED`. */
   readonly logService?: GrpcService;
+  /** The server's report for `quorumlog status`. */
+  readonly report?: () => string;
   /** A dialled node rejected this one, failed verification, or speaks an incompatible protocol. */
   readonly distrusted?: (address: Address, service: Service, why: string) => void;
   /** The message for a client that is rejected by the connection limit. */
@@ -52,6 +54,7 @@ export class TcpNetwork extends DialNetwork<NetworkOptions> {
       security,
       accept,
       service,
+      report: this.options.report,
       incoming: new IncomingBudget(callBytesMax, fromClients),
       onLimitExceeded: (from) => refused?.("too-many", from, full),
     });

@@ -13,6 +13,9 @@ import { SystemClock } from "../ports/clock.ts";
 import type { DirectorySetting } from "../ports/directory.ts";
 import { FileDisk } from "../ports/disk.ts";
 import { HostRandom } from "../ports/random.ts";
+import { diskReport } from "../report/own-report.ts";
+import { raftReport } from "../report/raft-report.ts";
+import type { ServiceFacts } from "../report/report.ts";
 import type { Contained } from "../wire/contained-log.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { fanOut, TraceLog } from "./logging.ts";
@@ -29,6 +32,11 @@ import { threadsIdle } from "./stop-signals.ts";
 
 export interface RaftNodeOptions extends Omit<MonitorOptions, "metrics" | "notReady"> {
   readonly self: NodeId;
+  readonly role: "log" | "metadata" | "broker";
+  /** What the service on top of the log adds to the report. */
+  facts(): ServiceFacts;
+  /** The known client ports of a member, for the report. */
+  readonly clientAddresses?: (node: string) => readonly string[];
   /** The root of the node's files. */
   readonly directory: string;
   /** The setting that selects the directory, for error messages. */
@@ -93,6 +101,7 @@ export class RaftNode {
       ...rejectionEvents(logger, this.metrics.turnedAway, options.connectionsMax),
       ...(logService && { logService }),
       turns,
+      report: () => this.report(),
       isStarved: this.monitor.isStarved,
       distrusted: (address, service, why) => {
         if (service !== "client") this.reportHandshakeFailure(address, why);
@@ -116,6 +125,17 @@ export class RaftNode {
 
   statuses(): GroupStatus[] {
     return [...this.node.groups.values()].map((group) => group.status());
+  }
+
+  /** The report for `quorumlog status`, as JSON. */
+  report(): string {
+    const { role, directory, clientAddresses } = this.options;
+    const [[status], [config]] = [this.statuses(), this.node.config.groups];
+    return this.monitor.report(role, {
+      disk: diskReport([directory], this.metrics.disk.waitingSeconds),
+      raft: status && config && raftReport(status, config, clientAddresses),
+      ...this.options.facts(),
+    });
   }
 
   /**

@@ -7,7 +7,7 @@ import type { TlsMaterial } from "../tls/tls-files.ts";
 /** A write proxy's Prometheus metrics. */
 export class ProxyMetrics extends ProcessMetrics {
   private readonly refusals = new LabelledCounts();
-  private records = 0;
+  records = 0;
   private bytes = 0;
 
   constructor(streams: () => number, tls: TlsMaterial | undefined) {

@@ -17,6 +17,8 @@ import { GrpcListener } from "../grpc/grpc-listener.ts";
 import { serverOptions } from "../grpc/grpc-options.ts";
 import { logAuthenticationFailures } from "../ledger/refusal-log.ts";
 import { logMetadataOutage } from "../metadata/log-outage.ts";
+import { trafficOf } from "../report/own-report.ts";
+import { addReportService } from "../report/report-service.ts";
 import { logDependency } from "../service/dependency-log.ts";
 import { LogRateLimiter } from "../service/logging.ts";
 import { Monitor } from "../service/monitor.ts";
@@ -111,6 +113,16 @@ export class ProxyServer {
       isStarved: this.monitor.isStarved,
     });
     widenWindows(this.grpc);
+    addReportService(this.grpc, this.report.bind(this), (peer) => {
+      const presented = this.port.presentedBy(peer);
+      return presented && this.accessControl.refusal(presented, "read");
+    });
+  }
+
+  private report(): string {
+    const { ensembleSize, writeQuorumSize, ackQuorumSize } = this.settings.streams;
+    const quorums = { ensembleSize, writeQuorumSize, ackQuorumSize };
+    return this.monitor.report("write-proxy", { quorums, traffic: trafficOf(this.metrics.records) });
   }
 
   private notReady(): readonly string[] {

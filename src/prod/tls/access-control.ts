@@ -112,6 +112,7 @@ export const actionOfMethod: { readonly [method: string]: Action } = {
   ReadIndex: "read",
   Status: "read",
   Check: "read",
+  Report: "read",
 };
 
 /** The permission that each request needs, by its numeric type. */

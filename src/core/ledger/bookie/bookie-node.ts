@@ -63,6 +63,8 @@ export interface BookiePorts {
   readonly measure?: MeasureVolume | undefined;
   /** Size and free space of the ledger disk, in bytes. */
   capacity(): { readonly total: number; readonly free: number };
+  /** For `quorumlog status`. */
+  readonly report?: (() => string) | undefined;
 }
 
 export interface BookieEvents extends AutoRecoveryEvents {
@@ -183,6 +185,7 @@ export class BookieNode {
       limits: config.limits,
       events: ports.events,
       capacity: () => ports.capacity(),
+      report: ports.report,
       refused: (operation, status, why) => events.refused?.(operation, status, why),
     });
     this.serving = bookie;

@@ -21,6 +21,7 @@ import {
   freeDiskSpace,
   highPriority,
   lastEntry,
+  statusReport,
   totalDiskCapacity,
 } from "../protocol/request.ts";
 import type { BookieResponse, ReadResponse } from "../protocol/response.ts";
@@ -43,6 +44,7 @@ export interface BookieOptions {
   readonly events?: Events | undefined;
   /** Size and free space of the ledger disk, in bytes. */
   capacity(): { readonly total: number; readonly free: number };
+  readonly report?: (() => string) | undefined;
   /** A request was refused, or could not be served. */
   refused?(operation: string, status: Status, why?: string): void;
 }
@@ -323,6 +325,7 @@ export class Bookie {
       status: "EOK",
       totalDiskCapacity: (requested & totalDiskCapacity) === 0 ? undefined : total,
       freeDiskSpace: (requested & freeDiskSpace) === 0 ? undefined : free,
+      ...((requested & statusReport) !== 0 && { report: this.options.report?.() }),
     };
   }
 }

@@ -90,6 +90,8 @@ export interface ReadLacRequest extends Request {
 /** Bits of `BookieInfoRequest.requested`. */
 export const totalDiskCapacity = 1;
 export const freeDiskSpace = 2;
+/** Our own bit, for `quorumlog status`. Apache's bookies ignore it. */
+export const statusReport = 0x10_0000;
 
 export interface BookieInfoRequest extends Request {
   readonly type: "bookie-info";

@@ -1,5 +1,5 @@
 import type { MessageType } from "./protobuf.ts";
-import { bytes, int64, integer, message, optional, required } from "./protobuf.ts";
+import { bytes, int64, integer, message, optional, required, text } from "./protobuf.ts";
 import type { AuthMessage } from "./request.ts";
 import type { Status } from "./status.ts";
 import { status } from "./status.ts";
@@ -70,6 +70,8 @@ export interface BookieInfoResponse extends Response {
   /** In bytes. */
   readonly totalDiskCapacity?: number | undefined;
   readonly freeDiskSpace?: number | undefined;
+  /** Our own field, sent only if `statusReport` was requested. */
+  readonly report?: string | undefined;
 }
 
 export interface StartTlsResponse extends Response {
@@ -130,6 +132,7 @@ export const bookieInfoResponse: MessageType<Part<BookieInfoResponse>> = message
   status: ownStatus,
   totalDiskCapacity: optional(2, integer),
   freeDiskSpace: optional(3, integer),
+  report: optional(1_000, text),
 });
 
 export const listEntriesResponse: MessageType<Part<ListEntriesResponse>> = message<Part<ListEntriesResponse>>(

@@ -5,6 +5,7 @@ import { anyVersion } from "../../io/metadata.ts";
 import { isClosed } from "../client/context.ts";
 import { ensureNode } from "../metadata/ledger-ids.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
+import { unlessMissing } from "../metadata/unless-missing.ts";
 
 /** One line: `formatVersion createdIn zxid startedAtMs`. */
 const recordPath = "underreplication/audit";
@@ -13,6 +14,23 @@ const recordPath = "underreplication/audit";
 interface Verified {
   readonly zxid: bigint;
   readonly lastEntryId: number;
+}
+
+function publishedIn({
+  data,
+  stat,
+}: Znode): { readonly zxid: bigint; readonly startedAtMs: number } | undefined {
+  const form = /^1 (\d{1,20}) (\d{1,20}) (\d{1,15})$/;
+  const [, createdIn, zxid = "0", startedAtMs] = form.exec(new TextDecoder().decode(data)) ?? [];
+  // A copy of the metadata has other zxids.
+  if (createdIn !== String(stat.createdIn) || BigInt(zxid) > stat.modifiedIn) return undefined;
+  return { zxid: BigInt(zxid), startedAtMs: Number(startedAtMs) };
+}
+
+/** The zxid that the auditor has published; 0 if there is none. It only reads. */
+export function* auditedUpTo(metadata: Metadata, root: string): Task<bigint> {
+  const znode = yield* unlessMissing<Znode>((done) => metadata.get(`${root}/${recordPath}`, done));
+  return (znode && publishedIn(znode)?.zxid) ?? 0n;
 }
 
 /**
@@ -41,13 +59,11 @@ export class AuditRecord {
 
   static *load(metadata: Metadata, root: string, nowMs: number): Task<AuditRecord> {
     yield* ensureNode(metadata, root, recordPath);
-    const { data, stat } = yield* wait<Znode>((done) => metadata.get(`${root}/${recordPath}`, done));
-    const record = new AuditRecord(metadata, root, stat.createdIn);
-    const form = /^1 (\d{1,20}) (\d{1,20}) (\d{1,15})$/;
-    const [, createdIn, zxid = "0", startedAtMs] = form.exec(new TextDecoder().decode(data)) ?? [];
-    // A copy of the metadata has other zxids.
-    if (createdIn !== String(stat.createdIn) || BigInt(zxid) > stat.modifiedIn) record.clear(nowMs);
-    else [record.published, record.startedAtMs] = [BigInt(zxid), Number(startedAtMs)];
+    const znode = yield* wait<Znode>((done) => metadata.get(`${root}/${recordPath}`, done));
+    const record = new AuditRecord(metadata, root, znode.stat.createdIn);
+    const found = publishedIn(znode);
+    if (found === undefined) record.clear(nowMs);
+    else [record.published, record.startedAtMs] = [found.zxid, found.startedAtMs];
     return record;
   }
 

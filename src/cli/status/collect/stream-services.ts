@@ -1,0 +1,184 @@
+import { bookieIds, readBookie } from "../../../core/ledger/metadata/registration.ts";
+import {
+  autoRecoveryDisabledPath,
+  decommissioningDirectory,
+} from "../../../core/ledger/metadata/switches.ts";
+import { memberAddress, proxiesNode } from "../../../core/stream/proxy-members.ts";
+import { commandFaultOf } from "../../client/fault.ts";
+import type { Role } from "../../config/roles.ts";
+import type { Bookie, BookieCluster, Gap, Namespace, Server } from "../snapshot.ts";
+import { MetadataSession } from "./metadata-session.ts";
+import { readPlacements } from "./placements.ts";
+import type { Answer, Prober } from "./prober.ts";
+import type { TreeLayout } from "./tree-search.ts";
+import { searchTree } from "./tree-search.ts";
+
+export interface StreamParts {
+  readonly bookieClusters: readonly BookieCluster[];
+  readonly namespaces: readonly Namespace[];
+  readonly gaps: readonly Gap[];
+}
+
+const searchAgainMs = 10_000;
+const roles: readonly Role[] = ["bookie", "write-proxy"];
+
+/** The report, if it comes from the expected server. */
+export function outcomeOf(
+  { report, failure }: Answer,
+  role: Role,
+  id?: string,
+): Pick<Server, "report" | "failure"> {
+  if (report === undefined) return { failure };
+  if (report.role === role && report.bookie?.id === id) return { report };
+  return { failure: { kind: "refused", why: "another server responds at its address" } };
+}
+
+/** Finds the bookies and write proxies that are registered with one ensemble of metadata servers. */
+export class StreamServices {
+  private readonly prober: Prober;
+  private readonly named: readonly string[];
+  private session: MetadataSession | undefined;
+  private layout: { readonly found: TreeLayout; readonly at: number } | undefined;
+  private last: StreamParts = { bookieClusters: [], namespaces: [], gaps: [] };
+
+  /** @param named the paths of bookie clusters and namespaces that the user has given. */
+  constructor(prober: Prober, named: readonly string[]) {
+    this.prober = prober;
+    this.named = named;
+  }
+
+  /** @param servers the client addresses of the metadata servers that can serve now. */
+  async collect(servers: readonly string[]): Promise<StreamParts> {
+    try {
+      if (servers.length > 0) this.last = await this.read(this.connect(servers.join(",")));
+      else this.last = this.withoutMetadata("no metadata server is serving");
+    } catch (error) {
+      void this.close();
+      this.last = this.withoutMetadata(commandFaultOf(error).message);
+    }
+    return await this.probe(this.last);
+  }
+
+  /** Adds the placements of a cluster's ledgers. */
+  async withPlacements(cluster: BookieCluster): Promise<BookieCluster> {
+    if (this.session?.servers !== cluster.metadata) return cluster;
+    const read = readPlacements(this.session, cluster.root);
+    return { ...cluster, placements: await read.catch((error: unknown) => commandFaultOf(error).message) };
+  }
+
+  private connect(servers: string): MetadataSession {
+    if (this.session?.servers !== servers) void this.close();
+    this.session ??= new MetadataSession(servers, this.prober.credentials.access, this.prober.timeoutMs);
+    return this.session;
+  }
+
+  private async read(session: MetadataSession): Promise<StreamParts> {
+    await session.sync();
+    if (this.layout === undefined || performance.now() - this.layout.at > searchAgainMs)
+      this.layout = { found: await searchTree(session, this.named), at: performance.now() };
+    const { roots, namespaces, denied } = this.layout.found;
+    const [bookieClusters, spaces] = await Promise.all([
+      Promise.all([...roots].sort().map((root) => this.readCluster(session, root))),
+      Promise.all(
+        [...namespaces.keys()].sort().map((path) => {
+          const root = namespaces.get(path)?.bkLedgersPath;
+          return readNamespace(session, path, root !== undefined && roots.has(root) ? root : undefined);
+        }),
+      ),
+    ]);
+    const gaps: Gap[] = [];
+    const missing = this.named.filter((path) => !roots.has(path) && !namespaces.has(path));
+    // Other applications may protect their znodes too, so a denial matters only if it may hide ours.
+    const hidden = roots.size === 0 ? denied : denied.filter((path) => missing.includes(path));
+    if (hidden.length > 0)
+      gaps.push({
+        roles,
+        text: `Bookies and write proxies may be missing, because access to ${hidden[0]} is denied.`,
+        advice: "Pass the cluster's login with --login.",
+      });
+    for (const path of missing.filter((one) => !denied.includes(one)))
+      gaps.push({
+        roles,
+        text: `There is no bookie cluster or namespace at ${path}.`,
+        advice: "Check --root and --namespace.",
+      });
+    return { bookieClusters, namespaces: spaces, gaps };
+  }
+
+  private async readCluster(session: MetadataSession, root: string): Promise<BookieCluster> {
+    const [{ writable, readOnly }, enrolled = [], leaving = [], disabled] = await Promise.all([
+      session.run(bookieIds(session.port, root)),
+      session.children(`${root}/cookies`),
+      session.children(`${root}/${decommissioningDirectory}`),
+      session.stat(`${root}/${autoRecoveryDisabledPath}`),
+    ]);
+    const earlier = this.last.bookieClusters.find((one) => one.root === root)?.servers;
+    const bookieOf = async (name: string): Promise<Bookie> => {
+      const address =
+        (await session.run(readBookie(session.port, root, name)))?.address ??
+        earlier?.find((one) => one.name === name)?.addresses[0] ??
+        (/:\d+$/.test(name) ? name : undefined);
+      return {
+        role: "bookie",
+        name,
+        addresses: address === undefined ? [] : [address],
+        registration: writable.includes(name) ? "writable" : readOnly.includes(name) ? "read-only" : "absent",
+        isDecommissioning: leaving.includes(name),
+      };
+    };
+    const names = [...new Set([...writable, ...readOnly, ...enrolled])].sort();
+    const servers = await Promise.all(names.map(bookieOf));
+    return { root, metadata: session.servers, servers, isAutoRecoveryDisabled: disabled !== undefined };
+  }
+
+  /** Keeps the servers of the last round, which can still be asked. */
+  private withoutMetadata(why: string): StreamParts {
+    const bookieClusters = this.last.bookieClusters.map((cluster) => ({
+      ...cluster,
+      servers: cluster.servers.map((one): Bookie => ({ ...one, registration: "unknown" })),
+    }));
+    const text = `Bookies and write proxies cannot be listed: ${why}.`;
+    const advice = /login|denied|certificate/.test(why)
+      ? "Check the credentials."
+      : "Restore the metadata service.";
+    return { bookieClusters, namespaces: this.last.namespaces, gaps: [{ roles, text, advice }] };
+  }
+
+  private async probe({ bookieClusters, namespaces, gaps }: StreamParts): Promise<StreamParts> {
+    const ask = async <T extends Server>(server: T): Promise<T> => {
+      const { role, name, addresses } = server;
+      if (addresses[0] === undefined)
+        return { ...server, failure: { kind: "down", why: "it is not registered" } };
+      const answer = await this.prober.ask(role === "bookie" ? role : "grpc", addresses[0]);
+      return { ...server, ...outcomeOf(answer, role, role === "bookie" ? name : undefined) };
+    };
+    const askAll = <S extends Server, T extends { readonly servers: readonly S[] }>(services: readonly T[]) =>
+      Promise.all(
+        services.map(async (one) => ({ ...one, servers: await Promise.all(one.servers.map(ask)) })),
+      );
+    const [clusters, spaces] = await Promise.all([askAll(bookieClusters), askAll(namespaces)]);
+    return { bookieClusters: clusters, namespaces: spaces, gaps };
+  }
+
+  async close(): Promise<void> {
+    const { session } = this;
+    this.session = undefined;
+    await session?.close();
+  }
+}
+
+async function readNamespace(
+  session: MetadataSession,
+  path: string,
+  root: string | undefined,
+): Promise<Namespace> {
+  const names = await session.children(`${path}/${proxiesNode}`);
+  const members = await Promise.all(
+    (names ?? []).map((name) => session.get(`${path}/${proxiesNode}/${name}`)),
+  );
+  const addresses = new Set(members.flatMap((member) => (member && memberAddress(member.data)) ?? []));
+  const servers = [...addresses]
+    .sort()
+    .map((name): Server => ({ role: "write-proxy", name, addresses: [name] }));
+  return { path, metadata: session.servers, root, hasHadProxies: names !== undefined, servers };
+}

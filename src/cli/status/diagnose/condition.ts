@@ -1,0 +1,65 @@
+import type { RaftReport } from "../../../prod/report/report.ts";
+import type { Bookie, RaftGroup, RaftServer, Server } from "../snapshot.ts";
+import { counted } from "./wording.ts";
+
+/** A sync that takes this long means that the disk has stalled. */
+export const stalledSecondsMin = 5;
+
+const failures = {
+  down: "is down",
+  silent: "does not respond",
+  refused: "cannot be checked",
+  "no-report": "gives no report",
+} as const;
+
+/** Why a server cannot be relied on, as a predicate such as `is down`; undefined if it is proven to serve. */
+export function unfit({ report, failure }: Server): string | undefined {
+  if (report === undefined) return failures[failure?.kind ?? "silent"];
+  if (report.notReady.length > 0) return "is not ready";
+  return (report.disk?.stalledSeconds ?? 0) >= stalledSecondsMin ? "has a stalled disk" : undefined;
+}
+
+export function unfitBookie(bookie: Bookie): string | undefined {
+  const isRegistered = bookie.registration === "writable" || bookie.registration === "read-only";
+  return unfit(bookie) ?? (isRegistered ? undefined : "is not registered");
+}
+
+export const isWritable = (bookie: Bookie): boolean =>
+  unfitBookie(bookie) === undefined &&
+  bookie.registration === "writable" &&
+  bookie.report?.bookie?.isReadOnly === false;
+
+/** The server that claims to lead in the latest term that any voter knows of. */
+export function leaderOf({ servers }: RaftGroup): RaftServer | undefined {
+  const voters = servers.filter(({ membership }) => membership === "voter");
+  const term = Math.max(...voters.map(({ report }) => report?.raft?.term ?? 0));
+  return voters.find(({ report }) => report?.raft?.role === "leader" && report.raft.term === term);
+}
+
+/** The committed entries that a member lacks; undefined if that is unknown. */
+export function lagOf({ report }: RaftServer, leader: RaftServer | undefined): number | undefined {
+  const [own, leading] = [report?.raft, leader?.report?.raft];
+  return own && leading && Math.max(0, leading.commitIndex - own.storedIndex);
+}
+
+/** Why a voter does not count towards a quorum that can commit immediately; undefined if it does. */
+export function unfitVoter(server: RaftServer, leader: RaftServer): string | undefined {
+  const [own, leading] = [server.report?.raft, leader.report?.raft as RaftReport];
+  if (own === undefined) return unfit(server) ?? failures["no-report"];
+  if (own.standing === "damaged") return "has corrupt records";
+  if (own.standing === "wiped") return "has not caught up with an empty directory";
+  if (own.standing !== "member") return "has failed";
+  if (own.intake === "full" || server.report?.broker?.diskShortage !== undefined) return "has a full disk";
+  if (own.leader !== leading.node || own.term !== leading.term) return "does not follow the leader";
+  const lag = lagOf(server, leader) ?? 0;
+  return lag > 0 ? `is ${counted(lag, "entry", "entries")} behind` : unfit(server);
+}
+
+export const majorityOf = (voters: number): number => Math.floor(voters / 2) + 1;
+
+/** The under-replicated ledgers of a cluster; undefined unless that is known. 0 needs every bookie's agreement. */
+export function underReplicated(bookies: readonly Bookie[]): number | undefined {
+  const counts = bookies.flatMap(({ report }) => (report ? [report.bookie?.underReplicatedLedgers] : []));
+  const most = Math.max(0, ...counts.map((count) => count ?? 0));
+  return most > 0 || (counts.length > 0 && !counts.includes(undefined)) ? most : undefined;
+}

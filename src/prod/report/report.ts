@@ -1,0 +1,168 @@
+import type { Shape } from "../../core/broker/shapes.ts";
+import { boolean, InvalidRequest, list, optional, record, text } from "../../core/broker/shapes.ts";
+import type { Quorums } from "../../core/ledger/client/schedule.ts";
+
+/**
+ * What a server says about itself to `quorumlog status`, as JSON on its client port. A later version may add
+ * optional fields, but must not change these.
+ */
+export interface ServerReport extends ServiceFacts {
+  readonly role: string;
+  readonly version: string;
+  /** The host name of its machine. */
+  readonly machine: string;
+  readonly pid: number;
+  /** Random, and the same at every address of the process. */
+  readonly instance: string;
+  readonly uptimeSeconds: number;
+  /** The reasons of `/readyz`; empty if it is ready. */
+  readonly notReady: readonly string[];
+  /** How long its certificate chain remains valid, by its own clock. */
+  readonly certificateDays?: number | undefined;
+}
+
+/** The part of a report that depends on the kind of server. */
+export interface ServiceFacts {
+  readonly disk?: DiskReport | undefined;
+  readonly traffic?: Traffic | undefined;
+  readonly raft?: RaftReport | undefined;
+  readonly bookie?: BookieReport | undefined;
+  readonly broker?: BrokerReport | undefined;
+  /** Of a write proxy: the quorums of new segments. */
+  readonly quorums?: Quorums | undefined;
+  /** Of a broker or a gRPC proxy: the name servers in its configuration. */
+  readonly nameServers?: readonly string[] | undefined;
+  /** Of a name server: the gRPC proxies that use it. */
+  readonly proxies?: readonly string[] | undefined;
+  /** Of a name server: the groups that it has routes for, but no registered broker. */
+  readonly absentGroups?: readonly string[] | undefined;
+}
+
+export interface DiskReport {
+  readonly totalBytes: number;
+  readonly freeBytes: number;
+  /** How long syncs have been in flight without any completing. */
+  readonly stalledSeconds: number;
+}
+
+/** Totals since the process started. */
+export interface Traffic {
+  readonly operations: number;
+  /** The number of timed operations, and their total duration. */
+  readonly timed: number;
+  readonly seconds: number;
+}
+
+export interface RaftReport {
+  readonly node: string;
+  readonly group: string;
+  /** Empty until the group is bootstrapped. */
+  readonly cluster: string;
+  readonly role: string;
+  readonly standing: string;
+  readonly intake: string;
+  readonly term: number;
+  readonly leader: string;
+  readonly commitIndex: number;
+  /** The last entry that is both synced and applied. */
+  readonly storedIndex: number;
+  /** The voters of the latest configuration, committed or not. */
+  readonly voters: readonly string[];
+  readonly members: readonly RaftMember[];
+}
+
+export interface RaftMember {
+  readonly node: string;
+  /** Its peer port. */
+  readonly address: string;
+  /** Whether it votes in the latest applied configuration. */
+  readonly isVoter: boolean;
+  readonly isObserver: boolean;
+  /** Its client ports, as far as this node knows them, if they differ from the peer port. */
+  readonly clientAddresses: readonly string[];
+}
+
+export interface BookieReport {
+  readonly id: string;
+  readonly isReadOnly: boolean;
+  readonly corruptLedgers: number;
+  /** In the whole cluster. Undefined while that is unknown. */
+  readonly underReplicatedLedgers?: number | undefined;
+}
+
+export interface BrokerReport {
+  readonly group: string;
+  readonly address: string;
+  /** Why it refuses sends, if its disk is too full. */
+  readonly diskShortage?: string | undefined;
+}
+
+/** The gRPC method of log nodes, peer ports and both kinds of proxy. Its request is empty. */
+export const reportPath = "/quorumlog.v1.Server/Report";
+/** The header field of a remoting request that asks for the report, and of the response that carries it. */
+export const reportField = "quorumlogReport";
+/** The header field in which a gRPC proxy gives its address to a name server, and the one that withdraws it. */
+export const proxyFields = { announce: "quorumlogProxy", withdraw: "quorumlogProxyStopped" } as const;
+
+export const listedMax = 1_000;
+const name = text(1_024);
+const names = list(name, listedMax);
+const number: Shape<number> = (value, path) => {
+  if (typeof value === "number" && Number.isFinite(value)) return value;
+  throw new InvalidRequest(`${path} must be a number`);
+};
+
+const reportShape = record<ServerReport>({
+  role: name,
+  version: name,
+  machine: name,
+  pid: number,
+  instance: name,
+  uptimeSeconds: number,
+  notReady: list(text(65_536), listedMax),
+  certificateDays: optional(number),
+  disk: optional(record({ totalBytes: number, freeBytes: number, stalledSeconds: number })),
+  traffic: optional(record({ operations: number, timed: number, seconds: number })),
+  raft: optional(
+    record({
+      node: name,
+      group: name,
+      cluster: name,
+      role: name,
+      standing: name,
+      intake: name,
+      term: number,
+      leader: name,
+      commitIndex: number,
+      storedIndex: number,
+      voters: names,
+      members: list(
+        record({ node: name, address: name, isVoter: boolean, isObserver: boolean, clientAddresses: names }),
+        64,
+      ),
+    }),
+  ),
+  bookie: optional(
+    record({
+      id: name,
+      isReadOnly: boolean,
+      corruptLedgers: number,
+      underReplicatedLedgers: optional(number),
+    }),
+  ),
+  broker: optional(record({ group: name, address: name, diskShortage: optional(name) })),
+  quorums: optional(record({ ensembleSize: number, writeQuorumSize: number, ackQuorumSize: number })),
+  nameServers: optional(names),
+  proxies: optional(names),
+  absentGroups: optional(names),
+});
+
+/** @returns undefined if the text is not a report. */
+export function parseReport(json: string): ServerReport | undefined {
+  try {
+    return reportShape(JSON.parse(json), "report");
+  } catch (error) {
+    if (error instanceof SyntaxError || error instanceof InvalidRequest) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,129 @@
+import type { ChildProcess } from "node:child_process";
+import { spawn } from "node:child_process";
+import * as fs from "node:fs";
+import * as os from "node:os";
+import * as path from "node:path";
+import { expect } from "chai";
+import { writeConfig } from "#bench/support/config-file";
+import { retry, stopOwned } from "#bench/support/processes";
+import type { Overview } from "#cli/status/diagnose/overview";
+import { freePorts } from "../support/free-ports.ts";
+import { program } from "./support/cluster.ts";
+import { jsonOf, quorumlog } from "./support/run.ts";
+
+describe("e2e: quorumlog status with TLS and a login", function () {
+  this.timeout(180_000);
+  const children: ChildProcess[] = [];
+  let directory = "";
+  let seeds: string[] = [];
+  const file = (name: string): string => path.join(directory, name);
+  const tlsOf = (name: string): string[] => [
+    ...["--tls-ca", file("ca.pem"), "--tls-cert", file(`${name}.pem`), "--tls-key", file(`${name}-key.pem`)],
+  ];
+  const succeed = async (...args: string[]): Promise<Overview> => {
+    const result = await quorumlog(args, { timeoutMs: 90_000 });
+    expect(result.code, `${result.stdout}${result.stderr}`).to.equal(0);
+    return args.includes("--json") ? jsonOf(result) : undefined;
+  };
+
+  before(async () => {
+    directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-status-"));
+    const [log, http, metadata, bookie, proxy, names, broker, raft, grpc] = await freePorts(9);
+    const at = (port: number): string => `127.0.0.1:${port}`;
+    seeds = [log, metadata, names].map(at);
+    await succeed("certs", "--out", directory, "--stream-cluster", "127.0.0.1");
+    const serve = (role: string, node: string, keys: object, ...flags: string[]): void => {
+      const tls = { tlsCa: file("ca.pem"), tlsCert: file(`${node}.pem`), tlsKey: file(`${node}-key.pem`) };
+      const config = writeConfig(file(`${role}.conf`), { ...keys, ...tls });
+      children.push(
+        spawn(process.execPath, [program, "serve", role, "--config", config, ...flags], { stdio: "ignore" }),
+      );
+    };
+    const login = { zkLoginFile: file("login.jaas"), zkEnableSecurity: true, clusterTls: "all" };
+    const namespace = `distributedlog://${at(metadata)}/some/where`;
+    const alone = (port: number, name: string): object => ({
+      dLegerPeers: `zk1-${at(port)}`,
+      dLegerSelfId: "zk1",
+      storePathRootDir: file(name),
+    });
+    serve("log", "zk1", { ...alone(log, "log"), httpPort: http });
+    serve("metadata", "zk1", {
+      dataDir: file("metadata"),
+      secureClientPort: metadata,
+      "java.security.auth.login.config": file("users.jaas"),
+    });
+    serve("bookie", "bookie1", {
+      ...{
+        ...login,
+        zkServers: at(metadata),
+        zkLedgersRootPath: "/else/where",
+        advertisedAddress: "127.0.0.1",
+      },
+      ...{ bookiePort: bookie, journalDirectory: file("journal"), ledgerDirectories: file("ledgers") },
+    });
+    const single = { bkcEnsembleSize: 1, bkcWriteQuorumSize: 1, bkcAckQuorumSize: 1 };
+    serve(
+      "write-proxy",
+      "proxy1",
+      { ...login, ...single },
+      "--namespace",
+      namespace,
+      "--port",
+      `${proxy}`,
+      "--http-port",
+      "0",
+    );
+    serve("name-server", "proxy1", {}, "--port", `${names}`);
+    serve("broker", "zk1", {
+      ...alone(raft, "broker"),
+      listenPort: broker,
+      namesrvAddr: at(names),
+      vipChannelEnabled: false,
+    });
+    serve("broker-proxy", "proxy1", {}, "--name-server", at(names), "--port", `${grpc}`);
+    const admin = [
+      ...tlsOf("admin"),
+      "--login",
+      file("login.jaas"),
+      "--zk-enable-security",
+      "--root",
+      "/else/where",
+      "--timeout",
+      "60s",
+    ];
+    await succeed("ledger", "format", "--metadata", at(metadata), ...admin);
+    await succeed("namespace", "create", namespace, ...admin);
+  });
+  after(async () => {
+    await Promise.all(children.map(stopOwned));
+    fs.rmSync(directory, { recursive: true, force: true });
+  });
+
+  it("finds all seven kinds of server with a reader's certificate", async () => {
+    const check = async (): Promise<void> => {
+      const { services } = await succeed(
+        "status",
+        ...seeds,
+        ...tlsOf("reader"),
+        "--login",
+        file("login.jaas"),
+        "--json",
+      );
+      expect(services.map(({ servers }) => servers.length)).to.deep.equal([1, 1, 1, 1, 1, 1, 1]);
+    };
+    await retry("the cluster is not healthy", check, 90_000);
+  });
+
+  it("says what the credentials hide", async () => {
+    const [anonymous, plain] = await Promise.all([
+      quorumlog(["status", seeds[1], ...tlsOf("reader"), "--json"]),
+      quorumlog(["status", ...seeds]),
+    ]);
+    expect(anonymous.code).to.equal(10);
+    expect(jsonOf<Overview>(anonymous).problems[0].advice).to.contain("--login");
+    expect(plain.code).to.equal(69);
+    expect(plain.stderr)
+      .to.contain("this node requires TLS")
+      .and.to.contain(`${seeds[2]}: it closed the connection; it may require TLS`);
+  });
+});
