@@ -93,8 +93,8 @@ describe("e2e: quorumlog dev and the client commands", function () {
 
   it("lets no bookie stop that has the only copy of a ledger", async () => {
     const [{ ledgerId }] = await rows("ledger create alone --ensemble 1");
-    const [{ fragments }] = await rows(`ledger info ${ledgerId}`);
-    const [holder] = fragments[0].bookies;
+    const info = JSON.stringify(await rows(`ledger info ${ledgerId}`));
+    const holder = ready.services.find(({ address }) => info.includes(address))?.address;
     const other = ready.services.find(({ role, address }) => role === "bookie" && address !== holder);
     await rows(`status --safe-to-stop ${other.address} --watch`);
     expect(jsonOf(await run(`status --safe-to-stop ${holder}`))).to.deep.include({

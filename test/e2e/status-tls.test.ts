@@ -32,6 +32,7 @@ describe("e2e: quorumlog status with TLS and a login", function () {
     const at = (port: number): string => `127.0.0.1:${port}`;
     seeds = [log, metadata, names].map(at);
     await succeed("certs", "--out", directory, "--stream-cluster", "127.0.0.1");
+    await succeed("certs", "--out", directory, "--peers", `n0-${at(log)}`);
     const serve = (role: string, node: string, keys: object, ...flags: string[]): void => {
       const tls = { tlsCa: file("ca.pem"), tlsCert: file(`${node}.pem`), tlsKey: file(`${node}-key.pem`) };
       const config = writeConfig(file(`${role}.conf`), { ...keys, ...tls });
@@ -42,11 +43,11 @@ describe("e2e: quorumlog status with TLS and a login", function () {
     const login = { zkLoginFile: file("login.jaas"), zkEnableSecurity: true, clusterTls: "all" };
     const namespace = `distributedlog://${at(metadata)}/some/where`;
     const alone = (port: number, name: string): object => ({
-      dLegerPeers: `zk1-${at(port)}`,
-      dLegerSelfId: "zk1",
+      dLegerPeers: `n0-${at(port)}`,
+      dLegerSelfId: "n0",
       storePathRootDir: file(name),
     });
-    serve("log", "zk1", { ...alone(log, "log"), httpPort: http });
+    serve("log", "n0", { ...alone(log, "log"), httpPort: http });
     serve("metadata", "zk1", {
       dataDir: file("metadata"),
       secureClientPort: metadata,
@@ -74,7 +75,7 @@ describe("e2e: quorumlog status with TLS and a login", function () {
       "0",
     );
     serve("name-server", "proxy1", {}, "--port", `${names}`);
-    serve("broker", "zk1", {
+    serve("broker", "n0", {
       ...alone(raft, "broker"),
       listenPort: broker,
       namesrvAddr: at(names),
@@ -82,7 +83,7 @@ describe("e2e: quorumlog status with TLS and a login", function () {
     });
     serve("broker-proxy", "proxy1", {}, "--name-server", at(names), "--port", `${grpc}`);
     const admin = [
-      ...tlsOf("admin"),
+      ...tlsOf("client-admin"),
       "--login",
       file("login.jaas"),
       "--zk-enable-security",
@@ -91,7 +92,9 @@ describe("e2e: quorumlog status with TLS and a login", function () {
       "--timeout",
       "60s",
     ];
-    await succeed("ledger", "format", "--metadata", at(metadata), ...admin);
+    // A new metadata server refuses SASL ACLs until it has switched its format.
+    const format = () => succeed("ledger", "format", "--metadata", at(metadata), ...admin);
+    await retry("cannot format", format, 90_000);
     await succeed("namespace", "create", namespace, ...admin);
   });
   after(async () => {
@@ -104,7 +107,7 @@ describe("e2e: quorumlog status with TLS and a login", function () {
       const { services } = await succeed(
         "status",
         ...seeds,
-        ...tlsOf("reader"),
+        ...tlsOf("client-reader"),
         "--login",
         file("login.jaas"),
         "--json",
@@ -116,7 +119,7 @@ describe("e2e: quorumlog status with TLS and a login", function () {
 
   it("says what the credentials hide", async () => {
     const [anonymous, plain] = await Promise.all([
-      quorumlog(["status", seeds[1], ...tlsOf("reader"), "--json"]),
+      quorumlog(["status", seeds[1], ...tlsOf("client-reader"), "--json"]),
       quorumlog(["status", ...seeds]),
     ]);
     expect(anonymous.code).to.equal(10);
