@@ -1,13 +1,12 @@
 import { assert } from "../../base/assert.ts";
-import { ByteReader, ByteWriter, getU32, putU32 } from "../../base/bytes.ts";
-import { crc32c } from "../../base/crc32c.ts";
+import { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import type { Disk } from "../../io/disk.ts";
 import { isFull } from "../../io/disk.ts";
 import type { LedgerState } from "./ledger-state.ts";
 import { getLedger, putLedger } from "./ledger-state.ts";
-import { readWholeFile, removeFile, replaceFile } from "./small-file.ts";
+import { isSealed, readWholeFile, removeFile, replaceFile, sealed } from "./small-file.ts";
 
 export const checkpointName = "checkpoint";
 /** Holds disk space for the next checkpoint. */
@@ -40,10 +39,7 @@ export function encodeCheckpoint(
   for (const number of entryLogs) w.u64(number);
   w.u32(count);
   for (const ledger of ledgers) putLedger(w, ledger);
-  w.u32(0);
-  const bytes = w.finish();
-  putU32(bytes, bytes.length - 4, crc32c(bytes, 0, bytes.length - 4));
-  return bytes;
+  return sealed(w.u32(0).finish());
 }
 
 /**
@@ -106,8 +102,7 @@ export function* readCheckpoint(disk: Disk, directory: string): Task<Checkpoint 
 
 /** @throws LogError damaged, wrong-version. */
 export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
-  const size = bytes.length;
-  if (size < 4 || getU32(bytes, size - 4) !== crc32c(bytes, 0, size - 4))
+  if (!isSealed(bytes))
     throw new LogError("damaged", "the checkpoint does not match its checksum", { retry: "never" });
   const r = new ByteReader(bytes);
   if (r.u32() !== magic || r.u32() !== version)

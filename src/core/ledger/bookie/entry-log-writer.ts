@@ -9,6 +9,7 @@ import type { EntryLogFile, EntryLogPart } from "./entry-log.ts";
 import { footerBytes, indexRowBytes, magic, recordHeadBytes, tableRowBytes } from "./entry-log.ts";
 import { putId } from "./ledger-state.ts";
 import type { Memtable } from "./memtable.ts";
+import { sealed } from "./small-file.ts";
 
 const writeBytes = mebibyte;
 
@@ -108,9 +109,7 @@ export class EntryLogWriter {
     for (const { ledgerId, index, count, first, last, bytes } of this.ledgers) {
       const part = { indexOffset: this.position, count, first, last, bytes: bytes + 4 + tableRowBytes };
       parts.set(ledgerId, part);
-      const rows = index.u32(0).finish();
-      putU32(rows, rows.length - 4, crc32c(rows, 0, rows.length - 4));
-      this.put(rows);
+      this.put(sealed(index.u32(0).finish()));
       if (this.isFull) yield* this.flush();
       putId(table, ledgerId);
       table.u64(part.indexOffset).u32(count).u64(first).u64(last).u64(part.bytes);

@@ -1,11 +1,10 @@
-import { ByteReader, ByteWriter, getU32, putU32 } from "../../base/bytes.ts";
-import { crc32c } from "../../base/crc32c.ts";
+import { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import type { Disk } from "../../io/disk.ts";
 import { ledgerFiles } from "./directories.ts";
 import { getId, putId } from "./ledger-state.ts";
-import { readWholeFile, removeFile, replaceFile } from "./small-file.ts";
+import { isSealed, readWholeFile, removeFile, replaceFile, sealed } from "./small-file.ts";
 
 /** "QLBL" */
 const magic = 0x51_4c_42_4c;
@@ -101,14 +100,11 @@ function encode(ledgers: ReadonlyMap<bigint, Loss>): Uint8Array {
     putId(w, ledgerId);
     w.u8(loss === "fence" ? 1 : 0);
   }
-  const bytes = w.u32(0).finish();
-  putU32(bytes, bytes.length - 4, crc32c(bytes, 0, bytes.length - 4));
-  return bytes;
+  return sealed(w.u32(0).finish());
 }
 
 function decode(bytes: Uint8Array): Map<bigint, Loss> | undefined {
-  const end = bytes.length - 4;
-  if (end < 12 || getU32(bytes, end) !== crc32c(bytes, 0, end)) return undefined;
+  if (bytes.length < 16 || !isSealed(bytes)) return undefined;
   const r = new ByteReader(bytes);
   if (r.u32() !== magic || r.u32() !== version) return undefined;
   return new Map(Array.from({ length: r.u32() }, () => [getId(r), r.u8() === 1 ? "fence" : "entries"]));

@@ -1,3 +1,5 @@
+import { getU32, putU32 } from "../../base/bytes.ts";
+import { crc32c } from "../../base/crc32c.ts";
 import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
@@ -5,6 +7,16 @@ import { DiskFault } from "../../io/disk.ts";
 
 export function isMissing(error: unknown): boolean {
   return error instanceof DiskFault && error.code === "missing";
+}
+
+/** Writes a checksum of the preceding bytes into the last four. */
+export function sealed(bytes: Uint8Array): Uint8Array {
+  putU32(bytes, bytes.length - 4, crc32c(bytes, 0, bytes.length - 4));
+  return bytes;
+}
+
+export function isSealed(bytes: Uint8Array): boolean {
+  return bytes.length > 4 && getU32(bytes, bytes.length - 4) === crc32c(bytes, 0, bytes.length - 4);
 }
 
 /** Replaces a file atomically: a crash leaves either the old or the new content. */

@@ -1,12 +1,11 @@
-import { ByteReader, ByteWriter, getU32, putU32 } from "../../base/bytes.ts";
-import { crc32c } from "../../base/crc32c.ts";
+import { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { ledgerFiles } from "./directories.ts";
 import { getId, putId } from "./ledger-state.ts";
-import { readWholeFile, replaceFile } from "./small-file.ts";
+import { isSealed, readWholeFile, replaceFile, sealed } from "./small-file.ts";
 
 /** "QLBW" */
 const magic = 0x51_4c_42_57;
@@ -107,16 +106,6 @@ export function* readWatermark(
   const [head, tail] = [bytes.subarray(0, headBytes), bytes.subarray(headBytes)];
   if (!isSealed(head) || !isSealed(tail)) return undefined;
   return { mark: decodeMark(new ByteReader(head)), kept: decodeKept(new ByteReader(tail)) };
-}
-
-/** Writes a checksum of the preceding bytes into the last four. */
-function sealed(bytes: Uint8Array): Uint8Array {
-  putU32(bytes, bytes.length - 4, crc32c(bytes, 0, bytes.length - 4));
-  return bytes;
-}
-
-function isSealed(bytes: Uint8Array): boolean {
-  return bytes.length > 4 && getU32(bytes, bytes.length - 4) === crc32c(bytes, 0, bytes.length - 4);
 }
 
 function encodeMark({

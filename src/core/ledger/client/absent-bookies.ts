@@ -1,6 +1,7 @@
 import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import type { Metadata } from "../../io/metadata.ts";
+import { enrolledBookies } from "../admin/cookies.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { bookieIds } from "../metadata/registration.ts";
 import { decommissioningDirectory } from "../metadata/switches.ts";
@@ -13,15 +14,12 @@ export interface Attendance {
 }
 
 export function* readAttendance(metadata: Metadata, root: string): Task<Attendance> {
-  function* names(directory: string): Task<readonly string[]> {
-    const path = `${root}/${directory}`;
-    return (yield* unlessMissing<readonly string[]>((done) => metadata.children(path, done))) ?? [];
-  }
   yield* wait<void>((done) => metadata.sync(root, done));
   // Decommissioning starts with the marker and ends by deleting the cookie. In this order, one of the two
   // reads excludes the bookie.
-  const leaving = yield* names(decommissioningDirectory);
-  const cookies = yield* names("cookies");
+  const markers = `${root}/${decommissioningDirectory}`;
+  const leaving = (yield* unlessMissing<readonly string[]>((done) => metadata.children(markers, done))) ?? [];
+  const cookies = yield* enrolledBookies({ port: metadata, root });
   const { writable, readOnly } = yield* bookieIds(metadata, root);
   const excluded = new Set([...leaving, ...writable, ...readOnly]);
   return { writable, absent: cookies.filter((id) => !excluded.has(id)) };
