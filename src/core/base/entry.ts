@@ -97,17 +97,17 @@ export function endOf(entry: Entry): LogEnd {
 }
 
 /** A view of the body. Copy it to retain it: the view keeps the whole block alive. */
-export function bodyOf(entry: Entry): Uint8Array {
+export function bodyOf(entry: Pick<Entry, "block" | "offset">): Uint8Array {
   const start = entry.offset + recordHeaderBytes;
   return entry.block.subarray(start, start + bodyLengthOf(entry));
 }
 
-export function bodyLengthOf(entry: Entry): number {
+export function bodyLengthOf(entry: Pick<Entry, "block" | "offset">): number {
   return getU32(entry.block, entry.offset + 44);
 }
 
 /** CRC32C of the body and the trailer, if any. */
-export function bodyChecksumOf(entry: Entry): number {
+export function bodyChecksumOf(entry: Pick<Entry, "block" | "offset">): number {
   return getU32(entry.block, entry.offset + 40);
 }
 

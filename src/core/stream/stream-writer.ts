@@ -17,7 +17,8 @@ import type { StreamCounters } from "./stream-store.ts";
 import type { StreamEnd } from "./takeover.ts";
 import { completedBy, takeOver } from "./takeover.ts";
 
-const defaultEntryBytesTarget = 256 * kibibyte;
+/** Each entry costs every bookie a wake-up and a sync. Four of this size fill a block of its journal's memory. */
+const defaultEntryBytesTarget = 240 * kibibyte;
 
 interface QueuedRecord {
   readonly payload: Uint8Array;

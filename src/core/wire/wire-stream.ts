@@ -296,9 +296,10 @@ export class WireStream implements OutboundWire, PipeEvents {
     if (isCopied) slab.set(first, from + lengthBytes);
     this.slabFilled = end;
     const start = slab.subarray(from, end);
-    const pieces = isCopied ? [start] : [start, first];
-    for (const piece of rest) pieces.push(piece);
-    return pieces;
+    if (!isCopied) return [start, first, ...rest];
+    // A spread allocates several times the memory of a literal.
+    if (rest.length > 1) return [start, ...rest];
+    return rest[0] === undefined ? [start] : [start, rest[0]];
   }
 
   private flush(): void {

@@ -12,6 +12,9 @@ const closingMsMax = 60_000;
 const socketBytesMax = 256 * 1_024;
 /** Pieces up to this size are coalesced, because one buffer is cheaper to write than many small ones. */
 const copiedBytesMax = 4_096;
+/** The sizes of write buffers that are worth reusing. Node.js takes smaller ones from a pool. */
+const reusedBytesMin = 4_096;
+const reusedBytesMax = 2 * socketBytesMax;
 
 /** A byte pipe over a socket. */
 export class SocketPipe implements BytePipe {
@@ -66,9 +69,12 @@ export class SocketPipe implements BytePipe {
     this.pieces = [];
     this.bytes = 0;
     if (socket.writableEnded || socket.destroyed) return;
+    const buffer = takeBuffer(copiedBytesOf(pieces));
     socket.cork();
-    for (const part of coalesce(pieces)) socket.write(part);
+    for (const part of coalesce(pieces, buffer)) socket.write(part);
     socket.uncork();
+    // Usually the kernel has taken all bytes by now.
+    if (socket.writableLength === 0) keepBuffer(buffer);
   }
 
   end(): void {
@@ -110,13 +116,37 @@ export class SocketPipe implements BytePipe {
   }
 }
 
-/** Coalesces small pieces, and passes large ones without copying. */
-function coalesce(pieces: readonly Uint8Array[]): Uint8Array[] {
+/**
+ * A buffer that no socket is using. V8 counts new buffers towards its next full collection, and with one for every
+ * write those took up to a third of a busy client's CPU time.
+ */
+let spare: Buffer | undefined;
+
+/** @returns a buffer of at least this size. */
+function takeBuffer(bytes: number): Buffer {
+  const buffer = spare;
+  if (bytes < reusedBytesMin || buffer === undefined || buffer.length < bytes)
+    return Buffer.allocUnsafe(bytes);
+  spare = undefined;
+  return buffer;
+}
+
+function keepBuffer(buffer: Buffer): void {
+  const { length } = buffer;
+  if (length >= (spare?.length ?? reusedBytesMin) && length <= reusedBytesMax) spare = buffer;
+}
+
+function copiedBytesOf(pieces: readonly Uint8Array[]): number {
   let copied = 0;
   for (const { length } of pieces) if (length <= copiedBytesMax) copied += length;
-  const small = Buffer.allocUnsafe(copied);
+  return copied;
+}
+
+/** Coalesces small pieces in `small`, and passes large ones without copying. */
+function coalesce(pieces: readonly Uint8Array[], small: Buffer): Uint8Array[] {
   const parts: Uint8Array[] = [];
-  let [from, at] = [0, 0];
+  let from = 0;
+  let at = 0;
   for (const piece of pieces) {
     if (piece.length <= copiedBytesMax) {
       small.set(piece, at);

@@ -5,8 +5,9 @@ import type { Entry, LogEnd } from "../../base/entry.ts";
 import { bodyOf, encodeEntries, endOf, entryBodyBytesMax } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
 import type { Done } from "../../base/task.ts";
-import { mebibyte } from "../../base/units.ts";
-import type { Clock } from "../../io/clock.ts";
+import type { Micros } from "../../base/units.ts";
+import { mebibyte, millisecond } from "../../base/units.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { Random } from "../../io/random.ts";
 import { trimmedFormatVersion } from "../../storage/format/format.ts";
@@ -41,7 +42,7 @@ export interface JournalPorts {
   readonly disk: Disk;
   readonly random: Random;
   /** With it, requests that arrive together share a write. Otherwise the first starts one, and the others wait for it. */
-  readonly clock?: Pick<Clock, "soon"> | undefined;
+  readonly clock?: Clock | undefined;
 }
 
 interface Waiter {
@@ -53,6 +54,11 @@ interface Waiter {
 const term = 1;
 const blockBytes = mebibyte;
 const replayBytes = mebibyte;
+/**
+ * How long an explicit LAC waits for other records to share its sync. Readers do not wait for that sync, and the writer's
+ * next entry would.
+ */
+const lacDelay: Micros = 10 * millisecond;
 const node = nodeId("bookie");
 const group = groupId("journal");
 
@@ -73,6 +79,8 @@ export class Journal {
   private readonly unsyncedSizes: number[] = [];
   /** Records that the store has not been given yet. */
   private batch: Entry[] = [];
+  private isFlushDue = false;
+  private lacTimer: Timer | undefined;
   private readonly clock: JournalPorts["clock"];
   /** Bytes that have been appended but not yet synced. */
   unsyncedBytes = 0;
@@ -216,17 +224,30 @@ export class Journal {
     this.unsyncedSizes.push(entry.size);
     this.unsyncedBytes += entry.size;
     this.batch.push(entry);
-    if (this.clock === undefined) this.flush();
-    else if (this.batch.length === 1) this.clock.soon(() => this.flush());
+    this.scheduleFlush(record);
     return entry;
   }
 
-  private flush(): void {
+  private scheduleFlush({ kind }: WrittenRecord): void {
+    const { clock } = this;
+    if (clock === undefined) return this.flush();
+    if (this.isFlushDue) return;
+    if (kind === "lac") this.lacTimer ??= clock.at(clock.monotonic() + lacDelay, this.flush);
+    else {
+      this.isFlushDue = true;
+      clock.soon(this.flush);
+    }
+  }
+
+  private readonly flush = (): void => {
+    this.isFlushDue = false;
+    this.lacTimer?.cancel();
+    this.lacTimer = undefined;
     const { batch } = this;
     if (batch.length === 0) return;
     this.batch = [];
     this.store.append(batch);
-  }
+  };
 
   /** Calls `durable` once all records up to `index` are synced; synchronously if they already are. */
   whenDurable(index: number, durable: () => void): void {

@@ -158,11 +158,14 @@ export class LedgerReader {
     const { clock } = this.context;
     if (this.isRefreshing || (this.isWatching && !this.isStale) || clock.monotonic() < this.refreshAt) return;
     this.isRefreshing = true;
+    const before = this.current;
     runTask(this.refresh(), (error) => {
       this.isRefreshing = false;
       this.refreshAt = error === undefined && !this.isBrief ? 0 : clock.monotonic() + refreshDelay;
       if (error instanceof LedgerFault && error.code !== "metadata-unavailable") this.fatalFault = error;
-      if (error === undefined || this.fatalFault !== undefined) this.wake();
+      // A reader that is woken abandons its long poll, so leave it alone if nothing has changed.
+      const isChanged = error === undefined && (this.current !== before || this.isStale);
+      if (isChanged || this.fatalFault !== undefined) this.wake();
     });
   }
 
@@ -274,7 +277,7 @@ export class LedgerReader {
       if (this.fatalFault !== undefined) throw this.fatalFault;
       this.refreshInBackground();
       const bookies = bookiesFor(this.context.bookies, this.metadata, entryId);
-      const { lacSource } = this;
+      const { lacSource, current } = this;
       this.lacSource = undefined;
       const bookie =
         lacSource !== undefined && bookies.includes(lacSource) ? lacSource : bookies[turn % bookies.length];
@@ -283,7 +286,7 @@ export class LedgerReader {
         response?.type === "read" && response.status === "EOK" ? this.foundIn(response, entryId) : undefined;
       if (entryId <= this.confirmed) this.lacSource = bookie;
       if (found !== undefined) return found;
-      if (response?.status === "EOK" || this.isStale || this.isEnded) continue;
+      if (response?.status === "EOK" || this.isStale || this.current !== current || this.isEnded) continue;
       yield* this.pause(delay);
       delay = Math.min(2 * delay, emptyDelayMax);
     }
