@@ -8,8 +8,8 @@ import type { Finish } from "../command/commander.ts";
 import { matching, runActions } from "../command/commander.ts";
 import { errorJson } from "../command/error-json.ts";
 import { Interrupt } from "../command/interrupt.ts";
+import { ProgressLine } from "../command/progress-line.ts";
 import { write } from "../log/log-output.ts";
-import { ProgressLine } from "./progress-line.ts";
 import { summaryText } from "./summary.ts";
 
 const name = "quorumlog import zookeeper";
@@ -81,7 +81,7 @@ async function run(values: Values): Promise<number> {
   const line = new ProgressLine();
   const progress = (step: string, done: number, total: number): void => {
     if (interrupt.requested) throw new LogError("cancelled", "the import was interrupted");
-    line.show(step, done, total);
+    line.show(() => `${Math.floor((100 * done) / Math.max(total, 1))}% ${escapeControls(step)}`);
   };
   try {
     const options = {
@@ -94,7 +94,7 @@ async function run(values: Values): Promise<number> {
       ignoreDigest,
       progress,
     };
-    const summary = await importZookeeper(options).finally(() => line.clear());
+    const summary = await importZookeeper(options).finally(() => line.stop());
     for (const warning of summary.warnings) process.stderr.write(`warning: ${escapeControls(warning)}\n`);
     await write(json ? `${JSON.stringify(summary)}\n` : summaryText(summary));
     return exitCodes.ok;

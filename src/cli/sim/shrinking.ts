@@ -5,7 +5,7 @@ import type { RunResult, RunViolation } from "../../sim/scenario.ts";
 import type { Candidate } from "../../sim/shrink/shrink.ts";
 import { laterMax, shrink } from "../../sim/shrink/shrink.ts";
 import type { Interrupt } from "../command/interrupt.ts";
-import { ProgressLine } from "./run-progress.ts";
+import { ProgressLine } from "../command/progress-line.ts";
 import type { SimArguments } from "./sim-args.ts";
 import { simulateSeed } from "./sim-seed.ts";
 import type { Simulation } from "./simulation.ts";
@@ -65,7 +65,7 @@ export async function shrinkRun(
       });
       if (interrupt.requested) return { ...smallest, minimal: false, runs, seconds: seconds() };
       runs += 1;
-      progress.show(() => progressText(smallest, runs));
+      progress.showOnTerminal(() => progressText(smallest, runs));
       const violation = result?.violation;
       const same = violation !== undefined && nameOf(violation) === property;
       step = search.next(
@@ -73,7 +73,7 @@ export async function shrinkRun(
       );
     }
   } finally {
-    progress.clear();
+    progress.stop();
   }
 }
 

@@ -7,11 +7,12 @@ import type { RunOptions, RunResult } from "../../sim/scenario.ts";
 import { traceEnd, traceHeader, traceLine } from "../../sim/trace-json.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { writeFully } from "../command/output-fault.ts";
+import { ProgressLine } from "../command/progress-line.ts";
 import { UsageError } from "../command/usage-error.ts";
 import { formatDecisionFile } from "./decision-file.ts";
 import type { PageOptions } from "./page/page.ts";
 import { page } from "./page/page.ts";
-import { ProgressLine, progressOf } from "./run-progress.ts";
+import { progressOf } from "./run-progress.ts";
 import { shorten } from "./shorten.ts";
 import type { SimArguments } from "./sim-args.ts";
 import { runOptionsOf } from "./sim-args.ts";
@@ -155,7 +156,7 @@ async function runOne(args: SimArguments, interrupt: Interrupt): Promise<Ended |
     run: options,
     checkDeterminism: plan.checkDeterminism,
     stopped: () => {
-      progress.show(() => progressOf(current));
+      progress.showOnTerminal(() => progressOf(current));
       return interrupt.requested;
     },
     onStart: (run) => {
@@ -167,7 +168,7 @@ async function runOne(args: SimArguments, interrupt: Interrupt): Promise<Ended |
       header();
     },
   });
-  progress.clear();
+  progress.stop();
   if (result !== undefined) trace?.line(traceEnd(result));
   trace?.close();
   if (result !== undefined && current !== undefined)

@@ -5,8 +5,8 @@ import { performance } from "node:perf_hooks";
 import type { Verdict } from "../../sim/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { quoted, simulatorFrom } from "../command/invocation.ts";
+import { ProgressLine } from "../command/progress-line.ts";
 import { UsageError } from "../command/usage-error.ts";
-import { ProgressLine } from "../sim/run-progress.ts";
 import type { RawSimOptions } from "../sim/sim-args.ts";
 import { parseRunArguments, splitOverrides } from "../sim/sim-args.ts";
 import { verdictExitCodes, verdictText } from "../sim/sim-report.ts";
@@ -54,9 +54,9 @@ export async function simulateModule(
   const started = performance.now();
   let result: Result;
   try {
-    const progress = (text: string): void => line.show(() => text);
+    const progress = (text: string): void => line.showOnTerminal(() => text);
     result = await execute({ ...config, signal }, origin, { replay, mayDebug: true, progress }).finally(() =>
-      line.clear(),
+      line.stop(),
     );
   } catch (error) {
     if (error instanceof OptionError) throw new UsageError(error.message);

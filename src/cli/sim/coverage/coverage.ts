@@ -4,8 +4,8 @@ import * as fs from "node:fs";
 import { scenarios } from "#scenarios/index";
 import type { RunResult } from "../../../sim/scenario.ts";
 import type { Interrupt } from "../../command/interrupt.ts";
+import { ProgressLine } from "../../command/progress-line.ts";
 import { UsageError } from "../../command/usage-error.ts";
-import { ProgressLine } from "../run-progress.ts";
 import type { RawSimOptions, SimArguments } from "../sim-args.ts";
 import { parseSimArguments } from "../sim-args.ts";
 import { verdictExitCodes } from "../sim-report.ts";
@@ -87,7 +87,7 @@ async function runAll(
       const { scenario, seed, verdict, violation } = await responseOf<RunResult>(child, request);
       if (verdict !== "pass") measured.failed.push({ scenario, seed, verdict, violation });
       measured.runs += 1;
-      progress.show(() => `${measured.runs} of ${total} runs, ${measured.failed.length} failed`);
+      progress.showOnTerminal(() => `${measured.runs} of ${total} runs, ${measured.failed.length} failed`);
     }
     mergeInto(measured.coverage, await responseOf<Coverage>(child, "coverage"));
   };
@@ -97,7 +97,7 @@ async function runAll(
   } catch (error) {
     if (!interrupt.requested) throw error;
   } finally {
-    progress.clear();
+    progress.stop();
     stop();
   }
   return measured;

@@ -121,7 +121,7 @@ function checkSeal(r: ByteReader, checksum: number): void {
 
 /**
  * Since 3.6 a digest may follow, and since 3.9 the last zxid, each with a seal. Either can be turned off, so
- * only the size tells them apart.
+ * only the size distinguishes them.
  */
 function* parseTrailer(input: CheckedInput): Parser<Pick<ApacheSnapshot, "digest"> & { lastZxid: number }> {
   let { checksum } = input;

@@ -18,7 +18,7 @@ export const ttlMsMax = 0xff_ffff_ffff;
 
 export const persistent: Lifetime = { owner: 0n, container: false, ttl: 0 };
 
-/** @param isSession tells the session ids of servers 128 and 255 from TTLs. */
+/** @param isSession distinguishes the session ids of servers 128 and 255 from TTLs. */
 export function lifetimeOf(owner: bigint, isSession: (id: bigint) => boolean): Lifetime {
   if (owner === 0n) return persistent;
   if (owner === containerOwner) return { ...persistent, container: true };
