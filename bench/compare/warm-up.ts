@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { sum } from "../support/figures.ts";
 import type { System, Turn } from "./system.ts";
 
@@ -26,11 +27,22 @@ export async function warmUp(
   const period = limits.periodSeconds;
   const rates: number[] = [];
   while (rates.length < (secondsMax ?? limits.secondsMax)) {
-    const { latenciesMs, seconds } = await driveOneSecond();
-    rates.push(latenciesMs.length / seconds);
+    rates.push(await rateOf(kind, driveOneSecond));
     if (rates.length < 2 * period) continue;
     const [earlier, latest] = [sum(rates.slice(-2 * period, -period)), sum(rates.slice(-period))];
     if (Math.abs(latest - earlier) < tolerance * earlier) return { seconds: rates.length, isSteady: true };
   }
   return { seconds: rates.length, isSteady: false };
+}
+
+async function rateOf(kind: System["warmUp"], driveOneSecond: () => Promise<Turn>): Promise<number> {
+  try {
+    const { latenciesMs, seconds } = await driveOneSecond();
+    return latenciesMs.length / seconds;
+  } catch (error) {
+    // A new JVM can be so slow that it refuses requests or loses an election. If that lasts, the turns fail too.
+    if (kind !== "jvm") throw error;
+    await sleep(1_000);
+    return 0;
+  }
 }
