@@ -154,8 +154,9 @@ const isSame = (a: Identity, b: Identity): boolean => a.scheme === b.scheme && a
 /** The size that one `auth` ACL entry expands to: an entry for each user. */
 function userBytes(identities: readonly Identity[]): number {
   let bytes = 0;
-  for (const { scheme, id } of identities.filter(isUser))
-    bytes += aclEntryBytes + scheme.length + encoder.encode(id).length;
+  for (const identity of identities)
+    if (isUser(identity))
+      bytes += aclEntryBytes + identity.scheme.length + encoder.encode(identity.id).length;
   return bytes;
 }
 

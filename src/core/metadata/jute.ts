@@ -1,6 +1,7 @@
 import type { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { allocateSlice, SlabAllocator } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
+import { borrowingUtf8 } from "../base/utf8.ts";
 
 /**
  * Jute, the encoding of ZooKeeper's records: big-endian and without tags. A field both encodes and decodes,
@@ -17,12 +18,19 @@ export const int: Field<number> = {
   get: (r) => r.u32() | 0,
 };
 
+/** Converting through bytes is several times faster than BigInt arithmetic, which allocates at each step. */
+const longBytes = new DataView(new ArrayBuffer(8));
+
 /** Session ids, and zxids from other servers, need all 64 bits. */
 export const long: Field<bigint> = {
-  put: (w, value) => void w.u32(Number((value >> 32n) & 0xffff_ffffn)).u32(Number(value & 0xffff_ffffn)),
+  put: (w, value) => {
+    longBytes.setBigInt64(0, value);
+    w.u32(longBytes.getInt32(0)).u32(longBytes.getInt32(4));
+  },
   get: (r) => {
-    const high = BigInt(r.u32() | 0);
-    return (high << 32n) | BigInt(r.u32());
+    longBytes.setUint32(0, r.u32());
+    longBytes.setUint32(4, r.u32());
+    return longBytes.getBigInt64(0);
   },
 };
 
@@ -31,7 +39,7 @@ export const boolean: Field<boolean> = {
   get: (r) => r.u8() !== 0,
 };
 
-const encoder = new TextEncoder();
+const utf8 = borrowingUtf8();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 /** For ASCII text up to this length, a loop is faster than TextDecoder. */
 const shortBytesMax = 64;
@@ -62,7 +70,7 @@ function lengthOf(r: ByteReader, itemBytesMin: number): number {
 export const ustring: Field<string | null> = {
   put: (w, value) => {
     if (value === null) w.u32(-1);
-    else w.bytes(encoder.encode(value));
+    else w.bytes(utf8(value));
   },
   get: (r) => {
     const length = lengthOf(r, 1);
@@ -79,6 +87,17 @@ export const buffer: Field<Uint8Array | null> = {
   get: (r) => {
     const length = lengthOf(r, 1);
     return length < 0 ? null : copyOf(r, length);
+  },
+};
+
+/** Like `buffer`, but decoding returns a view of the input. For data that the tree copies anyway. */
+export const bufferView: Field<Uint8Array | null> = {
+  put: buffer.put,
+  get: (r) => {
+    const length = lengthOf(r, 1);
+    if (length < 0) return null;
+    const at = r.skip(length);
+    return r.buffer.subarray(at, at + length);
   },
 };
 

@@ -87,7 +87,7 @@ const version = 1;
 const kinds = ["connect", "request", "sync", "alive", "expire", "sweep"] as const;
 
 /** A shared buffer: entries are encoded one at a time, and copied into the log's records. */
-const w = new ByteWriter();
+const w = new ByteWriter(64 * 1_024);
 
 export function encodeEntry(entry: MetadataEntry): Uint8Array {
   // Discards what a contained exception may have left.
@@ -196,7 +196,7 @@ function readEntry(r: ByteReader): MetadataEntry | undefined {
   }
 }
 
-function readRequest(r: ByteReader, tag: Tag): RequestEntry {
+function readRequest(r: ByteReader, { origin, number }: Tag): RequestEntry {
   const time = r.u64();
   const session = long.get(r);
   const attachment = r.u64();
@@ -208,7 +208,8 @@ function readRequest(r: ByteReader, tag: Tag): RequestEntry {
   const type = r.u32() | 0;
   return {
     kind: "request",
-    ...tag,
+    origin,
+    number,
     time,
     session,
     attachment,

@@ -1,5 +1,5 @@
 import type { Field } from "./jute.ts";
-import { boolean, buffer, int, long, record, ustring, vector } from "./jute.ts";
+import { boolean, buffer, bufferView, int, long, record, ustring, vector } from "./jute.ts";
 
 /** The records of ZooKeeper's client protocol. Fields have their jute names and are in wire order. */
 
@@ -110,7 +110,7 @@ export interface CreateRequest {
 /** For create, create2 and createContainer. */
 export const createRequest: Field<CreateRequest> = record<CreateRequest>({
   path: ustring,
-  data: buffer,
+  data: bufferView,
   acl: aclVector,
   flags: int,
 });
@@ -122,7 +122,7 @@ export interface CreateTtlRequest extends CreateRequest {
 
 export const createTtlRequest: Field<CreateTtlRequest> = record<CreateTtlRequest>({
   path: ustring,
-  data: buffer,
+  data: bufferView,
   acl: aclVector,
   flags: int,
   ttl: long,
@@ -144,7 +144,7 @@ export interface SetDataRequest {
 
 export const setDataRequest: Field<SetDataRequest> = record<SetDataRequest>({
   path: ustring,
-  data: buffer,
+  data: bufferView,
   version: int,
 });
 

@@ -316,16 +316,26 @@ export class MetadataServer implements StateListener {
     call: Call,
     request: Omit<RequestEntry, "kind" | "time" | "origin" | "number" | "extended">,
   ): void {
-    const time = this.wallMs;
-    this.appendFor(
-      connection,
-      { kind: "request", ...this.tag(), time, extended: this.options.extendedTypes, ...request },
-      (result) => {
-        if (result === undefined) connection.end();
-        else if (!connection.isClosed)
-          connection.applied(call, result.write, result.outcome, this.state.zxid);
-      },
-    );
+    const { session, attachment, sequence, identities, type, record } = request;
+    const { origin, number } = this.tag();
+    // The fields are listed because spreading an object into a literal costs more than encoding the entry.
+    const entry: RequestEntry = {
+      kind: "request",
+      origin,
+      number,
+      time: this.wallMs,
+      session,
+      attachment,
+      sequence,
+      identities,
+      extended: this.options.extendedTypes,
+      type,
+      record,
+    };
+    this.appendFor(connection, entry, (result) => {
+      if (result === undefined) connection.end();
+      else if (!connection.isClosed) connection.applied(call, result.write, result.outcome, this.state.zxid);
+    });
   }
 
   sync(connection: ClientConnection, passed: () => void): void {

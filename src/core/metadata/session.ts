@@ -1,4 +1,4 @@
-/** The replicated state of a session. Immutable: a change replaces the object. */
+/** The replicated state of a session. Applying an entry updates its counters in place. */
 export interface Session {
   readonly id: bigint;
   readonly password: Uint8Array;
@@ -11,7 +11,7 @@ export interface Session {
    */
   readonly attachment: number;
   /** The number of entries from that connection so far. */
-  readonly sequence: number;
+  sequence: number;
   /** The index of the last entry that showed the session to be alive. */
-  readonly heardIndex: number;
+  heardIndex: number;
 }

@@ -52,7 +52,12 @@ export function snapshotChunks({ tree, sessions, zxid, index }: State): Iterator
   const first = { version, zxid, index: Math.max(index, 0), sessions: sessions.size, znodes: tree.size };
   const znodes = tree.capture();
   const w = new ByteWriter(Math.min(4 * snapshotChunkBytesMax, 256 * tree.size + tree.bytes));
-  const all = chunks(w, first, [...sessions.values()], znodes);
+  const all = chunks(
+    w,
+    first,
+    Array.from(sessions.values(), (session) => ({ ...session })),
+    znodes,
+  );
   return {
     next: () => all.next(),
     // A generator that has not started would not close the capture.

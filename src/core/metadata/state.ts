@@ -93,7 +93,7 @@ export class MetadataState implements Application {
 
   private recordHeartbeat(id: bigint): void {
     const session = this.sessions.get(id);
-    if (session !== undefined) this.sessions.set(id, { ...session, heardIndex: this.index });
+    if (session !== undefined) session.heardIndex = this.index;
   }
 
   private connect(entry: ConnectEntry): void {
@@ -134,7 +134,8 @@ export class MetadataState implements Application {
       this.listener?.answered(entry, closing, done);
       return;
     }
-    this.sessions.set(session.id, { ...session, sequence, heardIndex: this.index });
+    session.sequence = sequence;
+    session.heardIndex = this.index;
     const write = writeOf(entry);
     const transaction = this.begin(entry.time, entry);
     const outcome = transaction.run(write);

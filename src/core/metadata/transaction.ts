@@ -115,8 +115,9 @@ export class Transaction {
     this.changes.length = 0;
   }
 
-  private put(path: string, znode: Znode): void {
-    this.before.push([path, this.tree.get(path)]);
+  /** @param replaced what the tree has at this path. */
+  private put(path: string, znode: Znode, replaced: Znode | undefined): void {
+    this.before.push([path, replaced]);
     this.tree.put(path, znode);
   }
 
@@ -150,7 +151,7 @@ export class Transaction {
     if (tree.get(path) !== undefined) return failed(errors.nodeExists);
     if (parent.owner !== 0n) return failed(errors.noChildrenForEphemerals);
     const { zxid, time, session } = context;
-    this.put(parentPath, { ...parent, created: parent.created + 1, pzxid: zxid });
+    this.put(parentPath, { ...parent, created: parent.created + 1, pzxid: zxid }, parent);
     const znode: Znode = {
       data,
       acl: stored,
@@ -166,7 +167,7 @@ export class Transaction {
       container,
       ttl,
     };
-    this.put(path, znode);
+    this.put(path, znode, undefined);
     this.changes.push({ kind: "created", path, acl: stored, parentAcl: parent.acl });
     checkCreated(tree, path);
     return { err: errors.ok, path, seen: { znode, children: 0 } };
@@ -197,7 +198,7 @@ export class Transaction {
     tree.remove(path);
     const parentPath = parentOf(path);
     const parent = tree.get(parentPath) as Znode;
-    this.put(parentPath, { ...parent, pzxid: this.context.zxid });
+    this.put(parentPath, { ...parent, pzxid: this.context.zxid }, parent);
     this.changes.push({ kind: "deleted", path, acl: znode.acl, parentAcl: parent.acl });
   }
 
@@ -213,7 +214,7 @@ export class Transaction {
     if (!isVersion(version, znode.version)) return failed(errors.badVersion);
     const { zxid, time } = this.context;
     const changed = { ...znode, data, mzxid: zxid, mtime: time, version: (znode.version + 1) | 0 };
-    this.put(path as string, changed);
+    this.put(path as string, changed, znode);
     this.changes.push({ kind: "data", path: path as string, acl: znode.acl });
     return this.changed(path as string, changed);
   }
@@ -226,7 +227,7 @@ export class Transaction {
     if (typeof znode === "number") return failed(znode);
     if (!isVersion(version, znode.aversion)) return failed(errors.badVersion);
     const changed = { ...znode, acl: stored, aversion: (znode.aversion + 1) | 0 };
-    this.put(path as string, changed);
+    this.put(path as string, changed, znode);
     return this.changed(path as string, changed);
   }
 

@@ -179,6 +179,7 @@ export class Watches {
   /** Sends one event to each watcher of the znode, then to the watchers of its parent. */
   changed(change: Change, zxid: number): void {
     const { data, children } = this.tables;
+    if (this.count === 0) return;
     if (change.kind === "data") {
       data.fire(eventTypes.dataChanged, change, zxid);
       return;

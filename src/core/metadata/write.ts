@@ -63,13 +63,19 @@ export function readWrite(type: number, r: ByteReader, extended: boolean): Write
   switch (type) {
     case operations.create:
     case operations.create2:
-    case operations.createContainer:
-      return { op: names.get(type) as "create", ...createRequest.get(r) };
+    case operations.createContainer: {
+      const { path, data, acl, flags } = createRequest.get(r);
+      return { op: names.get(type) as "create", path, data, acl, flags };
+    }
     case operations.delete:
-    case operations.check:
-      return { op: names.get(type) as "delete", ...pathVersion.get(r) };
-    case operations.setData:
-      return { op: "setData", ...setDataRequest.get(r) };
+    case operations.check: {
+      const { path, version } = pathVersion.get(r);
+      return { op: names.get(type) as "delete", path, version };
+    }
+    case operations.setData: {
+      const { path, data, version } = setDataRequest.get(r);
+      return { op: "setData", path, data, version };
+    }
     case operations.setACL:
       return { op: "setACL", ...setAclRequest.get(r) };
     case operations.multi:

@@ -179,6 +179,17 @@ describe("the znode tree", () => {
     );
   });
 
+  it("keeps a session's counters in a snapshot as they were when it began", () => {
+    const driver = new Driver();
+    const before = structuredClone(driver.state.sessions);
+    const chunks = driver.state.snapshot();
+    driver.apply({ kind: "alive", origin: 1, number: 1, sessions: [session], silent: [] });
+    expect(driver.state.sessions).not.to.deep.equal(before);
+    const restored = new MetadataState();
+    restored.restore({ [Symbol.iterator]: () => chunks });
+    expect(restored.sessions).to.deep.equal(before);
+  });
+
   it("splits znodes that are larger than a chunk, and rejects a snapshot with a missing chunk", () => {
     const driver = new Driver();
     const large = new Uint8Array(1_000_000).map((_, at) => at % 251);

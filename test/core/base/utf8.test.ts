@@ -1,0 +1,17 @@
+import { expect } from "chai";
+import fc from "fast-check";
+import { borrowingUtf8 } from "#core/base/utf8";
+
+describe("borrowingUtf8", () => {
+  it("encodes text of any length as TextEncoder does", () => {
+    const encode = borrowingUtf8();
+    const unit = fc.constantFrom("a", "\u007f", "\u0080", "€", "😀", "\ud800");
+    const padding = fc.oneof(fc.nat(60), fc.integer({ min: 4_080, max: 4_110 }));
+    fc.assert(
+      fc.property(padding, fc.string({ unit, maxLength: 4 }), (length, end) => {
+        for (const text of ["a".repeat(length) + end, "€".repeat(length) + end])
+          expect(Buffer.compare(encode(text), new TextEncoder().encode(text))).to.equal(0);
+      }),
+    );
+  });
+});
