@@ -1,5 +1,6 @@
 import { allocateSlice, SlabAllocator } from "../base/bytes.ts";
 import { kibibyte } from "../base/units.ts";
+import { borrowingUtf8 } from "../base/utf8.ts";
 
 /** Buffers and text for the path of every message. Allocating a buffer costs more than the rest of a send. */
 
@@ -16,14 +17,8 @@ export function transientCopy(bytes: Uint8Array): Uint8Array {
   return copy;
 }
 
-const encoder = new TextEncoder();
-const scratch = new Uint8Array(12 * kibibyte);
-
 /** A text in UTF-8. The result is valid only until the next call. */
-export const borrowedUtf8 = (text: string): Uint8Array =>
-  3 * text.length > scratch.length
-    ? encoder.encode(text)
-    : scratch.subarray(0, encoder.encodeInto(text, scratch).written);
+export const borrowedUtf8: (text: string) => Uint8Array = borrowingUtf8();
 
 const rememberedBytesMax = 64;
 const slots = 1_024;

@@ -8,7 +8,7 @@ import type { Schedule } from "./format-1/schedule.ts";
 import type { GroupLog } from "./group-log.ts";
 import type { Scheduled } from "./index/run-builder.ts";
 import { asDelivered } from "./legacy-import.ts";
-import { decodeMessage, encodeMessage, messageId, propertiesOf } from "./message.ts";
+import { decodeMessage, messageId, propertiesOf } from "./message.ts";
 import { aboutMessage } from "./objects.ts";
 
 /** Maximum messages per release. */
@@ -123,7 +123,7 @@ export class DelayedDelivery {
       released: commitLogOffset,
       ...(sweep && { sweep }),
     };
-    const entry = messageEntry(encodeMessage({ ...message, storedAt: now }), note);
+    const entry = messageEntry({ ...message, storedAt: now }, note);
     if (entry.length <= entryBodyBytesMax) return entry;
     warn(
       `Cannot release the delayed message ${messageId(stored.storeHost, commitLogOffset)} of topic ${message.topic}: it has ` +

@@ -1,11 +1,13 @@
 import { getU16, getU64, putU16 } from "../base/bytes.ts";
+import { borrowingUtf8 } from "../base/utf8.ts";
 import { noOutcome } from "../commitlog/application.ts";
-import { borrowedUtf8, remembering, transientBytes } from "./buffers.ts";
+import { remembering, transientBytes } from "./buffers.ts";
 import { permissions, propertyNames } from "./codes.ts";
 import type { Sweep } from "./delayed-messages.ts";
 import type { Delivery, Receipt, Take } from "./deliveries.ts";
 import type { GroupDeletion, GroupUpdate, OffsetReset } from "./group-state.ts";
-import { hashOf } from "./message.ts";
+import type { NewMessage } from "./message.ts";
+import { encodeMessage, hashOf } from "./message.ts";
 import type { QueueStart } from "./queues.ts";
 import type { Abort, Checks, Half } from "./transaction-table.ts";
 
@@ -87,6 +89,7 @@ export const kinds = {
 } as const;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
+const noteUtf8 = borrowingUtf8();
 
 export const toJson = (value: unknown): Uint8Array => encoder.encode(JSON.stringify(value));
 export const fromJson = <T>(bytes: Uint8Array): T => JSON.parse(decoder.decode(bytes)) as T;
@@ -101,13 +104,19 @@ function entry(kind: number, content: Uint8Array): Uint8Array {
 /** A no-op. Once a leader has applied it, it has applied all entries from earlier terms. */
 export const barrier: Uint8Array = entry(kinds.barrier, noOutcome);
 
-export function messageEntry(message: Uint8Array, note: MessageNote): Uint8Array {
-  const head = borrowedUtf8(JSON.stringify(note));
-  const bytes = transientBytes(3 + head.length + message.length);
-  bytes[0] = kinds.message;
-  putU16(bytes, 1, head.length);
-  bytes.set(head, 3);
-  bytes.set(message, 3 + head.length);
+/** @param message is encoded in place, unless it is encoded already. */
+export function messageEntry(message: Uint8Array | NewMessage, note: MessageNote): Uint8Array {
+  const head = noteUtf8(JSON.stringify(note));
+  let bytes = noOutcome;
+  const allocate = (length: number): Uint8Array => {
+    bytes = transientBytes(3 + head.length + length);
+    bytes[0] = kinds.message;
+    putU16(bytes, 1, head.length);
+    bytes.set(head, 3);
+    return bytes.subarray(3 + head.length);
+  };
+  if (message instanceof Uint8Array) allocate(message.length).set(message);
+  else encodeMessage(message, allocate);
   return bytes;
 }
 const messageStart = (body: Uint8Array): number => 3 + getU16(body, 1);

@@ -60,15 +60,21 @@ const topicAt = remembering((bytes) => decoder.decode(bytes));
 const encodedTopic = rememberingText((topic) => encoder.encode(topic));
 const numberOfIp = rememberingText((ip) => getU32(Uint8Array.from([...ip.split("."), 0, 0, 0], Number), 0));
 
-/** Encodes a message in RocketMQ's storage layout, without its offsets. */
-export function encodeMessage(message: NewMessage): Uint8Array {
+/**
+ * Encodes a message in RocketMQ's storage layout, without its offsets.
+ * @param allocate returns zeroed bytes of that length. It must not call `borrowedUtf8`.
+ */
+export function encodeMessage(
+  message: NewMessage,
+  allocate: (length: number) => Uint8Array = transientBytes,
+): Uint8Array {
   const { queue, flag, sysFlag, body, bornAt, bornHost, storedAt, storeHost, reconsumed } = message;
   const topic = encodedTopic(message.topic);
   const properties = borrowedUtf8(message.properties);
   const isLong = topic.length > 127;
   const bodyEnd = at.body + 4 + body.length;
   const topicEnd = bodyEnd + (isLong ? 2 : 1) + topic.length;
-  const bytes = transientBytes(topicEnd + 2 + properties.length);
+  const bytes = allocate(topicEnd + 2 + properties.length);
   putU32(bytes, 0, bytes.length);
   putU32(bytes, 4, isLong ? magics.longTopic : magics.plain);
   putU32(bytes, 8, crc32(body) & 0x7fff_ffff);
@@ -207,9 +213,14 @@ export function propertyOf(properties: string, name: string): string | undefined
 
 export function propertiesOf(properties: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
-  for (const one of properties.split("\u0002")) {
-    const end = one.indexOf("\u0001");
-    if (end >= 0) found.set(one.slice(0, end), one.slice(end + 1));
+  for (let start = 0, end = 0; start < properties.length; start = end + 1) {
+    const nameEnd = properties.indexOf("\u0001", start);
+    if (nameEnd < 0) break;
+    // Parts without a separator are skipped.
+    start = properties.lastIndexOf("\u0002", nameEnd) + 1;
+    end = properties.indexOf("\u0002", nameEnd);
+    if (end < 0) end = properties.length;
+    found.set(properties.slice(start, nameEnd), properties.slice(nameEnd + 1, end));
   }
   return found;
 }

@@ -39,6 +39,8 @@ const flags = { answer: 1, oneWay: 2 };
 export const protocolVersion = 479;
 /** RocketMQ's `LanguageCode`, by number. Its tools cannot parse any other name. */
 const languages = "JAVA CPP DOTNET PYTHON DELPHI ERLANG RUBY OTHER HTTP GO PHP OMS RUST".split(" ");
+/** The constant parts of a header are text, because JSON.stringify takes longer for them than for the rest. */
+const headerEnd = `"serializeTypeCurrentRPC":"JSON","version":${protocolVersion}}`;
 const headerBytesMax = 1 * mebibyte;
 const decoder = new TextDecoder();
 export const noBody: Uint8Array = new Uint8Array(0);
@@ -52,17 +54,10 @@ export function encodeCommand({
   fields,
   body,
 }: RemotingCommand): Uint8Array {
+  const flag = (isResponse ? flags.answer : 0) | (isOneWay ? flags.oneWay : 0);
+  const remarkMember = remark === undefined ? "" : `"remark":${JSON.stringify(remark)},`;
   const header = borrowedUtf8(
-    JSON.stringify({
-      code,
-      extFields: fields,
-      flag: (isResponse ? flags.answer : 0) | (isOneWay ? flags.oneWay : 0),
-      language: "JAVA",
-      opaque,
-      remark,
-      serializeTypeCurrentRPC: "JSON",
-      version: protocolVersion,
-    }),
+    `{"code":${code},"extFields":${JSON.stringify(fields)},"flag":${flag},"language":"JAVA","opaque":${opaque},${remarkMember}${headerEnd}`,
   );
   const frame = transientBytes(4 + header.length + body.length);
   putU32(frame, 0, header.length);
@@ -114,7 +109,7 @@ function withJsonHeader(bytes: Uint8Array, body: Uint8Array): RemotingCommand {
     remark: typeof remark === "string" ? remark : undefined,
     fields: fieldsOf(extFields),
     body,
-    language: languages.find((known) => known === language) ?? "OTHER",
+    language: languages[languages.indexOf(language as string)] ?? "OTHER",
     version: typeof version === "number" ? version | 0 : 0,
   };
 }

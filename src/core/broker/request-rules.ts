@@ -79,7 +79,7 @@ function sendRule(nameOf: (field: SendField) => string): RequestRule {
   const orEmpty =
     (shape: Shape<unknown>): Shape<unknown> =>
     (value, path) =>
-      optional(shape)(value === "" ? undefined : value, path);
+      value === "" || value === undefined ? undefined : shape(value, path);
   const shapes: { readonly [field in SendField]: Shape<unknown> } = {
     topic: topicName,
     defaultTopic: optional(name),

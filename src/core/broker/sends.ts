@@ -32,7 +32,7 @@ import {
   propertiesBytesMax,
 } from "./limits.ts";
 import type { Host, NewMessage, StoredMessage } from "./message.ts";
-import { decodeMessage, encodeMessage, hashOf, joinProperties, messageId, propertiesOf } from "./message.ts";
+import { decodeMessage, hashOf, joinProperties, messageId, propertiesOf } from "./message.ts";
 import { aboutMessage, aboutTopic } from "./objects.ts";
 import { Rate } from "./rate.ts";
 import type { RemotingCommand } from "./remoting.ts";
@@ -176,7 +176,7 @@ export class Sends {
           dueOf(known, now, this.levelsMs) === undefined;
         const note = halfOf(this.context, known, { now, isPlain });
         if (!("half" in note)) return note;
-        const half = encodeMessage({ ...message, sysFlag: message.sysFlag | sysFlags.prepared });
+        const half = { ...message, sysFlag: message.sysFlag | sysFlags.prepared };
         return void bodies.push(messageEntry(half, { ...noteFor(known), queues, ...note }));
       }
       const refusal = this.refusalOf(known);
@@ -185,7 +185,7 @@ export class Sends {
       if (due !== undefined && !(due > 0))
         throw new InvalidRequest(`a message is delayed for at most ${this.context.delayMsMax} ms`);
       const note = Object.assign(noteFor(known), due === undefined ? { queues } : { queues, due });
-      return void bodies.push(messageEntry(encodeMessage(message), note));
+      return void bodies.push(messageEntry(message, note));
     };
     const creates = !this.context.state.topics.has(topic) && !this.creating.has(topic);
     const startedAt = clock.monotonic();
@@ -352,7 +352,7 @@ export class Sends {
       storedAt: this.now,
       storeHost: this.context.address,
     };
-    const entry = messageEntry(encodeMessage(next), { ...noteFor(properties), queues: 1, ...note });
+    const entry = messageEntry(next, { ...noteFor(properties), queues: 1, ...note });
     // Only a message from a legacy master or an earlier version can be this large.
     if (entry.length > entryBodyBytesMax)
       return refuse(responseCodes.illegalMessage, `the message is too large to be copied to ${topic}`);

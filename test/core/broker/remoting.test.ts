@@ -1,5 +1,7 @@
 import { expect } from "chai";
+import fc from "fast-check";
 import { requests } from "#core/broker/codes";
+import { propertiesOf } from "#core/broker/message";
 import { NameService } from "#core/broker/name-service";
 import { decodeCommand, encodeCommand, noBody } from "#core/broker/remoting";
 import type { WireConnection } from "#core/io/wire";
@@ -22,6 +24,45 @@ describe("RocketMQ's remoting protocol", () => {
       expect(() => decodeCommand(bytes(nonsense)), nonsense)
         .to.throw()
         .with.property("code", "malformed-frame");
+  });
+
+  it("writes a header exactly as JSON.stringify does", () => {
+    const text = fc.string({ unit: fc.constantFrom("a", '"', "\\", "\u0001", "€", "\ud800") });
+    const parts = { code: fc.integer(), opaque: fc.integer(), fields: fc.dictionary(text, text) };
+    fc.assert(
+      fc.property(
+        fc.record(parts),
+        fc.option(text, { nil: undefined }),
+        ({ code, opaque, fields }, remark) => {
+          const frame = encodeCommand({
+            code,
+            opaque,
+            isResponse: true,
+            isOneWay: false,
+            remark,
+            fields,
+            body: noBody,
+          });
+          const header = { code, extFields: fields, flag: 1, language: "JAVA", opaque, remark };
+          expect(Buffer.from(frame.subarray(4)).toString()).to.equal(
+            JSON.stringify({ ...header, serializeTypeCurrentRPC: "JSON", version: 479 }),
+          );
+        },
+      ),
+    );
+  });
+
+  it("splits each property at its first separator, and skips parts without one", () => {
+    const texts = fc.string({ unit: fc.constantFrom("a", "b", "\u0001", "\u0002"), maxLength: 20 });
+    fc.assert(
+      fc.property(texts, (properties) => {
+        const parts = properties.split("\u0002").map((part) => part.split("\u0001"));
+        const pairs = parts
+          .filter(({ length }) => length > 1)
+          .map(([name, ...rest]) => [name, rest.join("\u0001")]);
+        expect(propertiesOf(properties)).to.deep.equal(new Map(pairs));
+      }),
+    );
   });
 
   it("keeps one leader per group, and unregisters brokers when their connections close", () => {
