@@ -1,5 +1,8 @@
 // Compiles the project to dist only if a source has changed since the last successful build. Builds are
 // serialized: a second caller waits for the first. All messages go to stderr, because stdout is for data.
+//
+// Checking the types takes longer than the rest, so the build during an installation skips it. Every other
+// build checks them, and with `--check` a dist whose types were not checked counts as out of date.
 import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
@@ -27,6 +30,9 @@ const rootInputs = [
   "tsconfig.base.json",
   "scripts/build.mjs",
 ];
+
+const isInstalling = process.env.npm_lifecycle_event === "prepare";
+const needsCheck = process.argv.includes("--check");
 
 const say = (text) => process.stderr.write(`build: ${text}\n`);
 
@@ -81,12 +87,13 @@ function upToDate(now) {
   const stamp = readStamp();
   const names = Object.keys(now);
   if (stamp?.good !== true || Object.keys(stamp.inputs).length !== names.length) return false;
+  if (needsCheck && stamp.checked !== true) return false;
   return names.every((name) => stamp.inputs[name] === now[name] && isComplete(name));
 }
 
 /** Records the inputs of dist. `good` is false until the build has succeeded. */
 function writeStamp(good, now) {
-  fs.writeFileSync(`${stampPath}.new`, JSON.stringify({ good, inputs: now }));
+  fs.writeFileSync(`${stampPath}.new`, JSON.stringify({ good, checked: !isInstalling, inputs: now }));
   fs.renameSync(`${stampPath}.new`, stampPath);
 }
 
@@ -175,8 +182,11 @@ function compile(force) {
     say("typescript is not installed: run `npm ci` first");
     return Promise.resolve(1);
   }
-  const child = spawn(process.execPath, [tsc, "--build", ...(force ? ["--force"] : [])], {
+  const flags = [...(force ? ["--force"] : []), ...(isInstalling ? ["--noCheck"] : [])];
+  const child = spawn(process.execPath, [tsc, "--build", ...flags], {
     cwd: root,
+    // The compiler is written in Go. Fewer garbage collections save CPU time.
+    env: { GOGC: "400", ...process.env },
     stdio: ["ignore", 2, 2],
   });
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.once(signal, () => child.kill(signal));
@@ -244,5 +254,5 @@ async function build() {
 }
 
 // npm runs `prepare` after every install, including one without the compiler (`--omit=dev`).
-const isSpared = process.env.npm_lifecycle_event === "prepare" && !fs.existsSync(tsc);
+const isSpared = isInstalling && !fs.existsSync(tsc);
 process.exitCode = isSpared || isBuilt() ? 0 : await withLock(build);
