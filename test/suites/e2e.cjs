@@ -1,6 +1,7 @@
 module.exports = {
   ...require("../../.mocharc.json"),
   parallel: true,
-  jobs: 2,
+  // These tests wait for about half of their time, so two would leave two cores partly idle.
+  jobs: 3,
   spec: ["test/e2e/**/*.test.ts"],
 };
