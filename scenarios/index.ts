@@ -87,14 +87,3 @@ export const scenarios: readonly Scenario[] = [
   streamPartition,
   swarm,
 ];
-
-/**
- * The scenarios that run the real commands and clients with `simulate`. `prod-NAME` is the module
- * `prod/NAME.ts`, which is loaded only when it runs.
- */
-export const prodScenarios: readonly Pick<Scenario, "name" | "summary">[] = [
-  { name: "prod-log", summary: "the real log nodes and LogClient" },
-  { name: "prod-backup", summary: "the real backup and restore commands" },
-  { name: "prod-streams", summary: "the real metadata servers, bookies and write proxies" },
-  { name: "prod-brokers", summary: "the real name servers, brokers and gRPC proxy" },
-];

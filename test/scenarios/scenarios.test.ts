@@ -1,8 +1,9 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
+import { prodScenarios } from "#cli/sim/prod-scenarios";
 import { second } from "#core/base/units";
-import { prodScenarios, scenarios } from "#scenarios/index";
+import { scenarios } from "#scenarios/index";
 import { ledgerLostDisk } from "#scenarios/ledger-lost-disk";
 import { faultNames } from "#sim/nemesis/catalogue";
 import { runSeed } from "#sim/run-seed";

@@ -1,6 +1,8 @@
 import { scenarios } from "#scenarios/index";
+import { tuneHeapGrowth } from "../../prod/service/heap-growth.ts";
 import type { TrialOutcome, TrialRun } from "../../sim/mutant/trial.ts";
 import { runSeed } from "../../sim/run-seed.ts";
+import { tuneCompiler } from "../sim/engine.ts";
 import { limitRuns } from "../sim/processor-limit.ts";
 import type { Request } from "./runner.ts";
 import { switchboard } from "./switchboard.ts";
@@ -23,6 +25,9 @@ function outcomeOf({ scenario: name, seed, assertions }: TrialRun): TrialOutcome
   return { kind: "detected", checker, verdict, message: violation?.message ?? "" };
 }
 
+// Each mutant and scenario makes V8 optimize some functions again, as in a first run.
+tuneCompiler(1);
+tuneHeapGrowth();
 const runBegins = limitRuns(runSecondsMax);
 
 const reachedAtLoad = [...(switchboard.reached ?? [])];

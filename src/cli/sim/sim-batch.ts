@@ -1,6 +1,7 @@
 import { performance } from "node:perf_hooks";
 import { Worker } from "node:worker_threads";
 import type { SingleBar } from "cli-progress";
+import { tuneHeapGrowth } from "../../prod/service/heap-growth.ts";
 import type { RunResult } from "../../sim/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { UsageError } from "../command/usage-error.ts";
@@ -58,6 +59,7 @@ async function inThisThread(
   interrupt: Interrupt,
   add: (result: RunResult) => void,
 ): Promise<void> {
+  tuneHeapGrowth();
   for (let seed = args.firstSeed; seed <= args.lastSeed; seed++) {
     const result = await simulateSeed(args.simulation, seed, {
       run: runOptionsOf(args.plan),

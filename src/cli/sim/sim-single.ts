@@ -11,9 +11,7 @@ import { ProgressLine } from "../command/progress-line.ts";
 import { UsageError } from "../command/usage-error.ts";
 import { formatDecisionFile } from "./decision-file.ts";
 import type { PageOptions } from "./page/page.ts";
-import { page } from "./page/page.ts";
 import { progressOf } from "./run-progress.ts";
-import { shorten } from "./shorten.ts";
 import type { SimArguments } from "./sim-args.ts";
 import { runOptionsOf } from "./sim-args.ts";
 import { jsonOf, replayCommand, report, verdictExitCodes } from "./sim-report.ts";
@@ -59,11 +57,12 @@ function openForWriting(option: string, path: string): number {
   }
 }
 
-function writePage(
+async function writePage(
   args: SimArguments,
   { result, run, story }: Ended,
   others: Pick<PageOptions, "short" | "seeds">,
-): void {
+): Promise<void> {
+  const { page } = await import("./page/page.ts");
   const { seed, nodes } = result;
   const file = openForWriting("--report", args.page ?? "");
   const text = page({
@@ -123,8 +122,10 @@ export async function simulateOne(
     writeFully(decisions, `--decisions ${args.decisions}`, text);
     fs.closeSync(decisions);
   }
-  const short = args.shrink ? await shorten(args, { result, duration, interrupt }) : undefined;
-  if (args.page !== undefined) writePage(args, ended, { short: short?.run, seeds });
+  const short = args.shrink
+    ? await (await import("./shorten.ts")).shorten(args, { result, duration, interrupt })
+    : undefined;
+  if (args.page !== undefined) await writePage(args, ended, { short: short?.run, seeds });
   if (seeds === undefined)
     process.stdout.write(
       args.json

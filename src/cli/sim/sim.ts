@@ -1,8 +1,8 @@
 import { Command, CommanderError } from "commander";
-import { prodScenarios, scenarios } from "#scenarios/index";
 import { nodeCounts } from "../../sim/scenario.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { UsageError } from "../command/usage-error.ts";
+import { tuneCompiler } from "./engine.ts";
 import type { RawSimOptions } from "./sim-args.ts";
 import { defaultScenario, defaultShrinkRuns, parseSimArguments, scenarioName } from "./sim-args.ts";
 import { findSimulateOptions } from "./simulation.ts";
@@ -73,6 +73,7 @@ function collect(value: string, before: readonly string[] | undefined): readonly
 /** @throws UsageError when the options are wrong. @returns the exit code. */
 async function simulate(options: RawSimOptions): Promise<number> {
   if (options.list === true) {
+    const { listed, listTable } = await import("./catalogue.ts");
     process.stdout.write(options.json === true ? `${JSON.stringify(listed())}\n` : listTable());
     return 0;
   }
@@ -91,6 +92,7 @@ async function simulate(options: RawSimOptions): Promise<number> {
       return (await measureCoverage(options, interrupt)) ?? interrupt.exitCode;
     }
     const args = await parseSimArguments(options);
+    tuneCompiler((args.lastSeed - args.firstSeed + 1) / args.jobs);
     const run = args.many
       ? (await import("./sim-batch.ts")).simulateMany
       : (await import("./sim-single.ts")).simulateOne;
@@ -98,23 +100,4 @@ async function simulate(options: RawSimOptions): Promise<number> {
   } finally {
     interrupt.release();
   }
-}
-
-function listed(): object {
-  return {
-    scenarios: scenarios.map(({ name, summary, nodes, duration, budget }) => ({
-      name,
-      summary,
-      nodes,
-      durationMs: duration / 1_000,
-      budget,
-    })),
-    prodScenarios,
-  };
-}
-
-function listTable(): string {
-  const all = [...scenarios, ...prodScenarios];
-  const width = Math.max(...all.map(({ name }) => name.length));
-  return all.map(({ name, summary }) => `${name.padEnd(width)}  ${summary}\n`).join("");
 }

@@ -2,7 +2,6 @@ import * as fs from "node:fs";
 import { createRequire } from "node:module";
 import * as path from "node:path";
 import { pathToFileURL } from "node:url";
-import { prodScenarios, scenarios } from "#scenarios/index";
 import { suggestion } from "../../prod/base/suggest.ts";
 import { faultNames } from "../../sim/nemesis/catalogue.ts";
 import type { CreateWorkload, RunOptions, Scenario } from "../../sim/scenario.ts";
@@ -10,6 +9,7 @@ import { nodeCounts } from "../../sim/scenario.ts";
 import { knobPaths } from "../../sim/settings.ts";
 import { quoted, root } from "../command/invocation.ts";
 import { UsageError } from "../command/usage-error.ts";
+import { prodScenarios } from "./prod-scenarios.ts";
 
 /** Custom nodes, custom clients, or both. */
 export type Service = Pick<RunOptions, "createNode" | "createWorkload">;
@@ -47,17 +47,15 @@ export function moduleOf(name: string): string | undefined {
 export async function findSimulation(name: string): Promise<Simulation> {
   return isModule(name)
     ? loadSimulation(name)
-    : { scenario: findScenario(name), isCustom: false, service: {} };
+    : { scenario: await builtInScenario(name), isCustom: false, service: {} };
 }
 
-/** @throws UsageError with a suggestion. */
-export function findScenario(name: string): Scenario {
-  const found = scenarios.find((scenario) => scenario.name === name);
-  if (found !== undefined) return found;
-  if (prodScenarios.some((scenario) => scenario.name === name))
-    throw new UsageError(`the scenario ${name} runs only with \`quorumlog sim\``);
-  const names = [...scenarios, ...prodScenarios].map((scenario) => scenario.name);
-  throw new UsageError(`unknown scenario ${JSON.stringify(name)}.${suggestion(name, names)}`);
+/** A scenario's file is named after it. Loading only that file skips the services that it does not use. */
+async function builtInScenario(name: string): Promise<Scenario> {
+  const exports: object = /^[a-z-]+$/.test(name) ? await import(`#scenarios/${name}`).catch(() => ({})) : {};
+  const found = (Object.values(exports) as readonly Scenario[]).find((one) => one.name === name);
+  // The catalogue reports an unknown name, or the error of a file that failed to load.
+  return found ?? (await import("./catalogue.ts")).findScenario(name);
 }
 
 /** The options of `simulate`, if the name is that of a module which exports them. @throws UsageError */

@@ -1,6 +1,6 @@
 import { expect } from "chai";
+import { findScenario } from "#cli/sim/catalogue";
 import { Summary } from "#cli/sim/sim-summary";
-import { findScenario } from "#cli/sim/simulation";
 import { second } from "#core/base/units";
 import type { RunResult, Scenario } from "#sim/scenario";
 import { calmSettings } from "#sim/settings";

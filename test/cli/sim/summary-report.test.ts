@@ -1,8 +1,8 @@
 import { expect } from "chai";
+import { findScenario } from "#cli/sim/catalogue";
 import type { SimArguments } from "#cli/sim/sim-args";
 import { parseSimArguments } from "#cli/sim/sim-args";
 import { Summary } from "#cli/sim/sim-summary";
-import { findScenario } from "#cli/sim/simulation";
 import { summaryReport } from "#cli/sim/summary-report";
 import { second } from "#core/base/units";
 import type { RunResult, RunViolation } from "#sim/scenario";

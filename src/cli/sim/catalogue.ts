@@ -1,0 +1,34 @@
+import { scenarios } from "#scenarios/index";
+import { suggestion } from "../../prod/base/suggest.ts";
+import type { Scenario } from "../../sim/scenario.ts";
+import { UsageError } from "../command/usage-error.ts";
+import { prodScenarios } from "./prod-scenarios.ts";
+
+/** @throws UsageError with a suggestion. */
+export function findScenario(name: string): Scenario {
+  const found = scenarios.find((scenario) => scenario.name === name);
+  if (found !== undefined) return found;
+  if (prodScenarios.some((scenario) => scenario.name === name))
+    throw new UsageError(`the scenario ${name} runs only with \`quorumlog sim\``);
+  const names = [...scenarios, ...prodScenarios].map((scenario) => scenario.name);
+  throw new UsageError(`unknown scenario ${JSON.stringify(name)}.${suggestion(name, names)}`);
+}
+
+export function listed(): object {
+  return {
+    scenarios: scenarios.map(({ name, summary, nodes, duration, budget }) => ({
+      name,
+      summary,
+      nodes,
+      durationMs: duration / 1_000,
+      budget,
+    })),
+    prodScenarios,
+  };
+}
+
+export function listTable(): string {
+  const all = [...scenarios, ...prodScenarios];
+  const width = Math.max(...all.map(({ name }) => name.length));
+  return all.map(({ name, summary }) => `${name.padEnd(width)}  ${summary}\n`).join("");
+}
