@@ -1,4 +1,7 @@
 import { LogError } from "./errors.ts";
+import { utf8 } from "./utf8.ts";
+
+const decoder = new TextDecoder();
 
 /**
  * Fixed-layout binary encoding, big-endian (network order, like DLedger's records). Values above 2^53 - 1 are
@@ -209,7 +212,7 @@ export class ByteWriter {
 
   /** UTF-8 text with a 32-bit length prefix. */
   text(text: string): this {
-    return this.bytes(new TextEncoder().encode(text));
+    return this.bytes(utf8(text));
   }
 
   /** Starts the next message. @returns the finished one, as a view into its block. */
@@ -318,7 +321,7 @@ export class ByteReader {
   }
 
   text(lengthMax: number): string {
-    return new TextDecoder().decode(this.bytes(lengthMax));
+    return decoder.decode(this.bytes(lengthMax));
   }
 
   private bounded(length: number, lengthMax: number): number {

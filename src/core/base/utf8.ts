@@ -17,3 +17,18 @@ export function borrowingUtf8(): (text: string) => Uint8Array {
     return shortViews[written] ?? scratch.subarray(0, written);
   };
 }
+
+/** V8 keeps an array of up to this many bytes on its heap. */
+const shortTextLengthMax = 64;
+
+/** Like `TextEncoder.encode`, which allocates a native buffer even for a few characters. */
+export function utf8(text: string): Uint8Array {
+  if (text.length > shortTextLengthMax) return encoder.encode(text);
+  const bytes = new Uint8Array(text.length);
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code > 127) return encoder.encode(text);
+    bytes[at] = code;
+  }
+  return bytes;
+}

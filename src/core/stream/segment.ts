@@ -80,8 +80,9 @@ const fieldsOf: { readonly [version: number]: readonly [inProgress: number, comp
 /** @throws LogError malformed-frame; wrong-version for an unsupported version. */
 export function decodeSegment(text: string): Segment {
   const fields = text.trim().split(";");
-  const malformed = new LogError("malformed-frame", `invalid log segment metadata: ${text.slice(0, 100)}`);
-  if (!fields.every((field) => /^-?\d{1,19}$/.test(field))) throw malformed;
+  const malformed = (): LogError =>
+    new LogError("malformed-frame", `invalid log segment metadata: ${text.slice(0, 100)}`);
+  if (!fields.every((field) => /^-?\d{1,19}$/.test(field))) throw malformed();
   const word = BigInt(fields[0] ?? 0);
   const written = Number(word & 0xffn);
   const counts = fieldsOf[written];
@@ -91,7 +92,7 @@ export function decodeSegment(text: string): Segment {
       `log segment version ${written} is not supported; expected ${versionMin} to ${version}`,
     );
   const isCompleted = fields.length === counts[1];
-  if (!isCompleted && fields.length !== counts[0]) throw malformed;
+  if (!isCompleted && fields.length !== counts[0]) throw malformed();
   const number = (at: number, fallback = 0): number => Number(fields[at] ?? fallback);
   const tailAt = isCompleted ? 8 : 4;
   return {

@@ -190,6 +190,7 @@ export class DiskCorruption implements DiskCorrupter {
     return true;
   }
 
+  /** Whether reads currently return wrong content for some part of this file. */
   hides(file: SimFile): boolean {
     if (this.readFaults.length === 0) return false;
     this.readFaults = this.readFaults.filter((readFault) => this.isHiding(readFault));
@@ -268,11 +269,16 @@ export class DiskCorruption implements DiskCorrupter {
 
   // ---- Hooks for the disk's reads and writes
 
-  read(disk: DiskWorld, file: SimFile, offset: number, bytes: Uint8Array, n: number): void {
+  read(disk: DiskWorld, file: SimFile, offset: number, stored: Uint8Array, n: number): Uint8Array {
     const node = disk.host.id as NodeId;
     const { settings } = this.world;
     const { stale, misdirectedRead } = this.siteOf(node);
-    if (this.hides(file)) this.readFault(disk, file, offset, bytes);
+    const isHidden = this.hides(file);
+    const mayBeStale = stale.wouldOccur(n, settings["disk.staleRead"]);
+    const mayBeMisdirected = misdirectedRead.wouldOccur(n, settings["disk.misdirectedRead"]);
+    if (!isHidden && !mayBeStale && !mayBeMisdirected) return stored;
+    const bytes = stored.slice();
+    if (isHidden) this.readFault(disk, file, offset, bytes);
     const read = { file, offset, bytes, n };
     this.misread(node, read, {
       site: stale,
@@ -286,6 +292,7 @@ export class DiskCorruption implements DiskCorrupter {
       what: "misdirected read",
       other: (map, segment, random) => misdirectedContent(map, segment, random),
     });
+    return bytes;
   }
 
   /** Replaces some sectors of a read's result, where recovery can detect the difference. */

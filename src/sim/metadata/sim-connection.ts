@@ -1,5 +1,6 @@
 import type { Micros } from "../../core/base/units.ts";
 import type { SimProcess } from "../world/process.ts";
+import type { RandomStream } from "../world/random.ts";
 import { callEvent, eventKinds, turnInput } from "../world/scheduler.ts";
 import type { SimEnsemble } from "./ensemble.ts";
 
@@ -18,9 +19,9 @@ export class SimConnection {
   private readonly ensemble: SimEnsemble;
   private readonly process: SimProcess;
   private readonly generation: number;
-  private readonly name: string;
+  private readonly latencies: RandomStream;
   private messageCount = 0;
-  private lastAt: { toServer: Micros; toClient: Micros } = { toServer: 0, toClient: 0 };
+  private readonly lastAt: { toServer: Micros; toClient: Micros } = { toServer: 0, toClient: 0 };
   private open = true;
   /** A request was lost, so no later one may arrive. */
   private isSevered = false;
@@ -32,7 +33,7 @@ export class SimConnection {
     this.ensemble = ensemble;
     this.process = process;
     this.generation = process.life;
-    this.name = name;
+    this.latencies = ensemble.world.random.stream(`metadata(${name}).latency`);
     this.client = client;
   }
 
@@ -47,11 +48,9 @@ export class SimConnection {
   private arrival(direction: "toServer" | "toClient", delay = 0): Micros {
     const { world, faults } = this.ensemble;
     this.messageCount += 1;
-    const latency = world.random
-      .stream(`metadata(${this.name}).latency`)
-      .between(this.messageCount, faults.latencyMin, faults.latencyMax);
+    const latency = this.latencies.between(this.messageCount, faults.latencyMin, faults.latencyMax);
     const at = Math.max(world.scheduler.now + latency + delay, this.lastAt[direction]);
-    this.lastAt = { ...this.lastAt, [direction]: at };
+    this.lastAt[direction] = at;
     return at;
   }
 

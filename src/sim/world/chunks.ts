@@ -49,7 +49,7 @@ class Chunk implements Packable {
       this.contents.copy(this.list, from, copy, 0, to - from);
       return copy;
     }
-    if (to - from < sharedViewBytesMin) return bytes.slice(from, to);
+    if (to - from < sharedViewBytesMin) return this.contents.copies.copy(bytes, from, to);
     this.hasSharedView = true;
     return bytes.subarray(from, to);
   }

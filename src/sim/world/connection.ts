@@ -1,5 +1,4 @@
 import { assert, required } from "../../core/base/assert.ts";
-import { concatBytes } from "../../core/base/bytes.ts";
 import type { Micros } from "../../core/base/units.ts";
 import { second } from "../../core/base/units.ts";
 import type { Address, CloseReason, Connection, ConnectionEvents } from "../../core/io/network.ts";
@@ -120,7 +119,7 @@ export class SimConnection implements Connection, EventTarget {
   send(first: Uint8Array, rest: readonly Uint8Array[] = []): boolean {
     if (this.ended || this.closing) return true;
     // Simulated processes share no memory: each receiver gets its own copy.
-    const frame = rest.length === 0 ? first : concatBytes([first, ...rest]);
+    const frame = rest.length === 0 ? first : this.world.copies.concat([first, ...rest]);
     const { settings } = this.world;
     if (frame.length > frameBytesMax) {
       this.breakBoth("protocol");

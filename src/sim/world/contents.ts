@@ -1,4 +1,5 @@
 import { crcStart, crcUpdate } from "../../core/base/crc32c.ts";
+import { BytePool } from "./byte-pool.ts";
 
 /** How many chunks stay unpacked, across all disks of a run. Older chunks are deduplicated. */
 const unpackedMax = 512;
@@ -23,6 +24,8 @@ export interface Packable {
  * points wherever it lies, and equal pieces share their bytes. Stored pieces are never freed.
  */
 export class Contents {
+  /** For short reads, and for the earlier contents of dirty sectors. */
+  readonly copies: BytePool = new BytePool();
   private readonly slabs: Uint8Array[] = [];
   /** The position of the next piece. */
   private end = 0;

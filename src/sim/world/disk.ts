@@ -32,13 +32,11 @@ export interface WriteRecord {
 
 /** Hooks that corrupt what the disk reads and writes. */
 export interface DiskCorrupter {
-  /** May replace parts of the result of read number `n` with stale or misdirected content. */
-  read(disk: DiskWorld, file: SimFile, offset: number, bytes: Uint8Array, n: number): void;
+  /** Returns the result of read number `n`: `bytes`, or a copy with stale or misdirected parts. */
+  read(disk: DiskWorld, file: SimFile, offset: number, bytes: Uint8Array, n: number): Uint8Array;
   written(disk: DiskWorld, write: WriteRecord): void;
   /** A write is about to change this range, which clears any read fault in it. */
   overwritten(file: SimFile, offset: number, length: number): void;
-  /** Whether reads currently return wrong content for some part of this file. */
-  hides(file: SimFile): boolean;
 }
 
 /** A file system that is mounted at some top-level directories. */
@@ -213,12 +211,7 @@ export class DiskWorld {
   /** Returns the result of a read, which may contain stale or misdirected content. */
   readBack(file: SimFile, offset: number, length: number): Uint8Array {
     const bytes = file.read(offset, length);
-    if (this.corrupter === undefined) return bytes;
-    const misread = file.mayBeStale || this.settings["disk.misdirectedRead"] > 0;
-    const mayBeCorrupt = misread || this.corrupter.hides(file);
-    const returned = mayBeCorrupt ? bytes.slice() : bytes;
-    this.corrupter.read(this, file, offset, returned, this.reads++);
-    return returned;
+    return this.corrupter?.read(this, file, offset, bytes, this.reads++) ?? bytes;
   }
 
   /** A write is about to change a file. */

@@ -10,6 +10,7 @@ import type {
   Network,
   Service,
 } from "../../core/io/network.ts";
+import { BytePool } from "./byte-pool.ts";
 import { SimConnection } from "./connection.ts";
 import type { Decisions } from "./decisions.ts";
 import { Link } from "./link.ts";
@@ -81,6 +82,7 @@ export interface Wiretap {
 
 /** The network between all processes of a run. */
 export class NetworkWorld implements EventTarget {
+  readonly copies: BytePool = new BytePool();
   wiretap: Wiretap | undefined;
   readonly scheduler: Scheduler;
   readonly settings: WorldSettings;

@@ -106,11 +106,6 @@ export class SimFile {
     return this.syncs > 0 || [...this.dirty.values()].some(({ stamp }) => stamp === pending);
   }
 
-  /** Whether a read may return what a sector held before its latest write. */
-  get mayBeStale(): boolean {
-    return this.older !== undefined;
-  }
-
   /** What a sector held before its latest write, or undefined if unknown. */
   olderSector(n: number): Uint8Array | undefined {
     return this.older?.get(n);

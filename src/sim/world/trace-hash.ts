@@ -22,6 +22,7 @@ export class TraceHash {
   private b = 0x85a308d3 | 0;
   private sequence = 0;
   private readonly texts = new Map<string, number>();
+  private readonly fields = new Map<string, { readonly names: string[]; readonly sorted: string[] }>();
   observer: HashObserver | undefined;
 
   add(at: number, node: number, kind: number, digest: number): void {
@@ -103,19 +104,27 @@ export class TraceHash {
   /** For events off the hot path: hashes every field, sorted by name. */
   private rarePayload(event: TraceEvent): number {
     let digest = 0;
-    for (const [name, value] of Object.entries(event).sort(byName)) {
+    for (const name of this.sortedNames(event)) {
       // The directory id is random, and its effects are hashed anyway. Skipping it keeps hashes from before
       // it was traced valid.
       if (name === "directory") continue;
+      const value: unknown = event[name as keyof TraceEvent];
       const field = typeof value === "number" ? number(value) : this.text(String(value));
       digest = mix(digest, mix(this.text(name), field));
     }
     return digest;
   }
-}
 
-function byName(x: readonly [string, unknown], y: readonly [string, unknown]): number {
-  return x[0] < y[0] ? -1 : x[0] > y[0] ? 1 : 0;
+  /** Events of one kind nearly always have the same fields, so the last order is reused. */
+  private sortedNames(event: TraceEvent): readonly string[] {
+    const names = Object.keys(event);
+    const last = this.fields.get(event.kind);
+    if (last?.names.length === names.length && last.names.every((name, at) => name === names[at]))
+      return last.sorted;
+    const sorted = names.toSorted();
+    this.fields.set(event.kind, { names, sorted });
+    return sorted;
+  }
 }
 
 /** Folds a number of up to 53 bits (or -1) into 32. */

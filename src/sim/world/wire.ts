@@ -1,5 +1,4 @@
 import { required } from "../../core/base/assert.ts";
-import { concatBytes } from "../../core/base/bytes.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
 import type { Address, CloseReason, ConnectionEvents, Listener } from "../../core/io/network.ts";
@@ -56,7 +55,7 @@ export class SimPipe implements BytePipe, ConnectionEvents {
   }
 
   write(pieces: readonly Uint8Array[]): boolean {
-    const bytes = concatBytes(pieces);
+    const bytes = this.world.copies.concat(pieces);
     for (let at = 0; at < bytes.length; at += segmentBytesMax)
       this.waiting.push(bytes.length <= segmentBytesMax ? bytes : bytes.slice(at, at + segmentBytesMax));
     return this.push();

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { borrowingUtf8 } from "#core/base/utf8";
+import { borrowingUtf8, utf8 } from "#core/base/utf8";
 
 describe("borrowingUtf8", () => {
   it("encodes text of any length as TextEncoder does", () => {
@@ -11,6 +11,17 @@ describe("borrowingUtf8", () => {
       fc.property(padding, fc.string({ unit, maxLength: 4 }), (length, end) => {
         for (const text of ["a".repeat(length) + end, "€".repeat(length) + end])
           expect(Buffer.compare(encode(text), new TextEncoder().encode(text))).to.equal(0);
+      }),
+    );
+  });
+});
+
+describe("utf8", () => {
+  it("encodes any text as TextEncoder does", () => {
+    const texts = fc.oneof(fc.string({ maxLength: 80, size: "max" }), fc.string({ unit: "binary" }));
+    fc.assert(
+      fc.property(texts, fc.constantFrom("", "\x7f", "\x80", "\ud800"), (text, end) => {
+        expect(utf8(text + end)).to.deep.equal(new TextEncoder().encode(text + end));
       }),
     );
   });

@@ -1,4 +1,5 @@
 import { ByteReader, concatBytes, getU32, putU16, putU32 } from "../../../core/base/bytes.ts";
+import { utf8 } from "../../../core/base/utf8.ts";
 
 export type Fields = { readonly [name: string]: string };
 
@@ -14,10 +15,8 @@ export interface Frame {
 export const responseFlag = 1;
 export const oneWayFlag = 2;
 export const noBytes: Uint8Array = new Uint8Array(0);
-const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-export const utf8 = (text: string): Uint8Array => encoder.encode(text);
 export const textOf = (bytes: Uint8Array): string => decoder.decode(bytes);
 export const json = (value: unknown): Uint8Array => utf8(JSON.stringify(value));
 export const parse = <T>(bytes: Uint8Array): T => JSON.parse(textOf(bytes)) as T;

@@ -1,7 +1,8 @@
 import { ByteReader, getU32 } from "../../../core/base/bytes.ts";
 import { crc32 } from "../../../core/base/crc32.ts";
+import { utf8 } from "../../../core/base/utf8.ts";
 import type { MessagingSettings } from "../../../core/broker/messaging-settings.ts";
-import { textOf, utf8 } from "./frames.ts";
+import { textOf } from "./frames.ts";
 import { sqlExpressions } from "./sql.ts";
 
 /** A message in RocketMQ's storage layout. In a log entry, both offsets are 0. */

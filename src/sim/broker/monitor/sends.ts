@@ -1,12 +1,13 @@
 import { ByteReader } from "../../../core/base/bytes.ts";
 import { mebibyte, second } from "../../../core/base/units.ts";
+import { utf8 } from "../../../core/base/utf8.ts";
 import { requests } from "../../../core/broker/codes.ts";
 import type { Half } from "../../../core/broker/transaction-table.ts";
 import type { Command } from "../model/commands.ts";
 import { messageCommand } from "../model/commands.ts";
 import { delayMsOf } from "../model/delays.ts";
 import type { Fields, Frame } from "../model/frames.ts";
-import { textOf, utf8 } from "../model/frames.ts";
+import { textOf } from "../model/frames.ts";
 import type { Message } from "../model/messages.ts";
 import { hash, messageIdOf, parseProperties, sizeOf } from "../model/messages.ts";
 import type { Expected } from "../model/responses.ts";

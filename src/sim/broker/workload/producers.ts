@@ -1,8 +1,9 @@
 import { concatBytes } from "../../../core/base/bytes.ts";
 import type { Task } from "../../../core/base/task.ts";
 import { kibibyte } from "../../../core/base/units.ts";
+import { utf8 } from "../../../core/base/utf8.ts";
 import { requests } from "../../../core/broker/codes.ts";
-import { u16, u32, utf8 } from "../model/frames.ts";
+import { u16, u32 } from "../model/frames.ts";
 import type { Properties } from "../model/messages.ts";
 import { propertiesBytesMax, propertiesText } from "../model/messages.ts";
 import { longSendNames } from "../monitor/sends.ts";

@@ -1,7 +1,8 @@
 import type { Task } from "../../../core/base/task.ts";
 import { second } from "../../../core/base/units.ts";
+import { utf8 } from "../../../core/base/utf8.ts";
 import { requests } from "../../../core/broker/codes.ts";
-import { json, parse, utf8 } from "../model/frames.ts";
+import { json, parse } from "../model/frames.ts";
 import { brokerProperties, propertiesText, readMessages, sizeOf } from "../model/messages.ts";
 import type { Heartbeat } from "../monitor/clients.ts";
 import type { BrokerClient, RequestHandler } from "./client.ts";

@@ -1,7 +1,8 @@
 import type { Task } from "../../../core/base/task.ts";
 import { millisecond } from "../../../core/base/units.ts";
+import { utf8 } from "../../../core/base/utf8.ts";
 import { requests } from "../../../core/broker/codes.ts";
-import { json, utf8 } from "../model/frames.ts";
+import { json } from "../model/frames.ts";
 import { propertiesText, readMessages } from "../model/messages.ts";
 import { grpcGroup } from "../model/transactions.ts";
 import type { BrokerClient } from "./client.ts";

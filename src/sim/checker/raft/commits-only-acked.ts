@@ -3,9 +3,13 @@ import type { Checker, Report } from "../checker.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 import type { Vote } from "../model/voter-lists.ts";
 
-/** The key for one directory's acknowledgements in one term. */
-function keyOf(term: number, directory: string): string {
-  return `${term} ${directory}`;
+function innerMap<Outer, Key, Value>(maps: Map<Outer, Map<Key, Value>>, key: Outer): Map<Key, Value> {
+  let map = maps.get(key);
+  if (map === undefined) {
+    map = new Map();
+    maps.set(key, map);
+  }
+  return map;
 }
 
 /**
@@ -19,10 +23,10 @@ export class CommitsOnlyAcked implements Checker {
   private readonly report: Report;
   private readonly model: ClusterModel;
   /**
-   * The highest index that each member acknowledged in each term. An acknowledgement may arrive after the
+   * The highest index that each member acknowledged, by directory and term. An acknowledgement may arrive after the
    * member has left that term.
    */
-  private readonly acked = new Map<Member, Map<string, number>>();
+  private readonly acked = new Map<Member, Map<string, Map<number, number>>>();
 
   constructor(report: Report, model: ClusterModel) {
     this.report = report;
@@ -32,10 +36,8 @@ export class CommitsOnlyAcked implements Checker {
   onEvent(event: TraceEvent): void {
     if (event.kind === "match") {
       const member = this.model.of(event);
-      const terms = this.acked.get(member) ?? new Map<string, number>();
-      this.acked.set(member, terms);
-      const key = keyOf(event.term, member.directory);
-      terms.set(key, Math.max(event.index, terms.get(key) ?? -1));
+      const terms = innerMap(innerMap(this.acked, member), member.directory);
+      terms.set(event.term, Math.max(event.index, terms.get(event.term) ?? -1));
     } else if (event.kind === "commit" && event.leader) this.onCommit(event);
   }
 
@@ -43,7 +45,7 @@ export class CommitsOnlyAcked implements Checker {
     const leader = this.model.of(event);
     const hasAcked = ({ member, directory }: Vote): boolean => {
       if (member === leader) return member.syncedIndex >= event.index;
-      return (this.acked.get(member)?.get(keyOf(event.term, directory)) ?? -1) >= event.index;
+      return (this.acked.get(member)?.get(directory)?.get(event.term) ?? -1) >= event.index;
     };
     const lacking = leader.group.lists
       .inForce(leader)

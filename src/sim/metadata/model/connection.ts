@@ -1,13 +1,14 @@
 import { ByteReader, sameBytes } from "../../../core/base/bytes.ts";
 import type { Micros } from "../../../core/base/units.ts";
 import { millisecond } from "../../../core/base/units.ts";
+import { utf8 } from "../../../core/base/utf8.ts";
 import type { MetadataLimits } from "../../../core/metadata/limits.ts";
 import type { Identity } from "./acls.ts";
 import { allows, digests, may, passwords, userBytes, withUser } from "./acls.ts";
 import type { ModelConfig } from "./config.ts";
 import { configPath } from "./config.ts";
 import type { Field } from "./fields.ts";
-import { readBytes, readInt, readLong, sizeOf, utf8 } from "./fields.ts";
+import { readBytes, readInt, readLong, sizeOf } from "./fields.ts";
 import { read } from "./reads.ts";
 import type { Request, Sasl } from "./requests.ts";
 import { adminOps, codes, eventXid, writeOps, znodeName, znodesOf } from "./requests.ts";

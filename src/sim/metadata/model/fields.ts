@@ -1,4 +1,5 @@
 import { ByteReader, ByteWriter, sameBytes } from "../../../core/base/bytes.ts";
+import { utf8 } from "../../../core/base/utf8.ts";
 
 /** A labelled value of a frame. The model has its own encoding, so that it also checks the server's. */
 export type Field =
@@ -9,10 +10,7 @@ export type Field =
   /** Strings in any order. */
   | readonly [label: string, kind: "names", value: readonly string[]];
 
-const encoder = new TextEncoder();
 const decoder = new TextDecoder();
-
-export const utf8 = (text: string): Uint8Array => encoder.encode(text);
 
 export function encode(fields: readonly Field[]): Uint8Array {
   const w = new ByteWriter(256);
