@@ -130,7 +130,9 @@ async function restart(
     "100ms",
   ]);
   if (verdict.code !== 0)
-    throw new Error(`${what} did not become safe to stop:\n${verdict.stdout}${verdict.stderr}`);
+    throw new Error(
+      `${what} did not become safe to stop:\n${verdict.stdout}${verdict.stderr}${cluster.exits()}`,
+    );
   // Each service has exactly one process to spare.
   const others = cluster.ofRole(one.role).filter((other) => other !== one);
   for (const other of others)

@@ -65,6 +65,14 @@ const commands: readonly Command[] = [
     syntax: async () => (await import("./status/status.ts")).statusProgram(),
   },
   {
+    name: "console",
+    section: operate,
+    summary: "serve a read-only web page with the state and the data of a cluster",
+    load: async () => (await import("./console/console.ts")).consoleCommand,
+    syntax: async () => (await import("./console/console.ts")).consoleProgram(),
+    outlivesOutput: true,
+  },
+  {
     name: "namespace",
     section: operate,
     summary: "create or show a namespace for streams",

@@ -1,17 +1,21 @@
 import type { ChildProcess } from "node:child_process";
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import * as fs from "node:fs";
+import { get } from "node:https";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { writeConfig } from "#bench/support/config-file";
 import { retry, stopOwned } from "#bench/support/processes";
 import type { Overview } from "#cli/status/diagnose/overview";
+import { readLogin } from "#prod/config/jaas";
 import { freePorts } from "../support/free-ports.ts";
 import { program } from "./support/cluster.ts";
+import { Background } from "./support/dev.ts";
 import { jsonOf, quorumlog } from "./support/run.ts";
 
-describe("e2e: quorumlog status with TLS and a login", function () {
+describe("e2e: quorumlog status and console with TLS and a login", function () {
   this.timeout(180_000);
   const children: ChildProcess[] = [];
   let directory = "";
@@ -115,6 +119,46 @@ describe("e2e: quorumlog status with TLS and a login", function () {
       expect(services.map(({ servers }) => servers.length)).to.deep.equal([1, 1, 1, 1, 1, 1, 1]);
     };
     await retry("the cluster is not healthy", check, 90_000);
+  });
+
+  it("serves the console beyond loopback only with HTTPS and a login, and shows what its credentials allow", async () => {
+    const https = ["--https-cert", file("n0.pem"), "--https-key", file("n0-key.pem")];
+    expect((await quorumlog(["console", ...seeds, "--host", "0.0.0.0", ...https])).code).to.equal(78);
+    const server = new Background([
+      "console",
+      ...seeds,
+      ...tlsOf("client-reader"),
+      "--port",
+      "0",
+      "--timeout",
+      "30s",
+      ...https,
+      "--users",
+      file("users.jaas"),
+    ]);
+    try {
+      const { url } = await server.next<{ url: string }>();
+      const { user, password } = readLogin(file("login.jaas"));
+      const status = async (path: string, options: object = {}): Promise<number> => {
+        const trust = {
+          ca: fs.readFileSync(file("ca.pem")),
+          checkServerIdentity: () => undefined,
+          agent: false,
+        };
+        const [response] = await once(
+          get(url + path, { ...trust, auth: `${user}:${password}`, ...options }),
+          "response",
+        );
+        return response.resume().statusCode;
+      };
+      expect(await status("api/live", { auth: `${user}:wrong` })).to.equal(401);
+      expect(await status("api/live", { headers: { host: "other.example" } })).to.equal(403);
+      for (const view of ["log", "topics", "znodes"])
+        expect(await status(`api/page/${view}`), view).to.equal(200);
+      expect(await status("api/page/znodes?path=/else/where")).to.equal(403);
+    } finally {
+      expect(await server.interrupt()).to.equal(0);
+    }
   });
 
   it("says what the credentials hide", async () => {

@@ -84,6 +84,7 @@ const productionPackages: readonly string[] = [
   "ts-interface-checker",
   "underscore",
   "undici-types",
+  "uplot",
   "wrap-ansi",
   "y18n",
   "yargs",

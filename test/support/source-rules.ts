@@ -76,6 +76,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "src/cli/": ["src/", "scenarios/", "package:"],
   // It runs in a browser.
   "src/page/": [],
+  "src/page/console/": ["src/page/console/", "package:uplot"],
   "scenarios/": ["scenarios/", "src/core/", "src/sim/"],
   // Ordinary Node.js programs, which `quorumlog/simulate` runs.
   "scenarios/prod/": ["scenarios/prod/", "src/core/", "src/prod/", "src/cli/", "package:"],

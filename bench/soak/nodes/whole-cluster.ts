@@ -149,6 +149,17 @@ export class WholeCluster {
     if (child?.kill(signal) === true) await once(child, "exit");
   }
 
+  /** The end of the log of each server that is not running. */
+  exits(): string {
+    return this.processes
+      .filter(({ child }) => child?.exitCode !== null || child.signalCode !== null)
+      .map(
+        ({ name, directory }) =>
+          `${name} has exited:\n${fs.readFileSync(`${directory}.log`, "utf8").slice(-1_500)}`,
+      )
+      .join("\n");
+  }
+
   /** By `/readyz`, which `quorumlog status` does not use. */
   async isReady({ httpPort }: Process): Promise<boolean> {
     const response = await fetch(`http://${local(httpPort)}/readyz`).catch(() => undefined);

@@ -4,3 +4,4 @@ export const defaultLedgersRoot = "/messaging/bookkeeper/ledgers";
 export const defaultNamespacePath = "/messaging/distributedlog/mynamespace";
 export const defaultNamespace: string = `distributedlog://${defaultMetadata}${defaultNamespacePath}`;
 export const defaultNameServer = "127.0.0.1:9876";
+export const defaultConsolePort = 8_090;

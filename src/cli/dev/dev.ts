@@ -6,6 +6,7 @@ import { CommandFault, faultExitCode, faultReport } from "../client/fault.ts";
 import { tableText } from "../client/output.ts";
 import { runCommander, wholeNumber } from "../command/commander.ts";
 import { commandFrom, quoted } from "../command/invocation.ts";
+import { startConsole } from "./dev-console.ts";
 import type { LocalServices, RunningService } from "./local-services.ts";
 import type { DevPorts, StackName } from "./ports.ts";
 import { devPorts, isFree, portCount, portsOf, stackNames } from "./ports.ts";
@@ -30,6 +31,7 @@ const closing = `
   brokers  a name server (9876), three brokers (30911, 30921, 30931; Raft on port + 1) and a gRPC proxy (8081)
 
 Each server is a process that listens on 127.0.0.1. The other commands use these ports by default.
+The web console is on port 8090; on any free port if that is in use, or with --base-port.
 
 Exit codes: 0 stopped by Ctrl-C or SIGTERM, 1 every server died, 64 usage, 69 a port is in use or a server did not
 start, 78 the data directory cannot be used.`;
@@ -81,17 +83,22 @@ export async function devCommand(args: readonly string[]): Promise<number> {
       );
       if (!json) process.stderr.write(`starting ${stacks.join(", ")} in ${directory}\n`);
       const running = await startStacks(services, directory, ports, stacks);
+      const url = await startConsole(ports, stacks, basePort === undefined);
       const environment = environmentOf(ports, stacks);
       const rows = running.map(({ role, address, pid }) => [role, address, pid]);
       const lifetime = kept === undefined ? " (deleted on exit; --data keeps it)" : "";
       const text = [
         tableText(["role", "address", "pid"], rows),
+        `Console: ${url}`,
         `Data and logs: ${directory}${lifetime}`,
         `\nWhat to type next, in another terminal:`,
         ...nextSteps(stacks, basePort === undefined ? {} : environment).map((line) => `  ${line}`),
         "Ctrl-C stops everything.",
       ];
-      print({ event: "ready", data: directory, services: running.map(shown), environment }, text.join("\n"));
+      print(
+        { event: "ready", data: directory, console: url, services: running.map(shown), environment },
+        text.join("\n"),
+      );
     },
     onExit: (service, message) => print({ event: "exited", ...shown(service) }, message),
     onStop: () => print({ event: "stopping" }, "stopping"),
@@ -181,6 +188,7 @@ function nextSteps(stacks: readonly StackName[], variables: { readonly [name: st
   const command = commandFrom(process.cwd());
   return [
     ...Object.entries(variables).map(([variable, value]) => `export ${variable}=${quoted(value)}`),
+    `${command} status`,
     ...stacks.flatMap((stack) => steps[stack].map((step) => `${command} ${step}`)),
   ];
 }

@@ -46,6 +46,8 @@ export interface RaftGroup {
   readonly role: RaftRole;
   readonly name: string;
   readonly servers: readonly RaftServer[];
+  /** Of metadata servers: those that serve clients now, as a connection string. */
+  readonly metadata?: string | undefined;
 }
 
 export interface Bookie extends Server {

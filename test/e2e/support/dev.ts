@@ -7,6 +7,7 @@ import { freePorts } from "../../support/free-ports.ts";
 import { program } from "./cluster.ts";
 
 export interface Ready {
+  readonly console: string;
   readonly services: readonly { readonly role: string; readonly address: string; readonly pid: number }[];
   readonly environment: Record<string, string>;
 }

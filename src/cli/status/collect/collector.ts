@@ -181,8 +181,8 @@ export class Collector {
     answers: readonly Answer[],
   ): Promise<{ readonly groups: readonly RaftGroup[]; readonly parts: readonly StreamParts[] }> {
     const groups = await this.groupsOf("metadata", answers);
-    const parts = groups.map(async ({ servers }, at) => {
-      const candidates = servers
+    const parts = groups.map(async (group, at) => {
+      const candidates = group.servers
         .filter(({ report, failure }) => report?.notReady.length === 0 || failure?.kind === "no-report")
         .map(({ addresses }) => addresses);
       // A server may have both a plaintext and a TLS port, so use the one that responds.
@@ -194,9 +194,11 @@ export class Collector {
         }),
       );
       this.streams[at] ??= new StreamServices(this.prober, this.sources.paths);
-      return await this.streams[at].collect(usable.flat());
+      const part = await this.streams[at].collect(usable.flat());
+      return { part, group: { ...group, metadata: usable.flat().join(",") } };
     });
-    return { groups, parts: await Promise.all(parts) };
+    const all = await Promise.all(parts);
+    return { groups: all.map(({ group }) => group), parts: all.map(({ part }) => part) };
   }
 
   async close(): Promise<void> {

@@ -6,8 +6,10 @@ import { requests, responseCodes } from "../../../core/broker/codes.ts";
 import { looseJson } from "../../../core/broker/loose-json.ts";
 import type { RemotingCommand } from "../../../core/broker/remoting.ts";
 import { decodeCommand, encodeCommand, noBody, remotingProtocol } from "../../../core/broker/remoting.ts";
+import type { OutgoingRequest } from "../../../core/ledger/protocol/frames.ts";
 import { bookieProtocol, decodeResponse, encodeRequest } from "../../../core/ledger/protocol/frames.ts";
 import { statusReport } from "../../../core/ledger/protocol/request.ts";
+import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
 import { reportWord } from "../../../core/metadata/codes.ts";
 import { hmac } from "../../../prod/broker/access/hmac.ts";
 import type { ServerReport } from "../../../prod/report/report.ts";
@@ -71,15 +73,23 @@ export class Prober {
   }
 
   async askAgain(protocol: Protocol, address: string): Promise<Answer> {
-    const hop = protocol === "metadata" ? "metadata" : protocol === "bookie" ? "bookies" : undefined;
-    const isPlain = hop !== undefined && tlsTo(hop, this.credentials.access) === undefined;
-    const to = { address, context: isPlain ? undefined : this.context, timeoutMs: this.timeoutMs };
+    const to = this.exchangeWith(protocol, address);
     try {
       return { protocol, address, ...(await this.request(protocol, to)) };
     } catch (error) {
       if (!(error instanceof LogError || error instanceof SyntaxError)) throw error;
       return { protocol, address, failure: otherProtocol };
     }
+  }
+
+  callBookie(address: string, request: OutgoingRequest): Promise<BookieResponse | Failure> {
+    return callBookie(this.exchangeWith("bookie", address), request);
+  }
+
+  private exchangeWith(protocol: Protocol, address: string): Exchange {
+    const hop = protocol === "metadata" ? "metadata" : protocol === "bookie" ? "bookies" : undefined;
+    const isPlain = hop !== undefined && tlsTo(hop, this.credentials.access) === undefined;
+    return { address, context: isPlain ? undefined : this.context, timeoutMs: this.timeoutMs };
   }
 
   private async request(protocol: Protocol, to: Exchange): Promise<Result> {
@@ -142,11 +152,14 @@ async function askMetadata(to: Exchange): Promise<Result> {
   return "kind" in summary || !/zookeeper/i.test(decoder.decode(summary)) ? result : { failure: noReport };
 }
 
+async function callBookie(to: Exchange, request: OutgoingRequest): Promise<BookieResponse | Failure> {
+  const received = await sendFrame(to, bookieProtocol, encodeRequest({ ...request, txnId: 1n }));
+  return "kind" in received ? received : decodeResponse(received);
+}
+
 async function askBookie(to: Exchange): Promise<Result> {
-  const request = encodeRequest({ type: "bookie-info", txnId: 1n, requested: statusReport });
-  const received = await sendFrame(to, bookieProtocol, request);
-  if ("kind" in received) return { failure: received };
-  const response = decodeResponse(received);
+  const response = await callBookie(to, { type: "bookie-info", requested: statusReport });
+  if ("kind" in response) return { failure: response };
   if (response.type === "bookie-info" && response.status === "EOK") return resultOf(response.report);
   const why =
     response.status === "EUA"

@@ -1,0 +1,38 @@
+import { plainAccess } from "../../prod/tls/cluster-access.ts";
+import { defaultConsolePort } from "../client/defaults.ts";
+import type { Seed } from "../status/collect/collector.ts";
+import type { DevPorts, StackName } from "./ports.ts";
+import { local } from "./stacks.ts";
+
+/**
+ * Starts the web console in this process, with which it exits.
+ * @param hasUsualPorts whether to try the usual port first. Another `quorumlog dev` may have it.
+ * @returns its URL.
+ */
+export async function startConsole(
+  ports: DevPorts,
+  stacks: readonly StackName[],
+  hasUsualPorts: boolean,
+): Promise<string> {
+  const { ConsoleServer } = await import("../console/console-server.ts");
+  const seed = (protocol: Seed["protocol"], port: number): Seed => ({
+    address: local(port),
+    protocol,
+    isOptional: false,
+  });
+  const seeds = {
+    log: ports.log.map(([port]) => seed("grpc", port)),
+    streams: [seed("metadata", ports.streams.metadata)],
+    brokers: [seed("name-server", ports.brokers.nameServer)],
+  };
+  const credentials = { access: plainAccess, keys: undefined };
+  const sources = {
+    seeds: stacks.flatMap((stack) => seeds[stack]),
+    paths: [],
+    credentials,
+    timeoutMs: 1_000,
+  };
+  const server = new ConsoleServer({ sources });
+  const anyPort = (): Promise<string> => server.listen("127.0.0.1", 0);
+  return await (hasUsualPorts ? server.listen("127.0.0.1", defaultConsolePort).catch(anyPort) : anyPort());
+}

@@ -1,0 +1,162 @@
+import type { ChildProcess } from "node:child_process";
+import { spawn } from "node:child_process";
+import * as fs from "node:fs";
+import * as os from "node:os";
+import * as path from "node:path";
+import { expect } from "chai";
+import type { Browser, Page } from "playwright-core";
+import { chromium } from "playwright-core";
+import { stopOwned } from "#bench/support/processes";
+import { MetadataSession } from "#cli/status/collect/metadata-session";
+import { requests } from "#core/broker/codes";
+import { promised } from "#prod/base/promised";
+import { RemotingClient } from "#prod/broker/remoting-client";
+import { LogClient } from "#prod/client/log-client";
+import { StreamClient } from "#prod/stream/stream-client";
+import { plainAccess } from "#prod/tls/cluster-access";
+import { skipLoudly } from "../support/skip.ts";
+import { program } from "./support/cluster.ts";
+import type { Ready } from "./support/dev.ts";
+import { Background, freeRange } from "./support/dev.ts";
+import { jsonOf, quorumlog } from "./support/run.ts";
+
+const html = '<img src=x onerror="document.title=1"><b>bold</b>';
+/** A name has no slash, and a stream's has no angle bracket or space. */
+const [znodeName, streamName] = ["<img src=x onerror=alert(1)>", `"onclick='alert(1)'&amp;#?`];
+
+const executablePath = ["chromium", "google-chrome"]
+  .flatMap((name) => (process.env.PATH ?? "").split(path.delimiter).map((folder) => path.join(folder, name)))
+  .find((file) => fs.existsSync(file));
+
+describe("e2e: the console of quorumlog dev, in a browser", function () {
+  this.timeout(240_000);
+  let data = "";
+  let dev: Background | undefined;
+  let ready: Ready;
+  let browser: Browser | undefined;
+  let page: Page;
+  const complaints: string[] = [];
+  const restarted: ChildProcess[] = [];
+  const open = (hash: string) => page.goto(`${ready.console}#/${hash}`);
+  const click = (name: string) =>
+    page.locator("main").getByRole("link", { name, exact: true }).first().click();
+  const see = (selector: string, hasText: string | RegExp) =>
+    page.locator(selector, { hasText }).first().waitFor();
+
+  before(async function () {
+    if (executablePath === undefined) skipLoudly(this, "no Chromium is installed");
+    data = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-console-"));
+    dev = new Background(["dev", "--data", data, "--base-port", String(await freeRange())]);
+    browser = await chromium.launch({ executablePath });
+    ready = await dev.next<Ready>();
+    page = await browser.newPage();
+    page.setDefaultTimeout(120_000);
+    page.on("pageerror", (error) => complaints.push(error.message));
+    page.on("console", (message) => complaints.push(message.text()));
+    page.on(
+      "request",
+      (request) => request.url().startsWith(ready.console) || complaints.push(request.url()),
+    );
+  });
+  afterEach(async () => {
+    expect(await page.locator("main img, main b").count(), "elements from users' bytes").to.equal(0);
+    expect(complaints.splice(0)).to.deep.equal([]);
+  });
+  after(async () => {
+    await Promise.all([browser?.close(), ...restarted.map(stopOwned)]);
+    await dev?.interrupt();
+    if (data !== "") fs.rmSync(data, { recursive: true, force: true });
+  });
+
+  it("shows new entries of the log as text, and pages through old ones", async () => {
+    await using client = new LogClient({ peers: ready.environment.QUORUMLOG_PEERS, timeoutMs: 60_000 });
+    await client.appendBatch(Array.from({ length: 70 }, (_, n) => `entry ${n}.`));
+    await open("log");
+    await see(".tail .state", "live");
+    await client.append(html);
+    await see(".tail tbody tr:first-child", html);
+    await click("Entries");
+    await click("First");
+    await see(".list td", "entry 0.");
+  });
+
+  it("shows new records of a stream as text, and the copies of its ledger", async () => {
+    await using client = new StreamClient({
+      namespace: ready.environment.QUORUMLOG_NAMESPACE,
+      timeoutMs: 60_000,
+    });
+    await client.create(streamName);
+    await client.append(streamName, "before");
+    await open("streams");
+    await click(streamName);
+    await see(".tail td", "before");
+    await client.append(streamName, html);
+    await see(".tail tbody tr:first-child", html);
+    await click("Records");
+    await see(".list td", html);
+    await click("Segments");
+    await click("0");
+    await see("h2", "Copies");
+    expect(await page.locator(".list td:last-child").allTextContents())
+      .to.have.length(3)
+      .and.to.match(/^((\d+) of \2,?)+$/);
+    expect(await client.append(streamName, "not fenced")).to.include({ segment: 1 });
+  });
+
+  it("shows the names and data of znodes as text, and filters them", async () => {
+    const session = new MetadataSession(ready.environment.QUORUMLOG_METADATA, plainAccess, 60_000);
+    await promised((done) => session.port.create(`/${znodeName}`, Buffer.from(html), "persistent", done));
+    await session.close();
+    await open("znodes");
+    await page.getByLabel("Filter the children").fill("IMG");
+    await page.keyboard.press("Enter");
+    await see(".list h2", /Children 1$/);
+    await click(znodeName);
+    await see(".facts dd", html);
+  });
+
+  it("shows a topic's messages as text, and the lag of its consumers", async () => {
+    const run = (input: string, ...args: string[]) =>
+      quorumlog(["topic", ...args, "--json"], { env: ready.environment, input, timeoutMs: 90_000 });
+    await run("", "create", "events", "--queues", "1");
+    await run(`a\nb\n${html}\n`, "send", "events", "-", "--lines");
+    const client = new RemotingClient();
+    const [{ leader }] = jsonOf(await run("", "describe", "events")).queues;
+    const offset = { consumerGroup: "billing", topic: "events", queueId: "0", commitOffset: "1" };
+    await client.send(leader, requests.updateConsumerOffset, offset).finally(() => client.close());
+    await open("topics");
+    await click("events");
+    await click("Consumer lag");
+    await click("billing");
+    await see(".facts", /^Lag2$/);
+    await click("RaftNode00 / 0");
+    await see(".list td", html);
+    await page.getByRole("link", { name: "Consumers" }).click();
+    await see(".list td", "billing");
+  });
+
+  it("shows a killed leader and a lost bookie, until they are back", async () => {
+    await open("");
+    await see(".health", "Healthy");
+    const leader = await page.locator('[data-role="log"] tr:has(.leader) .name').textContent();
+    const node = ready.services.filter(({ role }) => role === "log")[Number(leader.slice(1))];
+    const bookie = ready.services.find(({ role }) => role === "bookie");
+    for (const { pid } of [node, bookie]) process.kill(pid, "SIGKILL");
+    await see(".problem", `Log node ${leader} (${node.address}) is down.`);
+    await see(".problem", `Bookie ${bookie.address} is down.`);
+    await see('[data-role="log"] header', new RegExp(`2 of 3 ready, leader (?!${leader})`));
+    await see(".changes li", "The log is led by");
+    await see(".health", "Degraded");
+    for (const [role, name] of [
+      ["log", `log-${leader}`],
+      ["bookie", "bookie-1"],
+    ]) {
+      const args = [program, "serve", role, "--config", path.join(data, `${name}.conf`)];
+      restarted.push(spawn(process.execPath, args, { stdio: "ignore" }));
+    }
+    await see(".health", "Healthy");
+    await see('[data-role="bookie"] header', "3 of 3 ready");
+    expect(await page.locator(".problem.warning, .problem.critical").count()).to.equal(0);
+    expect(await page.locator(".chart canvas").count()).to.equal(8);
+  });
+});
