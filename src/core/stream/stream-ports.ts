@@ -35,7 +35,7 @@ export interface StreamConfig {
   /** The writer rolls to a new segment once the current one reaches this size or age. */
   readonly segmentBytesMax: number;
   readonly segmentSpan: Micros;
-  /** An entry holds records up to this size, or a single larger record. Default: 240 KiB. */
+  /** An entry holds records up to this size, or a single larger record. Default: 1,000 KiB. */
   readonly entryBytesTarget?: number;
   /** Total size of the records that are waiting for bookies. */
   readonly pendingBytesMax: number;

@@ -17,8 +17,11 @@ import type { StreamCounters } from "./stream-store.ts";
 import type { StreamEnd } from "./takeover.ts";
 import { completedBy, takeOver } from "./takeover.ts";
 
-/** Each entry costs every bookie a wake-up and a sync. Four of this size fill a block of its journal's memory. */
-const defaultEntryBytesTarget = 240 * kibibyte;
+/**
+ * Each entry costs every bookie a wake-up and a sync, so entries are large. This is below the size of the largest
+ * record, which every reader accepts.
+ */
+const defaultEntryBytesTarget = 1_000 * kibibyte;
 
 interface QueuedRecord {
   readonly payload: Uint8Array;

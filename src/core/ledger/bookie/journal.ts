@@ -53,6 +53,8 @@ interface Waiter {
 /** The journal has no elections, so all of its records have the same term. */
 const term = 1;
 const blockBytes = mebibyte;
+/** A larger record gets a block of its own, or the memtable would retain the unused rest of a shared one. */
+const sharedBytesMax = blockBytes / 8;
 const replayBytes = mebibyte;
 /**
  * How long an explicit LAC waits for other records to share its sync. Readers do not wait for that sync, and the writer's
@@ -218,7 +220,12 @@ export class Journal {
       session: 0,
       sequence: 0,
     };
-    const [entry] = encodeEntries(this.end, term, [content], this.space);
+    const [entry] = encodeEntries(
+      this.end,
+      term,
+      [content],
+      body.length <= sharedBytesMax ? this.space : undefined,
+    );
     assert(entry !== undefined, "one content encodes to one record");
     this.end = endOf(entry);
     this.unsyncedSizes.push(entry.size);
