@@ -31,8 +31,8 @@ export class LacAnnouncer {
   private readonly keys: LedgerKeys;
   private readonly ledger: AnnouncedLedger;
   private readonly tailed = new Map<BookieId, Tailed>();
-  /** The highest LAC that an entry has carried, or that the whole ensemble was sent. */
-  private announced = -1;
+  /** The highest LAC that an entry has carried. */
+  private carried = -1;
   private idleTimer: Timer | undefined;
   private isScheduled = false;
 
@@ -44,7 +44,7 @@ export class LacAnnouncer {
 
   /** Call when an entry that carries the current LAC has been sent. */
   piggybacked(): void {
-    this.announced = this.ledger.lastAddConfirmed;
+    this.carried = this.ledger.lastAddConfirmed;
   }
 
   /** Call when the LAC has advanced. */
@@ -78,10 +78,9 @@ export class LacAnnouncer {
   private wakeReaders(): void {
     const { lastAddConfirmed, metadata } = this.ledger;
     // A striped entry does not reach every bookie.
-    const known = metadata.writeQuorumSize === metadata.ensembleSize ? this.announced : -1;
+    const known = metadata.writeQuorumSize === metadata.ensembleSize ? this.carried : -1;
     for (const [bookie, tailed] of this.tailed) {
       if (Math.max(known, tailed.sent) >= Math.min(tailed.awaited, lastAddConfirmed)) continue;
-      tailed.sent = lastAddConfirmed;
       this.send(bookie, lastAddConfirmed);
     }
   }
@@ -93,9 +92,8 @@ export class LacAnnouncer {
     this.idleTimer = clock.at(clock.monotonic() + limits.explicitLacDelay, () => {
       this.idleTimer = undefined;
       const { isWritable, lastAddConfirmed, metadata } = this.ledger;
-      if (!isWritable || this.announced >= lastAddConfirmed) return;
+      if (!isWritable || this.carried >= lastAddConfirmed) return;
       if (lastAddConfirmed !== from) return this.armIdleTimer();
-      this.announced = from;
       for (const bookie of lastFragment(metadata).bookies)
         if (this.tailed.get(bookie)?.sent !== from) this.send(bookie, from);
     });
@@ -104,6 +102,8 @@ export class LacAnnouncer {
   private send(bookie: BookieId, lac: number): void {
     const { ledgerId, digest, masterKey } = this.keys;
     const { bookies, limits } = this.context;
+    const tailed = this.tailed.get(bookie);
+    if (tailed !== undefined) tailed.sent = lac;
     const body = encodeLac(digest, ledgerId, lac);
     bookies.sendRequest(
       bookie,
