@@ -24,10 +24,6 @@ const skipped: readonly { readonly command: RegExp; readonly reason: string }[] 
     command: /^npm run bench -- sim --peers$/,
     reason: "it builds third-party programs, which takes minutes",
   },
-  {
-    command: /^kubectl /,
-    reason: "test/prod/kubernetes-document.test.ts reads the manifest; there is no cluster here",
-  },
   { command: /^bin\/dlog-daemon\.sh /, reason: "test/e2e/dlog-daemon.test.ts runs it" },
   {
     command: /^node node_modules\/quorumlog\//,

@@ -57,17 +57,17 @@ interface Manifest {
   };
 }
 
-const document = fs.readFileSync(path.join(projectRoot, "docs/OPERATIONS.md"), "utf8");
-const [, shown = ""] = /^## Kubernetes\n.*?^```yaml\n(.*?)^```/ms.exec(document) ?? [];
+const document = fs.readFileSync(path.join(projectRoot, "docs/DEPLOYMENT.md"), "utf8");
+const shown = fs.readFileSync(path.join(projectRoot, "deploy/kubernetes/log.yaml"), "utf8");
 const manifests = loadAll(shown) as readonly Manifest[];
 
 function of(kind: string): Manifest {
   const found = manifests.find((one) => one.kind === kind);
-  if (found === undefined) throw new Error(`the document shows no ${kind}`);
+  if (found === undefined) throw new Error(`the manifest has no ${kind}`);
   return found;
 }
 
-describe("docs/OPERATIONS.md: the manifest for Kubernetes", () => {
+describe("deploy/kubernetes/log.yaml", () => {
   const [set, service, budget] = [of("StatefulSet"), of("Service"), of("PodDisruptionBudget")];
   const { replicas, template } = set.spec;
   const [container] = template.spec.containers;

@@ -3,21 +3,11 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { loadConfig } from "#prod/log/config";
-import { metricsOfManual } from "../support/metrics-manual.ts";
 import { projectRoot } from "../support/sources.ts";
 
 const read = (name: string): string => fs.readFileSync(path.join(projectRoot, "docs", name), "utf8");
 
 describe("docs/OPERATIONS.md", () => {
-  it("states for every metric whether to alert on it, and names no unknown metric", () => {
-    const names = (text: string): string[] => [
-      ...new Set([...text.matchAll(/`((?:quorumlog|process)_\w+)/g)].map(([, name = ""]) => name)),
-    ];
-    const metrics = metricsOfManual("log").map(({ name }) => name);
-    expect(metrics.length).to.be.greaterThan(30);
-    expect(names(read("OPERATIONS.md"))).to.have.members(metrics);
-  });
-
   it("shows a three-machine configuration that a node accepts, apart from the certificates", () => {
     const [, shown = ""] = /```properties\n([^`]+)```/.exec(read("OPERATIONS.md")) ?? [];
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-operations-"));

@@ -1,0 +1,15 @@
+# In the root of a clone: docker build --file deploy/Dockerfile --tag quorumlog:0.1.0 .
+FROM node:22-bookworm-slim AS build
+WORKDIR /source
+COPY . .
+RUN npm ci && npm pack
+
+FROM node:22-bookworm-slim
+COPY --from=build /source/quorumlog-*.tgz /tmp/
+RUN npm install --global /tmp/quorumlog-*.tgz \
+  && rm -rf /tmp/quorumlog-*.tgz /root/.npm \
+  && install --directory --owner 1000 --group 1000 /var/lib/quorumlog
+USER 1000:1000
+WORKDIR /var/lib/quorumlog
+ENTRYPOINT ["quorumlog"]
+CMD ["--help"]
