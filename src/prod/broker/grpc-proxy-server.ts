@@ -132,13 +132,11 @@ export class GrpcProxyServer {
     const metrics = new ProcessMetrics({ version, tls: this.settings.tls?.material });
     const { registry } = metrics;
     const { calls } = this.proxy;
-    registry.gauge("quorumlog_grpc_proxy_connections", "Open client connections", [], (add) =>
-      add(this.proxy.connections),
-    );
-    registry.counter("quorumlog_grpc_proxy_calls_total", "Calls received", ["method"], (add) => {
+    registry.value("quorumlog_grpc_proxy_connections", () => this.proxy.connections);
+    registry.collect("quorumlog_grpc_proxy_calls_total", (add) => {
       for (const [method, count] of calls.received.entries()) add(count, { method });
     });
-    registry.counter("quorumlog_grpc_proxy_errors_total", "Calls that ended in an error", ["code"], (add) => {
+    registry.collect("quorumlog_grpc_proxy_errors_total", (add) => {
       for (const [code, count] of calls.errors.entries()) add(count, { code });
     });
     this.acl?.defineMetrics(registry);

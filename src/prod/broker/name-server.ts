@@ -97,11 +97,11 @@ export class NameServer {
   private async metrics(): Promise<ProcessMetrics> {
     const { ProcessMetrics } = await import("../metrics/process-metrics.ts");
     const metrics = new ProcessMetrics({ version, tls: this.settings.tls?.material });
-    const gauge = (name: string, help: string, field: keyof NameService["counts"]): void =>
-      metrics.registry.gauge(name, help, [], (add) => add(this.service.counts[field]));
-    gauge("quorumlog_name_server_brokers", "Registered brokers", "brokers");
-    gauge("quorumlog_name_server_groups", "Broker groups with a registered broker", "groups");
-    gauge("quorumlog_name_server_leaders", "Broker groups with a registered leader", "leaders");
+    const gauge = (name: string, field: keyof NameService["counts"]): void =>
+      metrics.registry.value(name, () => this.service.counts[field]);
+    gauge("quorumlog_name_server_brokers", "brokers");
+    gauge("quorumlog_name_server_groups", "groups");
+    gauge("quorumlog_name_server_leaders", "leaders");
     return metrics;
   }
 }

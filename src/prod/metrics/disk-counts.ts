@@ -1,5 +1,6 @@
 import type { DiskMeter } from "../ports/disk-file.ts";
 import { DurationHistogram } from "./counters.ts";
+import type { MetricRegistry } from "./metric-registry.ts";
 
 /** Plain counters of file I/O. */
 export class DiskCounts implements DiskMeter {
@@ -32,5 +33,12 @@ export class DiskCounts implements DiskMeter {
 
   read(bytes: number): void {
     this.bytesRead += bytes;
+  }
+
+  defineMetrics(registry: MetricRegistry): void {
+    registry.value("quorumlog_disk_written_bytes_total", () => this.bytesWritten);
+    registry.value("quorumlog_disk_read_bytes_total", () => this.bytesRead);
+    registry.value("quorumlog_disk_sync_waiting_seconds", () => this.waitingSeconds);
+    registry.durations("quorumlog_disk_sync_seconds", (add) => add(this.syncSeconds));
   }
 }

@@ -1,11 +1,33 @@
 import { Counter, Gauge, Registry } from "prom-client";
+import { required } from "../../core/base/assert.ts";
 import type { DurationHistogram } from "./counters.ts";
+import { metricSections } from "./metric-table.ts";
 
 type Labels = { readonly [label: string]: string };
 type Collect = (add: (value: number, labels?: Labels) => void) => void | Promise<void>;
+type CollectDurations = (add: (durations: DurationHistogram, labels?: Labels) => void) => void;
 
-/** Metrics whose values are collected at scrape time. The library only renders them. */
+/**
+ * Metrics whose values are collected at scrape time. The library only renders them. `value`, `collect` and
+ * `durations` add a metric of the table. The other methods also serve programs that embed a server.
+ */
 export class MetricRegistry extends Registry {
+  /** A gauge or counter without labels. */
+  value(name: string, read: () => number): void {
+    this.collect(name, (add) => add(read()));
+  }
+
+  /** A gauge or counter with any number of values. */
+  collect(name: string, collect: Collect): void {
+    const { type, help, labels } = definitionOf(name);
+    if (type === "counter") this.counter(name, help, labels, collect);
+    else this.gauge(name, help, labels, collect);
+  }
+
+  durations(name: string, collect: CollectDurations): void {
+    this.histogram(name, definitionOf(name).help, collect);
+  }
+
   gauge(name: string, help: string, labelNames: string[], collect: Collect): void {
     const registers = [this];
     new Gauge({
@@ -37,11 +59,7 @@ export class MetricRegistry extends Registry {
   }
 
   /** The library's histogram takes individual observations, but ours are already bucketed. */
-  histogram(
-    name: string,
-    help: string,
-    collect: (add: (durations: DurationHistogram, labels?: Labels) => void) => void,
-  ): void {
+  histogram(name: string, help: string, collect: CollectDurations): void {
     const get = async () => {
       const values: { labels: Labels; value: number; metricName: string }[] = [];
       collect((durations, labels = {}) => {
@@ -55,4 +73,13 @@ export class MetricRegistry extends Registry {
     type Registered = Parameters<Registry["registerMetric"]>[0];
     this.registerMetric({ name, get, reset: () => undefined } as unknown as Registered);
   }
+}
+
+function definitionOf(name: string): { type: string; help: string; labels: string[] } {
+  const found = Object.values(metricSections)
+    .flat()
+    .find(([defined]) => defined === name);
+  const [, type, labels, meaning] = required(found, "every metric is in the table");
+  const help = meaning.replace(/\[([^\]]+)\]\([^)]+\)/g, "$1").replaceAll("`", "");
+  return { type, help, labels: [...labels] };
 }

@@ -47,59 +47,34 @@ function defineProcess(
   { version, directory, tls }: ProcessSources,
   loop: () => LoopDelay | undefined,
 ): void {
-  const gauge = (name: string, help: string, read: () => number): void =>
-    registry.gauge(name, help, [], (add) => add(read()));
   /** A gauge that is omitted if the operating system does not report it. */
-  const optionalGauge = (name: string, help: string, read: () => Promise<number>): void =>
-    registry.gauge(name, help, [], async (add) => {
+  const optionalGauge = (name: string, read: () => Promise<number>): void =>
+    registry.collect(name, async (add) => {
       const value = await read().catch(() => Number.NaN);
       if (!Number.isNaN(value)) add(value);
     });
-  registry.gauge("quorumlog_build_info", "1, labelled with the version", ["version", "node_version"], (add) =>
-    add(1, { version, node_version: process.version }),
-  );
-  const help = "Earliest expiry in the node's certificate chain, since the Unix epoch";
+  registry.collect("quorumlog_build_info", (add) => add(1, { version, node_version: process.version }));
   const expiry = tls && expiryOf(tls);
-  registry.gauge("quorumlog_certificate_expiry_timestamp_seconds", help, [], (add) => {
+  registry.collect("quorumlog_certificate_expiry_timestamp_seconds", (add) => {
     if (expiry !== undefined) add(expiry / 1_000);
   });
   if (directory !== undefined)
-    optionalGauge(
-      "quorumlog_disk_free_bytes",
-      "Free bytes available to the node on its file system",
-      async () => {
-        const { bavail, bsize } = await fs.statfs(directory);
-        return bavail * bsize;
-      },
-    );
-  gauge("process_resident_memory_bytes", "Resident memory of the process", () => process.memoryUsage.rss());
-  gauge("process_heap_used_bytes", "JavaScript heap in use", () => process.memoryUsage().heapUsed);
-  gauge(
-    "process_start_time_seconds",
-    "When the process started, since the Unix epoch",
-    () => Math.round(performance.timeOrigin) / 1_000,
-  );
+    optionalGauge("quorumlog_disk_free_bytes", async () => {
+      const { bavail, bsize } = await fs.statfs(directory);
+      return bavail * bsize;
+    });
+  registry.value("process_resident_memory_bytes", () => process.memoryUsage.rss());
+  registry.value("process_heap_used_bytes", () => process.memoryUsage().heapUsed);
+  registry.value("process_start_time_seconds", () => Math.round(performance.timeOrigin) / 1_000);
   // Subtract the descriptor used for the listing.
-  optionalGauge(
-    "process_open_fds",
-    "Open files and sockets",
-    async () => (await fs.readdir("/proc/self/fd")).length - 1,
-  );
-  optionalGauge("process_max_fds", "Limit on open files and sockets", async () =>
+  optionalGauge("process_open_fds", async () => (await fs.readdir("/proc/self/fd")).length - 1);
+  optionalGauge("process_max_fds", async () =>
     Number(/^Max open files +(\d+)/m.exec(await fs.readFile("/proc/self/limits", "utf8"))?.[1]),
   );
-  registry.counter("process_cpu_seconds_total", "CPU time, user and system", [], (add) => {
+  registry.collect("process_cpu_seconds_total", (add) => {
     const { user, system } = process.cpuUsage();
     add((user + system) / 1_000_000);
   });
-  gauge(
-    "quorumlog_event_loop_delay_seconds",
-    "Event loop delay, 99th percentile of the last minute or two",
-    () => loop()?.p99Seconds ?? 0,
-  );
-  gauge(
-    "quorumlog_event_loop_delay_max_seconds",
-    "Event loop delay, maximum of the last minute or two",
-    () => loop()?.maxSeconds ?? 0,
-  );
+  registry.value("quorumlog_event_loop_delay_seconds", () => loop()?.p99Seconds ?? 0);
+  registry.value("quorumlog_event_loop_delay_max_seconds", () => loop()?.maxSeconds ?? 0);
 }

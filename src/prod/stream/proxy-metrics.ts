@@ -13,21 +13,12 @@ export class ProxyMetrics extends ProcessMetrics {
   constructor(streams: () => number, tls: TlsMaterial | undefined) {
     super({ version, tls });
     const { registry } = this;
-    registry.gauge("quorumlog_proxy_streams", "Streams that this proxy writes", [], (add) => add(streams()));
-    registry.counter("quorumlog_proxy_records_total", "Records that were acknowledged", [], (add) =>
-      add(this.records),
-    );
-    registry.counter("quorumlog_proxy_bytes_total", "Bytes of records that were acknowledged", [], (add) =>
-      add(this.bytes),
-    );
-    registry.counter(
-      "quorumlog_proxy_refusals_total",
-      "Records that were not acknowledged",
-      ["code"],
-      (add) => {
-        for (const [code, count] of this.refusals.entries()) add(count, { code });
-      },
-    );
+    registry.value("quorumlog_proxy_streams", streams);
+    registry.value("quorumlog_proxy_records_total", () => this.records);
+    registry.value("quorumlog_proxy_bytes_total", () => this.bytes);
+    registry.collect("quorumlog_proxy_refusals_total", (add) => {
+      for (const [code, count] of this.refusals.entries()) add(count, { code });
+    });
   }
 
   count(outcome: ProxyOutcome, bytes: number): void {

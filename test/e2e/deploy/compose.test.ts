@@ -6,7 +6,10 @@ import { GuideShell } from "../support/guide-shell.ts";
 import { Containers } from "./containers.ts";
 import { monitoredMetrics, textOf } from "./files.ts";
 
-const { services } = yaml.load(textOf("compose.yaml").replaceAll("$$", () => "$"), { schema: yaml.YAML11_SCHEMA });
+const { services } = yaml.load(
+  textOf("compose.yaml").replaceAll("$$", () => "$"),
+  { schema: yaml.YAML11_SCHEMA },
+);
 const servers = Object.keys(services).filter((name) => services[name].healthcheck !== undefined);
 
 function containerOf(name: string, command = services[name].command) {
@@ -29,7 +32,9 @@ describe("e2e: the servers of deploy/compose.yaml", function () {
   after(() => containers?.close());
 
   it("pass their health check, and serve the commands", async () => {
-    await containers.type(containers.inside("write-proxy", services["write-proxy"].healthcheck.test.slice(1)));
+    await containers.type(
+      containers.inside("write-proxy", services["write-proxy"].healthcheck.test.slice(1)),
+    );
     await containers.type(quorumlog("log", "append", "hello"));
     await containers.type(quorumlog("stream", "create", "orders"));
     await containers.type(quorumlog("stream", "append", "orders", "one coffee"));

@@ -57,7 +57,9 @@ export class Containers {
     for (const container of containers) {
       const { name } = container;
       const line = quoted(`hostname ${name} && exec ${this.commandLine(container)}`);
-      await this.type(`{ ip netns exec ${this.namespace(name)} unshare --uts sh -c ${line} > ${name}.log 2>&1 & }`);
+      await this.type(
+        `{ ip netns exec ${this.namespace(name)} unshare --uts sh -c ${line} > ${name}.log 2>&1 & }`,
+      );
     }
   }
 

@@ -43,7 +43,9 @@ describe("e2e: the pods of deploy/kubernetes", function () {
     await containers.start(pods);
     const servers = pods.filter(({ httpPort }) => httpPort !== undefined);
     for (const { name: host, httpPort } of servers)
-      await containers.until(`curl -sf --cacert ${containers.secrets}/ca.pem https://${host}:${httpPort}/readyz`);
+      await containers.until(
+        `curl -sf --cacert ${containers.secrets}/ca.pem https://${host}:${httpPort}/readyz`,
+      );
     return { pods, servers: servers.length };
   }
 

@@ -10,7 +10,7 @@ import { metricsOfManual } from "../../support/metrics-manual.ts";
 import { alertRules, dashboardQueries, deployed, monitoredMetrics, textOf } from "./files.ts";
 
 async function promtool(...args: string[]): Promise<void> {
-  const { code, stdout, stderr } = await run("promtool", args);
+  const { code, stdout, stderr } = await run("promtool", args, { timeoutMs: 55_000 });
   expect(code, `${stdout}${stderr}`).to.equal(0);
 }
 

@@ -1,6 +1,17 @@
+import { spawnSync } from "node:child_process";
 import { expect } from "chai";
 import { DurationHistogram } from "#prod/metrics/counters";
 import { MetricRegistry } from "#prod/metrics/metric-registry";
+import { projectRoot } from "../../support/sources.ts";
+
+describe("docs/METRICS.md", () => {
+  it("has the rows of the metric table (after an edit, run scripts/metrics-manual.mjs)", () => {
+    const checked = spawnSync(process.execPath, ["scripts/metrics-manual.mjs", "--check"], {
+      cwd: projectRoot,
+    });
+    expect(checked.status, String(checked.stderr)).to.equal(0);
+  });
+});
 
 describe("the Prometheus page", () => {
   it("collects each metric on every scrape, and writes its help, its type and a line for each value", async () => {
@@ -26,6 +37,18 @@ refusals_total{code="a \\"quote\\",\\na \\\\",group="g0"} 1e+21
 `;
     expect(await registry.metrics()).to.equal(page(1));
     expect(await registry.metrics()).to.equal(page(2));
+  });
+
+  it("takes the type and a plain help text from the table", async () => {
+    const registry = new MetricRegistry();
+    registry.value("quorumlog_broker_disk_full", () => 1);
+    expect((await registry.metrics()).split("\n")).to.deep.equal([
+      "# HELP quorumlog_broker_disk_full 1 while the disk is too full for sends.",
+      "# TYPE quorumlog_broker_disk_full gauge",
+      "quorumlog_broker_disk_full 1",
+      "",
+    ]);
+    expect(() => registry.value("quorumlog_unknown", () => 1)).to.throw("every metric is in the table");
   });
 
   it("writes a histogram with its bounds, its sum and its count", async () => {

@@ -57,10 +57,8 @@ export class WatchedAcl {
   }
 
   defineMetrics(registry: MetricRegistry): void {
-    registry.gauge("quorumlog_acl_file_valid", "0 while the ACL file cannot be loaded", [], (add) =>
-      add(Number(this.isValid)),
-    );
-    registry.counter("quorumlog_acl_refusals_total", "Requests that the ACL refused", ["reason"], (add) => {
+    registry.value("quorumlog_acl_file_valid", () => Number(this.isValid));
+    registry.collect("quorumlog_acl_refusals_total", (add) => {
       for (const [reason, count] of Object.entries(this.control.refused)) add(count, { reason });
     });
   }

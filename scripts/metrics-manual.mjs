@@ -1,0 +1,22 @@
+// Writes the tables of docs/METRICS.md from the built src/prod/metrics/metric-table.ts. With --check it only compares.
+import * as fs from "node:fs";
+import { metricSections } from "../dist/prod/metrics/metric-table.js";
+
+const file = new URL("../docs/METRICS.md", import.meta.url);
+const header = "| metric | type | labels | meaning |\n|---|---|---|---|\n";
+
+function rowOf([name, type, labels, meaning]) {
+  const listed = labels.map((label) => ` \`${label}\``).join(",");
+  return `| \`${name}\` | ${type} |${listed} | ${meaning} |\n`;
+}
+
+const before = fs.readFileSync(file, "utf8");
+let after = before;
+for (const [section, metrics] of Object.entries(metricSections)) {
+  const heading = after.indexOf(`\n## ${section}\n`);
+  if (heading === -1) throw new Error(`docs/METRICS.md has no section "${section}"`);
+  const rows = after.indexOf(header, heading) + header.length;
+  after = after.slice(0, rows) + metrics.map(rowOf).join("") + after.slice(rows).replace(/^(\|.*\n)*/, "");
+}
+if (!process.argv.includes("--check")) fs.writeFileSync(file, after);
+else if (after !== before) throw new Error("docs/METRICS.md differs from the metric table");
