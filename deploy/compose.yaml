@@ -100,7 +100,7 @@ services:
   init:
     <<: *client
     entrypoint: [sh, -ec]
-    command: [quorumlog ledger format --timeout 60s && quorumlog namespace create]
+    command: [quorumlog ledger format && quorumlog namespace create]
     restart: on-failure
 
   write-proxy:

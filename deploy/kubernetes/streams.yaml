@@ -293,7 +293,7 @@ spec:
         - name: init
           image: registry.example/quorumlog:0.1.0
           command: [sh, -ec]
-          args: [quorumlog ledger format --timeout 60s && quorumlog namespace create]
+          args: [quorumlog ledger format && quorumlog namespace create]
           env:
             - name: QUORUMLOG_METADATA
               value: metadata-0.metadata:2281,metadata-1.metadata:2281,metadata-2.metadata:2281

@@ -13,8 +13,8 @@ const { services } = yaml.load(
 const servers = Object.keys(services).filter((name) => services[name].healthcheck !== undefined);
 
 function containerOf(name: string, command = services[name].command) {
-  const { entrypoint = ["quorumlog"], environment = {} } = services[name];
-  return { name, command: [...entrypoint, ...command], environment };
+  const { entrypoint = ["quorumlog"], environment = {}, restart } = services[name];
+  return { name, command: [...entrypoint, ...command], environment, restartsOnFailure: restart === "on-failure" };
 }
 
 describe("e2e: the servers of deploy/compose.yaml", function () {

@@ -9,6 +9,7 @@ export interface Container {
   readonly name: string;
   readonly command: readonly string[];
   readonly environment: Readonly<Record<string, string | number>>;
+  readonly restartsOnFailure?: boolean;
 }
 
 const quoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
@@ -55,11 +56,10 @@ export class Containers {
   async start(containers: readonly Container[]): Promise<void> {
     for (const { name } of containers) await this.connect(name);
     for (const container of containers) {
-      const { name } = container;
-      const line = quoted(`hostname ${name} && exec ${this.commandLine(container)}`);
-      await this.type(
-        `{ ip netns exec ${this.namespace(name)} unshare --uts sh -c ${line} > ${name}.log 2>&1 & }`,
-      );
+      const { name, restartsOnFailure } = container;
+      const line = this.inside(name, ["sh", "-c", `exec ${this.commandLine(container)}`]);
+      const supervised = restartsOnFailure ? `until ${line}; do sleep 1; done` : line;
+      await this.type(`{ ${supervised} > ${name}.log 2>&1 & }`);
     }
   }
 
