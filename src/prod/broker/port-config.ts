@@ -6,7 +6,7 @@ import type { Rule, ValuesOf } from "../config/rules.ts";
 import { hostName, serverList, wholeNumber } from "../config/rules.ts";
 import type { ServiceSettings } from "../config/service-keys.ts";
 import { httpRules, logRules, serviceSettingsOf } from "../config/service-keys.ts";
-import { readServerTls, servingOn, tlsRules } from "../config/tls-settings.ts";
+import { readServerTls, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 import type { AclSettings } from "./access/acl-settings.ts";
 import { aclRules, readAclSettings } from "./access/acl-settings.ts";
@@ -56,7 +56,9 @@ export function nameServersOf(
 
 function listening(config: ReaderOf<ValuesOf<typeof portRules>>): Omit<PortSettings, "port"> {
   const host = config.get("bindAddress");
-  const tls = readServerTls(config, servingOn([{ key: "bindAddress", host }], undefined, true));
+  // These servers do not advertise their host, so they may listen on all addresses, which no certificate names.
+  const owner = { node: undefined, host: ["0.0.0.0", "::"].includes(host) ? undefined : host, dials: true };
+  const tls = readServerTls(config, { listeners: [{ key: "bindAddress", host }], owners: [owner] });
   return { ...serviceSettingsOf(config), host, tls, warnings: config.warnings };
 }
 

@@ -25,7 +25,8 @@ export interface TlsSettings {
 export interface TlsOwner {
   /** Its id; undefined if any node's certificate is acceptable. */
   readonly node: string | undefined;
-  readonly host: string;
+  /** Undefined if the names by which others reach it are unknown. */
+  readonly host: string | undefined;
   /** Whether it also connects to other nodes, as a TLS client. */
   readonly dials: boolean;
 }
@@ -204,6 +205,7 @@ function checkOwner(setting: TlsSetting, certificate: X509Certificate, { node, h
         ? "use a certificate with OU=node"
         : `use the certificate of ${node} (common name ${node}, unit node)`,
     );
+  if (host === undefined) return;
   const covered = net.isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host);
   if (covered === undefined)
     throw new TlsProblem(

@@ -51,7 +51,7 @@ describe("e2e: the servers of deploy/compose.yaml", function () {
     expect(targets).to.have.members(servers.map((name) => `${name}:9000`));
     // The cluster has no access control, so one more proxy provides those metrics.
     const [script] = services["broker-proxy"].command;
-    const withAcl = `echo 'accounts: []' > /tmp/acl.yml\n${script.replace("bindAddress", "aclEnable=true aclFile=/tmp/acl.yml $&")}`;
+    const withAcl = `echo 'accounts: [{ accessKey: operator, secretKey: only-for-this-test }]' > /tmp/acl.yml\n${script.replace("bindAddress", "aclEnable=true aclFile=/tmp/acl.yml $&")}`;
     await containers.start([{ ...containerOf("broker-proxy", [withAcl]), name: "acl-proxy" }]);
     await containers.until("curl -sf http://acl-proxy:9000/healthz");
     const urls = [...targets, "acl-proxy:9000"].map((target) => `http://${target}/metrics`);
