@@ -185,6 +185,7 @@ metadata:
   name: broker-proxy
 spec:
   clusterIP: None
+  publishNotReadyAddresses: true
   selector: { app: quorumlog-broker-proxy }
   ports:
     - { name: grpc, port: 8081 }
@@ -230,7 +231,7 @@ spec:
             - |
               cat > /tmp/proxy.conf <<END
               namesrvAddr=name-server-0.name-server:9876;name-server-1.name-server:9876
-              bindAddress=0.0.0.0
+              bindAddress=broker-proxy-$POD_INDEX.broker-proxy
               httpHost=0.0.0.0
               httpPort=9000
               tlsCa=/etc/quorumlog/ca.pem

@@ -14,7 +14,12 @@ const servers = Object.keys(services).filter((name) => services[name].healthchec
 
 function containerOf(name: string, command = services[name].command) {
   const { entrypoint = ["quorumlog"], environment = {}, restart } = services[name];
-  return { name, command: [...entrypoint, ...command], environment, restartsOnFailure: restart === "on-failure" };
+  return {
+    name,
+    command: [...entrypoint, ...command],
+    environment,
+    restartsOnFailure: restart === "on-failure",
+  };
 }
 
 describe("e2e: the servers of deploy/compose.yaml", function () {

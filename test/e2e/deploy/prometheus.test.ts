@@ -4,9 +4,9 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { load } from "js-yaml";
 import { isInstalled } from "#bench/support/processes";
+import { metricsOfManual } from "../../support/metrics-manual.ts";
 import { skipLoudly } from "../../support/skip.ts";
 import { run } from "../support/run.ts";
-import { metricsOfManual } from "../../support/metrics-manual.ts";
 import { alertRules, dashboardQueries, deployed, monitoredMetrics, textOf } from "./files.ts";
 
 async function promtool(...args: string[]): Promise<void> {
