@@ -19,10 +19,13 @@ export async function editsOf(
   const { code, output } = await runNode(["scripts/build.mjs"], repository);
   if (code !== 0) throw new UsageError(`the program without a mutant does not compile: ${output.trim()}`);
   const edits = new Map(mutants.map((mutant) => [mutant.name, editOf(repository, mutant)]));
-  const matching = [...edits.values()].filter((edit) => typeof edit !== "string");
-  for (const [name, [first]] of await typeFaults(repository, matching))
-    edits.set(name, `the edit does not compile: ${first}`);
-  return edits;
+  // A syntax error makes the compiler skip all type checks, so the remaining edits are checked again.
+  for (;;) {
+    const remaining = [...edits.values()].filter((edit) => typeof edit !== "string");
+    const faults = await typeFaults(repository, remaining);
+    if (faults.size === 0) return edits;
+    for (const [name, [first]] of faults) edits.set(name, `the edit does not compile: ${first}`);
+  }
 }
 
 function editOf(repository: string, mutant: Mutant): EditedFile | string {

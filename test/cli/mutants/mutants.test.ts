@@ -71,6 +71,7 @@ describe("the mutants command", function () {
     plant("d-does-not-compile", { replace: "  if (index <= s.commitIndex.length) return false;" });
     plant("e-unknown-scenario", { scenario: "kill-leadr" });
     plant("f-no-json", "{");
+    plant("g-does-not-parse", { replace: "  if (index <= ) return false;" });
     const only = ["--scenario", "kill-leader", "--scenario", "failover"];
     const { code, stdout, stderr } = await mutants(
       ...["--dir", folder, "--seeds", "1", "--jobs", "2", "--json", "--record", record, "--update", ...only],
@@ -85,6 +86,7 @@ describe("the mutants command", function () {
       "d-does-not-compile false invalid",
       "e-unknown-scenario false invalid",
       "f-no-json false invalid",
+      "g-does-not-parse false invalid",
     ]);
     const [bug, survivor] = report.mutants;
     expect(bug).to.include({
@@ -98,7 +100,7 @@ describe("the mutants command", function () {
     expect(bug?.seconds).to.be.greaterThan(0);
     // Both scenarios, with core's assertions off and then on.
     expect(survivor).to.include({ scenario: null, checker: null, seeds: 4 });
-    expect(report).to.include({ found: 1, survived: 5 });
+    expect(report).to.include({ found: 1, survived: 6 });
     const updated = `  "a-bug": {"scenario": "failover", "seed": 1, "runs": 1, "checker": "${bug?.checker}"}`;
     expect(fs.readFileSync(record, "utf8")).to.equal(`{\n${updated},\n${other}\n}\n`);
     expect(stderr).to.contain("matches 0 times");
