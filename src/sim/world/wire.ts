@@ -1,4 +1,5 @@
 import { required } from "../../core/base/assert.ts";
+import { concatBytes } from "../../core/base/bytes.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
 import type { Address, CloseReason, ConnectionEvents, Listener } from "../../core/io/network.ts";
@@ -55,7 +56,8 @@ export class SimPipe implements BytePipe, ConnectionEvents {
   }
 
   write(pieces: readonly Uint8Array[]): boolean {
-    const bytes = this.world.copies.concat(pieces);
+    // Not from the pool: a simulated program receives the whole buffer, and may detach it.
+    const bytes = concatBytes(pieces);
     for (let at = 0; at < bytes.length; at += segmentBytesMax)
       this.waiting.push(bytes.length <= segmentBytesMax ? bytes : bytes.slice(at, at + segmentBytesMax));
     return this.push();
