@@ -25,8 +25,8 @@ interface QueuedEntry {
 }
 
 /**
- * One server's access to the metadata group's log. Entries go through a single session of a log client, which
- * finds the leader and preserves their order across elections.
+ * One server's access to the metadata group's log. The leader appends to its own log directly. All other entries
+ * go through a single session of a log client, which finds the leader and preserves their order across elections.
  */
 export class GroupLog implements MetadataLog {
   private readonly self: NodeId;
@@ -35,8 +35,10 @@ export class GroupLog implements MetadataLog {
   private readonly timeout: Micros;
   /** Entries that the client cannot accept yet. The per-connection limits bound this queue. */
   private waiting: QueuedEntry[] = [];
+  /** Entries that the client has accepted and not completed. */
+  private inClient = 0;
 
-  /** @param timeout how long an append may take before its client is disconnected. */
+  /** @param timeout how long the log client may take for an entry before it fails. */
   constructor(options: {
     readonly self: NodeId;
     readonly group: () => LocalGroup | undefined;
@@ -63,6 +65,8 @@ export class GroupLog implements MetadataLog {
   }
 
   append(body: Uint8Array, failed: () => void): void {
+    const isClientIdle = this.inClient === 0 && this.waiting.length === 0;
+    if (isClientIdle && this.appendDirectly(body, failed)) return;
     const entry = { body, failed };
     if (this.waiting.length > 0 || !this.send(entry)) this.waiting.push(entry);
   }
@@ -75,12 +79,34 @@ export class GroupLog implements MetadataLog {
     return this.group()?.requireFormat(version) === true;
   }
 
+  /**
+   * Without a session the entry cannot be retried, so it fails if this node steps down before it is committed.
+   * Later entries of the log client cannot overtake it: they join the same queue of this leader, or go to the leader
+   * of a later term.
+   * @returns false if the group refused the entry at once, as it does during a leadership transfer.
+   */
+  private appendDirectly(body: Uint8Array, failed: () => void): boolean {
+    const group = this.group();
+    if (group?.leader !== this.self) return false;
+    let hasReturned = false;
+    let isRefused = false;
+    group.append({ session: 0, firstSequence: 0, bodies: [body] }, (error) => {
+      if (error === undefined) return;
+      if (hasReturned) failed();
+      else isRefused = true;
+    });
+    hasReturned = true;
+    return !isRefused;
+  }
+
   /** @returns false if the client's pending limit is reached. */
   private send({ body, failed }: QueuedEntry): boolean {
     try {
       this.client.append([body], { timeout: this.timeout }, (error) => {
+        this.inClient -= 1;
         if (error !== undefined) failed();
       });
+      this.inClient += 1;
     } catch (error) {
       if (!(error instanceof LogError)) throw error;
       if (error.code === "pending-full") return false;

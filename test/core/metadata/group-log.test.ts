@@ -1,0 +1,72 @@
+import { expect } from "chai";
+import { groupId, nodeId } from "#core/base/brand";
+import { LogError } from "#core/base/errors";
+import { clientConfig } from "#core/client/client-config";
+import { GroupLog } from "#core/metadata/group-log";
+import { calmSettings } from "#sim/settings";
+import { World } from "#sim/world/world";
+
+describe("the log of a metadata server", () => {
+  const self = nodeId("n0");
+
+  /** The log client never gets a response, so its entries stay in flight. */
+  function setUp() {
+    const world = new World({ seed: 1, settings: calmSettings() });
+    const machine = world.process("m");
+    world.begin(machine);
+    const direct = new Map<number, (error?: Error) => void>();
+    const failed: number[] = [];
+    const group = {
+      leader: self,
+      refusal: undefined as Error | undefined,
+      append({ bodies }, done) {
+        if (this.refusal === undefined) direct.set(bodies[0][0], done);
+        else done(this.refusal);
+      },
+    };
+    const log = new GroupLog({
+      self,
+      group: () => group,
+      client: clientConfig({
+        group: groupId("g"),
+        peers: [{ node: self, address: "10.0.0.1:1" }],
+        name: self,
+      }),
+      ports: {
+        clock: world.clock(machine),
+        network: world.networkPort(machine),
+        random: world.randomPort(machine),
+      },
+      timeout: 1_000_000,
+    });
+    const append = (id: number) => log.append(Uint8Array.of(id), () => failed.push(id));
+    return { group, direct, failed, append };
+  }
+
+  it("appends directly on the leader, and fails the entries that are in flight when it steps down", () => {
+    const { direct, failed, append } = setUp();
+    append(1);
+    append(2);
+    direct.get(1)();
+    direct.get(2)(new LogError("outcome-unknown", "leadership was lost"));
+    expect(failed).to.deep.equal([2]);
+  });
+
+  it("passes a refused entry to the log client, and does not overtake it", () => {
+    const { group, direct, failed, append } = setUp();
+    group.refusal = new LogError("leader-transferring", "leadership is being transferred");
+    append(1);
+    group.refusal = undefined;
+    append(2);
+    expect([...direct.keys(), ...failed]).to.deep.equal([]);
+  });
+
+  it("does not overtake the entries that it sent as a follower", () => {
+    const { group, direct, append } = setUp();
+    group.leader = nodeId("n1");
+    append(1);
+    group.leader = self;
+    append(2);
+    expect(direct.size).to.equal(0);
+  });
+});
