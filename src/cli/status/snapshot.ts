@@ -78,7 +78,7 @@ export interface BookieCluster {
 export interface Namespace {
   readonly path: string;
   readonly metadata: string;
-  /** The root of its bookies; undefined if they are registered with other metadata servers. */
+  /** The root of its bookies, which may be registered with other metadata servers; undefined without a binding. */
   readonly root: string | undefined;
   /** Whether a write proxy has ever served it. */
   readonly hasHadProxies: boolean;
@@ -123,4 +123,13 @@ export function hostOf(address: string): string {
 
 export function hasAddress(server: Pick<Server, "addresses">, address: string): boolean {
   return server.addresses.some((one) => canonical(one) === canonical(address));
+}
+
+/** The bookies of a namespace: those with its root on its own metadata servers, or else on others. */
+export function bookiesOf(
+  { root, metadata }: Namespace,
+  clusters: readonly BookieCluster[],
+): BookieCluster | undefined {
+  const named = clusters.filter((one) => one.root === root);
+  return named.find((one) => one.metadata === metadata) ?? named[0];
 }

@@ -28,7 +28,10 @@ export function verdictOf(snapshot: Snapshot, names: readonly string[]): Verdict
   ]);
   const isMachine = unknown.length > 0 || targets.some((target) => target.isMachine);
   const reasons = [
-    ...unknown.map((name) => `No server or machine is known as ${name}${didYouMean(name, known) || "."}`),
+    ...unknown.map(
+      (name) =>
+        `No server or machine is known as ${name}${didYouMean(name, snapshot.gaps.length === 0 ? known : []) || "."}`,
+    ),
     ...obstaclesTo(snapshot, { servers, isMachine }),
   ];
   return {

@@ -1,4 +1,5 @@
 import { roles } from "../../config/roles.ts";
+import { nouns } from "../diagnose/wording.ts";
 import type { BookieCluster, Gap, RaftGroup, RaftRole, RaftServer, Snapshot } from "../snapshot.ts";
 import { hasAddress, hostOf, serversOf } from "../snapshot.ts";
 import { collectBrokers } from "./broker-services.ts";
@@ -58,6 +59,8 @@ export class Collector {
   private readonly detected = new Map<string, Protocol>();
   /** One for each ensemble of metadata servers. */
   private readonly streams: StreamServices[] = [];
+  /** The answers of this round that `lookAhead` has seen. */
+  private readonly followed = new Set<Answer>();
   private last = nothing;
 
   constructor(sources: Sources) {
@@ -69,8 +72,9 @@ export class Collector {
   async collect(): Promise<Snapshot> {
     const { prober, last, sources } = this;
     prober.beginRound();
+    this.followed.clear();
     const [seeded, remembered] = await Promise.all([
-      Promise.all(sources.seeds.map((seed) => this.askSeed(seed))),
+      Promise.all(sources.seeds.map((seed) => this.askSeed(seed).then((answer) => this.lookAhead(answer)))),
       Promise.all([
         ...last.groups.flatMap(({ role, servers }) =>
           servers.flatMap(({ addresses: [address] }) =>
@@ -78,6 +82,7 @@ export class Collector {
           ),
         ),
         ...last.nameServers.map(({ name }) => prober.ask("name-server", name)),
+        ...last.brokerProxies.map(({ name }) => prober.ask("grpc", name)),
         // Their answers are needed later. Asking now lets the time limits of paused servers overlap.
         ...last.bookieClusters
           .flatMap(({ servers }) => servers.flatMap(({ addresses }) => addresses))
@@ -107,7 +112,7 @@ export class Collector {
       gaps: [...streams.parts.flatMap(({ gaps }) => gaps), ...brokers.gaps],
     };
     const unexplained = sources.seeds.flatMap((seed, at) => gapOf(seed, seeded[at] as Answer, found));
-    this.last = { ...found, gaps: [...unexplained, ...found.gaps] };
+    this.last = { ...found, gaps: [...unexplained, ...found.gaps, ...missingBookies(found)] };
     return this.last;
   }
 
@@ -115,6 +120,30 @@ export class Collector {
   async withPlacements(cluster: BookieCluster): Promise<BookieCluster> {
     for (const streams of this.streams) cluster = await streams.withPlacements(cluster);
     return cluster;
+  }
+
+  /**
+   * Begins the requests that an answer will lead to. Otherwise each step of the discovery would wait for its own
+   * paused server, one after another.
+   */
+  private lookAhead(answer: Answer): Answer {
+    const { prober, followed, last } = this;
+    if (followed.has(answer)) return answer;
+    followed.add(answer);
+    const { brokers = [], report } = answer;
+    const hadReport = (address: string): boolean =>
+      last.groups.some(({ servers }) => servers.some((one) => one.report && hasAddress(one, address)));
+    const members = report?.role === "log" || prober.mayAskPeerPorts ? (report?.raft?.members ?? []) : [];
+    const peers = members.filter(({ node, address }) => node !== report?.raft?.node && !hadReport(address));
+    const next = [
+      ...peers.map(({ address }) => prober.ask("grpc", address)),
+      ...brokers.map(({ address }) => prober.ask("broker", address)),
+      ...(report?.nameServers ?? []).map((address) => prober.ask("name-server", address)),
+      ...(report?.proxies ?? []).map((address) => prober.ask("grpc", address)),
+    ];
+    // A failure is reported by the step that needs the answer.
+    for (const one of next) one.then((found) => this.lookAhead(found)).catch(() => undefined);
+    return answer;
   }
 
   private askKnown(role: RaftRole, address: string, servers: readonly RaftServer[]): Promise<Answer> {
@@ -153,6 +182,7 @@ export class Collector {
     const protocol = role === "log" ? "grpc" : role;
     const servers = answers
       .filter((one) => one.protocol === protocol && one.failure?.kind === "no-report")
+      .filter(({ address }) => this.sources.seeds.some((seed) => seed.address === address))
       .map(({ address, failure }): RaftServer => {
         return { role, name: address, node: address, addresses: [address], membership: "voter", failure };
       });
@@ -206,6 +236,17 @@ export class Collector {
   }
 }
 
+/** A namespace may keep its bookies on other metadata servers. */
+function missingBookies({ namespaces, bookieClusters }: Snapshot): readonly Gap[] {
+  return namespaces
+    .filter(({ root, servers }) => servers.length > 0 && !bookieClusters.some((one) => one.root === root))
+    .map(({ path }) => ({
+      roles: ["bookie"],
+      text: `The bookies of the namespace ${path} were not found.`,
+      advice: "Pass the metadata servers and the --root that `quorumlog namespace show` prints.",
+    }));
+}
+
 /** A seed that is not among the servers that were found may belong to a service that is missing altogether. */
 function gapOf({ protocol, isOptional }: Seed, answer: Answer, found: Snapshot): readonly Gap[] {
   const servers = serversOf(found);
@@ -228,10 +269,13 @@ function gapOf({ protocol, isOptional }: Seed, answer: Answer, found: Snapshot):
       );
     });
   if (isListed) return [];
-  const advice =
-    failure.kind === "refused"
-      ? "Check the credentials, and that it is a log node, a metadata server or a name server."
-      : "Start that server, or correct the address.";
-  const text = `Nothing is known about ${address}: ${failure.why}.`;
+  const advice = {
+    down: "Start it, or correct the address.",
+    silent: "Check the address, and whether that process is paused or overloaded.",
+    refused: "Check the credentials, and that it is a log node, a metadata server or a name server.",
+    "no-report": "Upgrade it.",
+  }[failure.kind];
+  const what = protocol === undefined ? "server" : nouns[rolesOf[protocol][0]];
+  const text = `Nothing is known about the ${what} at ${address}: ${failure.why}.`;
   return [{ roles: protocol === undefined ? roles : rolesOf[protocol], text, advice }];
 }

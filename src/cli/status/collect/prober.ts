@@ -52,6 +52,8 @@ export class Prober {
   readonly credentials: Credentials;
   readonly timeoutMs: number;
   private readonly context: SecureContext | undefined;
+  /** The addresses that have given a report. */
+  private readonly reporting = new Set<string>();
   private readonly answers = new Map<string, Promise<Answer>>();
 
   constructor(credentials: Credentials, timeoutMs: number) {
@@ -59,6 +61,11 @@ export class Prober {
     this.credentials = credentials;
     this.timeoutMs = timeoutMs;
     this.context = tls && wireContextOf(tls);
+  }
+
+  /** With TLS, the peer port of a metadata server or broker admits only other nodes. */
+  get mayAskPeerPorts(): boolean {
+    return this.context === undefined;
   }
 
   beginRound(): void {
@@ -75,7 +82,12 @@ export class Prober {
   async askAgain(protocol: Protocol, address: string): Promise<Answer> {
     const to = this.exchangeWith(protocol, address);
     try {
-      return { protocol, address, ...(await this.request(protocol, to)) };
+      let result = await this.request(protocol, to);
+      // A server that exits during the request seems to refuse it.
+      if (result.failure?.kind === "refused" && this.reporting.delete(address))
+        result = await this.request(protocol, to);
+      if (result.report !== undefined) this.reporting.add(address);
+      return { protocol, address, ...result };
     } catch (error) {
       if (!(error instanceof LogError || error instanceof SyntaxError)) throw error;
       return { protocol, address, failure: otherProtocol };

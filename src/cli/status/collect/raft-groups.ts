@@ -101,9 +101,7 @@ class GroupSurvey {
   private async find(member: RaftMember): Promise<void> {
     const { prober, role } = this;
     const asked: Promise<Answer>[] = [];
-    // With TLS, the peer port of a metadata server or broker admits only other nodes.
-    if (role === "log" || prober.credentials.access.tls === undefined)
-      asked.push(prober.ask("grpc", member.address));
+    if (role === "log" || prober.mayAskPeerPorts) asked.push(prober.ask("grpc", member.address));
     if (role !== "log") {
       const addresses = this.clientAddresses(member);
       // The members of a group usually have the same client port.

@@ -80,10 +80,9 @@ export class StreamServices {
     const [bookieClusters, spaces] = await Promise.all([
       Promise.all([...roots].sort().map((root) => this.readCluster(session, root))),
       Promise.all(
-        [...namespaces.keys()].sort().map((path) => {
-          const root = namespaces.get(path)?.bkLedgersPath;
-          return readNamespace(session, path, root !== undefined && roots.has(root) ? root : undefined);
-        }),
+        [...namespaces.keys()]
+          .sort()
+          .map((path) => readNamespace(session, path, namespaces.get(path)?.bkLedgersPath)),
       ),
     ]);
     const gaps: Gap[] = [];

@@ -7,7 +7,7 @@ import type {
   Server,
   Snapshot,
 } from "../snapshot.ts";
-import { hasAddress, serversOf } from "../snapshot.ts";
+import { bookiesOf, hasAddress, serversOf } from "../snapshot.ts";
 import { canStartSegments } from "./bookie-safety.ts";
 import {
   isWritable,
@@ -76,7 +76,7 @@ function* serverProblems(server: Server): Iterable<Problem> {
       refused: "Check --tls-ca, --tls-cert, --cluster-tls and the access keys.",
       "no-report": "Check it with its own tools, or upgrade it.",
     }[kind];
-    const text = kind === "down" ? "is down" : `${unfit(server)}: ${why}`;
+    const text = kind === "down" ? "is down" : `${unfit(server)}: ${why}`.replace(": no response", "");
     return yield warning(kind, `${where} ${text}.`, advice.trim(), server);
   }
   const { notReady, disk, certificateDays, broker } = report;
@@ -137,7 +137,8 @@ function* groupProblems(group: RaftGroup): Iterable<Problem> {
   const able = voters.filter((voter) => canVote(voter) || isOpaque(voter));
   if (able.length < needed) {
     const others = listed(voters.filter((voter) => !able.includes(voter)).map(({ name }) => name));
-    const text = `${title} has no quorum: it needs ${needed} of ${counted(voters.length, "voter")}, and has ${able.length}.`;
+    const count = `it needs ${needed} of ${voters.length} voters, and has ${able.length}`;
+    const text = `${title} has no quorum: ${voters.length === 1 ? "its only voter is out of service" : count}.`;
     const advice = `Bring back ${others}. If the disks of a majority are lost, see \`quorumlog recover --help\`.`;
     yield critical("no-quorum", text, advice);
   } else if (leader === undefined && !voters.some(isOpaque)) {
@@ -247,9 +248,7 @@ function* namespaceProblems(namespace: Namespace, clusters: readonly BookieClust
       "Start one with `quorumlog serve write-proxy`.",
     );
   }
-  const bookies = clusters.find(
-    ({ root, metadata }) => root === namespace.root && metadata === namespace.metadata,
-  )?.servers;
+  const bookies = bookiesOf(namespace, clusters)?.servers;
   const quorums = servers.find(({ report }) => report?.quorums !== undefined)?.report?.quorums;
   if (
     bookies === undefined ||

@@ -1,5 +1,5 @@
 import type { NameServer, RaftGroup, Server, Snapshot } from "../snapshot.ts";
-import { canonical, hasAddress, hostOf, serversOf } from "../snapshot.ts";
+import { bookiesOf, canonical, hasAddress, hostOf, serversOf } from "../snapshot.ts";
 import { bookieObstacles } from "./bookie-safety.ts";
 import { leaderOf, majorityOf, unfit, unfitVoter } from "./condition.ts";
 import { called, capital, counted, groupTitle, listed } from "./wording.ts";
@@ -58,7 +58,7 @@ export function obstaclesTo(snapshot: Snapshot, { servers, isMachine }: Target):
     ...snapshot.groups.flatMap((group) => [...groupObstacles(group, stopping)]),
     ...snapshot.bookieClusters.flatMap((cluster) => {
       const segments = snapshot.namespaces
-        .filter(({ root, metadata }) => root === cluster.root && metadata === cluster.metadata)
+        .filter((namespace) => bookiesOf(namespace, snapshot.bookieClusters) === cluster)
         .flatMap((namespace) => namespace.servers.filter(({ failure }) => failure?.kind !== "down"))
         .map(({ report }) => report?.quorums);
       return [...bookieObstacles(cluster, stopping, segments)];

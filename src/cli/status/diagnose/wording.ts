@@ -1,7 +1,7 @@
 import type { Role } from "../../config/roles.ts";
 import type { RaftGroup, Server } from "../snapshot.ts";
 
-const nouns: { readonly [role in Role]: string } = {
+export const nouns: { readonly [role in Role]: string } = {
   log: "log node",
   metadata: "metadata server",
   bookie: "bookie",
