@@ -45,6 +45,8 @@ export class MetadataHistory {
   wallMsMax = 0;
   private readonly steps = new Map<number, Step>();
   private readonly proposals = new Map<string, ModelCommand>();
+  /** By server process: the numbers of its proposals that are neither committed nor reported as failed, oldest first. */
+  private readonly unsettled = new Map<number, Set<number>>();
   private readonly snapshots: SnapshotChecker;
   private readonly fail: Fail;
   private readonly now: () => Micros;
@@ -58,6 +60,15 @@ export class MetadataHistory {
   /** A server has proposed this entry on behalf of a client. */
   proposed(entry: MetadataEntry, command: ModelCommand): void {
     this.proposals.set(tagOf(entry), command);
+    this.unsettled.set(
+      entry.origin,
+      (this.unsettled.get(entry.origin) ?? new Set<number>()).add(entry.number),
+    );
+  }
+
+  /** The log has notified the server that this entry may never be committed. */
+  failed({ origin, number }: MetadataEntry): void {
+    this.unsettled.get(origin)?.delete(number);
   }
 
   /** @returns undefined if no entry has this index. A snapshot of the initial state has index 0. */
@@ -88,7 +99,16 @@ export class MetadataHistory {
     this.proposals.delete(tagOf(entry));
     if (command === undefined)
       this.fail("metadata-state", [], `entry ${index} is a duplicate, or no client requested it`);
+    this.checkOrder(index, entry);
     return command ?? { kind: "foreign" };
+  }
+
+  private checkOrder(index: number, { origin, number }: MetadataEntry): void {
+    const unsettled = this.unsettled.get(origin);
+    unsettled?.delete(number);
+    const [oldest = number] = unsettled ?? [];
+    if (oldest < number)
+      this.fail("metadata-state", [], `entry ${index} overtakes an entry of its server that has not failed`);
   }
 
   private trackSessions({ command, connected, after, ended }: Step): void {

@@ -298,6 +298,7 @@ export class ServerMonitor implements ServerView {
     this.history.proposed(entry, command);
     this.requesters.set(command, connection);
     return () => {
+      this.history.failed(entry);
       connection.mayClose = true;
       if (this.requesters.delete(command)) connection.model.mustClose = "one of its entries may be lost";
     };
