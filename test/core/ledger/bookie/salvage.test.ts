@@ -29,9 +29,16 @@ class Rig {
     this.cluster = new NodeCluster(bookies, { limits, extraDirectories: extraDirectories.map(extra) });
     const { cluster } = this;
     this.host = cluster.bookies[0];
-    // Logs go to the extra directories, if there are any.
+    // Logs go to the extra directories, if there are any, and alternate between their disks.
+    const volume = (directory: string, total: number) => ({
+      directories: [directory],
+      total,
+      available: total,
+    });
     this.host.disk.volumes =
-      extraDirectories.length > 0 ? [{ directories: ["ledgers"], total: 1e6, available: 1e6 }] : [];
+      extraDirectories.length > 0
+        ? [volume("ledgers", 1e6), ...extraDirectories.map((one) => volume(one, 1e9))]
+        : [];
     const writer = cluster.create({
       ensembleSize: bookies,
       writeQuorumSize: bookies,
@@ -268,6 +275,7 @@ describe("several ledger directories", () => {
 
   it("stop the start if one is empty or not configured, until a salvage gives it up", () => {
     const rig = new Rig(["b", "c"]);
+    expect(rig.names("c").join()).to.include("entries-");
     const { config } = rig.host;
     rig.host.config = { ...config, extraDirectories: [extra("b")] };
     expect(rig.start()).to.include("/c is empty or no longer in ledgerDirectories");
