@@ -234,7 +234,7 @@ describe("quorumlog", () => {
     expect(code).to.equal(64);
     expect(stderr).to.contain("Did you mean sim?");
     for (const [typed, meant] of [
-      [["status"], "log status"],
+      [["transfer"], "log transfer"],
       [["apend", "--data", "x"], "log append"],
       [["log", "dump"], "dump"],
     ] as const)
