@@ -180,7 +180,10 @@ class LedgerRepair {
     const { plan, current } = this;
     const { metadata } = current;
     const mayClose = plan.whyReadOnly === undefined && plan.open !== undefined;
-    const isInterrupted = metadata.state === "IN_RECOVERY" && this.bookies.some((one) => plan.isLost(one));
+    // Entries beyond the last add confirmed may have been acknowledged. Only a recovery shows whether they lack copies.
+    const hasLostCopies = (one: BookieId): boolean =>
+      plan.isLost(one) || plan.hasNewerDisk(one, current.createdIn ?? 0n);
+    const isInterrupted = metadata.state === "IN_RECOVERY" && this.bookies.some(hasLostCopies);
     if (mayClose && isInterrupted) return yield* this.recover(keys);
     const reader = new LedgerReader(this.context, keys, current, { isBrief: true });
     let unread: LedgerFault | undefined;
