@@ -14,8 +14,8 @@ async function run({ choice, directory: parent, load, seconds }: ColdRequest): P
   }
 }
 
-// Exit handlers kill the servers. The default action of a signal would skip them.
-for (const event of ["disconnect", "SIGINT", "SIGTERM", "SIGHUP"]) process.once(event, () => process.exit());
+// Exit handlers kill the servers.
+process.once("disconnect", () => process.exit());
 process.send?.(
   await run(JSON.parse(process.argv[2] ?? "")).catch((error: Error) => ({ error: error.message })),
 );

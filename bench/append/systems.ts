@@ -69,7 +69,17 @@ export function coldSystemOf(choice: Choice): System {
 }
 
 function inNewProcess(request: ColdRequest): Promise<ColdResponse> {
-  const child = fork(new URL("cold-turn.js", import.meta.url), [JSON.stringify(request)]);
+  const child = fork(new URL("cold-turn.js", import.meta.url), [JSON.stringify(request)], { detached: true });
+  // The child and its servers form a process group, which must be gone before the directory is removed.
+  const killAll = (): void => {
+    try {
+      if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
+    } catch {
+      // They have exited already.
+    }
+  };
+  process.prependListener("exit", killAll);
+  child.once("exit", () => process.off("exit", killAll));
   let response: ColdResponse = { error: "the client process exited without a result" };
   child.once("message", (message: ColdResponse) => {
     response = message;

@@ -40,7 +40,7 @@ export class LocalCluster {
     const exited = new Promise((resolve) => child.once("exit", resolve));
     // Use SIGINT: `dlog local` cannot stop its children if it is killed.
     const interrupt = (): void => void child.kill("SIGINT");
-    process.once("exit", interrupt);
+    process.prependListener("exit", interrupt);
     const stop = async (): Promise<void> => {
       process.off("exit", interrupt);
       interrupt();
