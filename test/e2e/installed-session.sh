@@ -50,6 +50,7 @@ dev() (
   quorumlog topic create t
   quorumlog topic send t four
   prints ':0 +four' quorumlog topic tail t
+  prints 'Safe to stop' quorumlog status --safe-to-stop n0 --watch
   if [ -n "${RUN_MANUAL:-}" ]; then
     (cd node_modules/quorumlog; sed -n '/^```sh$/,/^```$/{/^```/!p;}' docs/COMMANDS.md | bash -ex)
   fi

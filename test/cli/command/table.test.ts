@@ -50,7 +50,7 @@ describe("the table of commands", function () {
       const input = `${script}\n${call}; printf %s "\${COMPREPLY[*]}"`;
       return spawnSync("bash", { input, encoding: "utf8" }).stdout;
     };
-    expect(complete("st")).to.equal("start stream");
+    expect(complete("st")).to.equal("start stream status");
     expect(complete("stream t")).to.equal("tail truncate");
     expect(complete("stream tail orders --f")).to.equal("--from --follow");
     expect(complete("dev log b")).to.equal("brokers");
