@@ -4,6 +4,7 @@ import { exitCodes } from "../base/exit-codes.ts";
 import { tuneHeapGrowth } from "./heap-growth.ts";
 import { LogFile, logFileVariable } from "./log-file.ts";
 import { makeLogger } from "./logging.ts";
+import { optimizeSooner } from "./optimizer.ts";
 import { onRotateSignal } from "./rotate-signals.ts";
 import { boundVariable, notifyParent } from "./server-message.ts";
 import { exitBySignal, forceExitAfter, onStopSignal, threadsIdle } from "./stop-signals.ts";
@@ -47,6 +48,7 @@ const busyMsMax = 500;
 export async function runUntilStopped(plan: ServicePlan): Promise<number> {
   const { stopTimeoutMs = stopTimeoutMsDefault } = plan;
   tuneHeapGrowth();
+  optimizeSooner();
   // By default the resolver waits five seconds for an unresponsive DNS server, on every lookup, before trying
   // the next.
   process.env["RES_OPTIONS"] ??= "timeout:1 attempts:2";
