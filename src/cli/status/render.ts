@@ -71,7 +71,9 @@ export function overviewText({ health, services, problems }: Overview, colours: 
       `          ${escapeControls(advice)}`,
     );
   if (problems.length > 0) lines.push("");
-  const ready = `${rows.filter((row) => row.ready).length} of ${counted(rows.length, "server")} ready.`;
+  const isPartial = problems.some(({ code }) => code === "not-examined");
+  const rest = isPartial ? ", but part of the cluster could not be examined" : "";
+  const ready = `${rows.filter((row) => row.ready).length} of ${counted(rows.length, "server")} ready${rest}.`;
   const word = {
     healthy: colours.green("Healthy"),
     degraded: colours.yellow("Degraded"),

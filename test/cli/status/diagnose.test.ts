@@ -277,3 +277,39 @@ describe("a server's report", () => {
       expect(parseReport(text), text).to.equal(undefined);
   });
 });
+
+describe("the wording of the status", () => {
+  const advice = (snapshot: Snapshot): string =>
+    overviewOf(snapshot)
+      .problems.flatMap((problem) => (problem.code === "down" ? [problem.advice] : []))
+      .join("\n");
+
+  it("suggests an empty directory only while the group has a quorum", () => {
+    const withDown = (size: number, down: number): Snapshot =>
+      snapshotWith(
+        Array.from({ length: size }, (_, n) => ({
+          membership: "voter",
+          ailment: n >= size - down ? "down" : undefined,
+        })),
+      );
+    expect(advice(withDown(3, 1))).to.contain("empty directory");
+    for (const snapshot of [withDown(3, 2), withDown(1, 1)])
+      expect(advice(snapshot)).to.contain("Keep its directory").and.not.contain("empty directory");
+  });
+
+  it("promises a takeover only if another write proxy is ready", () => {
+    const [first, second] = ["h0:4181", "h1:4181"].map((address) => serverAt("write-proxy", address));
+    const withProxies = (...servers): Snapshot =>
+      snapshotOf({ namespaces: [{ path: "/streams", servers, hasHadProxies: true }] });
+    expect(advice(withProxies(failed(first), second))).to.contain("take over");
+    expect(advice(withProxies(failed(first)))).to.equal("Start it.");
+  });
+
+  it("says in its last line that the count of servers is incomplete", () => {
+    const gaps = [{ roles: [], text: "Nothing is known about h0:2181.", advice: "Check the address." }];
+    const overview = overviewOf(snapshotOf({ groups: [groupOf(three)], gaps }));
+    expect(overviewText(overview, pc.createColors(false)).split("\n").at(-1)).to.equal(
+      "Unavailable: 3 of 3 servers ready, but part of the cluster could not be examined.",
+    );
+  });
+});

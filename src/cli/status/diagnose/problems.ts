@@ -55,7 +55,7 @@ export function problemsOf(snapshot: Snapshot): readonly Problem[] {
     ...gaps.map(({ text, advice }) => critical("not-examined", text, advice)),
     ...namespaces.flatMap((namespace) => [...namespaceProblems(namespace, bookieClusters)]),
     ...routingProblems(snapshot),
-    ...servers.flatMap((server) => [...serverProblems(server)]),
+    ...servers.flatMap((server) => [...serverProblems(server, snapshot)]),
     ...bookieClusters.flatMap((cluster) => [...clusterProblems(cluster)]),
   ];
   const versions = [...new Set(servers.flatMap(({ report }) => report?.version ?? []))].sort();
@@ -64,14 +64,14 @@ export function problemsOf(snapshot: Snapshot): readonly Problem[] {
   return severities.flatMap((severity) => all.filter((one) => one.severity === severity));
 }
 
-function* serverProblems(server: Server): Iterable<Problem> {
+function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> {
   const { report, failure, addresses, name } = server;
   const who = called(server);
   if (report === undefined) {
     const where = addresses[0] === undefined || addresses[0] === name ? who : `${who} (${addresses[0]})`;
     const { kind, why } = failure ?? { kind: "silent", why: "it was not asked" };
     const advice = {
-      down: `Start it. ${ifLost(server)}`,
+      down: `Start it. ${ifLost(server, snapshot)}`,
       silent: "Check whether its process is paused or overloaded, and whether its machine can be reached.",
       refused: "Check --tls-ca, --tls-cert, --cluster-tls and the access keys.",
       "no-report": "Check it with its own tools, or upgrade it.",
@@ -109,10 +109,18 @@ function* serverProblems(server: Server): Iterable<Problem> {
   }
 }
 
-function ifLost({ role }: Server): string {
+function ifLost(server: Server, { groups, namespaces }: Snapshot): string {
+  const { role } = server;
+  const isIn = ({ servers }: { readonly servers: readonly Server[] }): boolean => servers.includes(server);
   if (role === "bookie") return "If it is gone for good, run `dlog bkshell decommissionbookie` for it.";
   if (role === "broker-proxy") return "If it is gone for good, this clears within 10 minutes.";
-  if (role === "write-proxy") return "Other proxies take over its streams when its session expires.";
+  if (role === "write-proxy") {
+    const hasOthers = namespaces.find(isIn)?.servers.some(mayServe) === true;
+    return hasOthers ? "Other proxies take over its streams when its session expires." : "";
+  }
+  const group = groups.find(isIn);
+  if (group !== undefined && ableVoters(group).length < majorityOf(votersOf(group).length))
+    return "Keep its directory: without a quorum, it cannot fetch its data from the others.";
   return role === "name-server" ? "" : "If its disk is lost, start it with an empty directory.";
 }
 
@@ -124,17 +132,23 @@ function readyAdvice({ report }: Server): string {
   return "If this lasts, read its log.";
 }
 
+const votersOf = ({ servers }: RaftGroup): readonly RaftServer[] =>
+  servers.filter(({ membership }) => membership === "voter");
+
+/** These run, so they may well vote. */
+const isOpaque = ({ failure }: RaftServer): boolean =>
+  failure?.kind === "no-report" || failure?.kind === "refused";
+
+const ableVoters = (group: RaftGroup): readonly RaftServer[] =>
+  votersOf(group).filter((voter) => voter.report?.raft?.standing === "member" || isOpaque(voter));
+
 function* groupProblems(group: RaftGroup): Iterable<Problem> {
   const { servers } = group;
   const title = groupTitle(group);
   const leader = leaderOf(group);
-  const voters = servers.filter(({ membership }) => membership === "voter");
+  const voters = votersOf(group);
   const needed = majorityOf(voters.length);
-  const canVote = ({ report }: RaftServer): boolean => report?.raft?.standing === "member";
-  // These run, so they may well vote.
-  const isOpaque = ({ failure }: RaftServer): boolean =>
-    failure?.kind === "no-report" || failure?.kind === "refused";
-  const able = voters.filter((voter) => canVote(voter) || isOpaque(voter));
+  const able = ableVoters(group);
   if (able.length < needed) {
     const others = listed(voters.filter((voter) => !able.includes(voter)).map(({ name }) => name));
     const count = `it needs ${needed} of ${voters.length} voters, and has ${able.length}`;
