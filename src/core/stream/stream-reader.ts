@@ -1,5 +1,6 @@
 import type { Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
+import { millisecond } from "../base/units.ts";
 import { EntryStream } from "../ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import { LedgerFault } from "../ledger/fault.ts";
@@ -25,6 +26,8 @@ export interface ReadRecord {
  * current last record, or after it.
  */
 export type ReadFrom = { readonly dlsn: Dlsn } | { readonly txid: bigint } | "last" | "end";
+
+const reopenDelay = 500 * millisecond;
 
 interface OpenSegment {
   readonly segment: Segment;
@@ -196,11 +199,27 @@ export class StreamReader {
     const start = { segment: sequence, ...minActive };
     if (compareDlsn(start, this.from) > 0) this.from = start;
     this.current = segment;
-    const reader = yield* openLedger(this.ports, segment.ledgerId, false, !this.follow);
+    const reader = yield* this.open(segment);
+    if (reader === undefined) return undefined;
     const from = this.from.segment === sequence ? this.from.entryId : 0;
     const to = segment.ledgerId === this.bound?.ledgerId ? this.bound.entryId : Number.POSITIVE_INFINITY;
     const options = { from, to, follow: true };
     return { segment, reader, entries: new EntryStream(reader, this.ports.ledgers.limits, options) };
+  }
+
+  /** @returns undefined if a reader that follows must try again, because too few bookies responded. */
+  private *open({ ledgerId }: Segment): Task<LedgerReader | undefined> {
+    try {
+      return yield* openLedger(this.ports, ledgerId, false, !this.follow);
+    } catch (error) {
+      if (!(this.follow && error instanceof LedgerFault && error.code === "bookies-unavailable")) throw error;
+    }
+    if (this.closed) return undefined;
+    const { clock } = this.ports;
+    const timer = clock.at(clock.monotonic() + reopenDelay, () => this.wake?.());
+    yield* wait<void>((done) => this.sleep(() => done(undefined, undefined)));
+    timer.cancel();
+    return undefined;
   }
 
   /** Fixes the segments and the last entry that a reader without `follow` delivers. */
