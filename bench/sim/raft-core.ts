@@ -5,6 +5,7 @@ import { emptyLogEnd } from "#core/base/entry";
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
 import type { Trace } from "#core/io/trace";
 import { decodeMessage, encodeMessage } from "#core/raft/codec";
+import { commitNoticeDelayMax } from "#core/raft/commit-notice";
 import type { RaftConfig } from "#core/raft/config";
 import type { Effect, RaftEvent } from "#core/raft/event";
 import { Raft } from "#core/raft/raft";
@@ -69,10 +70,15 @@ class MemoryGroup {
       return { id, raft: new Raft(configOf(id), start, () => 0, silent, group) };
     });
     for (const core of this.cores) this.step(core, { type: "start", now: this.now });
-    this.now = second;
+    this.pass(second);
+    if (this.leader.raft.view.role !== "leader") throw new Error("n0 was not elected");
+  }
+
+  /** Advances the leader's clock, and delivers what it then sends. */
+  pass(micros: number): void {
+    this.now += micros;
     this.step(this.leader, { type: "tick", now: this.now });
     this.deliver();
-    if (this.leader.raft.view.role !== "leader") throw new Error("n0 was not elected");
   }
 
   /** Submits `count` proposals to the leader before any of its messages is sent. */
@@ -155,6 +161,7 @@ export function raftCore(proposals: number, grouped: boolean): number {
     memory.propose(content, Math.min(raftBatch, proposals - done), grouped);
     memory.deliver();
   }
+  memory.pass(commitNoticeDelayMax);
   // The no-op of the election is entry 0.
   if (memory.committed !== proposals) throw new Error(`${memory.committed} of ${proposals} were committed`);
   return memory.messages - before;

@@ -41,10 +41,10 @@ describe("bench: sim @slow", () => {
     expect(pingPong(3_000)).not.to.equal(pingPong(3_001));
   });
 
-  it("uses eight messages per proposal, and the same number for a whole batch", () => {
-    const proposals = 4 * raftBatch;
-    expect(raftCore(proposals, false) / proposals).to.be.closeTo(8, 0.5);
-    expect(raftCore(proposals, true) / (proposals / raftBatch)).to.be.closeTo(8, 0.5);
+  it("uses four messages per proposal, and the same number for a whole batch", () => {
+    const proposals = 200 * raftBatch;
+    expect(raftCore(proposals, false) / proposals).to.be.closeTo(4, 0.5);
+    expect(raftCore(proposals, true) / (proposals / raftBatch)).to.be.closeTo(4, 0.5);
   });
 
   it("reports other load on the machine, and each figure's target", () => {

@@ -152,7 +152,7 @@ describe("storage codecs", () => {
     const place = new Uint8Array(8);
     place[6] = 0x10;
     const crc = crc32c(bytes, 8, 64, crc32c(place, 0, 8, seed));
-    new DataView(bytes.buffer).setUint32(4, crc);
+    new DataView(bytes.buffer, bytes.byteOffset).setUint32(4, crc);
     expect(() => decodeBatchHeader(bytes, 0, seed, 4_096))
       .to.throw(LogError, "version 2")
       .with.property("code", "wrong-version");
