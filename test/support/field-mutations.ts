@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { ByteWriter } from "#core/base/bytes";
+import { ByteReader, ByteWriter } from "#core/base/bytes";
 
 /** A request as its encoded fields, each with the encodings of the wrong values that it can be given. */
 export type MutableRequest = readonly { readonly valid: Uint8Array; readonly wrong: readonly Uint8Array[] }[];
@@ -52,7 +52,7 @@ function mutated(
 
 // ---- Protocols of fixed layout
 
-/** The fields that an encoder writes. */
+/** The fields that an encoder writes. It may end with a reserved range that holds bytes with their lengths. */
 export function fieldsOf(encode: (w: ByteWriter) => void): MutableRequest {
   const fields: MutableRequest[number][] = [];
   const record = (method: "u8" | "u16" | "u32" | "u64" | "bytes" | "text" | "ascii") => (value: never) => {
@@ -64,8 +64,17 @@ export function fieldsOf(encode: (w: ByteWriter) => void): MutableRequest {
     return recorder;
   };
   const methods = ["u8", "u16", "u32", "u64", "bytes", "text", "ascii"] as const;
-  const recorder: unknown = Object.fromEntries(methods.map((method) => [method, record(method)]));
+  const recorder = {
+    ...Object.fromEntries(methods.map((method) => [method, record(method)])),
+    block: new Uint8Array(0),
+    reserve(bytes: number): number {
+      this.block = new Uint8Array(bytes);
+      return 0;
+    },
+  };
   encode(recorder as ByteWriter);
+  const reserved = new ByteReader(recorder.block);
+  while (reserved.remaining > 0) record("bytes")(reserved.bytes(reserved.remaining) as never);
   return fields;
 }
 
