@@ -58,6 +58,7 @@ export class MetadataGuard {
   private readonly file: WatermarkFile;
   private readonly records: RestoreRecords;
   private readonly unsubscribe: () => void;
+  private readonly createdAt: Micros;
   private born: bigint;
   private last: Verdict = { state: "foreign", reason: "the metadata has not been checked yet" };
   /** Incremented on every connect and disconnect. */
@@ -78,6 +79,7 @@ export class MetadataGuard {
 
   constructor(options: GuardOptions) {
     this.options = options;
+    this.createdAt = options.clock.wall();
     this.born = options.born;
     this.file = new WatermarkFile(options.disk, options.directory);
     this.records = new RestoreRecords(options.metadata, options.root);
@@ -252,7 +254,9 @@ export class MetadataGuard {
     });
     this.surveyed = found;
     // A decision does not cover reused ids that the operator has not seen.
-    const token = [stat.createdIn, stat.modifiedIn, mark?.zxid, mark?.writtenAt, found.reused.size].join("-");
+    // Without a watermark it covers only this process, or a decision in a backup would apply again.
+    const since = mark?.writtenAt ?? this.createdAt;
+    const token = [stat.createdIn, stat.modifiedIn, mark?.zxid, since, found.reused.size].join("-");
     if (decision?.token !== token) {
       const isSame = isReported && reported.token === token;
       if (!isSame) yield* this.records.publish(id, reportOf(found, token, this.highestLedgerId));
