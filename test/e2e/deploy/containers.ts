@@ -15,7 +15,7 @@ export interface Container {
 const quoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
 
 /**
- * Stands in for a container engine. Each container gets its own network namespace and host name, and its own
+ * Emulates a container engine. Each container gets its own network namespace and host name, and its own
  * directories in place of /tmp and /var/lib/quorumlog. The shell's namespace is the client's machine.
  */
 export class Containers {

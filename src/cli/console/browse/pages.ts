@@ -24,7 +24,7 @@ export const timeCell = (ms: number | undefined): string =>
 
 type Changes = { readonly [name: string]: string | number | undefined };
 
-/** A link to a view, which keeps the chosen service. Undefined parameters are left out. */
+/** A link to a view, which keeps the chosen service. Undefined parameters are omitted. */
 export function linkTo(visit: Link, view: string, changes: Changes = {}): Link {
   const entries = Object.entries({ in: visit.query["in"], ...changes });
   return {

@@ -178,7 +178,7 @@ export class Collector {
     const groups = await collectGroups(this.prober, role, answers, this.last.groups);
     const all = [...groups, ...this.vanished(role, groups, answers)];
     if (all.length > 0) return all;
-    // Servers without a report do not tell their members.
+    // Servers without a report do not list their members.
     const protocol = role === "log" ? "grpc" : role;
     const servers = answers
       .filter((one) => one.protocol === protocol && one.failure?.kind === "no-report")

@@ -10,7 +10,7 @@ import { hostTlsOptions, whyDistrusted } from "../../../prod/wire/tls-dial.ts";
 import { dialWire } from "../../../prod/wire/wire-dial.ts";
 import type { Failure } from "../snapshot.ts";
 
-/** One request on a connection of its own, so that no earlier state can stand in for a response. */
+/** One request on a connection of its own, so that no earlier state can pass for a response. */
 export interface Exchange {
   readonly address: string;
   readonly context: tls.SecureContext | undefined;
