@@ -36,6 +36,18 @@ export interface ServiceFacts {
   readonly proxies?: readonly string[] | undefined;
   /** Of a name server: the groups that it has routes for, but no registered broker. */
   readonly absentGroups?: readonly string[] | undefined;
+  /** The background tasks that keep failing. */
+  readonly failingTasks?: readonly FailingTaskReport[] | undefined;
+}
+
+export interface FailingTaskReport {
+  /** Its name, such as "garbage-collection". */
+  readonly task: string;
+  /** The number of consecutive rounds that failed. */
+  readonly failures: number;
+  /** The code and the message of the last fault. */
+  readonly code: string;
+  readonly message: string;
 }
 
 export interface DiskReport {
@@ -155,6 +167,9 @@ const reportShape = record<ServerReport>({
   nameServers: optional(names),
   proxies: optional(names),
   absentGroups: optional(names),
+  failingTasks: optional(
+    list(record({ task: name, failures: number, code: name, message: text(65_536) }), listedMax),
+  ),
 });
 
 /** @returns undefined if the text is not a report. */
