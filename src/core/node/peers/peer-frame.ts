@@ -6,7 +6,7 @@ import type { LogEnd } from "../../base/entry.ts";
 import type { FaultCode } from "../../base/errors.ts";
 import { faultCodeOf, faultCodes, LogError } from "../../base/errors.ts";
 import type { Address } from "../../io/network.ts";
-import { providedAclFormatVersion } from "../../storage/format/format.ts";
+import { carryingFormatVersion } from "../../storage/format/format.ts";
 import type { Stage } from "../../storage/format/identity.ts";
 import { stages } from "../../storage/format/identity.ts";
 
@@ -17,7 +17,7 @@ export const peerVersionLowest = 1;
  * The highest directory format that this build supports. A member announces it in its hello. Once the group
  * has upgraded to a format, peers that do not support it are rejected. The frame format is the same.
  */
-export const formatVersionHighest: number = providedAclFormatVersion;
+export const formatVersionHighest: number = carryingFormatVersion;
 const votersMax = 16;
 const addressBytesMax = 256;
 

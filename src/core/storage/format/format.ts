@@ -18,6 +18,8 @@ export const trimmedFormatVersion = 2;
 export const indexedBrokerFormatVersion = 3;
 /** The same for a metadata group whose ACLs may have the schemes `sasl` and `x509`, which older builds reject. */
 export const providedAclFormatVersion = 4;
+/** The same for a broker group that carries waiting messages forward, in entries that older builds would misread. */
+export const carryingFormatVersion = 5;
 
 /**
  * Frames start at multiples of this, so a header never crosses a 512-byte sector. After a crash it is either

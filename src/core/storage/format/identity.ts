@@ -7,6 +7,7 @@ import { wait } from "../../base/task.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { decodeOrCorrupt } from "../decode-or-corrupt.ts";
 import {
+  carryingFormatVersion,
   formatVersion,
   indexedBrokerFormatVersion,
   providedAclFormatVersion,
@@ -72,11 +73,12 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
     trimmedFormatVersion,
     indexedBrokerFormatVersion,
     providedAclFormatVersion,
+    carryingFormatVersion,
   ].find((one) => field("formatVersion") === String(one));
   if (first !== firstLine || version === undefined) {
     throw new LogError(
       "wrong-version",
-      `the identity file has format version ${field("formatVersion")}; this build reads ${formatVersion} to ${providedAclFormatVersion}`,
+      `the identity file has format version ${field("formatVersion")}; this build reads ${formatVersion} to ${carryingFormatVersion}`,
     );
   }
   const voters = field("voters");
