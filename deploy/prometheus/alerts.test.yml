@@ -385,6 +385,26 @@ tests:
         eval_time: 30m
         exp_samples:
           - { labels: '{alertname="QuorumlogBrokerIndexCorrupt",job="quorumlog-log"}', value: 1 }
+  - name: QuorumlogBrokerRetentionHeld
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_broker_retention_held{job="quorumlog-log",instance="a"}', values: 1x40 }
+      - { series: 'quorumlog_broker_retention_held{job="quorumlog-ok",instance="b"}', values: 0x40 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogBrokerRetentionHeld",job="quorumlog-log"}', value: 1 }
+  - name: QuorumlogBrokerCommitsRefused
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_broker_refused_commits_total{job="quorumlog-log",instance="a"}', values: 0+60x40 }
+      - { series: 'quorumlog_broker_refused_commits_total{job="quorumlog-ok",instance="b"}', values: 1x40 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogBrokerCommitsRefused",job="quorumlog-log"}', value: 1 }
   - name: QuorumlogConsumerFallsBehind
     interval: 1m
     input_series:

@@ -285,6 +285,19 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} found a corrupt index file.'
           description: The broker rebuilds it from the log. Check the disk.
+      - alert: QuorumlogBrokerRetentionHeld
+        expr: quorumlog_broker_retention_held == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot delete expired messages.'
+          description: Its log gives the reason. See "Retention" in docs/BROKERS.md.
+      - alert: QuorumlogBrokerCommitsRefused
+        expr: increase(quorumlog_broker_refused_commits_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} refused to commit a transaction that had been rolled back or discarded.'
+          description: The message is not delivered, and its producer may not know. The broker's log has its id.
       - alert: QuorumlogConsumerFallsBehind
         expr: quorumlog_broker_consumer_lag > 10000 and deriv(quorumlog_broker_consumer_lag[10m]) > 0
         for: 15m

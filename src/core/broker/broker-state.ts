@@ -8,7 +8,7 @@ import type { ScheduleProgress, Sweep } from "./delayed-messages.ts";
 import { applySweep, expireSchedule, noProgress, noteScheduled } from "./delayed-messages.ts";
 import type { Receipt, Take } from "./deliveries.ts";
 import { Deliveries, windowOf } from "./deliveries.ts";
-import type { ConsumerOffset, Postponement, Topic, Trim } from "./entries.ts";
+import type { Carried, ConsumerOffset, Postponement, Topic, Trim } from "./entries.ts";
 import {
   defaultQueueCount,
   fromJson,
@@ -31,14 +31,15 @@ import { Queues, queueKey } from "./queues.ts";
 import { Readers } from "./readers.ts";
 import type { Table } from "./state-tables.ts";
 import { StateTables } from "./state-tables.ts";
+import { TopicDeletions } from "./topic-deletions.ts";
 import { TransactionTable } from "./transaction-table.ts";
 
 /** The size of a topic in a registration, excluding its name, which appears twice. */
 const registeredTopicBytes = 90;
 
-/** The first line of a snapshot in format 2. */
+/** The first line of a snapshot in format 2 or 3. */
 interface SnapshotHead {
-  readonly version: 2;
+  readonly version: 2 | 3;
   readonly expired: number;
   readonly schedule: ScheduleProgress;
 }
@@ -62,7 +63,12 @@ export class BrokerState implements Application {
   readonly deliveries: Deliveries;
   readonly groups: GroupState;
   readonly transactions: TransactionTable = new TransactionTable(this.tables);
-  /** In format 2. */
+  readonly deletions: TopicDeletions = new TopicDeletions(this.tables);
+  /** The format once `formatOne` is gone. */
+  private version: SnapshotHead["version"] = 2;
+  /** The size of the entries that this process has applied. It is not part of the replicated state. */
+  appliedBytes = 0;
+  /** From format 2. */
   schedule: ScheduleProgress = noProgress();
   /** Undefined once the group has upgraded to format 2. */
   formatOne: MemoryQueues | undefined;
@@ -92,6 +98,8 @@ export class BrokerState implements Application {
   /** Called with the due time of each message that is added to the schedule. */
   scheduled: (due: number) => void = () => undefined;
   topicsChanged: () => void = () => undefined;
+  topicDeleted: (topic: string) => void = () => undefined;
+  neededFrom: (starts: readonly number[]) => number = () => 0;
   roleChanged: () => void = () => undefined;
   /** Called with the commit log offset before which nothing will be read again. */
   forgotten: (commitLogOffset: number) => void = () => undefined;
@@ -114,8 +122,8 @@ export class BrokerState implements Application {
   }
 
   /** The format of the entries and snapshots that the group writes. */
-  get format(): 1 | 2 {
-    return this.formatOne === undefined ? 2 : 1;
+  get format(): 1 | 2 | 3 {
+    return this.formatOne === undefined ? this.version : 1;
   }
 
   /** Reads the imported state, unless a state has been restored. */
@@ -157,7 +165,7 @@ export class BrokerState implements Application {
       this.readers.add(group, topic, queue + 1);
       // Pull and pop consumers share their progress: `mqadmin cloneGroupOffset` moves a group by committing.
       if (
-        this.format === 2 &&
+        this.format > 1 &&
         this.deliveries.of(group, topic) !== undefined &&
         queue < this.readQueuesOf(topic)
       )
@@ -173,6 +181,7 @@ export class BrokerState implements Application {
   apply({ index, body }: Command): Uint8Array {
     this.initialize();
     this.position = this.firstCommitLogOffset + index;
+    this.appliedBytes += body.length;
     const outcome = this.execute(body) ?? noOutcome;
     this.records.reached(this.position);
     return outcome;
@@ -207,6 +216,9 @@ export class BrokerState implements Application {
         return void this.expireInMemory(fromJson<number>(content));
       case kinds.upgrade:
         return void this.upgrade();
+      case kinds.upgradeToThree:
+        this.version = 3;
+        return void this.upgrade();
       case kinds.trim:
         return void this.trim(fromJson<Trim>(content));
       case kinds.postpone:
@@ -234,6 +246,7 @@ export class BrokerState implements Application {
   private deleteGroup({ name, cleansOffsets }: GroupDeletion): void {
     this.groups.settings.delete(name);
     if (cleansOffsets) for (const topic of this.readers.topicsOf(name).keys()) this.forgetReader(name, topic);
+    if (cleansOffsets) this.groups.dropResets(({ group }) => group === name);
   }
 
   private take(take: Take): Uint8Array {
@@ -253,7 +266,7 @@ export class BrokerState implements Application {
         )
         .map(windowOf);
     const firstOf = (queue: number): number => (queue < queues ? this.queue(topic, queue).first : 0);
-    return toJson(this.deliveries.take(take, windows, firstOf));
+    return toJson(this.deliveries.take(take, windows, firstOf, this.expired));
   }
 
   private expireInMemory(before: number): void {
@@ -266,6 +279,9 @@ export class BrokerState implements Application {
     for (const queue of queues) this.queues.trim(queue, before);
     if (lost === undefined || before <= this.expired) return;
     expireSchedule(this.schedule, before, lost);
+    const { deletions, topics } = this;
+    deletions.expire(before, (topic) => topics.has(topic));
+    this.groups.dropResets(({ topic }) => !topics.has(topic) && !deletions.isDeletedSince(topic, -1));
     this.expire(before);
   }
 
@@ -339,19 +355,22 @@ export class BrokerState implements Application {
   }
 
   private deleteTopic(name: string): void {
+    if (this.format === 3 && this.topics.has(name)) this.deletions.record(name, this.position);
     if (this.topics.delete(name)) this.topicNameBytes -= name.length;
     this.queues.forgetTopic(name);
     this.formatOne?.forgetTopic(name);
-    for (const group of this.readers.groupsOf(name).keys()) this.forgetReader(group, name);
+    for (const group of this.readers.groupsOf(name).keys())
+      this.forgetReader(group, name, this.format === 3 ? 0 : undefined);
+    this.topicDeleted(name);
     this.topicsChanged();
   }
 
-  /** Deletes a group's offsets and deliveries on a topic. */
-  private forgetReader(group: string, topic: string): void {
+  /** Deletes a group's offsets and deliveries on a topic. @param resetTo where its running consumers must continue. */
+  private forgetReader(group: string, topic: string, resetTo?: number): void {
     const queues = this.readers.groupsOf(topic).get(group) ?? 0;
     for (let queue = 0; queue < queues; queue++) {
-      this.offsets.delete(offsetKey(group, topic, queue));
-      this.groups.setPendingReset({ group, topic, queue }, undefined);
+      if (this.offsets.delete(offsetKey(group, topic, queue)))
+        this.groups.setPendingReset({ group, topic, queue }, resetTo);
     }
     this.deliveries.forget(group, topic);
     this.readers.remove(group, topic);
@@ -363,8 +382,12 @@ export class BrokerState implements Application {
     const note = noteOf(body);
     const { queues, tag = 0, order = 0, due, released, sweep, settles, half } = note;
     const commitLogOffset = this.position;
+    if (note.carries !== undefined) return this.carry(note.carries, message);
+    const original = released ?? note.commits;
+    const isOrphan = original !== undefined && this.deletions.isOrphan(original, message);
     if (released !== undefined && !this.takeOffSchedule(released, sweep)) return refusals.stale;
-    if (!this.transactions.admit(note, this.topics.has(topic))) return refusals.stale;
+    if (!this.transactions.admit(note, this.topics.has(topic) && !isOrphan)) return refusals.stale;
+    if (isOrphan) return refusals.noTopic;
     if (!this.topics.has(topic)) {
       if (queues === undefined) return refusals.noTopic;
       this.setTopic(topicWithDefaults(topic, queues));
@@ -379,13 +402,38 @@ export class BrokerState implements Application {
       this.addToSchedule({ due, message: commitLogOffset });
       return outcome;
     }
-    const { topicId, end, newest } = this.queues.append(topic, queue, { commitLogOffset, storedAt });
+    const { topicId, end, newest } = this.queues.append(
+      topic,
+      queue,
+      { commitLogOffset, storedAt },
+      this.format === 3,
+    );
     const entry = { commitLogOffset, storedAt: newest.storedAt, tag, order };
     this.formatOne?.add(topic, queue, entry);
     this.records.enqueued({ topic: topicId, queue, offset: end - 1 }, entry, message);
     putU64(outcome, 0, end - 1);
     this.arrived(topic, queue);
     return outcome;
+  }
+
+  /** Makes this entry the one that holds a waiting message, which keeps its id. */
+  private carry(carried: Carried, message: Uint8Array): Uint8Array {
+    const { id } = carried;
+    const { position } = this;
+    const { topic, queue } = addressOf(message);
+    if (carried.kind === "popped") {
+      const { group, offset, lapsedAt } = carried;
+      if (this.deletions.isDeletedSince(topic, id)) return refusals.noTopic;
+      const copy = { id, at: position, ...(lapsedAt !== undefined && { lapsedAt }) };
+      if (!this.deliveries.carry({ group, topic, queue, offset }, copy)) return refusals.stale;
+    } else if (this.deletions.isOrphan(id, message)) return refusals.noTopic;
+    else if (carried.kind === "delayed") {
+      if (carried.sweeps !== this.schedule.sweeps) return refusals.stale;
+      this.schedule.lastCopy = position;
+      this.records.scheduled({ due: carried.due, message: id, entry: position });
+    } else if (!this.transactions.carry(id, position)) return refusals.stale;
+    this.records.carried(id, position);
+    return new Uint8Array(8);
   }
 
   queue(topic: string, queue: number): Queue {
@@ -422,7 +470,7 @@ export class BrokerState implements Application {
     this.initialize();
     const { expired, schedule, formatOne } = this;
     if (formatOne === undefined)
-      return this.tables.snapshot({ version: 2, expired, schedule } satisfies SnapshotHead);
+      return this.tables.snapshot({ version: this.version, expired, schedule } satisfies SnapshotHead);
     const [topics, offsets] = [[...this.topics.values()], [...this.offsets]];
     return formatOne.snapshot({ expired, topics, offsets, deliveries: this.deliveries.save() });
   }
@@ -433,7 +481,11 @@ export class BrokerState implements Application {
     this.tables.clear();
     if (formatOneStart.every((byte, at) => chunks[0]?.[at] === byte)) this.restoreFormatOne(chunks);
     else {
-      ({ expired: this.expired, schedule: this.schedule } = this.tables.restore<SnapshotHead>(chunks));
+      ({
+        version: this.version,
+        expired: this.expired,
+        schedule: this.schedule,
+      } = this.tables.restore<SnapshotHead>(chunks));
       this.formatOne = undefined;
     }
     this.topicNameBytes = 0;
@@ -450,6 +502,7 @@ export class BrokerState implements Application {
   private restoreFormatOne(chunks: readonly Uint8Array[]): void {
     this.formatOne = new MemoryQueues(this.capacity);
     const { expired, topics, offsets, deliveries } = this.formatOne.restore(chunks);
+    this.version = 2;
     this.expired = expired;
     this.schedule = noProgress();
     for (const topic of topics) this.topics.set(topic.name, topic);

@@ -64,7 +64,7 @@ export interface BrokerOptions {
   /** Undefined unless `aclEnable` is set. */
   readonly access?: AccessControl | undefined;
   readonly messaging?: MessagingSettings | undefined;
-  /** The longest delay of a message. The log must retain the message for that long. */
+  /** The longest delay of a message. */
   readonly delayMsMax: number;
   /** Size limit for the delayed messages that are released in one append. Default: 1 MiB. */
   readonly releaseBytesMax?: number | undefined;
@@ -105,7 +105,7 @@ export class Broker {
   private readonly queries: MessageQueries;
   readonly index: MessageIndex;
   readonly rebuilder: IndexRebuilder;
-  private readonly transactions: Transactions;
+  readonly transactions: Transactions;
   private readonly transactionChecks: TransactionChecks;
   private readonly adminRequests: AdminRequests;
   /** The term in which this broker was last elected. */
@@ -153,6 +153,7 @@ export class Broker {
       this.pulls.arrived(topic, queue);
       this.pops.arrived(topic);
     };
+    state.topicDeleted = (topic) => this.pulls.deleted(topic);
     // A registration carries every topic, so changes in the same turn share one.
     let isPending = false;
     state.topicsChanged = () => {
@@ -200,6 +201,11 @@ export class Broker {
 
   get messages(): number {
     return this.sends.count;
+  }
+
+  /** Whether this leader keeps expired entries, because it cannot carry their messages forward. */
+  get isRetentionHeld(): boolean {
+    return this.isServing && this.leaderWork.carrier.isHolding;
   }
 
   /** Messages per second, in the format that RocketMQ's tools expect. */
@@ -328,12 +334,13 @@ export class Broker {
 
   /** A pop consumer sends a message to the dead-letter queue, identified by its receipt. */
   private *sendToDeadLetter(fields: Fields, reply: Reply): Task<undefined> {
-    const receipt = receiptOf(fields);
+    const receipt = receiptOf(fields, this.context.state);
+    const copy = this.context.state.deliveries.find(receipt)?.copy;
     const queue = this.context.state.queue(receipt.topic, receipt.queue);
-    const [{ commitLogOffset = -1 } = {}] = retains(queue, receipt.offset)
+    const [{ commitLogOffset = copy?.id ?? -1 } = {}] = retains(queue, receipt.offset)
       ? yield* this.index.entries(queue, receipt.offset, 1)
       : [];
-    this.context.log.readFor(reply, [commitLogOffset], 1, ([message]) => {
+    this.context.log.readFor(reply, [copy?.at ?? commitLogOffset], 1, ([message]) => {
       if (message === undefined)
         return reply(refuse(responseCodes.staleReceipt, "the message no longer exists"));
       const refusal = this.sends.sendToDeadLetter(

@@ -11,6 +11,7 @@ import type { Fields, RemotingCommand } from "./remoting.ts";
 import type { RemotingResponse, Reply } from "./remoting-server.ts";
 import { refuse } from "./remoting-server.ts";
 import { groupName, receiptFields } from "./request-rules.ts";
+import { StalePositions } from "./stale-positions.ts";
 
 /** Retry topics that one heartbeat creates. The next heartbeat creates more. */
 const retryTopicsMax = 1_024;
@@ -22,6 +23,7 @@ export class ConsumerGroups {
   private readonly clientAdmin: ClientAdmin;
   private readonly offsets: ConsumerOffsets;
   private readonly resets: OffsetResets;
+  private readonly stale: StalePositions;
 
   constructor(context: BrokerContext, queries: MessageQueries) {
     this.context = context;
@@ -29,6 +31,7 @@ export class ConsumerGroups {
     this.clientAdmin = new ClientAdmin(context);
     this.offsets = new ConsumerOffsets(context);
     this.resets = new OffsetResets(context, this.offsets);
+    this.stale = new StalePositions(context.state);
     context.clients.isNotified = (group) => context.groups.setting(group, "notifyConsumerIdsChangedEnable");
   }
 
@@ -94,6 +97,7 @@ export class ConsumerGroups {
     if (!groups.admits(group)) return respond(noGroup(group));
     switch (code) {
       case requests.updateConsumerOffset:
+        if (this.stale.isStale(connection, fields) && Number(fields["commitOffset"]) > 0) return respond({});
         this.offsets.update(fields, reply);
         return true;
       case requests.sendMessageBack:
@@ -101,10 +105,13 @@ export class ConsumerGroups {
         return isRetry && groups.setting(group, "retryQueueNums") === 0 && respond({});
       case requests.popMessage:
         return respond(this.readRefusal(connection, fields));
-      default:
-        if (respond(this.readRefusal(connection, fields)) || this.resets.redirect(fields, reply)) return true;
+      default: {
+        if (respond(this.readRefusal(connection, fields))) return true;
+        const restart = this.stale.pulled(connection, fields);
+        if (this.resets.redirect(fields, reply) || respond(restart)) return true;
         this.offsets.pulled(fields);
         return false;
+      }
     }
   }
 

@@ -69,15 +69,15 @@ export class DelayedDelivery {
     this.earliest = Math.min(this.earliest, waiting[0]?.due ?? this.earliest);
     const due = waiting.filter((one) => one.due <= now);
     if (due.length === 0) return false;
-    const messages = yield* this.read(
-      due.map(({ message }) => message),
-      releaseBytesMax,
-    );
+    const locations = yield* index.locateScheduled(due, log.firstRetained);
+    const messages = yield* this.read(locations, releaseBytesMax);
+    // Another leader has released messages meanwhile, so a later entry of this batch could pass for the next one.
+    if (state.schedule.sweeps !== sequence) return false;
     const entries = due.slice(0, messages.length).map(({ message, due }, at) => {
       const sweep = { sequence: sequence + at, due, upTo };
       const entry = this.entryFor(message, messages[at], now, sweep);
       if (typeof entry !== "number") return entry;
-      if (message >= state.expired) return postponeEntry({ message, sweep, due: entry });
+      if ((locations[at] as number) >= state.expired) return postponeEntry({ message, sweep, due: entry });
       this.context.warn(`The delayed message at offset ${message} expired before it could be released.`);
       return postponeEntry({ message, sweep });
     });

@@ -16,7 +16,7 @@ export interface Sweep {
 type Step = ScheduleKey & Pick<Sweep, "upTo">;
 
 const never = Number.MAX_SAFE_INTEGER;
-const isAtMost = (a: ScheduleKey, b: ScheduleKey): boolean =>
+export const isAtMost = (a: ScheduleKey, b: ScheduleKey): boolean =>
   a.due < b.due || (a.due === b.due && a.message <= b.message);
 
 /**
@@ -42,6 +42,11 @@ export interface ScheduleProgress {
   olderDueMin: number;
   olderUpTo: number;
   newerDueMin: number;
+  /**
+   * The last entry that carried a delayed message forward. A copy has the key of its original, so one step covers
+   * both, provided that the leader saw the copy.
+   */
+  lastCopy?: number;
 }
 
 export const noProgress = (): ScheduleProgress => ({
@@ -65,6 +70,7 @@ export function applySweep(
   { message, entry }: Omit<Scheduled, "due">,
 ): boolean {
   if (sequence !== progress.sweeps) return false;
+  if (upTo < (progress.lastCopy ?? upTo)) return false;
   const step = { due, message, upTo };
   progress.steps = [...progress.steps.filter((one) => !isAtMost(one, step)), step];
   progress.sweeps += 1;

@@ -12,6 +12,16 @@ export interface Delivery {
   readonly until: number;
   /** The hash of its message group; omitted if it has none. */
   readonly order?: number;
+  readonly copy?: DeliveryCopy;
+}
+
+/** Keeps an unacknowledged message available to its consumer group after it has expired from its queue. */
+export interface DeliveryCopy {
+  /** The commit log offsets of the message and of the copy. */
+  readonly id: number;
+  readonly at: number;
+  /** The deadline, if it had passed when the copy was made. Unless a consumer takes the message, this copy is the last. */
+  readonly lapsedAt?: number;
 }
 
 export interface Take {
@@ -174,8 +184,29 @@ export class Deliveries {
     if (order !== 0) progress.held.add(heldKey(one));
   }
 
-  /** Messages whose invisible time has expired are delivered before new ones. @param firstOf a queue's oldest offset. */
-  take(take: Take, windows: readonly Window[], firstOf: (queue: number) => number): readonly Delivery[] {
+  find(message: Omit<Receipt, "attempt">): Delivery | undefined {
+    return this.of(message.group, message.topic)?.open.get(keyOf(message));
+  }
+
+  /** @returns false unless the message is in flight. */
+  carry(message: Omit<Receipt, "attempt">, copy: DeliveryCopy): boolean {
+    const delivery = this.find(message);
+    if (delivery !== undefined)
+      this.edit(message.group, message.topic)?.open.set(keyOf(message), { ...delivery, copy });
+    return delivery !== undefined;
+  }
+
+  /**
+   * Messages whose invisible time has expired are delivered before new ones.
+   * @param firstOf a queue's oldest offset.
+   * @param expired the commit log offset before which copies have expired.
+   */
+  take(
+    take: Take,
+    windows: readonly Window[],
+    firstOf: (queue: number) => number,
+    expired = 0,
+  ): readonly Delivery[] {
     const { group, topic, countMax, now, invisibleMs } = take;
     const progress = this.progress(group, topic);
     const until = now + invisibleMs;
@@ -183,13 +214,15 @@ export class Deliveries {
     for (const one of progress.open.values()) {
       if (taken.length === countMax) break;
       if (one.until > now) continue;
-      if (one.offset < firstOf(one.queue)) {
+      if (one.offset < firstOf(one.queue) && (one.copy?.at ?? -1) < expired) {
         close(progress, one);
         continue;
       }
       const redelivery = { ...one, attempt: one.attempt + 1, until };
       progress.open.set(keyOf(one), redelivery);
-      taken.push(redelivery);
+      // The size of an outcome is limited.
+      const { copy: _, ...reported } = redelivery;
+      taken.push(reported);
     }
     const { inFlightMax, skippedMax } = this.limits;
     let skips = 0;

@@ -4,7 +4,7 @@ import { noOutcome } from "../commitlog/application.ts";
 import { remembering, transientBytes } from "./buffers.ts";
 import { permissions, propertyNames } from "./codes.ts";
 import type { Sweep } from "./delayed-messages.ts";
-import type { Delivery, Receipt, Take } from "./deliveries.ts";
+import type { Delivery, DeliveryCopy, Receipt, Take } from "./deliveries.ts";
 import type { GroupDeletion, GroupUpdate, OffsetReset } from "./group-state.ts";
 import type { NewMessage } from "./message.ts";
 import { encodeMessage, hashOf } from "./message.ts";
@@ -58,7 +58,18 @@ export interface MessageNote {
   /** Marks the copy that decides a transaction, and holds the commit log offset of the half message. */
   readonly commits?: number;
   readonly discards?: number;
+  /** Marks a copy that replaces an entry which retention is about to delete. In format 3. */
+  readonly carries?: Carried;
 }
+
+/** A message that the group still owes. `id` is the commit log offset of its first entry. */
+export type Carried = { readonly id: number } & (
+  | { readonly kind: "half" }
+  /** `sweeps` is their number when the leader found the message waiting. */
+  | { readonly kind: "delayed"; readonly due: number; readonly sweeps: number }
+  | ({ readonly kind: "popped" } & Omit<Receipt, "attempt" | "topic" | "queue"> &
+      Pick<DeliveryCopy, "lapsedAt">)
+);
 
 /** The hashes by which queues and consumers select a message without reading it. */
 export function noteFor(properties: ReadonlyMap<string, string>): MessageNote {
@@ -81,6 +92,7 @@ export const kinds = {
   upgrade: 8,
   trim: 9,
   postpone: 10,
+  upgradeToThree: 11,
   groups: 16,
   deleteGroup: 17,
   reset: 18,
@@ -151,6 +163,8 @@ export const expireEntry = (commitLogOffset: number): Uint8Array =>
 
 /** Switches the group to format 2. */
 export const upgradeEntry: Uint8Array = entry(kinds.upgrade, noOutcome);
+/** Switches the group to format 3, from either earlier format. */
+export const upgradeToThreeEntry: Uint8Array = entry(kinds.upgradeToThree, noOutcome);
 
 /** One step of an expiry in format 2, in which only the leader can find each queue's new start. */
 export interface Trim {

@@ -1,5 +1,6 @@
 import type { Task } from "../base/task.ts";
 import { millisecond } from "../base/units.ts";
+import type { Carrier } from "./carrier.ts";
 import type { BrokerContext } from "./context.ts";
 import { expireEntry, trimEntry } from "./entries.ts";
 import type { QueueStart } from "./queues.ts";
@@ -10,10 +11,12 @@ import { pause } from "./steps.ts";
 const queuesPerStep = 128;
 
 /** Drops from the queues the messages that retention has deleted from the log. */
-export function* expireMessages(context: BrokerContext): Task<void> {
+export function* expireMessages(context: BrokerContext, carrier: Carrier): Task<void> {
   const { log, state, clock, index } = context;
   const before = log.retainedFrom(state.expired, Math.floor(clock.wall() / millisecond));
   if (before <= state.expired) return;
+  // The entry that expires a legacy master's messages also deletes their files.
+  if (log.isLegacy(state.expired) && !carrier.mayDeleteLegacy(before)) return;
   if (state.format === 1) return void (yield* log.commit([expireEntry(before)]));
   // A queue that gets a message while it is trimmed to nothing needs another pass.
   for (let trimmed = 1; trimmed !== 0; ) {
@@ -21,11 +24,18 @@ export function* expireMessages(context: BrokerContext): Task<void> {
     if (trimmed < 0) return;
   }
   let lost = 0;
-  yield* index.waiting({ from: state.expired, to: before - 1, retainedFrom: before }, () => {
+  const to = Math.max(before - 1, state.schedule.lastCopy ?? 0);
+  yield* index.waiting({ from: state.expired, to, retainedFrom: before }, () => {
     lost = 0;
-    return () => ++lost > 0;
+    return ({ entry }) => {
+      lost += Number(entry < before);
+      return true;
+    };
   });
-  if (lost > 0) context.warn(`${lost} delayed messages expired before they could be released.`);
+  if (lost > 0)
+    context.warn(
+      `${lost} delayed messages expired before they could be released: their topics were deleted, they are too large, or an earlier version deleted their entries.`,
+    );
   yield* log.commit([trimEntry({ before, queues: [], lost })]);
 }
 

@@ -7,7 +7,6 @@ import { wait } from "../base/task.ts";
 import type { AppendBatch } from "../commitlog/admission.ts";
 import { commandsMax } from "../commitlog/limits.ts";
 import type { LogHistory } from "../commitlog/log-history.ts";
-import { indexedBrokerFormatVersion } from "../storage/format/format.ts";
 import { responseCodes } from "./codes.ts";
 import { barrier, messageOf } from "./entries.ts";
 import type { RemotingResponse, Reply } from "./remoting-server.ts";
@@ -97,8 +96,8 @@ export class GroupLog {
   }
 
   /** Whether older versions are fenced out of the group. If they can be, this starts doing so. */
-  requireFormatTwo(): boolean {
-    return this.group()?.requireFormat(indexedBrokerFormatVersion) === true;
+  requireFormat(version: number): boolean {
+    return this.group()?.requireFormat(version) === true;
   }
 
   /** Asks another broker to become the leader. */

@@ -27,7 +27,7 @@ const keyOf = ({ group, topic, queue }: Position): string => `${group}@${topic}@
 /** The replicated settings of consumer groups, and their offset resets. All are empty in format 1. */
 export class GroupState {
   readonly settings: Table<Partial<GroupSettings>>;
-  /** The resets that no consumer has followed yet. Each has a consumer offset, which limits their number. */
+  /** The resets that no consumer has followed yet. Each has a consumer offset, or had one in a deleted topic. */
   private readonly resets: Table<number>;
   private readonly flags: Table<true>;
   private readonly groupsMax: number;
@@ -61,6 +61,13 @@ export class GroupState {
   setPendingReset(position: Position, offset: number | undefined): void {
     if (offset === undefined) this.resets.delete(keyOf(position));
     else this.resets.set(keyOf(position), offset);
+  }
+
+  dropResets(isDropped: (position: Omit<Position, "queue">) => boolean): void {
+    for (const key of this.resets.keys()) {
+      const [, topic = "", ...group] = key.split("@").reverse();
+      if (isDropped({ group: group.reverse().join("@"), topic })) this.resets.delete(key);
+    }
   }
 
   /** A pop consumer follows a reset without a notification. */

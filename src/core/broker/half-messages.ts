@@ -4,6 +4,7 @@ import { needsUpgrade } from "./context.ts";
 import { messageEntry, noteFor } from "./entries.ts";
 import type { StoredMessage } from "./message.ts";
 import { encodeMessage, joinProperties, propertiesOf } from "./message.ts";
+import { discardTopic } from "./origins.ts";
 import type { RemotingResponse } from "./remoting-server.ts";
 import { refuse } from "./remoting-server.ts";
 import { name } from "./request-rules.ts";
@@ -12,8 +13,6 @@ import type { Half } from "./transaction-table.ts";
 
 type Properties = ReadonlyMap<string, string>;
 
-/** Receives the half messages that no producer has decided after the last check. */
-export const discardTopic = "TRANS_CHECK_MAX_TIME_TOPIC";
 /** The producer group of all gRPC producers. The proxy fetches their checks, topic by topic. */
 export const proxyProducerGroup = "%GRPC%";
 

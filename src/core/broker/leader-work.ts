@@ -3,9 +3,11 @@ import { runTask } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import { millisecond, second } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
+import { carryingFormatVersion, indexedBrokerFormatVersion } from "../storage/format/format.ts";
+import { Carrier } from "./carrier.ts";
 import type { BrokerContext } from "./context.ts";
 import { DelayedDelivery } from "./delayed-delivery.ts";
-import { upgradeEntry } from "./entries.ts";
+import { upgradeEntry, upgradeToThreeEntry } from "./entries.ts";
 import { expireMessages } from "./expiry.ts";
 import { isIncomplete } from "./index/message-index.ts";
 import type { IndexRebuilder } from "./index/rebuilder.ts";
@@ -24,6 +26,7 @@ export class LeaderWork {
   private readonly context: BrokerContext;
   private readonly rebuilder: IndexRebuilder;
   private readonly delayed: DelayedDelivery;
+  readonly carrier: Carrier;
   private timer: Timer | undefined;
   private isBusy = false;
   private nextExpiry: Micros = 0;
@@ -34,11 +37,13 @@ export class LeaderWork {
     this.context = context;
     this.rebuilder = rebuilder;
     this.delayed = new DelayedDelivery(context);
+    this.carrier = new Carrier(context);
   }
 
   /** Call when the broker becomes the leader. */
   start(): void {
     this.delayed.reset();
+    this.carrier.reset();
     this.deferHandOver(rebuildPatience);
     this.nextReminder = this.context.clock.monotonic() + upgradeReminder;
     this.poll();
@@ -81,20 +86,26 @@ export class LeaderWork {
   }
 
   private *round(): Task<void> {
-    const { clock } = this.context;
     yield* this.upgrade();
-    // Release due messages first, so that they do not expire with their entries.
+    yield* this.releaseAndExpire();
+    while (this.timer !== undefined && (yield* this.carrier.step())) yield* this.releaseAndExpire();
+  }
+
+  private *releaseAndExpire(): Task<void> {
+    const { clock } = this.context;
     while (this.timer !== undefined && (yield* this.delayed.release()));
     if (this.timer === undefined || clock.monotonic() < this.nextExpiry) return;
     this.nextExpiry = clock.monotonic() + expireEvery;
-    yield* expireMessages(this.context);
+    yield* expireMessages(this.context, this.carrier);
   }
 
-  /** Switches the group to format 2 once every member reads it, and this broker can serve from its index. */
+  /** Switches the group to the latest format that every member reads, once this broker can serve from its index. */
   private *upgrade(): Task<void> {
     const { state, log, clock, warn } = this.context;
-    if (state.format === 2 || this.rebuilder.gaps.length > 0) return;
-    if (log.requireFormatTwo()) return void (yield* log.commit([upgradeEntry]));
+    if (state.format === 3 || this.rebuilder.gaps.length > 0) return;
+    if (log.requireFormat(carryingFormatVersion)) return void (yield* log.commit([upgradeToThreeEntry]));
+    if (state.format === 2) return;
+    if (log.requireFormat(indexedBrokerFormatVersion)) return void (yield* log.commit([upgradeEntry]));
     if (clock.monotonic() < this.nextReminder) return;
     this.nextReminder = clock.monotonic() + upgradeReminder;
     warn(

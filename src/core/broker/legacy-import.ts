@@ -9,6 +9,7 @@ import type { HeldMessage } from "./legacy-pops.ts";
 import { isPopLog, LegacyPops } from "./legacy-pops.ts";
 import type { StoredMessage } from "./message.ts";
 import { decodeMessage, propertiesOf } from "./message.ts";
+import { halfTopic, scheduleTopic, timerTopic } from "./origins.ts";
 import { queueKey, queueOfKey } from "./queues.ts";
 
 /** The initial state of a broker group that takes over from a legacy master. */
@@ -37,10 +38,7 @@ interface DelayedMessage {
   readonly offset: number;
 }
 
-// RocketMQ's system topics, with their exact names.
-const scheduleTopic = "SCHEDULE_TOPIC_XXXX";
-const timerTopic = "rmq_sys_wheel_timer";
-const halfTopic = "RMQ_SYS_TRANS_HALF_TOPIC";
+/** Where RocketMQ records the decisions of transactions. */
 const decidedTopic = "RMQ_SYS_TRANS_OP_HALF_TOPIC";
 /** The largest gap that is tolerated between two offsets of a queue. */
 const gapMax = 1_000_000;

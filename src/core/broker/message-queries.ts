@@ -1,7 +1,8 @@
 import { concatBytes } from "../base/bytes.ts";
 import type { Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
-import { subscribe } from "./access/needs.ts";
+import { millisecond } from "../base/units.ts";
+import { needsToRead, subscribe } from "./access/needs.ts";
 import { propertyNames, requests, responseCodes } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
 import { noTopic } from "./context.ts";
@@ -13,6 +14,7 @@ import type { Fields, RemotingCommand } from "./remoting.ts";
 import type { RemotingResponse, Reply } from "./remoting-server.ts";
 import { refuse } from "./remoting-server.ts";
 import { pause, respondAfter } from "./steps.ts";
+import { offsetAtTime } from "./store-times.ts";
 
 const foundMax = 64;
 
@@ -43,11 +45,12 @@ export class MessageQueries {
     timestamp = "0",
     boundaryType,
   }: Fields): Task<RemotingResponse> {
-    const { state, index } = this.context;
+    const { state, index, clock } = this.context;
     const queue = state.queue(topic, Number(queueId));
     const isUpper = boundaryType?.toUpperCase() === "UPPER";
-    const found = yield* index.firstWith(queue, "storedAt", Number(timestamp) + Number(isUpper));
-    return offsetResponse(Math.max(queue.first, (found?.offset ?? queue.end) - Number(isUpper)));
+    const now = Math.floor(clock.wall() / millisecond);
+    const offset = yield* offsetAtTime(index, queue, { time: Number(timestamp) + Number(isUpper), now });
+    return offsetResponse(Math.max(queue.first, offset - Number(isUpper)));
   }
 
   private read(reply: Reply, commitLogOffsets: readonly number[], bytesMax: number): Task<Messages> {
@@ -57,12 +60,16 @@ export class MessageQueries {
   }
 
   private *view(commitLogOffset: number, reply: Reply): Task<RemotingResponse> {
-    const { state, index } = this.context;
-    const [message] = yield* this.read(reply, [commitLogOffset], 1);
+    const { state, index, log } = this.context;
+    let [message] = yield* this.read(reply, [commitLogOffset], 1);
+    if (message === undefined) {
+      const copy = yield* index.locate(commitLogOffset, log.firstRetained);
+      if (copy !== commitLogOffset) [message] = yield* this.read(reply, [copy], 1);
+    }
     if (message === undefined)
       return refuse(responseCodes.systemError, `there is no message at offset ${commitLogOffset}`);
     const { topic, queue: id } = addressOf(message);
-    const denied = reply.refusalOf([subscribe(topic)]);
+    const denied = reply.refusalOf([subscribe(topic), ...needsToRead(topic, message)]);
     if (denied !== undefined) return denied;
     const queue = state.queue(topic, id);
     const found = yield* index.firstWith(queue, "commitLogOffset", commitLogOffset);
@@ -92,6 +99,7 @@ export class MessageQueries {
         const queue = message && hasKey(message, topic, key) ? queues[addressOf(message).queue] : undefined;
         const entry = queue && (yield* index.firstWith(queue, "commitLogOffset", before));
         if (message === undefined || entry?.commitLogOffset !== before) continue;
+        if (reply.refusalOf(needsToRead(topic, message)) !== undefined) continue;
         bytes += message.length;
         if (found.length > 0 && bytes > responseBytesMax) return searchResponse(found);
         if (found.push(readable(message, entry.offset, before)) === countMax) return searchResponse(found);

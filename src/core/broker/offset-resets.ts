@@ -1,4 +1,5 @@
 import type { Task } from "../base/task.ts";
+import { millisecond } from "../base/units.ts";
 import { queueJson } from "./admin-requests.ts";
 import type { Client } from "./clients.ts";
 import { requests, responseCodes } from "./codes.ts";
@@ -16,6 +17,7 @@ import type { Fields } from "./remoting.ts";
 import type { RemotingResponse, Reply } from "./remoting-server.ts";
 import { refuse } from "./remoting-server.ts";
 import { respondAfter } from "./steps.ts";
+import { offsetAtTime } from "./store-times.ts";
 
 const encoder = new TextEncoder();
 
@@ -53,9 +55,10 @@ export class OffsetResets {
     if (progress.length === 0)
       return refuse(responseCodes.systemError, `topic ${topic} has no queue ${only}`);
     const [all, moved]: [ConsumerOffset[], ConsumerOffset[]] = [[], []];
+    const now = Math.floor(this.context.clock.wall() / millisecond);
     for (const { queue, consumerOffset } of progress) {
       const offset =
-        only >= 0 && given !== -1 ? given : yield* this.offsetAt(queue, Number(fields["timestamp"]));
+        only >= 0 && given !== -1 ? given : yield* this.offsetAt(queue, Number(fields["timestamp"]), now);
       if (offset < queue.first || offset > queue.end)
         return refuse(responseCodes.systemError, `the offset must be from ${queue.first} to ${queue.end}`);
       // Without force, a reset skips no message.
@@ -84,9 +87,8 @@ export class OffsetResets {
   }
 
   /** A negative time means the end of the queue. */
-  private *offsetAt(queue: Queue, time: number): Task<number> {
-    const found = time < 0 ? undefined : yield* this.context.index.firstWith(queue, "storedAt", time);
-    return found?.offset ?? queue.end;
+  private *offsetAt(queue: Queue, time: number, now: number): Task<number> {
+    return time < 0 ? queue.end : yield* offsetAtTime(this.context.index, queue, { time, now });
   }
 
   /** @param isList selects the form for C++ clients, which cannot parse objects as keys. */
@@ -149,7 +151,7 @@ export class OffsetResets {
     const { state } = this.context;
     const queue = Number(fields["queueId"]);
     const offset = state.groups.pendingReset({ group, topic, queue });
-    if (offset === undefined) return false;
+    if (offset === undefined || !state.topics.has(topic)) return false;
     const next = pullFields(state.queue(topic, queue), offset);
     if (Number(fields["queueOffset"]) !== offset)
       reply({ code: responseCodes.pullOffsetMoved, fields: next });

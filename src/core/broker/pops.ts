@@ -4,6 +4,8 @@ import type { Micros } from "../base/units.ts";
 import { millisecond } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
 import type { WireConnection } from "../io/wire.ts";
+import { needsToRead } from "./access/needs.ts";
+import type { BrokerState } from "./broker-state.ts";
 import { requests, responseCodes, retryTopicOf } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
 import { needsUpgrade, noTopic, notLeader, tooManyTopics } from "./context.ts";
@@ -54,9 +56,12 @@ const pollInterval: Micros = 100 * millisecond;
 const receiptText = ({ queue, offset, attempt }: Delivery): string => `${queue}:${offset}:${attempt}`;
 
 /** @param text `QUEUE:OFFSET:ATTEMPT`. */
-export function receiptOf({ consumerGroup: group = "", topic = "", extraInfo = "" }: Fields): Receipt {
+export function receiptOf(
+  { consumerGroup: group = "", topic = "", extraInfo = "" }: Fields,
+  { deletions }: BrokerState,
+): Receipt {
   const [queue = -1, offset = -1, attempt = -1] = extraInfo.split(":").map(Number);
-  return { group, topic, queue, offset, attempt };
+  return { group, topic, queue, offset: offset - deletions.receiptBase(topic), attempt };
 }
 
 /** Delivers messages to pop consumers, which acknowledge each message. */
@@ -94,7 +99,7 @@ export class Pops {
     const invisibleMs = Number(invisibleTime);
     if (code !== requests.popMessage)
       return this.settleOrExtend(
-        receiptOf(fields),
+        receiptOf(fields, this.context.state),
         code === requests.ackMessage ? undefined : this.now + invisibleMs,
         reply,
       );
@@ -195,7 +200,7 @@ export class Pops {
       now: this.now,
       invisibleMs,
       ...tags,
-      ...(state.format === 2 && { scans }),
+      ...(state.format > 1 && { scans }),
     };
     log.append(
       [takeEntry(take)],
@@ -260,7 +265,11 @@ export class Pops {
         about: [aboutSubscription(group, topic)],
         values: { receipts: taken.map(receiptText).join(" "), invisibleMs: one.invisibleMs },
       });
-    const commitLogOffsets = yield* this.locate(topic, taken);
+    const receiptBase = state.deletions.receiptBase(topic);
+    const copies = taken.map(
+      ({ queue, offset }) => state.deliveries.find({ group, topic, queue, offset })?.copy,
+    );
+    const commitLogOffsets = (yield* this.locate(topic, taken)).map((own, at) => copies[at]?.at ?? own);
     log.readFor(one.reply, commitLogOffsets, responseBytesMax, (messages) => {
       this.sizes.record(group, topic, { taken: taken.length, fitted: messages.length });
       // Make the messages that did not fit available to the next pop immediately, even under a new leader.
@@ -269,14 +278,23 @@ export class Pops {
       for (const { queue, offset, attempt } of surplus)
         this.settleOrExtend({ group, topic, queue, offset, attempt }, this.now, () => undefined);
       const delivered: { readonly receipt: string; readonly message: Uint8Array }[] = [];
+      let denied: RemotingResponse | undefined;
       for (const [at, delivery] of taken.entries()) {
         const message = messages[at];
         // An unreadable message is redelivered once its invisible time expires.
         if (message === undefined) continue;
-        const encoded = withOffsets(message, delivery.offset, commitLogOffsets[at] ?? -1);
+        // So is one that this account may not read.
+        const refusal = one.reply.refusalOf(needsToRead(topic, message));
+        denied ??= refusal;
+        if (refusal !== undefined) continue;
+        const encoded = withOffsets(message, delivery.offset, copies[at]?.id ?? commitLogOffsets[at] ?? -1);
         if (this.shouldDeliver(one, delivery, encoded))
-          delivered.push({ receipt: receiptText(delivery), message: encoded });
+          delivered.push({
+            receipt: receiptText({ ...delivery, offset: receiptBase + delivery.offset }),
+            message: encoded,
+          });
       }
+      if (delivered.length === 0 && denied !== undefined) return one.reply(denied);
       // Another consumer got there first, or nothing matched the filter.
       one.hasSkipped = one.filter !== everything;
       if (delivered.length === 0) return this.wait(one);

@@ -69,7 +69,8 @@ export class ProxyChecks {
     const reply = offsets.length === 0 ? undefined : [...(this.polls.get(topic)?.keys() ?? [])].at(-1);
     if (reply === undefined) return;
     this.forget(topic, reply);
-    log.readFor(reply, offsets, releaseBytesMax, (messages) => {
+    const locations = offsets.map((offset) => this.context.state.transactions.locate(offset));
+    log.readFor(reply, locations, releaseBytesMax, (messages) => {
       const halves = offsets.slice(0, messages.length).flatMap((offset, at) => {
         const half = messages[at];
         this.remove(topic, offset);

@@ -4,6 +4,7 @@ import type { Micros } from "../base/units.ts";
 import { millisecond } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
 import type { WireConnection } from "../io/wire.ts";
+import { needsToRead } from "./access/needs.ts";
 import { BrokerProperties } from "./broker-properties.ts";
 import { responseCodes } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
@@ -95,7 +96,10 @@ export class Pulls {
   private redirectOffset(pull: Pull): void {
     this.context.log.confirm(pull.reply, () => {
       const { first, end } = this.context.state.queue(pull.topic, pull.queue);
-      const next = pull.offset > end ? end : Math.max(first, pull.offset);
+      // A position past the end may be one in a deleted topic of the same name.
+      const { deletions, expired } = this.context.state;
+      const restart = deletions.isDeletedSince(pull.topic, expired - 1) ? first : end;
+      const next = pull.offset > end ? restart : Math.max(first, pull.offset);
       pull.reply({
         code: responseCodes.pullOffsetMoved,
         fields: this.offsetFields(pull, next),
@@ -161,6 +165,8 @@ export class Pulls {
         if (one === undefined && filter.sql === undefined && inspected.length < missing)
           return this.found(pull, next, matching);
         if (one === undefined) break;
+        const denied = one.message && pull.reply.refusalOf(needsToRead(pull.topic, one.message));
+        if (denied !== undefined) return next === offset ? denied : this.found(pull, next, matching);
         if (one.isRejected) scan.skip();
         else if (one.message === undefined || (bytes > 0 && bytes + one.message.length > bytesMax))
           return this.found(pull, next, matching);
@@ -195,6 +201,18 @@ export class Pulls {
       this.forget(one);
       this.context.clock.soon(one.reply.guard(() => this.deliver(one)));
     }
+  }
+
+  /** Sends the consumers that wait on a deleted topic to the start of its successor. */
+  deleted(topic: string): void {
+    for (const all of this.waiting.values())
+      for (const pull of all) {
+        if (pull.topic !== topic) break;
+        this.forget(pull);
+        const code = pull.offset === 0 ? responseCodes.pullNotFound : responseCodes.pullOffsetMoved;
+        const fields = this.offsetFields(pull, 0);
+        this.context.clock.soon(() => pull.reply({ code, fields }));
+      }
   }
 
   gone(connection: WireConnection): void {

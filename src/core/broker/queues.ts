@@ -13,6 +13,18 @@ export function queueOfKey(key: string): { readonly topic: string; readonly queu
 
 export type Stored = Pick<QueueEntry, "commitLogOffset" | "storedAt">;
 
+/** Two consecutive messages between which the clock was set back. */
+export interface ClockStep {
+  readonly before: Stored;
+  readonly after: Stored;
+}
+
+/** The clocks of successive leaders may differ by this much without either being wrong. */
+export const clockToleranceMs = 1_000;
+/** Per queue. Beyond it, a message is indexed with its predecessor's time if that is later. */
+const clockStepsMax = 64;
+const noSteps: readonly ClockStep[] = [];
+
 /** The extent of a queue at one moment. Its entries are in the message index. */
 export interface Queue {
   readonly topic: string;
@@ -25,6 +37,8 @@ export interface Queue {
   /** Both are `noMessage` while the queue is empty. */
   readonly oldest: Stored;
   readonly newest: Stored;
+  /** Store times ascend between these, which allows a binary search. Empty before format 3. */
+  readonly clockSteps: readonly ClockStep[];
 }
 
 /** A queue's oldest message after an expiry. Without `oldest`, the queue had no later message when the leader looked. */
@@ -44,7 +58,7 @@ interface TopicQueues {
 }
 
 /** Id, first, end, and the commit log offset and time of the oldest and of the newest message. */
-type SavedQueue = readonly [number, number, number, number, number, number, number];
+type SavedQueue = readonly [number, number, number, number, number, number, number, ...ClockStep[]];
 
 const copyOf = ({ topicId, queues }: TopicQueues): TopicQueues => ({ topicId, queues: new Map(queues) });
 const storedOf = (commitLogOffset: number, storedAt: number): Stored => ({ commitLogOffset, storedAt });
@@ -57,7 +71,7 @@ export class Queues {
     this.topics = tables.define<TopicQueues, readonly [TopicId, readonly SavedQueue[]]>("queues", {
       save: ({ topicId, queues }) => [
         topicId,
-        Array.from(queues.values(), ({ id, first, end, oldest, newest }) => [
+        Array.from(queues.values(), ({ id, first, end, oldest, newest, clockSteps }) => [
           id,
           first,
           end,
@@ -65,12 +79,13 @@ export class Queues {
           oldest.storedAt,
           newest.commitLogOffset,
           newest.storedAt,
+          ...clockSteps,
         ]),
       ],
       load: ([topicId, saved], topic) => {
-        const queues = saved.map(([id, first, end, a, b, c, d]): [number, Queue] => [
+        const queues = saved.map(([id, first, end, a, b, c, d, ...clockSteps]): [number, Queue] => [
           id,
-          { topic, topicId, id, first, end, oldest: storedOf(a, b), newest: storedOf(c, d) },
+          { topic, topicId, id, first, end, oldest: storedOf(a, b), newest: storedOf(c, d), clockSteps },
         ]);
         return { topicId, queues: new Map(queues) };
       },
@@ -81,7 +96,16 @@ export class Queues {
     const known = this.topics.get(topic);
     const topicId = known?.topicId ?? noTopicId;
     return (
-      known?.queues.get(id) ?? { topic, topicId, id, first: 0, end: 0, oldest: noMessage, newest: noMessage }
+      known?.queues.get(id) ?? {
+        topic,
+        topicId,
+        id,
+        first: 0,
+        end: 0,
+        oldest: noMessage,
+        newest: noMessage,
+        clockSteps: noSteps,
+      }
     );
   }
 
@@ -99,19 +123,28 @@ export class Queues {
     return created;
   }
 
-  set({ topic, id, first, end, oldest, newest }: Omit<Queue, "topicId">): void {
+  set({ topic, id, first, end, oldest, newest }: Omit<Queue, "topicId" | "clockSteps">): void {
     const { topicId, queues } = this.edit(topic);
-    queues.set(id, { topic, topicId, id, first, end, oldest, newest });
+    const clockSteps = this.get(topic, id).clockSteps.filter(
+      ({ before }) => first < end && before.commitLogOffset >= oldest.commitLogOffset,
+    );
+    queues.set(id, { topic, topicId, id, first, end, oldest, newest, clockSteps });
   }
 
   /** @returns the queue with the message as its newest. */
-  append(topic: string, id: number, { commitLogOffset, storedAt }: Stored): Queue {
+  append(topic: string, id: number, { commitLogOffset, storedAt }: Stored, recordsSteps = false): Queue {
     const { topicId, queues } = this.edit(topic);
     const before = queues.get(id) ?? this.get(topic, id);
     checkEnqueued(before, commitLogOffset);
-    const { first, end } = before;
-    // Keep times monotonic for binary search, although the clocks of successive leaders differ.
-    const newest = { commitLogOffset, storedAt: Math.max(storedAt, before.newest.storedAt) };
+    const { first, end, clockSteps } = before;
+    const isStep =
+      recordsSteps &&
+      storedAt + clockToleranceMs < before.newest.storedAt &&
+      clockSteps.length < clockStepsMax;
+    const newest = {
+      commitLogOffset,
+      storedAt: isStep ? storedAt : Math.max(storedAt, before.newest.storedAt),
+    };
     const queue = {
       topic,
       topicId,
@@ -120,6 +153,7 @@ export class Queues {
       end: end + 1,
       oldest: first === end ? newest : before.oldest,
       newest,
+      clockSteps: isStep ? [...clockSteps, { before: before.newest, after: newest }] : clockSteps,
     };
     queues.set(id, queue);
     return queue;

@@ -3,7 +3,7 @@ import { entryBodyBytesMax, recordOverheadBytes } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import { millisecond } from "../base/units.ts";
 import type { WireConnection } from "../io/wire.ts";
-import { subscribe } from "./access/needs.ts";
+import { needsToRead, subscribe } from "./access/needs.ts";
 import { rememberingText } from "./buffers.ts";
 import {
   deadLetterTopicOf,
@@ -34,6 +34,7 @@ import {
 import type { Host, NewMessage, StoredMessage } from "./message.ts";
 import { decodeMessage, hashOf, joinProperties, messageId, propertiesOf } from "./message.ts";
 import { aboutMessage, aboutTopic } from "./objects.ts";
+import { isGroupTopic } from "./origins.ts";
 import { Rate } from "./rate.ts";
 import type { RemotingCommand } from "./remoting.ts";
 import type { RemotingResponse, Reply } from "./remoting-server.ts";
@@ -294,13 +295,15 @@ export class Sends {
         return reply(refuse(responseCodes.systemError, "the message no longer exists"));
       const message = decodeMessage(bytes);
       // The copy would be readable in the group's retry topic.
-      const denied = reply.refusalOf([subscribe(message.topic)]);
+      const denied = reply.refusalOf([subscribe(message.topic), ...needsToRead(message.topic, bytes)]);
       if (denied !== undefined) return reply(denied);
       // A retry would deliver it, whatever its transaction's decision.
       if ((message.sysFlag & sysFlags.transaction) === sysFlags.prepared)
         return reply(refuse(responseCodes.systemError, "a half message cannot be sent back"));
       const level = Number(delayLevel);
       const isDeadLetter = level < 0 || message.reconsumed >= max;
+      // After an error, the client would send the retry itself.
+      if (!isDeadLetter && this.context.state.deletions.isOrphan(Number(offset), bytes)) return reply({});
       const delay =
         level > 0 ? delayOfLevel(this.levelsMs, level) : delayOfRetry(this.levelsMs, message.reconsumed);
       const topic = isDeadLetter ? deadLetterTopicOf(group) : retryTopicOf(group);
@@ -338,7 +341,9 @@ export class Sends {
     if (!this.context.state.admitsTopic(topic)) return tooManyTopics;
     const { retryTopic, originId, delayLevel } = propertyNames;
     const properties = new Map(propertiesOf(message.properties));
-    if (!properties.has(retryTopic)) properties.set(retryTopic, message.topic);
+    // Permissions depend on this property, so a producer's value does not count.
+    if (!properties.has(retryTopic) || !isGroupTopic(message.topic))
+      properties.set(retryTopic, message.topic);
     if (!properties.has(originId))
       properties.set(originId, messageId(message.storeHost, message.commitLogOffset));
     properties.delete(delayLevel);

@@ -42,7 +42,7 @@ export interface BrokerServiceOptions {
   /** Undefined unless `aclEnable` is set. */
   readonly access?: AccessControl | undefined;
   readonly messaging?: MessagingSettings | undefined;
-  /** The longest delay of a message. The log must retain the message for that long. */
+  /** The longest delay of a message. */
   readonly delayMsMax: number;
   /** Size limit for the delayed messages that are released in one append. Default: 1 MiB. */
   readonly releaseBytesMax?: number | undefined;

@@ -64,8 +64,8 @@ export class TransactionChecks {
   private step(): void {
     const { state, messaging, log } = this.context;
     const due = this.nextDue();
-    const expired = due.flatMap(([offset]) => (offset < state.expired ? [offset] : []));
-    const retained = due.filter(([offset]) => offset >= state.expired);
+    const expired = due.flatMap(([offset, { copy = offset }]) => (copy < state.expired ? [offset] : []));
+    const retained = due.filter(([offset, { copy = offset }]) => copy >= state.expired);
     const isSpent = ([, { checks }]: Due[number]): boolean => checks >= messaging.transactionChecksMax;
     this.isBusy = true;
     this.transactions.discard(retained.filter(isSpent).map(([offset]) => offset));
@@ -87,7 +87,8 @@ export class TransactionChecks {
         break;
       }
       const [key, pending] = next.value;
-      if (pending.checkAt <= now || Number(key) < state.expired) due.push([Number(key), pending]);
+      if (pending.checkAt <= now || (pending.copy ?? Number(key)) < state.expired)
+        due.push([Number(key), pending]);
     }
     return due;
   }
@@ -95,7 +96,7 @@ export class TransactionChecks {
   /** Asks first and counts afterwards, so that a failover may repeat a check but cannot use one up. */
   private check(due: Due): void {
     const { log, messaging, releaseBytesMax } = this.context;
-    const offsets = due.map(([offset]) => offset);
+    const offsets = due.map(([offset]) => this.context.state.transactions.locate(offset));
     log.read(offsets, releaseBytesMax, (messages) => {
       const asked = due.flatMap(([offset, pending], at) => {
         const half = messages[at];

@@ -14,6 +14,8 @@ export interface Half {
 export interface Pending extends Half {
   readonly topic: string;
   readonly checks: number;
+  /** The entry to which the half message was carried forward. */
+  readonly copy?: number;
 }
 
 /** `discarded`: no producer decided in time, or the topic was deleted. */
@@ -58,6 +60,18 @@ export class TransactionTable {
 
   begin(offset: number, topic: string, half: Half): void {
     this.pending.set(String(offset), { ...half, topic, checks: 0 });
+  }
+
+  /** The entry that holds a half message now. */
+  locate(offset: number): number {
+    return this.pending.get(String(offset))?.copy ?? offset;
+  }
+
+  /** @returns false unless the transaction is pending. */
+  carry(offset: number, copy: number): boolean {
+    const pending = this.pending.get(String(offset));
+    if (pending !== undefined) this.pending.set(String(offset), { ...pending, copy });
+    return pending !== undefined;
   }
 
   /** Applies the decision in the note of a message, if it has one. @returns false if the message is stale. */

@@ -29,6 +29,8 @@ export class Transactions {
    */
   private readonly copies = new Map<number, Copy>();
   private isCopying = false;
+  /** Commits since this process started that came after a rollback or a discard. */
+  refusedCommits = 0;
 
   constructor(context: BrokerContext) {
     this.context = context;
@@ -41,8 +43,11 @@ export class Transactions {
     // The producer does not know the outcome yet.
     if (type !== sysFlags.committed && type !== sysFlags.rolledBack) return reply({});
     const decision = type === sysFlags.committed ? "committed" : "rolled back";
-    const conclude = (refusal?: RemotingResponse): void =>
-      reply(refusal ?? responseFor(this.find(offset, fields), decision));
+    const conclude = (refusal?: RemotingResponse): void => {
+      const outcome = this.find(offset, fields);
+      if (refusal === undefined && decision === "committed") this.reportIfRefused(outcome);
+      reply(refusal ?? responseFor(outcome, decision));
+    };
     const known = this.find(offset, fields);
     // A deposed leader may not know the half message.
     if (known === undefined) return log.confirm(reply, conclude);
@@ -55,6 +60,16 @@ export class Transactions {
     if (decision === "committed") this.copy(offset, true).waiting.push(reply.guard(conclude));
     else log.append([abortEntry({ offsets: [offset], decision })], reply.guard(conclude));
     this.copyNext();
+  }
+
+  /** Java producers commit one-way, and never see the response. */
+  private reportIfRefused(known: Pending | Decided | undefined): void {
+    if (known === undefined || !("decision" in known) || known.decision === "committed") return;
+    this.refusedCommits += 1;
+    this.context.warn(
+      `Refused to commit the message ${known.id} of topic ${known.topic}: its transaction has already been ${known.decision}, ` +
+        `so it is not delivered. Producers of the group ${known.group} must answer a check with "unknown" until the local transaction has ended.`,
+    );
   }
 
   /** An offset alone is not trusted: it may be that of a transaction in another broker group. */
@@ -84,7 +99,7 @@ export class Transactions {
     const batch: (readonly [number, Copy])[] = [];
     for (const one of this.copies) if (batch.push(one) === countMax) break;
     this.isCopying = true;
-    const offsets = batch.map(([offset]) => offset);
+    const offsets = batch.map(([offset]) => this.context.state.transactions.locate(offset));
     log.read(offsets, releaseBytesMax, (messages) => {
       const read = batch.slice(0, messages.length);
       const stored = { storedAt: Math.floor(clock.wall() / millisecond), storeHost: address };

@@ -53,6 +53,13 @@ export interface Application {
   readonly turnBytesMax?: number;
   /** For a program whose commands are never retried: how many outcomes to keep. At least 1,024. */
   readonly keptOutcomesMax?: number;
+  /**
+   * For a program whose state refers to entries. The leader asks before retention deletes any, and again at each
+   * check while some are held back.
+   * @param starts the indexes at which retention would let the log start, ascending.
+   * @returns the index before which the program needs no entry.
+   */
+  neededFrom?(starts: readonly number[]): number;
   /** For a program that keeps data derived from the log in files of its own. */
   readonly derived?: DerivedFiles;
   /**

@@ -227,6 +227,7 @@ export class Replica {
     return new LogCompactor({
       clock: ports.clock,
       retention: groupConfig.keeping,
+      neededFrom: (starts) => groupConfig.application?.neededFrom?.(starts) ?? Number.POSITIVE_INFINITY,
       commitLog: this.commitLog,
       store: opened.store,
       isReadyLeader: () => leadership.admission !== undefined,

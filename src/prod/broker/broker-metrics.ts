@@ -9,6 +9,8 @@ export function defineBrokerMetrics(registry: MetricRegistry, service: BrokerSer
   registry.value("quorumlog_broker_topics", () => state.topics.size);
   registry.value("quorumlog_broker_pending_transactions", () => state.transactions.pending.size);
   registry.value("quorumlog_broker_delayed_messages", () => state.delayedCount);
+  registry.value("quorumlog_broker_refused_commits_total", () => broker.transactions.refusedCommits);
+  registry.value("quorumlog_broker_retention_held", () => Number(broker.isRetentionHeld));
   registry.value("quorumlog_broker_format", () => state.format);
   registry.value("quorumlog_broker_index_bytes", () =>
     state.index.files.reduce((sum, { bytes }) => sum + bytes, 0),

@@ -6,6 +6,7 @@ import { remotingProtocol } from "../../core/broker/remoting.ts";
 import { BrokerService } from "../../core/broker/service.ts";
 import type { Address, Listener } from "../../core/io/network.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
+import { carryingFormatVersion } from "../../core/storage/format/format.ts";
 import { coreNode, simulatedLimits } from "../log/core-node.ts";
 import type { Role, ServiceWorld } from "../service.ts";
 import { accessControl } from "./accounts.ts";
@@ -60,7 +61,7 @@ export function brokerRole({ world, setup, history, imported, accidents, brokers
         messaging: setup.messaging,
         releaseBytesMax: simulatedLimits.batchBytesMax,
       };
-      const old = imported?.logOn(clock);
+      const old = imported?.logOn(clock, (): number => service.state.expired);
       const monitor = new BrokerMonitor({
         ...shared,
         history,
@@ -72,7 +73,8 @@ export function brokerRole({ world, setup, history, imported, accidents, brokers
         speed: setup.speed,
         group: () => node.groups.get(group),
         legacyStart: () => old?.retainedFrom(0) ?? 0,
-        mayUpgrade: () => world.now() >= setup.upgradeAt,
+        mayUpgrade: (format) =>
+          world.now() >= Math.max(setup.upgradeAt, format < carryingFormatVersion ? 0 : setup.carriesFrom),
         isOverDiskLimit,
         isBufferFull: () => setup.hasSlowReaders && dice.oneIn(100),
         isReadFailing: (isDelayed) => setup.hasReadErrors && dice.oneIn(isDelayed ? 10 : 150),

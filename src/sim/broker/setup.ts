@@ -27,6 +27,8 @@ export interface Setup {
   readonly hasSlowReaders: boolean;
   /** Until this time the group stays in format 1, as if a member ran an older version. */
   readonly upgradeAt: Micros;
+  /** Until this time it does not reach format 3. */
+  readonly carriesFrom: Micros;
   /** Whether the brokers require signatures. */
   readonly hasAcl: boolean;
   /** From this time, every file system exceeds its limit for a second. */
@@ -77,6 +79,7 @@ export function drawSetup(dice: Dice): Setup {
     },
     hasAcl: dice.oneIn(3),
     diskLimitAt: dice.oneIn(4) ? dice.below(8_000) * millisecond : undefined,
+    carriesFrom: dice.oneIn(4) ? dice.below(8_000) * millisecond : 0,
   };
 }
 

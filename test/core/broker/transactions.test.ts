@@ -2,8 +2,8 @@ import { expect } from "chai";
 import { nodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
 import { requests, responseCodes } from "#core/broker/codes";
-import { discardTopic } from "#core/broker/half-messages";
 import { commitLogOffsetOf, decodeMessage, propertiesOf } from "#core/broker/message";
+import { discardTopic } from "#core/broker/origins";
 import type { Fields } from "#core/broker/remoting";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
 import { bytesOfJson } from "./support/remoting-peer.ts";
@@ -45,6 +45,8 @@ describe("a transaction", () => {
       0, 604, 604, 0,
     ]);
     expect(broker.pull("t").map(textOf)).to.deep.equal(["a"]);
+    expect(broker.broker.transactions.refusedCommits).to.equal(1);
+    expect(broker.warnings.join()).to.match(/Refused to commit the message b of topic t.*rolled back/);
     expect(checksWithin(10)).to.deep.equal([]);
   });
 

@@ -42,6 +42,9 @@ function permits(account: Account, need: Need): boolean {
     (groupPerms.get(group) ?? account.defaultGroupPerm).includes("SUB");
   const { kind, name } = need;
   if (kind === "group") return mayJoin(name);
+  // An entry for a system topic opens its messages, except those of a topic that is denied by name.
+  if (need.kind === "origin" && topicPerms.get(need.holder)?.includes("SUB"))
+    return topicPerms.get(name) !== "DENY";
   // A group's consumers both read and write its retry topic.
   if (name.startsWith(retryPrefix)) return mayJoin(name.slice(retryPrefix.length));
   const listed = topicPerms.get(name);
@@ -59,6 +62,7 @@ function describe(need: Need): string {
   if (need.kind === "admin") return "admin: true";
   const name = need.name.slice(0, 255);
   if (need.kind === "group") return `SUB on the group ${name}`;
+  if (need.kind === "origin") return `SUB on the topic ${name}, from which a message in ${need.holder} came`;
   if (name.startsWith(retryPrefix)) return `SUB on the group ${name.slice(retryPrefix.length)}`;
   return `${need.kind === "publish" ? "PUB" : "SUB"} on the topic ${name}`;
 }

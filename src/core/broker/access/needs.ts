@@ -1,10 +1,13 @@
 import { requests } from "../codes.ts";
+import { originsOf } from "../origins.ts";
 import type { Fields, RemotingCommand } from "../remoting.ts";
 import { jsonBody, list, optional, record, text } from "../shapes.ts";
 
 /** A right that an account needs for a request while `aclEnable` is set. */
 export type Need =
   | { readonly kind: "admin" }
+  /** To read a message of the topic `name` that is now in the system topic `holder`. */
+  | { readonly kind: "origin"; readonly name: string; readonly holder: string }
   | { readonly kind: "publish" | "subscribe" | "group"; readonly name: string };
 
 /** All the rights that a request needs, given valid header fields. @throws InvalidRequest */
@@ -13,6 +16,10 @@ export type Access = (request: Pick<RemotingCommand, "fields" | "body">) => read
 export const publish = (name: string): Need => ({ kind: "publish", name });
 export const subscribe = (name: string): Need => ({ kind: "subscribe", name });
 export const joinGroup = (name: string): Need => ({ kind: "group", name });
+
+/** What reading a message needs besides `SUB` on the topic that holds it. */
+export const needsToRead = (holder: string, message: Uint8Array): readonly Need[] =>
+  originsOf(holder, message).map((name) => ({ kind: "origin", name, holder }));
 
 const adminOnly: Access = () => [{ kind: "admin" }];
 const anyAccount: Access = () => [];

@@ -100,6 +100,12 @@ export class Schedule {
     heap[at] = last;
   }
 
+  /** The first message in the log that passes a test, if any, as in `save`. */
+  oldest(isCounted: (commitLogOffset: number) => boolean): ReturnType<Schedule["save"]> {
+    for (const waiting of this.waiting) if (isCounted(waiting[0])) return [waiting];
+    return [];
+  }
+
   save(): readonly (readonly [number, number])[] {
     return [...this.waiting];
   }

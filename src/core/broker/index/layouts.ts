@@ -28,8 +28,10 @@ export const queueFields = {
 /** Each key and unique id of each message. The commit log offset is negated, so that the newest comes first. */
 export const keyTable: Layout = { number: 1, width: 3, keyFields: 2, origin: 1 };
 export const keyFields = { hash: 0, negatedOffset: 1, storedAt: 2 } as const;
+/** The key under which the copies of a message that was carried forward are found. No hash is negative. */
+export const copyKeyOf = (id: number): number => -1 - id;
 
-/** Each time at which a delayed message is due. `entry` differs from `message` if the time was set later. */
+/** Each time at which a delayed message is due. `entry` differs from `message` for a later time or a copy. */
 export const scheduleTable: Layout = { number: 2, width: 3, keyFields: 2, origin: 2 };
 export const scheduleFields = { due: 0, message: 1, entry: 2 } as const;
 

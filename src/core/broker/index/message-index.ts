@@ -1,10 +1,12 @@
 import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import type { BrokerState } from "../broker-state.ts";
-import { isWaiting, scheduleFloor } from "../delayed-messages.ts";
+import type { ScheduleKey } from "../delayed-messages.ts";
+import { isAtMost, isWaiting, scheduleFloor } from "../delayed-messages.ts";
 import type { Queue } from "../queues.ts";
 import { queueKey } from "../queues.ts";
 import {
+  copyKeyOf,
   keyFields,
   keyHashOf,
   keyTable,
@@ -37,6 +39,8 @@ export interface KeyQuery {
 
 export interface ScheduleSpan extends Span {
   readonly retainedFrom: number;
+  /** Where to continue an earlier query. */
+  readonly start?: ScheduleKey | undefined;
 }
 
 /** A run is replaced at most once per merge, which takes far longer than a query. */
@@ -144,7 +148,10 @@ export class MessageIndex {
     return found;
   }
 
-  /** A queue's first message with at least this store time or commit log offset; undefined if there is none. */
+  /**
+   * A queue's first message with at least this store time or commit log offset; undefined if there is none. Store
+   * times must ascend: `offsetAtTime` searches any queue.
+   */
   firstWith(queue: Queue, field: "storedAt" | "commitLogOffset", value: number): Task<Located | undefined> {
     return this.query(() => this.findFirst(queue, field, value));
   }
@@ -171,13 +178,37 @@ export class MessageIndex {
 
   /** The commit log offsets of the newest messages that may have a key, descending. Empty if there are no more. */
   withKey(query: KeyQuery): Task<readonly number[]> {
-    return this.query(() => this.findKey(query));
+    const bytes = new TextEncoder().encode(query.key);
+    const hash = keyHashOf(topicIdOf(query.topic), bytes, 0, bytes.length);
+    return this.query(() => this.findKey(hash, query));
   }
 
-  private *findKey({ topic, key, times, before, countMax }: KeyQuery): Task<readonly number[]> {
-    const { index, expired } = this.state;
-    const bytes = new TextEncoder().encode(key);
-    const hash = keyHashOf(topicIdOf(topic), bytes, 0, bytes.length);
+  /** The entry that holds a message now: its latest copy if it was carried forward, or else its own. */
+  *locate(id: number, retainedFrom: number): Task<number> {
+    const { format, position } = this.state;
+    if (format < 3) return id;
+    const query = { times: { from: 0, to: 0 }, before: position + 1, countMax: 1 };
+    const [copy = id] = yield* this.query(() =>
+      this.findKey(copyKeyOf(id), query, Math.max(id, retainedFrom)),
+    );
+    return copy;
+  }
+
+  /** As `locate`, for delayed messages. */
+  *locateScheduled(scheduled: readonly Scheduled[], retainedFrom: number): Task<readonly number[]> {
+    const locations: number[] = [];
+    for (const { message, entry } of scheduled)
+      locations.push(entry === message ? message : yield* this.locate(message, retainedFrom));
+    return locations;
+  }
+
+  private *findKey(
+    hash: number,
+    { times, before, countMax }: Omit<KeyQuery, "topic" | "key">,
+    notBefore = 0,
+  ): Task<readonly number[]> {
+    const { index } = this.state;
+    const expired = Math.max(this.state.expired, notBefore);
     const gap = index.gaps({ from: expired, to: before - 1 }).at(-1);
     const from = gap === undefined ? expired : gap.to + 1;
     const side = (records: Float64Array, at: number): number => {
@@ -205,7 +236,7 @@ export class MessageIndex {
 
   /**
    * Visits the waiting delayed messages that the entries in a span have scheduled, earliest first, until the
-   * visitor returns false.
+   * visitor returns false. A message that was carried forward is visited once, with its latest entry.
    * @param entries gaps before `retainedFrom` are ignored: a broker that joined later never had those entries.
    * @param begin creates the visitor of each attempt.
    */
@@ -218,7 +249,8 @@ export class MessageIndex {
     if (index.gaps({ from: Math.max(entries.from, entries.retainedFrom), to: entries.to }).length > 0)
       throw incomplete();
     const progress = { ...this.state.schedule };
-    const floor = scheduleFloor(progress);
+    const lowest = scheduleFloor(progress);
+    const floor = entries.start !== undefined && isAtMost(lowest, entries.start) ? entries.start : lowest;
     const isBelow: RecordTest = (records, at) =>
       ((records[at + scheduleFields.due] as number) - floor.due ||
         (records[at + scheduleFields.message] as number) - floor.message) < 0;
@@ -227,6 +259,7 @@ export class MessageIndex {
       if (run.to >= entries.from && run.from <= entries.to)
         cursors.push(yield* run.seek(scheduleTable, { isBelow, isAbove: () => false }));
     const merger = yield* Merger.of(scheduleTable, cursors);
+    let latest: Scheduled | undefined;
     for (let { top } = merger; top !== undefined; top = merger.top) {
       const { records, at } = top;
       const one = {
@@ -234,10 +267,14 @@ export class MessageIndex {
         message: records[at + scheduleFields.message] as number,
         entry: records[at + scheduleFields.entry] as number,
       };
-      if (one.entry >= entries.from && one.entry <= entries.to && isWaiting(progress, one) && !visit(one))
-        return;
+      if (one.entry >= entries.from && one.entry <= entries.to && isWaiting(progress, one)) {
+        if (latest?.message === one.message) one.entry = Math.max(one.entry, latest.entry);
+        else if (latest !== undefined && !visit(latest)) return;
+        latest = one;
+      }
       if (!merger.step()) yield* merger.refill();
     }
+    if (latest !== undefined) visit(latest);
   }
 }
 

@@ -1,7 +1,7 @@
 import { propertyNames } from "../codes.ts";
 import { propertiesRangeOf } from "../message.ts";
 import type { TopicId } from "./layouts.ts";
-import { keyHashOf, keyTable, queueTable, scheduleTable } from "./layouts.ts";
+import { copyKeyOf, keyHashOf, keyTable, queueTable, scheduleTable } from "./layouts.ts";
 import type { MemoryRun } from "./memory-run.ts";
 import { RecordBuffer } from "./memory-run.ts";
 
@@ -9,7 +9,7 @@ import { RecordBuffer } from "./memory-run.ts";
 export interface QueueEntry {
   /** The commit log offset, which identifies the message's entry in the log. */
   readonly commitLogOffset: number;
-  /** Milliseconds since the Unix epoch. It never decreases within a queue. */
+  /** Milliseconds since the Unix epoch. Within a queue, it decreases only at the queue's `clockSteps`. */
   readonly storedAt: number;
   /** Hash of its tag; 0 without one. */
   readonly tag: number;
@@ -83,6 +83,10 @@ export class RunBuilder {
 
   scheduled({ due, message, entry }: Scheduled): void {
     if (entry >= this.buffer.from) this.buffer.add(scheduleTable, [due, message, entry]);
+  }
+
+  carried(id: number, entry: number): void {
+    if (entry >= this.buffer.from) this.buffer.add(keyTable, [copyKeyOf(id), -entry, 0]);
   }
 
   /** All records up to a commit log offset have been added. */

@@ -22,6 +22,8 @@ export interface LogCompactorOptions {
   readonly retention: Retention | undefined;
   readonly commitLog: CommitLog;
   readonly store: LogStore;
+  /** See `Application.neededFrom`. */
+  neededFrom(starts: readonly number[]): number;
   /** Whether this node leads, and has applied the whole log. */
   isReadyLeader(): boolean;
   /** Appends a configuration entry. Calls `done` once it is applied. */
@@ -122,9 +124,12 @@ export class LogCompactor {
     if (commitLog.format < trimmedFormatVersion) return this.proposeFormat(trimmedFormatVersion);
     const now = { end: commitLog.appliedEnd, at: clock.wall() };
     const snapshots = store.snapshots.all;
-    const expired = snapshots.findLast((one) => this.policy.isExpired(one, now));
-    if (expired !== undefined && expired.end.index > commitLog.start.index)
-      return this.propose({ kind: "start", before: expired.end });
+    const expired = this.policy
+      .expired(snapshots, now)
+      .filter(({ end }) => end.index > commitLog.start.index);
+    const needed = this.options.neededFrom(expired.map(({ end }) => end.index + 1));
+    const unneeded = expired.findLast(({ end }) => end.index < needed);
+    if (unneeded !== undefined) return this.propose({ kind: "start", before: unneeded.end });
     const latest = snapshots[snapshots.length - 1];
     const last =
       latest !== undefined && latest.end.index > this.requested.end.index ? latest : this.requested;

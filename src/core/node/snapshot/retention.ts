@@ -72,11 +72,18 @@ export class RetentionPolicy {
     );
   }
 
-  /** Whether the entries up to a snapshot have expired. */
-  isExpired(snapshot: RetentionPoint, now: RetentionPoint): boolean {
-    const { ageMax, bytesMax } = this.retention;
-    if (ageMax !== undefined && now.at - snapshot.at >= ageMax) return true;
-    return bytesMax !== undefined && now.end.pos - snapshot.end.pos >= bytesMax;
+  /** The snapshots up to which all entries have expired. @param snapshots in log order. */
+  expired(snapshots: readonly RetentionPoint[], now: RetentionPoint): readonly RetentionPoint[] {
+    const { ageMax = Number.POSITIVE_INFINITY, bytesMax = Number.POSITIVE_INFINITY } = this.retention;
+    let [count, latest] = [0, Number.NEGATIVE_INFINITY];
+    for (const [position, { at, end }] of snapshots.entries()) {
+      // A time before that of an earlier snapshot proves no age: the clock may have been behind. A time in the
+      // future is wrong itself, and says nothing about later snapshots.
+      const isOld = at >= latest && now.at - at >= ageMax;
+      if (at <= now.at) latest = Math.max(latest, at);
+      if (isOld || now.end.pos - end.pos >= bytesMax) count = position + 1;
+    }
+    return snapshots.slice(0, count);
   }
 }
 

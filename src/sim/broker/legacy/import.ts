@@ -19,7 +19,7 @@ export interface ImportedLog {
   /** The state with which every broker starts. */
   readonly snapshot: readonly Uint8Array[];
   readonly groups: ConsumerSettings["importedGroups"];
-  logOn(clock: Clock): LegacyLog;
+  logOn(clock: Clock, expired: () => number): LegacyLog;
 }
 
 /** Imports a master's files as a broker does at its first start, reading the commit log in pieces of random size. */
@@ -67,9 +67,9 @@ export function importMaster(
   return {
     snapshot: [...{ [Symbol.iterator]: () => state.snapshot() }],
     groups: new Map(config.groupSettings.map(({ name, settings }) => [name, settings])),
-    logOn: (clock) => ({
+    logOn: (clock, expired) => ({
       end: master.end,
-      read: (at, done) => clock.soon(() => done(at < retainedFrom() ? undefined : master.messages.get(at))),
+      read: (at, done) => clock.soon(() => done(at < expired() ? undefined : master.messages.get(at))),
       retainedFrom,
     }),
   };

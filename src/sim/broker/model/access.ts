@@ -1,12 +1,15 @@
 import { requests } from "../../../core/broker/codes.ts";
 import type { Frame } from "./frames.ts";
 import { parse } from "./frames.ts";
+import type { Message } from "./messages.ts";
 
 /** What an account may do, written independently of the notation of the ACL in `sim/broker/accounts.ts`. */
 export interface Rights {
   publishes(topic: string): boolean;
   reads(topic: string): boolean;
   joins(group: string): boolean;
+  /** A system topic that is granted by name, whatever its messages came from. */
+  readonly audits?: string;
 }
 
 const among =
@@ -24,6 +27,7 @@ export const rightsByAccount: ReadonlyMap<string, Rights> = new Map([
       publishes: among("%RETRY%pull-b", "%RETRY%pop-a"),
       reads: among("quiet", "bulk", "%DLQ%failing", "%RETRY%pull-b", "%RETRY%pop-a"),
       joins: among("pull-b", "pop-a"),
+      audits: "%DLQ%failing",
     },
   ],
   [
@@ -35,6 +39,15 @@ export const rightsByAccount: ReadonlyMap<string, Rights> = new Map([
     },
   ],
 ]);
+
+/** Whether an account may read a message: in its topic, and in each topic that it came from. */
+export function mayRead(may: Rights, { topic, properties }: Message): boolean {
+  const first = isCopy(topic) ? (properties["RETRY_TOPIC"] ?? topic) : topic;
+  const real = /^(TRANS_CHECK|SCHEDULE_TOPIC|rmq_sys_wheel|RMQ_SYS_TRANS_HALF)/.test(first)
+    ? properties["REAL_TOPIC"]
+    : undefined;
+  return topic === may.audits || [topic, first, real ?? first].every(may.reads);
+}
 
 type Topics = readonly { readonly topic: string }[] | undefined;
 interface Body {

@@ -22,7 +22,7 @@ export type Command =
   | ({ readonly kind: "abort" } & Abort)
   | ({ readonly kind: "checks" } & Checks)
   | { readonly kind: "deleteTopic"; readonly name: string }
-  | { readonly kind: "upgrade" }
+  | { readonly kind: "upgrade"; readonly format: 2 | 3 }
   | { readonly kind: "trim"; readonly trim: Trim }
   | { readonly kind: "postpone"; readonly postponement: Postponement }
   | { readonly kind: "expire"; readonly before: number };
@@ -51,7 +51,9 @@ export function readCommand(body: Uint8Array): Command {
     case 7:
       return { kind: "expire", before: parse(content) };
     case 8:
-      return { kind: "upgrade" };
+      return { kind: "upgrade", format: 2 };
+    case 11:
+      return { kind: "upgrade", format: 3 };
     case 9:
       return { kind: "trim", trim: parse(content) };
     case 10:

@@ -12,6 +12,18 @@ export function firstOffset(queue: Queue, test: (one: Queued) => boolean): numbe
   return found < 0 ? queue.all.length : queue.first + found;
 }
 
+/** Of the stretches of messages from a time on, the start of the one that comes closest to it by over a second. */
+export function offsetByTime(queue: Queue, wanted: number, now: number): number {
+  const times = retained(queue).map(({ time }) => time);
+  let best = { offset: queue.all.length, time: Number.POSITIVE_INFINITY };
+  for (let start = 0, end = 0; start <= times.length; start = end + 1) {
+    for (end = start; end < times.length && (times[end] as number) >= wanted; ) end++;
+    const time = start === times.length ? now : Math.min(...times.slice(start, end));
+    if (time + 1_000 < best.time) best = { offset: queue.first + start, time };
+  }
+  return best.offset;
+}
+
 const timeAt = ({ first, all }: Queue, offset: number): number =>
   offset < first ? 0 : (all[offset]?.time ?? 0);
 
@@ -52,6 +64,7 @@ export function query(
   brokerName: string,
   { code, fields }: Frame,
   rates: Rates,
+  now: number,
 ): Expected | undefined {
   const {
     topic = "",
@@ -79,8 +92,8 @@ export function query(
     case requests.searchOffsetByTime:
       return offsetResponse(
         fields["boundaryType"] === "UPPER"
-          ? Math.max(queue.first, firstOffset(queue, ({ time }) => time > Number(timestamp)) - 1)
-          : firstOffset(queue, ({ time }) => time >= Number(timestamp)),
+          ? Math.max(queue.first, offsetByTime(queue, Number(timestamp) + 1, now) - 1)
+          : offsetByTime(queue, Number(timestamp), now),
       );
     case requests.getEarliestStoreTime:
       return { code: 0, fields: { timestamp: String(queue.all[queue.first]?.time ?? -1) } };

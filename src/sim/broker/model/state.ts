@@ -1,7 +1,7 @@
 import type { Capacity } from "../../../core/broker/capacity.ts";
 import type { Sweep } from "../../../core/broker/delayed-messages.ts";
 import type { Delivery, Receipt, Scan, Take } from "../../../core/broker/deliveries.ts";
-import type { ConsumerOffset, MessageNote, Topic, Trim } from "../../../core/broker/entries.ts";
+import type { Carried, ConsumerOffset, MessageNote, Topic, Trim } from "../../../core/broker/entries.ts";
 import type { GroupDeletion, OffsetReset } from "../../../core/broker/group-state.ts";
 import type { Command } from "./commands.ts";
 import { plainTopic } from "./commands.ts";
@@ -13,7 +13,7 @@ import { TransactionsModel } from "./transactions.ts";
 export interface Queued {
   /** With both of its offsets. */
   readonly message: Message;
-  /** Its store time, or its predecessor's if that is later. */
+  /** Its store time, or its predecessor's if that is later: in format 3, by at most a second. */
   readonly time: number;
   readonly tag: number;
   readonly order: number;
@@ -38,6 +38,8 @@ export interface Subscription {
 
 /** A queue offset, a rejection, a take's deliveries, or whether a receipt was valid. */
 export type Outcome = number | "no-topic" | "stale" | readonly Delivery[] | boolean | undefined;
+
+export const receiptRange = 1e12;
 
 export const retained = ({ first, all }: Queue): readonly Queued[] => all.slice(first);
 
@@ -86,10 +88,15 @@ export class StateModel {
   readonly subscriptions: Map<string, Subscription> = new Map();
   /** Due times by commit log offset. */
   readonly delayed: Map<number, number> = new Map();
-  format: 1 | 2 = 1;
+  format: 1 | 2 | 3 = 1;
   /** In format 2: the entry that set each due time, the number of sweeps, and the count that the entries imply. */
   readonly scheduledBy: Map<number, number> = new Map();
   sweeps = 0;
+  /** In format 3: the latest copy of each delayed message, and the latest of them all. */
+  readonly copies: Map<number, number> = new Map();
+  lastCopy = -1;
+  /** In format 3: the commit log offsets at which each topic was deleted. */
+  private readonly deletedAt = new Map<string, readonly number[]>();
   private scheduledCount = 0;
   readonly transactions: TransactionsModel = new TransactionsModel();
   expired = 0;
@@ -123,6 +130,36 @@ export class StateModel {
     return this.deletions.get(topic) ?? 0;
   }
 
+  isDeletedAfter(topic: string, commitLogOffset: number): boolean {
+    return this.deletedAt.get(topic)?.some((at) => at > commitLogOffset) === true;
+  }
+
+  /** Whether a waiting message belongs to a deleted topic. */
+  isOrphan(id: number, { topic, properties }: Message): boolean {
+    const first = topic.startsWith("%RETRY%") ? properties["RETRY_TOPIC"] : undefined;
+    return [topic, first ?? topic].some((name) => this.isDeletedAfter(name, id));
+  }
+
+  /** What the receipts of a topic add to queue offsets. */
+  receiptBase(topic: string): number {
+    return (this.deletedAt.get(topic)?.length ?? 0) * receiptRange;
+  }
+
+  /** A message that a group can be given, and the entry from which it is read. */
+  poppable({
+    group,
+    topic,
+    queue,
+    offset,
+  }: Omit<Receipt, "attempt">): { readonly message: Message; readonly location: number } | undefined {
+    const { first, all } = this.queue(topic, queue);
+    const copy = this.subscription(group, topic)?.open.find(
+      (open) => open.queue === queue && open.offset === offset,
+    )?.copy;
+    const message = offset < first && copy === undefined ? undefined : all[offset]?.message;
+    return message && { message, location: copy?.at ?? message.commitLogOffset };
+  }
+
   admitsTopic(name: string): boolean {
     if (this.topics.has(name)) return true;
     const tableBytes = [...this.topics.keys()].reduce((sum, { length }) => sum + 90 + 2 * length, 0);
@@ -134,7 +171,7 @@ export class StateModel {
   }
 
   get admitsDelayed(): boolean {
-    return this.format === 2 || this.delayed.size < this.capacity.delayedMax;
+    return this.format > 1 || this.delayed.size < this.capacity.delayedMax;
   }
 
   apply(commitLogOffset: number, command: Command): Outcome {
@@ -156,16 +193,17 @@ export class StateModel {
       case "reset":
         return void this.reset(command.reset);
       case "deleteTopic":
-        return void this.deleteTopic(command.name);
+        return void this.deleteTopic(command.name, commitLogOffset);
       case "expire":
         return this.format === 1 ? void this.expire(command.before) : undefined;
       case "trim":
         return void this.trim(command.trim);
-      case "upgrade":
-        if (this.format === 2) return undefined;
-        this.format = 2;
-        for (const [at, due] of this.delayed) this.schedule(at, due, commitLogOffset);
+      case "upgrade": {
+        const inMemory = this.format === 1 ? this.delayed : [];
+        if (command.format > this.format) this.format = command.format;
+        for (const [at, due] of inMemory) this.schedule(at, due, commitLogOffset);
         return undefined;
+      }
       case "postpone": {
         const { message, sweep, due } = command.postponement;
         if (this.unschedule(message, sweep) && due !== undefined)
@@ -222,10 +260,16 @@ export class StateModel {
       for (const [key, { group }] of table) if (group === name) table.delete(key);
   }
 
-  private deleteTopic(name: string): void {
-    this.topics.delete(name);
+  private deleteTopic(name: string, at: number): void {
+    if (this.topics.delete(name) && this.format === 3)
+      this.deletedAt.set(name, [...(this.deletedAt.get(name) ?? []), at]);
     this.deletions.set(name, this.generation(name) + 1);
-    for (const table of [this.queues, this.offsets, this.resets, this.subscriptions])
+    for (const [key, position] of this.offsets) {
+      if (position.topic !== name) continue;
+      if (this.format === 3) this.resets.set(key, { ...position, offset: 0 });
+      else this.resets.delete(key);
+    }
+    for (const table of [this.queues, this.offsets, this.subscriptions])
       for (const [key, { topic }] of table) if (topic === name) table.delete(key);
   }
 
@@ -246,6 +290,11 @@ export class StateModel {
     }
     if (lost === undefined || before <= this.expired) return;
     this.scheduledCount = Math.max(0, this.scheduledCount - lost);
+    for (const name of this.deletedAt.keys()) {
+      if (this.topics.has(name) || this.isDeletedAfter(name, before - 1)) continue;
+      this.deletedAt.delete(name);
+      for (const [key, { topic }] of this.resets) if (topic === name) this.resets.delete(key);
+    }
     this.expire(before);
   }
 
@@ -259,20 +308,52 @@ export class StateModel {
   /** A message is released at most once, whatever its entry claims. */
   private unschedule(message: number, sweep: Sweep | undefined): boolean {
     if (this.format === 1) return this.delayed.delete(message);
-    if (sweep?.sequence !== this.sweeps || !this.delayed.delete(message)) return false;
+    if (sweep?.sequence !== this.sweeps || sweep.upTo < this.lastCopy || !this.delayed.delete(message))
+      return false;
     this.sweeps += 1;
     this.scheduledCount = Math.max(0, this.scheduledCount - 1);
     return true;
   }
 
+  private carry(message: Message, carried: Carried): Outcome {
+    const { id } = carried;
+    const { topic, queue, commitLogOffset: at } = message;
+    if (carried.kind === "popped" ? this.isDeletedAfter(topic, id) : this.isOrphan(id, message))
+      return "no-topic";
+    if (carried.kind === "popped") {
+      const { group, offset, lapsedAt } = carried;
+      const open = this.subscription(group, topic)?.open ?? [];
+      const delivery = open.find((other) => other.queue === queue && other.offset === offset);
+      if (delivery === undefined) return "stale";
+      open[open.indexOf(delivery)] = {
+        ...delivery,
+        copy: { id, at, ...(lapsedAt !== undefined && { lapsedAt }) },
+      };
+    } else if (carried.kind === "half") {
+      const transaction = this.transactions.pending.get(id);
+      if (transaction === undefined) return "stale";
+      transaction.copy = at;
+    } else {
+      if (carried.sweeps !== this.sweeps || this.delayed.get(id) !== carried.due) return "stale";
+      this.copies.set(id, at);
+      this.scheduledBy.set(id, at);
+      this.lastCopy = at;
+    }
+    return 0;
+  }
+
   private store(
     message: Message,
-    { queues, due, released, sweep, settles, half, commits, discards }: MessageNote,
+    { queues, due, released, sweep, settles, half, commits, discards, carries }: MessageNote,
   ): Outcome {
+    if (carries !== undefined) return this.carry(message, carries);
+    const isOrphan = this.isOrphan(released ?? commits ?? message.commitLogOffset, message);
     const decides = commits ?? discards;
-    const decision = commits !== undefined && this.topics.has(message.topic) ? "committed" : "discarded";
+    const decision =
+      commits !== undefined && this.topics.has(message.topic) && !isOrphan ? "committed" : "discarded";
     if (decides !== undefined && !this.transactions.decide(decides, decision)) return "stale";
     if (released !== undefined && !this.unschedule(released, sweep)) return "stale";
+    if (isOrphan) return "no-topic";
     if (!this.topics.has(message.topic)) {
       if (queues === undefined) return "no-topic";
       this.topics.set(message.topic, plainTopic(message.topic, queues));
@@ -293,9 +374,10 @@ export class StateModel {
     this.queues.set(`${queue.topic}/${queue.id}`, queue);
     const queueOffset = queue.all.length;
     const previous = queueOffset > queue.first ? queue.all.at(-1) : undefined;
+    const setBackMs = Math.max(0, (previous?.time ?? 0) - message.storedAt);
     queue.all.push({
       message: { ...message, queueOffset },
-      time: Math.max(message.storedAt, previous?.time ?? 0),
+      time: message.storedAt + (this.format === 3 && setBackMs > 1_000 ? 0 : setBackMs),
       tag: hash(message.properties["TAGS"]),
       order: hash(message.properties["__SHARDINGKEY"]),
     });
@@ -346,9 +428,11 @@ export class StateModel {
     const taken: Delivery[] = [];
     subscription.open = subscription.open.flatMap((one) => {
       if (taken.length >= countMax || one.until > now) return [one];
-      if (one.offset < (queues[one.queue]?.first ?? 0)) return [];
-      taken.push({ ...one, attempt: one.attempt + 1, until });
-      return taken.slice(-1);
+      const { copy, ...delivery } = { ...one, attempt: one.attempt + 1, until };
+      const hasCopy = copy !== undefined && copy.at >= this.expired;
+      if (one.offset < (queues[one.queue]?.first ?? 0) && !hasCopy) return [];
+      taken.push(delivery);
+      return [{ ...one, ...delivery }];
     });
     const { open, next } = subscription;
     let skipsLeft = this.capacity.skippedMax;

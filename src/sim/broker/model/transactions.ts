@@ -5,6 +5,7 @@ import { withProperties } from "./messages.ts";
 export interface Transaction extends Pending {
   checkAt: number;
   checks: number;
+  copy?: number;
   decision?: Decision;
 }
 

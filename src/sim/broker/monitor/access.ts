@@ -1,10 +1,11 @@
 import { requests } from "../../../core/broker/codes.ts";
-import { allows, rightsByAccount } from "../model/access.ts";
+import { allows, mayRead, rightsByAccount } from "../model/access.ts";
 import type { Frame } from "../model/frames.ts";
+import { forPull, readMessages } from "../model/messages.ts";
 import { forbidden, mismatch } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
 import type { Expectation } from "./link.ts";
-import { expectView } from "./reads.ts";
+import { checkGenuine, expectView } from "./reads.ts";
 import { transactionIn } from "./transactions.ts";
 
 /**
@@ -27,12 +28,45 @@ export function expectDenial(context: MonitorContext, request: Frame): Expectati
     (code === requests.sendMessageBack && fields["extraInfo"] === undefined);
   const offset = Number(fields["offset"]);
   const message = isByOffset && context.isServing() ? context.history.messages.get(offset) : undefined;
-  if (message === undefined || rights.reads(message.topic)) return undefined;
+  if (message === undefined || mayRead(rights, message)) return undefined;
   // The broker learns the topic from a read, which may fail.
   const read = expectView(context, offset);
   return {
     ...read,
     check: (response, isLate) =>
       response.code === 1 ? read.check(response, isLate) : mismatch(response, forbidden),
+  };
+}
+
+const topicReads: readonly number[] = [requests.pullMessage, requests.litePullMessage, requests.queryMessage];
+
+/** In a topic with messages that an account may not read, a pull stops at the first, and a search omits them. */
+export function withinOrigins(
+  context: MonitorContext,
+  { code, fields }: Frame,
+  expected: Expectation,
+): Expectation {
+  const { AccessKey = "", topic = "" } = fields;
+  const rights = rightsByAccount.get(AccessKey);
+  if (rights === undefined || !topicReads.includes(code) || !("check" in expected)) return expected;
+  return {
+    ...expected,
+    check: (response, isLate) => {
+      const leaked = readMessages(response.body).find((message) => !mayRead(rights, message));
+      if (leaked !== undefined)
+        return `${AccessKey} may not read the topic that message ${leaked.commitLogOffset} came from`;
+      const problem = expected.check(response, isLate);
+      if (problem === undefined) return undefined;
+      const hidden = [...context.state().queues.values()]
+        .flatMap((queue) => (queue.topic === topic ? queue.all : []))
+        .filter(({ message }) => !mayRead(rights, message));
+      if (code === requests.queryMessage)
+        return hidden.length > 0 ? checkGenuine(context, response) : problem;
+      const stop = Number(
+        response.code === forbidden.code ? fields["queueOffset"] : response.fields["nextBeginOffset"],
+      );
+      if (!hidden.some(({ message }) => message.queueOffset === stop)) return problem;
+      return checkGenuine(context, response, (message) => forPull(message, context.messaging));
+    },
   };
 }

@@ -5,6 +5,7 @@ import type { BrokerGroup } from "../../../core/broker/group-log.ts";
 import type { BrokerService } from "../../../core/broker/service.ts";
 import type { Clock } from "../../../core/io/clock.ts";
 import type { WireNetwork } from "../../../core/io/wire.ts";
+import { carryingFormatVersion, indexedBrokerFormatVersion } from "../../../core/storage/format/format.ts";
 import { aboutGroup, groupName } from "../describe.ts";
 import type { Command } from "../model/commands.ts";
 import { plainTopic, topicExtras } from "../model/commands.ts";
@@ -13,7 +14,7 @@ import type { Frame } from "../model/frames.ts";
 import { query } from "../model/queries.ts";
 import type { Expected } from "../model/responses.ts";
 import { forbidden, notServing, success } from "../model/responses.ts";
-import { expectDenial } from "./access.ts";
+import { expectDenial, withinOrigins } from "./access.ts";
 import { ClientModel } from "./clients.ts";
 import { ConsumerModel } from "./consumers.ts";
 import type { MonitorContext } from "./context.ts";
@@ -29,6 +30,7 @@ import { expectIndexed, expectPull, expectSearch, expectView } from "./reads.ts"
 import { RegistrationModel } from "./registrations.ts";
 import { Replica } from "./replica.ts";
 import { ReplyModel } from "./replies.ts";
+import { RetentionModel } from "./retention.ts";
 import { expectSendBack, receiptIn } from "./retries.ts";
 import { SendModel } from "./sends.ts";
 import { TimerModel } from "./timers.ts";
@@ -49,7 +51,7 @@ export interface MonitorOptions
   readonly group: () => BrokerGroup | undefined;
   /** The commit log offset before which a legacy master's messages have expired. */
   readonly legacyStart: () => number;
-  readonly mayUpgrade: () => boolean;
+  readonly mayUpgrade: (directoryFormat: number) => boolean;
   readonly isOverDiskLimit: () => boolean;
   readonly isBufferFull: () => boolean;
   readonly isReadFailing: (isDelayed: boolean) => boolean;
@@ -89,6 +91,7 @@ export class BrokerMonitor implements ServerModel {
   private readonly clients: ClientModel;
   private readonly consumers: ConsumerModel;
   private readonly timers: TimerModel;
+  private readonly retention: RetentionModel;
   private readonly registrations: RegistrationModel;
   private readonly pops = new Map<string, PopModel>();
   private readonly links = new Set<Link>();
@@ -167,6 +170,7 @@ export class BrokerMonitor implements ServerModel {
     );
     this.consumers = new ConsumerModel(this.context, this.requestsToClients);
     this.timers = new TimerModel(this.context);
+    this.retention = new RetentionModel(this.context);
     this.registrations = new RegistrationModel(this.context, () => ({
       id: this.isServing() ? 0 : options.followerId,
       term: this.term,
@@ -185,6 +189,7 @@ export class BrokerMonitor implements ServerModel {
   attach(service: BrokerService): Replica {
     const replica = new Replica(service.state, this.options.history, this.fail, {
       enqueued: (topic) => this.expectWakeUp(topic),
+      retentionAsked: (starts, needed) => this.retention.asked(starts, needed),
       roleChanged: () => {
         if (this.isServing() && !this.leads())
           this.fail(
@@ -263,7 +268,9 @@ export class BrokerMonitor implements ServerModel {
     this.clients.tick();
     this.transactions.tick();
     this.indexModel.tick();
-    this.timers.tick(this.retainedFrom());
+    // A legacy master's messages expire only once those that wait have been carried forward.
+    this.timers.tick(this.replica.model.expired < this.options.history.base ? 0 : this.retainedFrom());
+    this.retention.tick(this.options.legacyStart(), this.timers.isBusy);
   }
 
   private retainedFrom(): number {
@@ -307,12 +314,16 @@ export class BrokerMonitor implements ServerModel {
           this.unreadyTicks = 0;
         };
       case "expire":
+        this.retention.expires(first.before);
         return this.timers.expire(first.before, this.retainedFrom());
       case "trim":
+        this.retention.expires(first.trim.before);
         return this.timers.trim(first.trim, this.retainedFrom());
       case "upgrade":
-        return this.options.mayUpgrade()
-          ? () => undefined
+        return this.options.mayUpgrade(
+          first.format === 3 ? carryingFormatVersion : indexedBrokerFormatVersion,
+        )
+          ? this.timers.busy()
           : "the group upgrades while a member runs an older version";
       case "postpone":
         return this.timers.release(commands);
@@ -323,6 +334,8 @@ export class BrokerMonitor implements ServerModel {
       case "receipt":
         return this.popsOf(first.receipt).proposed(commands);
       case "message": {
+        if (first.note.carries !== undefined)
+          return this.retention.problemOfCopies(commands, this.options.legacyStart()) ?? this.timers.busy();
         if (first.note.released !== undefined) return this.timers.release(commands);
         if (first.note.settles !== undefined) return this.popsOf(first.note.settles).proposed(commands);
         const expected = [...this.log.deferred]
@@ -361,13 +374,24 @@ export class BrokerMonitor implements ServerModel {
 
   /** Delivery rates are not modelled: a monitor cannot see the responses that a closed connection drops. */
   private query(request: Frame): Expected | undefined {
-    return query(this.context.state(), groupName, request, {
-      put: (topic) => this.sends.puts.rate(topic, this.context.monotonic()),
-      get: (group, topics) => this.service.broker.statistics.getRate(group, topics),
-    });
+    return query(
+      this.context.state(),
+      groupName,
+      request,
+      {
+        put: (topic) => this.sends.puts.rate(topic, this.context.monotonic()),
+        get: (group, topics) => this.service.broker.statistics.getRate(group, topics),
+      },
+      this.context.nowMs(),
+    );
   }
 
   expect(link: Link, request: Frame): Expectation {
+    return withinOrigins(this.context, request, this.expectByNames(link, request));
+  }
+
+  /** The response if the caller may read every message of the topics that it may read. */
+  private expectByNames(link: Link, request: Frame): Expectation {
     const { context, consumers } = this;
     const { code, fields } = request;
     const { topic = "", consumerGroup: group = "" } = fields;
@@ -412,14 +436,17 @@ export class BrokerMonitor implements ServerModel {
       case requests.popMessage:
         return this.popsOf({ group, topic }).expect(fields);
       case requests.ackMessage: {
-        const write = this.write({ kind: "receipt", receipt: receiptIn(fields) });
+        const write = this.write({ kind: "receipt", receipt: receiptIn(context, fields) });
         write.settled = (result) => {
           if ("stored" in result && receiptResponse(result.stored) === success) this.expectWakeUp(topic);
         };
         return afterWrite(write, receiptResponse);
       }
       case requests.changeInvisibleTime: {
-        const receipt = { ...receiptIn(fields), until: context.nowMs() + Number(fields["invisibleTime"]) };
+        const receipt = {
+          ...receiptIn(context, fields),
+          until: context.nowMs() + Number(fields["invisibleTime"]),
+        };
         return afterWrite(this.write({ kind: "receipt", receipt }), receiptResponse);
       }
       case requests.createTopic: {

@@ -8,6 +8,7 @@ import { forRemoting, readMessages } from "../model/messages.ts";
 import { mismatch } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
 import type { Link, Pending, RequestObserver } from "./link.ts";
+import { asViewed } from "./reads.ts";
 
 /** An administrator's request that the broker must pass on to a consumer. */
 interface Call {
@@ -82,8 +83,7 @@ export class ClientCallModel {
     if (link !== this.target(request)) return "another client is asked";
     const more = msgId === undefined ? { jstackEnable } : { msgId, brokerName: groupName };
     const received = readMessages(sent.body);
-    const stored =
-      msgId === undefined ? undefined : this.context.history.messages.get(commitLogOffsetOf(request));
+    const stored = msgId === undefined ? undefined : asViewed(this.context, commitLogOffsetOf(request), sent);
     const queueOffset = received[0]?.queueOffset ?? 0;
     return difference(
       "request",

@@ -30,6 +30,8 @@ export class ConsumerModel {
   private readonly groups: GroupModel;
   private readonly resets: ResetModel;
   private readonly locks = new Map<string, { readonly client: string; readonly until: number }>();
+  /** The last entry that had been applied when each connection last pulled each queue. */
+  private readonly pulledAt = new WeakMap<Link, Map<string, number>>();
   /** The commits that wait for their shared entry. */
   private batch: { readonly offsets: ConsumerOffset[]; readonly write: Write; ticks: number } | undefined;
 
@@ -99,7 +101,8 @@ export class ConsumerModel {
     const settings = settingsOf(context, group);
     groups.use([group]);
     if (!groups.admits(group)) return { code: 26 };
-    if (code === requests.updateConsumerOffset) return this.commit(fields);
+    if (code === requests.updateConsumerOffset)
+      return this.isStale(link, fields) && Number(fields["commitOffset"]) > 0 ? success : this.commit(fields);
     if (code === requests.sendMessageBack)
       return retried !== undefined && settings.retryQueueNums === 0 ? success : undefined;
     const member = context
@@ -109,19 +112,38 @@ export class ConsumerModel {
     const isBarred = member?.data?.messageModel === "BROADCASTING" && !settings.consumeBroadcastEnable;
     const isReadable = ((context.state().topics.get(topic)?.permission ?? 4) & 4) !== 0;
     if (isBarred || !isReadable || !settings.consumeEnable) return forbidden;
-    return code === requests.popMessage ? undefined : this.pull(fields);
+    return code === requests.popMessage ? undefined : this.pull(link, fields);
+  }
+
+  /** Whether a connection last pulled a queue of a deleted topic of this name. */
+  private isStale(link: Link, { consumerGroup, topic = "", queueId }: Fields): boolean {
+    const [state, at] = [
+      this.context.state(),
+      this.pulledAt.get(link)?.get(`${consumerGroup}/${topic}/${queueId}`),
+    ];
+    return at !== undefined && state.topics.has(topic) && state.isDeletedAfter(topic, at);
   }
 
   /** A pull follows a pending reset. Otherwise it may commit an offset. */
-  private pull(fields: Fields): Expectation | undefined {
+  private pull(link: Link, fields: Fields): Expectation | undefined {
     const { consumerGroup: group = "", topic = "", queueId, queueOffset, sysFlag, commitOffset } = fields;
     const [state, queue, offset] = [this.context.state(), Number(queueId), Number(commitOffset)];
+    if (!state.topics.has(topic)) return undefined;
+    const isStale = this.isStale(link, fields);
+    const position = this.context.history.base + this.context.applied();
+    this.pulledAt.set(
+      link,
+      (this.pulledAt.get(link) ?? new Map()).set(`${group}/${topic}/${queueId}`, position),
+    );
     const reset = state.resets.get(`${group}/${topic}/${queue}`)?.offset;
     if (reset !== undefined) {
       const next = offsetFields(state.queue(topic, queue), reset);
       if (Number(queueOffset) !== reset) return { code: 21, fields: next };
       return this.commit({ ...fields, commitOffset: String(reset) }, { code: 20, fields: next });
     }
+    const restart = state.committed(group, topic, queue) ?? state.queue(topic, queue).first;
+    if (isStale && Number(queueOffset) > restart)
+      return { code: 21, fields: offsetFields(state.queue(topic, queue), restart) };
     if (Number(sysFlag) % 2 === 1 && offset >= 0 && offset !== state.committed(group, topic, queue))
       this.commit(fields);
     return undefined;

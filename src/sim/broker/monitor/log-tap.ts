@@ -45,7 +45,7 @@ export interface LogObserver {
   /** Called after the broker has handled the result of an append or of a read index. */
   settled(): void;
   isReadFailing(commitLogOffset: number): boolean;
-  mayUpgrade(): boolean;
+  mayUpgrade(directoryFormat: number): boolean;
   index(): Pick<MessageIndex, "running" | "failures">;
   indexFailed(): void;
 }
@@ -132,7 +132,7 @@ export class LogTap {
       get history() {
         return group.history;
       },
-      requireFormat: (version) => this.observer.mayUpgrade() && group.requireFormat(version),
+      requireFormat: (version) => this.observer.mayUpgrade(version) && group.requireFormat(version),
       get term() {
         return group.term;
       },
@@ -192,7 +192,12 @@ export class LogTap {
 
   private endRead(commitLogOffset: number, isRead: boolean): void {
     this.messageReads -= 1;
-    if (!isRead) this.failedAt.set(commitLogOffset, ++this.failureCount);
+    if (isRead) return;
+    this.failedAt.set(commitLogOffset, ++this.failureCount);
+    // A copy is read in place of its original.
+    const command = this.history.entries.get(commitLogOffset - this.history.base)?.command;
+    const id = command?.kind === "message" ? command.note.carries?.id : undefined;
+    if (id !== undefined) this.failedAt.set(id, this.failureCount);
   }
 
   private proposed(commands: readonly Command[]): (result: AppendResult) => void {

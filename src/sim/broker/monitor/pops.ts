@@ -8,6 +8,7 @@ import type { Message, MessageFilter } from "../model/messages.ts";
 import { countThatFits, filterFor, hash, selects } from "../model/messages.ts";
 import type { Expected } from "../model/responses.ts";
 import { forbidden, mismatch, mismatchAll, noTopic, notServing, outcomeUnknown } from "../model/responses.ts";
+import { receiptRange } from "../model/state.ts";
 import type { MonitorContext } from "./context.ts";
 import { invalidFilter, skipsAsFiltered } from "./filters.ts";
 import { settingsOf } from "./groups.ts";
@@ -36,6 +37,7 @@ interface Grant {
   /** The receipts that were granted together with it. */
   readonly batch: readonly string[];
   readonly failures: number;
+  readonly receiptBase: number;
 }
 
 const receiptText = ({ queue, offset, attempt }: Omit<Receipt, "group" | "topic">): string =>
@@ -170,9 +172,12 @@ export class PopModel {
   private checkDelivered(pop: Pop, response: Frame, isLate: boolean): string | undefined {
     const { log, history } = this.context;
     const { receipts: text = "" } = response.fields;
-    const receipts = text.split(" ");
+    const receipts = text
+      .split(" ")
+      .map((receipt) => receipt.replace(/:(\d+):/, (_, offset) => `:${offset % receiptRange}:`));
     for (const receipt of receipts) this.preferGrant(receipt, pop.invisibleMs);
     const batch = this.grants.get(receipts[0] ?? "")?.batch ?? [];
+    const base = this.grants.get(receipts[0] ?? "")?.receiptBase ?? 0;
     const messages: Message[] = [];
     for (const receipt of receipts) {
       const { message, invisibleMs } = this.grants.get(receipt) ?? {};
@@ -203,7 +208,10 @@ export class PopModel {
       );
     });
     if (withheld !== undefined) return `${withheld} was taken, but is neither delivered nor given back`;
-    const inOrder = batch.filter((receipt) => receipts.includes(receipt)).join(" ");
+    const inOrder = batch
+      .filter((receipt) => receipts.includes(receipt))
+      .join(" ")
+      .replace(/:(\d+):/g, (_, offset) => `:${base + Number(offset)}:`);
     return mismatch(response, { code: 0, fields: { receipts: inOrder }, messages });
   }
 
@@ -320,11 +328,17 @@ export class PopModel {
     const { context } = this;
     const batch = deliveries.map(receiptText);
     for (const one of deliveries) {
-      const { first, all } = context.state().queue(this.topic, one.queue);
-      const message = one.offset < first ? undefined : all[one.offset]?.message;
+      const message = context.state().poppable({ ...one, group: this.group, topic: this.topic })?.message;
+      const receiptBase = context.state().receiptBase(this.topic);
       const earlier = this.grants.get(receiptText(one));
       if (earlier !== undefined) this.earlierGrants.set(receiptText(one), earlier);
-      this.grants.set(receiptText(one), { message, invisibleMs, batch, failures: context.log.failures });
+      this.grants.set(receiptText(one), {
+        message,
+        invisibleMs,
+        batch,
+        receiptBase,
+        failures: context.log.failures,
+      });
     }
   }
 }

@@ -13,6 +13,7 @@ import type { MonitorContext } from "./context.ts";
 import { afterConfirmation } from "./context.ts";
 import { pulledUpTo, pullFilter } from "./filters.ts";
 import type { Expectation, Pending } from "./link.ts";
+import { destinationOf } from "./timers.ts";
 
 const bounded = (text: string | undefined, fallback: number, max: number): number =>
   Math.max(1, Math.min(max, Number(text) || fallback));
@@ -27,10 +28,10 @@ export const offsetFields = ({ first, all }: Queue, next: number): Fields => ({
 });
 
 /** A weaker check, for messages that were deleted during the read: each is one that was stored. */
-function checkGenuine(
+export function checkGenuine(
   { history }: MonitorContext,
   { body }: Frame,
-  asSent = forRemoting,
+  asSent: (message: Message) => Message = forRemoting,
 ): string | undefined {
   const received = readMessages(body);
   const stored = received.map(({ commitLogOffset, queueOffset }) => {
@@ -62,9 +63,14 @@ export function expectPull(
   if (offset < arrived.first || offset > end)
     return afterConfirmation(context, 21, () => {
       const queue = current();
+      const restarts =
+        offset > queue.all.length && context.state().isDeletedAfter(topic, context.state().expired - 1);
       return {
         code: 21,
-        fields: offsetFields(queue, Math.min(queue.all.length, Math.max(queue.first, offset))),
+        fields: offsetFields(
+          queue,
+          restarts ? queue.first : Math.min(queue.all.length, Math.max(queue.first, offset)),
+        ),
       };
     });
   const waits = offset === end;
@@ -110,7 +116,7 @@ export function expectPull(
       return mismatch(response, next > offset ? { code: 20, fields: fieldsOf(next) } : { code: 1 });
     },
     mayWait: () => {
-      const isEmpty = current().all.length === offset || context.state().generation(topic) !== generation;
+      const isEmpty = current().all.length === offset && context.state().generation(topic) === generation;
       return (
         context.log.reads > 0 ||
         (waits && isEmpty && context.monotonic() < deadline && context.stepDowns() === stepDowns)
@@ -119,13 +125,34 @@ export function expectPull(
   };
 }
 
+/** A legacy master's delayed message is in its own topic once it has been carried forward. */
+export function asViewed({ history }: MonitorContext, id: number, { body }: Frame): Message | undefined {
+  const message = history.messages.get(id);
+  return message === undefined || readMessages(body)[0]?.topic === message.topic
+    ? message
+    : destinationOf(message, history.base);
+}
+
 export function expectView(context: MonitorContext, commitLogOffset: number): Pending {
   const { log, history } = context;
   const [{ failures }, { expiries }] = [log, context.state()];
   const generation = context.state().generation(history.messages.get(commitLogOffset)?.topic ?? "");
+  const { copies, transactions } = context.state();
+  const copy = copies.get(commitLogOffset) ?? transactions.all.get(commitLogOffset)?.copy;
   return {
     check: (response, isLate) => {
-      const message = history.messages.get(commitLogOffset);
+      const message = asViewed(context, commitLogOffset, response);
+      // Retention may delete a copy that has been replaced since.
+      const isReplaced =
+        copy !== (copies.get(commitLogOffset) ?? transactions.all.get(commitLogOffset)?.copy);
+      if (
+        response.code !== 0 &&
+        copy !== undefined &&
+        copy >= context.logStart() &&
+        !isReplaced &&
+        !log.hasFailedSince(failures, copy)
+      )
+        return `the message is not found, but was carried forward to ${copy}`;
       if (message === undefined || (response.code !== 0 && log.hasFailedSince(failures, commitLogOffset)))
         return mismatch(response, { code: 1 });
       const queue = context.state().queue(message.topic, message.queue);

@@ -54,6 +54,8 @@ export interface History {
 export interface ReplicaObserver {
   enqueued(topic: string): void;
   roleChanged(): void;
+  /** Receives commit log offsets. */
+  retentionAsked(starts: readonly number[], needed: number): void;
 }
 
 /** Entries between two comparisons of the whole state, and between the start and end of a trial snapshot. */
@@ -98,7 +100,12 @@ function viewOfModel(model: StateModel): View {
   for (const { group, topic, next, open } of model.subscriptions.values())
     if (model.topics.has(topic)) view[aboutSubscription(group, topic)] = { next, open };
   addOffsets(view, model.offsets.values());
-  addOffsets(view, model.resets.values(), "reset");
+  // The resets that a deleted topic leaves have no offsets, and show in the responses to pulls.
+  addOffsets(
+    view,
+    [...model.offsets.keys()].flatMap((key) => model.resets.get(key) ?? []),
+    "reset",
+  );
   for (const [name, settings] of model.groups.settings) view[aboutConsumerGroup(name)] = settings;
   // In format 2 the schedule is in the index, and shows in the releases.
   for (const [at, due] of model.format === 1 ? model.delayed : []) view[aboutMessage(at)] = { due };
@@ -177,7 +184,7 @@ export class Replica implements Application {
     this.checkOutcome("broker-state", index, bytes);
     if (
       command.kind === "message" &&
-      (command.note.due ?? command.note.half) === undefined &&
+      (command.note.due ?? command.note.half ?? command.note.carries) === undefined &&
       typeof outcome === "number"
     )
       this.observer.enqueued(command.message.topic);
@@ -273,6 +280,15 @@ export class Replica implements Application {
     }
     this.state.restore(chunks, last);
     this.compare(this.state, "broker-snapshot");
+  }
+
+  neededFrom(starts: readonly number[]): number {
+    const needed = this.state.neededFrom(starts);
+    this.observer.retentionAsked(
+      starts.map((index) => this.history.base + index),
+      this.history.base + needed,
+    );
+    return needed;
   }
 
   roleChanged(): void {

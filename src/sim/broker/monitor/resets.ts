@@ -3,7 +3,7 @@ import { aboutSubscription } from "../../../core/broker/objects.ts";
 import { groupName as brokerName } from "../describe.ts";
 import type { Fields, Frame } from "../model/frames.ts";
 import { oneWayFlag } from "../model/frames.ts";
-import { firstOffset } from "../model/queries.ts";
+import { offsetByTime } from "../model/queries.ts";
 import { forbidden, mismatch, noTopic, notServing } from "../model/responses.ts";
 import type { Queue, StateModel } from "../model/state.ts";
 import type { MonitorContext } from "./context.ts";
@@ -70,7 +70,8 @@ export class ResetModel {
     const isOutside = ({ first, all }: Queue) => Number(offset) < first || Number(offset) > all.length;
     if (queues.length === 0 || (isGiven && queues.some(isOutside))) return { code: 1 };
     const targets = queues.map((queue) => {
-      const byTime = firstOffset(queue, ({ time }) => Number(timestamp) >= 0 && time >= Number(timestamp));
+      const byTime =
+        Number(timestamp) < 0 ? queue.all.length : offsetByTime(queue, Number(timestamp), context.nowMs());
       const [wanted, now] = [
         isGiven ? Number(offset) : byTime,
         positionOf(state, group, queue) ?? queue.first,

@@ -7,16 +7,19 @@ import type { Fields } from "../model/frames.ts";
 import type { Message } from "../model/messages.ts";
 import { messageIdOf, withProperties } from "../model/messages.ts";
 import type { Expected } from "../model/responses.ts";
-import { forbidden, mismatch, notServing, staleReceipt } from "../model/responses.ts";
+import { forbidden, mismatch, notServing, staleReceipt, success } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
 import { afterWrite, receiptResponse } from "./context.ts";
 import { settingsOf } from "./groups.ts";
 import type { Pending } from "./link.ts";
 import type { Write } from "./log-tap.ts";
 
-export function receiptIn({ consumerGroup: group = "", topic = "", extraInfo = "" }: Fields): Receipt {
+export function receiptIn(
+  context: MonitorContext,
+  { consumerGroup: group = "", topic = "", extraInfo = "" }: Fields,
+): Receipt {
   const [queue = 0, offset = 0, attempt = 0] = extraInfo.split(":").map(Number);
-  return { group, topic, queue, offset, attempt };
+  return { group, topic, queue, offset: offset - context.state().receiptBase(topic), attempt };
 }
 
 /** The entry that copies a message to a retry or dead-letter topic. */
@@ -33,7 +36,11 @@ export function copyCommand(
   };
   const { readQueues, writeQueues } = context.state().topics.get(topic) ?? plainTopic(topic, 1);
   const copy = {
-    ...withProperties(message, { ...origin, ...kept }),
+    ...withProperties(message, {
+      ...origin,
+      ...kept,
+      ...(!/^%(RETRY|DLQ)%/.test(message.topic) && { RETRY_TOPIC: message.topic }),
+    }),
     topic,
     queue: note.due === undefined ? 0 : message.commitLogOffset % Math.min(readQueues, writeQueues),
     reconsumed: message.reconsumed + 1,
@@ -47,8 +54,11 @@ export function copyCommand(
 /** A consumer sends a message back: by its commit log offset or, to the dead-letter queue, by its receipt. */
 export function expectSendBack(context: MonitorContext, fields: Fields): Pending {
   const { log, history } = context;
-  const receipt = fields["extraInfo"] === undefined ? undefined : receiptIn(fields);
-  const commitLogOffset = receipt === undefined ? Number(fields["offset"]) : locate(context, receipt);
+  const receipt = fields["extraInfo"] === undefined ? undefined : receiptIn(context, fields);
+  const commitLogOffset =
+    receipt === undefined
+      ? Number(fields["offset"])
+      : (context.state().poppable(receipt)?.message.commitLogOffset ?? -1);
   const { failures } = log;
   const missing = receipt === undefined ? { code: 1 } : staleReceipt;
   const plan = (): Command | Expected => {
@@ -62,6 +72,7 @@ export function expectSendBack(context: MonitorContext, fields: Fields): Pending
       level < 0 ||
       message.reconsumed >= Number(fields["maxReconsumeTimes"] ?? retryMaxTimes);
     const topic = `${isDead ? "%DLQ%" : "%RETRY%"}${receipt?.group ?? fields["group"]}`;
+    if (!isDead && state.isOrphan(commitLogOffset, message)) return success;
     if (!isDead && !state.admitsDelayed) return notServing;
     if (!state.admitsTopic(topic)) return forbidden;
     const due = context.nowMs() + levelMs(level > 0 ? level : 3 + message.reconsumed, history.delayLevels);
@@ -93,9 +104,4 @@ export function expectSendBack(context: MonitorContext, fields: Fields): Pending
       write.isAbandoned = true;
     },
   };
-}
-
-function locate(context: MonitorContext, { topic, queue, offset }: Receipt): number {
-  const { first, all } = context.state().queue(topic, queue);
-  return offset < first ? -1 : (all[offset]?.message.commitLogOffset ?? -1);
 }

@@ -16,7 +16,7 @@ const expiryInterval = second + releaseInterval;
 const postponement = second + releaseInterval;
 
 /** A legacy master keeps a delayed message in a system topic, with its destination in its properties. */
-function destinationOf(message: Message, base: number): Message {
+export function destinationOf(message: Message, base: number): Message {
   const { REAL_TOPIC: topic, REAL_QID: queue } = message.properties;
   return message.commitLogOffset < base && topic !== undefined
     ? { ...message, topic, queue: Number(queue) }
@@ -81,7 +81,10 @@ export class TimerModel {
   private checkPostponement({ message, sweep, due }: Postponement): string | undefined {
     const { log } = this.context;
     if (!log.failedAt.has(message)) return `message ${message} is postponed, but could be read`;
-    if (due === undefined && message >= this.context.state().expired)
+    if (
+      due === undefined &&
+      (this.context.state().copies.get(message) ?? message) >= this.context.state().expired
+    )
       return `message ${message} is dropped, but has not expired`;
     return this.checkOrder(message, sweep);
   }
@@ -93,7 +96,11 @@ export class TimerModel {
     const due = state.delayed.get(message);
     this.proposed.add(message);
     // Another leader may have released it while this broker read it. The entry is then stale.
-    if (due === undefined || (sweep !== undefined && sweep.sequence < state.sweeps)) return undefined;
+    if (
+      due === undefined ||
+      (sweep !== undefined && (sweep.sequence < state.sweeps || sweep.upTo < state.lastCopy))
+    )
+      return undefined;
     const isExcused = (at: number): boolean =>
       sweep === undefined
         ? log.failedAt.has(at)
@@ -119,6 +126,16 @@ export class TimerModel {
     this.expiryTicks = 0;
     if (before > Math.max(start, this.context.state().expired))
       return `the messages before ${before} expire, but the log starts at ${start}`;
+    return this.busy();
+  }
+
+  get isBusy(): boolean {
+    return this.releasesInFlight > 0;
+  }
+
+  /** Counts an append of other timed work, for which releases wait. @returns what to call when it has ended. */
+  busy(): () => void {
+    this.releaseTicks = 0;
     this.releasesInFlight += 1;
     return () => {
       this.releasesInFlight -= 1;

@@ -184,7 +184,9 @@ export class TransactionMonitor {
   }
 
   private problemOfAbort({ offsets, decision }: Abort): string | undefined {
-    const isExpired = offsets.every((offset) => offset < this.context.state().expired);
+    const isExpired = offsets.every(
+      (offset) => (this.find(offset)?.copy ?? offset) < this.context.state().expired,
+    );
     return isExpired && decision === "discarded"
       ? undefined
       : `no request calls for ${offsets} to be ${decision}`;

@@ -35,7 +35,7 @@ export class InProcessBroker {
   /** Entries before this index have been deleted. */
   first = 0;
   private readonly log: Uint8Array[] = [];
-  private broker: Broker;
+  broker: Broker;
   peer: RemotingPeer;
   /** Whether a contained exception is expected. */
   mayThrow = false;
@@ -52,6 +52,8 @@ export class InProcessBroker {
   consumerSettings: ConsumerSettings | undefined;
   /** False while another member runs an older version. */
   mayUpgrade: boolean;
+  /** The highest directory format that the other members read. */
+  formatMax: number = Number.POSITIVE_INFINITY;
   /** False if the snapshot before the retained entries is lost. */
   canReplay = true;
   /** The number of entries read. */
@@ -134,7 +136,7 @@ export class InProcessBroker {
         return history();
       },
       handOver: () => void this.warnings.push("handed over"),
-      requireFormat: () => this.mayUpgrade,
+      requireFormat: (version) => this.mayUpgrade && version <= this.formatMax,
       readMany: (indexes, bytesMax, done) =>
         this.clock.soon(() => {
           const bodies: (Uint8Array | undefined)[] = [];
@@ -194,6 +196,17 @@ export class InProcessBroker {
     const index = this.log.push(body) - 1;
     this.state.apply({ index, term: 1, body });
     return index;
+  }
+
+  /** Lets all entries so far become too old. @returns whether the broker has allowed their deletion. */
+  expireAll(): boolean {
+    const start = this.log.length;
+    this.state.neededFrom([start]);
+    this.clock.pass(2 * second);
+    if (this.state.neededFrom([start]) < start) return false;
+    this.first = start;
+    this.clock.pass(2 * second);
+    return true;
   }
 
   /** The state that another node reaches by applying the whole log. */

@@ -1,0 +1,68 @@
+import { expect } from "chai";
+import fc from "fast-check";
+import { requests } from "#core/broker/codes";
+import { messageEntry } from "#core/broker/entries";
+import { decodeMessages } from "#core/broker/message";
+import { InProcessBroker } from "./support/own-broker.ts";
+
+const dayMs = 86_400_000;
+const host = { ip: "127.0.0.1", port: 1 };
+const message = {
+  topic: "t",
+  queue: 0,
+  flag: 0,
+  sysFlag: 0,
+  bornAt: 0,
+  bornHost: host,
+  storeHost: host,
+  reconsumed: 0,
+  body: new Uint8Array(1),
+};
+
+describe("a wrong store time", () => {
+  it("does not change where a reset or a search by time finds the other messages", () => {
+    fc.assert(
+      fc.property(
+        fc.array(fc.constantFrom(0, 0, 0, dayMs, -dayMs), { minLength: 5, maxLength: 20 }),
+        (errors) => {
+          const broker = new InProcessBroker();
+          const trueTime = (offset: number): number => 1_699_999_000_000 + 100 * offset;
+          for (const [offset, error] of errors.entries())
+            broker.store(
+              messageEntry(
+                { ...message, storedAt: trueTime(offset) + error, properties: "KEYS\u0001k" },
+                { queues: 1 },
+              ),
+            );
+          broker.ask(requests.updateConsumerOffset, {
+            consumerGroup: "g",
+            topic: "t",
+            queueId: "0",
+            commitOffset: "0",
+          });
+          broker.restart();
+          const right = [...errors.keys()].filter((offset) => errors[offset] === 0);
+          for (const [at, offset] of right.entries()) {
+            const timestamp = String(trueTime(offset));
+            const found = Number(
+              broker.ask(requests.searchOffsetByTime, { topic: "t", queueId: "0", timestamp }).fields[
+                "offset"
+              ],
+            );
+            expect(found).to.be.within((right[at - 1] ?? -1) + 1, offset);
+            broker.ask(requests.resetOffset, { group: "g", topic: "t", timestamp, isForce: "true" });
+            expect(broker.state.consumed("g", "t", 0)).to.equal(found);
+            const { body } = broker.ask(requests.queryMessage, {
+              topic: "t",
+              key: "k",
+              beginTimestamp: timestamp,
+              endTimestamp: timestamp,
+            });
+            expect(decodeMessages(body).map(({ queueOffset }) => queueOffset)).to.deep.equal([offset]);
+          }
+        },
+      ),
+      { numRuns: 25 },
+    );
+  });
+});
