@@ -38,6 +38,8 @@ interface OpenSegment {
 export interface StreamReaderOptions {
   /** With false, the reader ends after the records that were acknowledged before its first `next`. */
   readonly follow: boolean;
+  /** With false, such a reader ends after the confirmed records instead, so it never recovers a ledger. */
+  readonly recover?: boolean;
 }
 
 /** Delivers a stream's records in order and exactly once, across all segments, and waits for new ones. */
@@ -60,6 +62,7 @@ export class StreamReader {
   /** The ledger of an empty in-progress segment that has been deleted, or is about to be. */
   private emptyLedger: bigint | undefined;
   private readonly follow: boolean;
+  private readonly mayRecover: boolean;
   /** Without `follow`: the last entry to read of the segment that was in progress at the start. */
   private bound: { readonly ledgerId: bigint; readonly entryId: number } | undefined;
   /** The ledger that is being examined to find that bound. */
@@ -73,9 +76,10 @@ export class StreamReader {
     ports: StreamPorts,
     stream: string,
     from: ReadFrom,
-    { follow }: StreamReaderOptions = { follow: true },
+    { follow, recover = true }: StreamReaderOptions = { follow: true },
   ) {
     this.follow = follow;
+    this.mayRecover = recover;
     this.ports = ports;
     this.stream = stream;
     this.begin = from;
@@ -233,7 +237,7 @@ export class StreamReader {
     try {
       const probe = yield* openLedger(this.ports, ledgerId, false, !this.follow);
       this.probe = probe;
-      const entry = yield* probe.readLastUnconfirmed();
+      const entry = this.mayRecover ? yield* probe.readLastUnconfirmed() : undefined;
       // DistributedLog's writers confirm their records with a control record, which nothing confirms in turn.
       const isControl = entry !== undefined && decodeRecords(entry.payload).every(({ control }) => control);
       const entryId = entry === undefined ? probe.lastAddConfirmed : entry.entryId - Number(isControl);

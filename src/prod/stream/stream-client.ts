@@ -45,7 +45,7 @@ import type {
 } from "./stream-options.ts";
 
 const appendRules: OptionRules = { names: ["txid"], decisive: ["txid"] };
-const tailRules: OptionRules = { names: ["from", "after", "follow"] };
+const tailRules: OptionRules = { names: ["from", "after", "follow", "recover"] };
 const readRules: OptionRules = { ...tailRules, decisive: [...tailRules.names, "to", "txid", "dlsn"] };
 
 /**
@@ -59,6 +59,7 @@ interface Tail extends CallLimits {
   readonly stream: string;
   readonly start: ReadFrom;
   readonly follow: boolean;
+  readonly recover: boolean;
 }
 
 /**
@@ -266,6 +267,7 @@ export class StreamClient {
       stream,
       start: checkedStart(options),
       follow,
+      recover: argument(() => checkedSwitch(options.recover ?? true, "recover")),
       signal,
       timeoutMs: follow ? undefined : timeoutMs,
     };
@@ -293,7 +295,7 @@ export class StreamClient {
     quietCodes: readonly string[],
   ): AsyncGenerator<StreamRecord, void, undefined> {
     if (tail instanceof Error) throw tail;
-    const { stream, start, follow, signal } = tail;
+    const { stream, start, follow, recover, signal } = tail;
     let reader: StreamReader | undefined;
     let endWait: Done<undefined> | undefined;
     const close = (): void => {
@@ -306,7 +308,7 @@ export class StreamClient {
       const read = (ports: StreamPorts): Promise<readonly ReadRecord[] | undefined> | undefined => {
         if (left.aborted || this.isClosed || endWait === undefined) return undefined;
         this.cluster.turns.enter();
-        reader ??= new StreamReader(ports, stream, start, { follow });
+        reader ??= new StreamReader(ports, stream, start, { follow, recover });
         this.readers.add(reader);
         return promisedTask(reader.next());
       };

@@ -38,6 +38,11 @@ export interface ReadStreamOptions extends CallOptions {
   /** With false, the loop ends after the records that were acknowledged when it began. Default: true. */
   readonly follow?: boolean;
   /**
+   * With false, a tail with `follow: false` ends after the records that their writer has confirmed. It may miss the
+   * latest ones, but never waits for them or recovers the ledger of a writer that has died. Default: true.
+   */
+  readonly recover?: boolean;
+  /**
    * With `follow: false`, how long to wait for the next records. Default: the client's timeout, or 30,000.
    */
   readonly timeoutMs?: number;

@@ -44,12 +44,12 @@ export class CheckedReader {
   private readonly follow: boolean;
   private isClosed = false;
 
-  constructor(process: StreamProcess, model: StreamModel, from: ReadFrom, follow: boolean) {
+  constructor(process: StreamProcess, model: StreamModel, from: ReadFrom, follow: boolean, recover = true) {
     this.process = process;
     this.model = model;
     this.from = from;
     this.follow = follow;
-    this.check = new ReadCheck(model, from, follow ? model.confirmed : model.acked);
+    this.check = new ReadCheck(model, from, follow || !recover ? model.confirmed : model.acked);
     const { world, models } = process.run;
     const startedAt = world.now();
     const events: Events = {
@@ -58,12 +58,17 @@ export class CheckedReader {
         const isLocked = (models.lockedSince.get(model.name) ?? startedAt) < startedAt;
         if (event.action === "recovers the abandoned" && isLocked)
           model.fail("owner-holds-the-lock", `${this.check.description} fences a writer that has the lock`);
+        if (event.action === "recovers the abandoned" && !recover)
+          model.fail(
+            "readers-agree",
+            `${this.check.description} recovers a ledger, although it must only read`,
+          );
         process.events.emit(event);
       },
     };
     this.ports = new OperationPorts(process);
     const { clock, store, ledgers } = this.ports;
-    this.reader = new StreamReader({ clock, store, ledgers, events }, model.name, from, { follow });
+    this.reader = new StreamReader({ clock, store, ledgers, events }, model.name, from, { follow, recover });
   }
 
   /** @returns whether it reached its end, as opposed to failing or being closed. */
@@ -180,5 +185,5 @@ export function* readBriefly(process: StreamProcess): Task<void> {
       : start;
   const follow = process.draw(3) === 0;
   const timeout = process.draw(8) === 0 ? process.draw(40 * millisecond) : (follow ? 0.6 : 3) * second;
-  yield* new CheckedReader(process, model, from, follow).readFor(timeout);
+  yield* new CheckedReader(process, model, from, follow, process.draw(3) > 0).readFor(timeout);
 }

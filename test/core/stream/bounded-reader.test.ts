@@ -20,8 +20,8 @@ describe("a stream reader without follow", () => {
   const append = (writer: StreamWriter, size: number): Dlsn =>
     rig.ask((done) => writer.append(new Uint8Array(size), undefined, done));
 
-  function read(from: ReadFrom = { dlsn: firstDlsn }) {
-    const reader = new StreamReader(rig.ports(), "s", from, { follow: false });
+  function read(from: ReadFrom = { dlsn: firstDlsn }, recover = true) {
+    const reader = new StreamReader(rig.ports(), "s", from, { follow: false, recover });
     const state = { reader, sizes: [] as number[], isOver: false };
     function* all() {
       for (let records = yield* reader.next(); records !== undefined; records = yield* reader.next())
@@ -77,6 +77,20 @@ describe("a stream reader without follow", () => {
     const writer = writerOf(ports);
     for (const size of [1, 2]) append(writer, size);
     ports.ledgers.close();
+    expect(sizes()).to.deep.equal([1, 2]);
+  });
+
+  it("delivers only the confirmed records, and leaves the ledger open, if it must not recover", () => {
+    const ports = rig.ports();
+    const writer = writerOf(ports);
+    for (const size of [1, 2]) append(writer, size);
+    ports.ledgers.close();
+    // Had one of these reads recovered the ledger, the next would deliver the second record.
+    for (const from of [undefined, "last", undefined] as const) {
+      const state = read(from, false);
+      rig.pass(5_000_000);
+      expect(state).to.deep.include({ sizes: [1], isOver: true });
+    }
     expect(sizes()).to.deep.equal([1, 2]);
   });
 

@@ -30,6 +30,8 @@ import {
   timeCell,
 } from "./pages.ts";
 
+/** A visitor must not fence or close the ledger of a writer that has died. */
+const confirmedRecords = { follow: false, recover: false } as const;
 const head = ["Position", "Transaction id", "Data"];
 const rowOf = ({ dlsn, txid, data }: StreamRecord): readonly Cell[] => [
   formatDlsn(dlsn),
@@ -131,7 +133,9 @@ async function recordsTable(visit: Visit, namespace: Namespace, name: string): P
   const from = query["from"] === undefined ? "start" : parseDlsn(query["from"]);
   const rows: (readonly Cell[])[] = [];
   let next: Dlsn | undefined;
-  for await (const record of clients.stream(namespace, signal).tail(name, { from, follow: false, signal })) {
+  for await (const record of clients
+    .stream(namespace, signal)
+    .tail(name, { from, ...confirmedRecords, signal })) {
     if (rows.length === pageRows) next = record.dlsn;
     if (next !== undefined) break;
     rows.push(rowOf(record));
@@ -196,12 +200,12 @@ export function streamTail(visit: Visit): AsyncIterable<TailEvent> {
 
 async function endOf(client: StreamClient, name: string, signal: AbortSignal): Promise<Followed> {
   let last: Dlsn | undefined;
-  for await (const { dlsn } of client.tail(name, { from: "last", follow: false, signal })) last = dlsn;
+  for await (const { dlsn } of client.tail(name, { from: "last", ...confirmedRecords, signal })) last = dlsn;
   const recent: (readonly Cell[])[] = [];
   if (last !== undefined) {
     // Positions are not consecutive, and every other entry may be a control entry.
     const from = { segment: last.segment, entryId: Math.max(0, last.entryId - 2 * recentRows), slot: 0 };
-    for await (const record of client.tail(name, { from, follow: false, signal })) {
+    for await (const record of client.tail(name, { from, ...confirmedRecords, signal })) {
       if (recent.push(rowOf(record)) > recentRows) recent.shift();
       if (compareDlsn(record.dlsn, last) >= 0) break;
     }
