@@ -1,7 +1,7 @@
 import type { Scenario } from "#sim/scenario";
 import { metadata } from "./metadata.ts";
 
-/** Observers serve clients like any other server, but must never vote. Even numbers of voters are allowed too. */
+/** Observers serve clients like any other server, but must not vote. Even numbers of voters are allowed too. */
 export const metadataObservers: Scenario = {
   ...metadata,
   name: "metadata-observers",

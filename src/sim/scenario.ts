@@ -6,6 +6,7 @@ import type { Events } from "../core/io/events.ts";
 import type { Address, Network } from "../core/io/network.ts";
 import type { Random } from "../core/io/random.ts";
 import type { WireNetwork } from "../core/io/wire.ts";
+import type { GroupConfig } from "../core/node/config.ts";
 import type { NodePorts } from "../core/node/ports.ts";
 import type { Retention } from "../core/node/snapshot/retention.ts";
 import type { NodeAtEnd, Violation } from "./checker/checker.ts";
@@ -204,6 +205,8 @@ export interface NodeSpec extends MachineAddress {
   readonly observers?: readonly MachineAddress[];
   /** Whether its groups may have 4 or 6 voters. */
   readonly allowsEvenSizes?: boolean;
+  /** Restricts who may write the logs of its groups. */
+  readonly writers?: Pick<GroupConfig, "whyClientsCannotWrite" | "isForwardedEntry">;
   /** Whether it starts outside its groups and waits to be added. */
   readonly joins: boolean;
   readonly groups: readonly GroupId[];

@@ -109,6 +109,11 @@ export class ClientConnection implements AcceptedEvents, Watcher {
     return this.calls.filter(({ type, settle }) => type === operations.sync && settle === undefined).length;
   }
 
+  /** Whether its first request has yet to arrive. */
+  get isNew(): boolean {
+    return this.phase === "greeting";
+  }
+
   get isClosed(): boolean {
     return this.phase === "closed";
   }

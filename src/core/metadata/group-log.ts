@@ -8,6 +8,7 @@ import type { ClientConfig } from "../client/client-config.ts";
 import type { AppendBatch } from "../commitlog/admission.ts";
 import type { Roster } from "../commitlog/roster.ts";
 import type { Standing } from "../io/trace.ts";
+import { isMetadataEntry } from "./log-entry.ts";
 import type { MetadataLog } from "./server.ts";
 
 /** What a server needs from the Raft group on its own node. */
@@ -18,6 +19,17 @@ export interface LocalGroup {
   append(batch: AppendBatch, done: Done<unknown>): void;
   requireFormat(version: number): boolean;
 }
+
+/** The part of the group's configuration that lets only its servers write the log. */
+export const serverWritesOnly: {
+  readonly whyClientsCannotWrite: string;
+  readonly isForwardedEntry: (body: Uint8Array) => boolean;
+} = {
+  whyClientsCannotWrite:
+    "this log belongs to a metadata ensemble, so log clients cannot append to it or trim it. " +
+    "Change znodes with a ZooKeeper client, such as dlog zkshell",
+  isForwardedEntry: isMetadataEntry,
+};
 
 interface QueuedEntry {
   readonly body: Uint8Array;

@@ -149,7 +149,7 @@ export function hasUnknownVersion(body: Uint8Array): boolean {
  * @throws LogError wrong-version if a newer server wrote it. Skipping it would make this replica diverge.
  */
 export function decodeEntry(body: Uint8Array): MetadataEntry | undefined {
-  if (body.length < 3 || getU16(body, 0) !== magic) return undefined;
+  if (!isMetadataEntry(body)) return undefined;
   const r = new Reader(body, 2);
   const written = r.u8();
   if (written !== version)
@@ -160,6 +160,11 @@ export function decodeEntry(body: Uint8Array): MetadataEntry | undefined {
     if (error instanceof LogError && error.code === "malformed-frame") return undefined;
     throw error;
   }
+}
+
+/** Whether the body starts like a metadata entry, of any version. */
+export function isMetadataEntry(body: Uint8Array): boolean {
+  return body.length >= 3 && getU16(body, 0) === magic;
 }
 
 function readEntry(r: ByteReader): MetadataEntry | undefined {

@@ -222,8 +222,10 @@ export class MetadataServer implements StateListener {
     for (const connection of [...this.connections])
       if (connection.attachment === undefined && this.now - connection.openedAt > this.limits.greetingTimeout)
         connection.refuse("handshake", "it has not opened a session in time");
+    // A connection that has sent nothing yet may bring a four-letter word, which needs no leader.
     if (this.sessionTracker.isLeaderlessTooLong)
-      for (const connection of [...this.connections]) connection.refuse("no-leader", noLeader);
+      for (const connection of [...this.connections])
+        if (!connection.isNew) connection.refuse("no-leader", noLeader);
     this.timer = this.options.clock.at(this.now + Math.floor(this.limits.tick / 4), () => this.tick());
   }
 
@@ -250,7 +252,6 @@ export class MetadataServer implements StateListener {
 
   private whyNotAccepted(host: string): readonly [Refusal["kind"], string] | undefined {
     const { connectionsMax, connectionsPerAddressMax } = this.limits;
-    if (this.sessionTracker.isLeaderlessTooLong) return ["no-leader", noLeader];
     if (this.connections.size >= connectionsMax)
       return ["connection-limit", `${connectionsMax} connections are open, the limit of maxCnxns`];
     if (connectionsPerAddressMax === 0) return undefined;
@@ -274,6 +275,7 @@ export class MetadataServer implements StateListener {
   }
 
   connect(connection: ClientConnection, request: ConnectRequest): void {
+    if (this.sessionTracker.isLeaderlessTooLong) return connection.refuse("no-leader", noLeader);
     // Do not wait for the next tick: the first client of a new server may set an ACL at once.
     this.requireAclFormat();
     const resumes = request.sessionId !== 0n;

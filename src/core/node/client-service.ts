@@ -227,8 +227,18 @@ export class ClientConnection implements ConnectionEvents {
         failed,
       );
     const why = writes.has(request.type) ? group.groupConfig.whyClientsCannotWrite : undefined;
-    if (why !== undefined) return finish(this.fault(group, requestId, new LogError("malformed-frame", why)));
+    if (why !== undefined && !this.isForwarded(group, request))
+      return finish(this.fault(group, requestId, new LogError("malformed-frame", why)));
     contain(this, () => this.dispatch(group, request, reply), failed);
+  }
+
+  private isForwarded(group: Group, request: ClientRequest): boolean {
+    const { isForwardedEntry, observers = [] } = group.groupConfig;
+    if (isForwardedEntry === undefined || request.type === "trim") return false;
+    if (request.type === "append" && !request.bodies.every(isForwardedEntry)) return false;
+    // A follower may not know a new member yet. It accepts no writes, and redirects the client to the leader.
+    if (group.leader !== this.config.self) return true;
+    return [...group.nodes, ...observers].some(({ node }) => node === this.name);
   }
 
   private dispatch(group: Group, request: Exclude<ClientRequest, ClientHello>, reply: Reply): void {

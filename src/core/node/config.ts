@@ -41,6 +41,11 @@ export interface GroupConfig {
   readonly application?: Application;
   /** Set when only the nodes' own processes may write the log: why the frame protocol refuses appends, sessions and trims. */
   readonly whyClientsCannotWrite?: string;
+  /**
+   * The exception to that: members forward such entries to the leader, through a log client that has their node id
+   * as its name. This prevents accidents; only TLS authenticates a member.
+   */
+  readonly isForwardedEntry?: (body: Uint8Array) => boolean;
 }
 
 /** A node's limits and timeouts. */

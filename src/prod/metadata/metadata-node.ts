@@ -5,6 +5,7 @@ import type { Logger } from "pino";
 import type { NodeId } from "../../core/base/brand.ts";
 import { nodeId } from "../../core/base/brand.ts";
 import { kibibyte, millisecond, second } from "../../core/base/units.ts";
+import { serverWritesOnly } from "../../core/metadata/group-log.ts";
 import type { MetadataLimits } from "../../core/metadata/limits.ts";
 import { defaultMetadataLimits, keptLog } from "../../core/metadata/limits.ts";
 import { MetadataService } from "../../core/metadata/service.ts";
@@ -106,7 +107,15 @@ export class MetadataNode {
     const keeping = keptLog;
     const members = { peers, observers, allowsEvenSizes: true };
     const groups = [
-      { group, ...members, directory: logDirectory, forceBootstrap: false, application, keeping },
+      {
+        group,
+        ...members,
+        ...serverWritesOnly,
+        directory: logDirectory,
+        forceBootstrap: false,
+        application,
+        keeping,
+      },
     ];
     const nodeConfig = {
       self,

@@ -78,6 +78,7 @@ export function coreNode(
         allowsEvenSizes: spec.allowsEvenSizes === true,
         directory: group,
         forceBootstrap: false,
+        ...spec.writers,
         ...(spec.joins && { join: true }),
         ...(createProgram !== undefined && { application: createProgram(group) }),
         ...(spec.keepBytes > 0 && { keeping: simulatedRetention(spec.keepBytes) }),

@@ -10,6 +10,7 @@ import type { ClientWorld } from "./clients/link.ts";
 import type { Temperament } from "./clients/participant.ts";
 import { Participant } from "./clients/participant.ts";
 import { Prober } from "./clients/prober.ts";
+import { StrayLogClient } from "./clients/stray-log-client.ts";
 import { passwords, subjects, superDigest, superUsers } from "./model/acls.ts";
 import { sessionName } from "./model/requests.ts";
 import type { ClientProfile } from "./monitor/connection-monitor.ts";
@@ -19,6 +20,7 @@ import type { Cues } from "./monitor/server-monitor.ts";
 import { ServerMonitor } from "./monitor/server-monitor.ts";
 import { serverVersion, statusWords } from "./monitor/status.ts";
 import { failIn } from "./monitor/violations.ts";
+import { RoleChanges } from "./role-changes.ts";
 import { clientAddress, metadataGroup, metadataServer } from "./servers.ts";
 import { drawLimits } from "./settings.ts";
 
@@ -36,7 +38,7 @@ const checkInterval: Micros = 250 * millisecond;
 const restoreStepsPerCrash = 32;
 /** Each chunk of a snapshot is then a disk read of its own, and other events come between them. */
 const snapshotReadBytes = 64;
-/** Entries of a log client that is not a metadata server. The last has an unknown version, and must be refused. */
+/** Entries that earlier versions accepted from any log client. The last has an unknown version, and must be refused. */
 const foreignEntries = [
   [1],
   [0x5a, 0x4b],
@@ -90,7 +92,7 @@ export const metadataClients: CreateService = (world): SimService => {
     client({ subject: subjects[0] }),
     client({ sendsOversized: true, subject: subjects[0] }),
   );
-  const clients = [...participants, prober];
+  const clients = [...participants, prober, new StrayLogClient(world.client(), peers, fail)];
   const cues: Cues = {
     expiryCheckIn: (span) => {
       for (const one of participants) one.expiryCheckIn(span);
@@ -104,6 +106,7 @@ export const metadataClients: CreateService = (world): SimService => {
 
   const monitors = new Map<string, ServerMonitor>();
   const progress = new ProgressChecker(world, monitors);
+  const roleChanges = new RoleChanges(world, monitors);
   const createNode: CreateNode = (spec, ports) => {
     const { node } = spec;
     const serverId = machines.findIndex((peer) => peer.node === node) + 1;
@@ -128,6 +131,7 @@ export const metadataClients: CreateService = (world): SimService => {
       serverId,
       isStandalone: machines.length === 1,
       observers: new Set(observers.map((one) => one.node)),
+      wasParticipant: (member) => roleChanges.wasParticipant(member),
       clock: ports.clock,
       limits,
       hasTtl,
@@ -143,7 +147,7 @@ export const metadataClients: CreateService = (world): SimService => {
     const keepBytes =
       hasLargeZnodes && spec.keepBytes > 0 ? Math.max(spec.keepBytes, 192 * kibibyte) : spec.keepBytes;
     const server = metadataServer(
-      { ...spec, keepBytes, peers, observers, groups: [metadataGroup] },
+      { ...spec, keepBytes, ...roleChanges.configurationOf(node), groups: [metadataGroup] },
       { ...ports, wire: monitor.wrapWire(ports.wire) },
       (state) => monitor.wrapState(state),
       {
@@ -206,7 +210,8 @@ export const metadataClients: CreateService = (world): SimService => {
       const outside = [...monitors.values()].find(({ isServing }) => !isServing);
       if (outside !== undefined) return `${outside.node} is not serving`;
       const behind = [...monitors.values()].find(({ state }) => state !== history.latest);
-      return behind && `${behind.node} has not applied entry ${history.latest.index}`;
+      if (behind !== undefined) return `${behind.node} has not applied entry ${history.latest.index}`;
+      return roleChanges.advance();
     },
     checkEnd: () => {
       for (const monitor of monitors.values()) monitor.compare();

@@ -3,6 +3,7 @@ import { groupId } from "../../core/base/brand.ts";
 import type { Application } from "../../core/commitlog/application.ts";
 import type { Address } from "../../core/io/network.ts";
 import type { LocalGroup } from "../../core/metadata/group-log.ts";
+import { serverWritesOnly } from "../../core/metadata/group-log.ts";
 import { defaultMetadataLimits } from "../../core/metadata/limits.ts";
 import type { MetadataServiceOptions } from "../../core/metadata/service.ts";
 import { MetadataService } from "../../core/metadata/service.ts";
@@ -51,7 +52,7 @@ export function metadataServer(
   });
   const application = observe(service.state);
   const node = coreNode(
-    { ...spec, allowsEvenSizes: true },
+    { ...spec, allowsEvenSizes: true, writers: serverWritesOnly },
     { ...ports, network },
     () => application,
     nodeLimits,

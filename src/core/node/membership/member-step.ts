@@ -12,8 +12,10 @@ export interface MemberContact {
   readonly live: boolean;
   /** It has the latest configuration and nearly the whole log. */
   readonly caughtUp: boolean;
-  /** It is configured to stay a learner. */
+  /** It is configured to have no vote. */
   readonly isObserver: boolean;
+  /** The voters of its static configuration. */
+  readonly configuredVoters: readonly NodeId[];
   /** Another directory that has used the same node name in the last few seconds. */
   readonly duplicate: string | undefined;
 }
@@ -29,7 +31,7 @@ export interface MembersView {
 }
 
 /**
- * The next configuration on the way to making every member a voter; undefined if no change is due. A replaced
+ * The next configuration on the way to making every member but the observers a voter; undefined if no change is due. A replaced
  * directory takes two steps: the old one is demoted, then the new one is promoted. All state is in the log,
  * so any leader can continue where another stopped.
  */
@@ -40,7 +42,30 @@ export function nextMembers(view: MembersView): readonly Member[] | undefined {
     const next = nextStepFor(view, member);
     if (typeof next !== "string") return next;
   }
+  for (const [node, { isObserver, live, configuredVoters }] of view.contacts) {
+    const next = isObserver && live ? withoutVoteOf(view, node, configuredVoters) : undefined;
+    if (next !== undefined) return next;
+  }
   return undefined;
+}
+
+/**
+ * The configuration in which a voter has become an observer; undefined while that is not safe. An operator who
+ * moves a vote restarts the servers in any order, so the vote stays until its successor has one.
+ * @param configuredVoters the voters in the observer's static configuration.
+ */
+export function withoutVoteOf(
+  view: MembersView,
+  observer: NodeId,
+  configuredVoters: readonly NodeId[],
+): readonly Member[] | undefined {
+  const hasVote = (node: NodeId): boolean =>
+    view.members.some((member) => member.node === node && member.directory !== "");
+  if (!hasVote(observer) || !configuredVoters.every(hasVote)) return undefined;
+  const next = view.members.map((member) =>
+    member.node === observer ? { ...member, directory: "" } : member,
+  );
+  return hasLiveMajorities(view, next) ? next : undefined;
 }
 
 /** The configuration with one more of these observers; undefined if none is missing that can be added. */

@@ -4,7 +4,7 @@ import type { FaultCode } from "../../base/errors.ts";
 import { LogError } from "../../base/errors.ts";
 import type { Done } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
-import { millisecond } from "../../base/units.ts";
+import { millisecond, second } from "../../base/units.ts";
 import { changeContent } from "../../commitlog/group-entry.ts";
 import type { MemberStatus } from "../../commitlog/protocol.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -16,7 +16,7 @@ import { withAddresses } from "../peers/address-book.ts";
 import type { Hello } from "../peers/peer-frame.ts";
 import { CommitTimes } from "./commit-times.ts";
 import type { MemberContact, MembersView } from "./member-step.ts";
-import { changedMembers, nextMembers, whyNoVote, withNextObserver } from "./member-step.ts";
+import { changedMembers, nextMembers, whyNoVote, withNextObserver, withoutVoteOf } from "./member-step.ts";
 import type { PeerIdentities } from "./peer-identities.ts";
 
 export interface MembershipChangerOptions {
@@ -47,6 +47,8 @@ export interface MembershipChangerOptions {
 
 /** How often the leader checks learners and pending membership requests. */
 const checkInterval: Micros = 100 * millisecond;
+/** A transfer pauses appends, so one that fails is not repeated at once. */
+const resignInterval: Micros = 3 * second;
 
 /** Only an observer is missing from its own list of voters. So no leader promotes it, whatever the leader's file says. */
 function isFromObserver({ from, voters }: Hello): boolean {
@@ -55,8 +57,9 @@ function isFromObserver({ from, voters }: Hello): boolean {
 
 /**
  * Runs membership changes on the leader, one at a time. It promotes a learner to voter once it has caught up,
- * and it adds and removes nodes on request (dissertation §4.1, §4.2.1). Membership entries need format
- * version 2, so the first one waits until every member has announced support for it.
+ * demotes a voter that is configured as an observer, and adds and removes nodes on request (dissertation §4.1,
+ * §4.2.1). Membership entries need format version 2, so the first one waits until every member has announced
+ * support for it.
  */
 export class MembershipChanger {
   private readonly options: MembershipChangerOptions;
@@ -65,6 +68,7 @@ export class MembershipChanger {
   /** The group is being upgraded to the format that membership entries need. */
   private switching = false;
   private stopped = false;
+  private resignAt: Micros = 0;
 
   constructor(options: MembershipChangerOptions) {
     this.options = options;
@@ -82,15 +86,15 @@ export class MembershipChanger {
     });
   }
 
-  /** Whether an observer is missing, or some member's responding directory is waiting for its vote. */
+  /** Whether an observer is missing or has a vote, or some member's responding directory is waiting for its vote. */
   private hasWork(): boolean {
     const { identities, self, observers } = this.options;
     const members = this.members();
-    if (withNextObserver(members, observers) !== undefined) return true;
+    if (identities.isObserving || withNextObserver(members, observers) !== undefined) return true;
     return members.some(({ node, directory }) => {
       const hello = node === self ? undefined : identities.latestHello(node);
       if (hello === undefined || hello.stage === "empty") return false;
-      return hello.incarnation !== directory && (directory !== "" || !isFromObserver(hello));
+      return directory !== (isFromObserver(hello) ? "" : hello.incarnation);
     });
   }
 
@@ -99,9 +103,21 @@ export class MembershipChanger {
     if (this.stopped || !isLeader()) return;
     this.commits.record(clock.monotonic(), view.commitIndex);
     const next = nextMembers(this.membersView()) ?? withNextObserver(this.members(), this.options.observers);
-    if (next === undefined) return;
+    if (next === undefined) return this.resignIfObserver();
     // If the proposal is rejected, the next periodic check tries again.
     this.propose(next, (error) => error ?? clock.soon(() => this.check()));
+  }
+
+  /** A leader does not demote itself: it transfers leadership, and the new leader demotes it. */
+  private resignIfObserver(): void {
+    const { clock, configured, identities, self, view } = this.options;
+    const { bestTransferee } = view;
+    if (!identities.isObserving || bestTransferee === "" || clock.monotonic() < this.resignAt) return;
+    const configuredVoters = configured.map(({ node }) => node);
+    if (withoutVoteOf(this.membersView(), self, configuredVoters) === undefined) return;
+    this.resignAt = clock.monotonic() + resignInterval;
+    // If the transfer fails, a later check tries again.
+    this.options.transfer(bestTransferee, () => undefined);
   }
 
   /** The latest configuration in the log. */
@@ -142,6 +158,7 @@ export class MembershipChanger {
         live: progress?.active === true,
         caughtUp: ackedIndex >= view.membersIndex && ackedIndex >= atLeast,
         isObserver: isFromObserver(hello),
+        configuredVoters: hello.voters,
         duplicate: identities.duplicates.duplicateOf(node, hello.incarnation),
       });
     }

@@ -161,7 +161,9 @@ export class ConnectionMonitor {
     if (model.phase === "closing") return;
     if (model.phase === "new") {
       this.readyAt = server.now();
-      return model.connect(frame);
+      model.connect(frame);
+      if (server.isLeaderless) model.mustClose = "the server has had no leader for too long";
+      return;
     }
     if (frame.length < 8) {
       model.mustClose = "a frame has no header";
@@ -250,7 +252,7 @@ export class ConnectionMonitor {
     const isAllowed =
       this.mayClose ||
       this.isHandshakeOverdue ||
-      server.isLeaderless ||
+      (server.isLeaderless && this.model.phase !== "new") ||
       (this.model.closesAfterSending && this.isBlocked);
     if (!isAllowed && this.closeReason === undefined)
       this.fail("metadata-connections", [], "closed a connection without a reason");

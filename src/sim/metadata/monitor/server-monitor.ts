@@ -43,8 +43,9 @@ export interface ServerMonitorOptions {
   readonly node: NodeId;
   readonly serverId: number;
   readonly isStandalone: boolean;
-  /** The nodes that must never vote. */
+  /** The nodes that must not vote, unless they have been configured as participants. */
   readonly observers: ReadonlySet<string>;
+  wasParticipant(node: NodeId): boolean;
   readonly clock: Clock;
   readonly limits: MetadataLimits;
   readonly hasTtl: boolean;
@@ -149,7 +150,7 @@ export class ServerMonitor implements ServerView {
   observeRoster(roster: Roster): Roster {
     const { isStandalone, observers } = this.options;
     for (const { node, isVoter } of roster.members)
-      if (isVoter && observers.has(node))
+      if (isVoter && observers.has(node) && !this.options.wasParticipant(node))
         this.fail("metadata-state", [], `on ${this.node}, the observer ${node} has a vote`);
     if (this.config.follow(roster, this.state.zxid, isStandalone))
       for (const { model } of this.connections) model.configChanged();
@@ -216,7 +217,7 @@ export class ServerMonitor implements ServerView {
       (connectionsPerAddressMax > 0 && same >= connectionsPerAddressMax);
     const connection = new ConnectionMonitor(this, socket, this.options.profileOf(host));
     const events = accept(connection.socket);
-    if ((events === undefined) !== (isFull || this.isLeaderless || this.isStopping)) {
+    if ((events === undefined) !== (isFull || this.isStopping)) {
       const counts = `${this.connections.size} are open, ${same} from its address`;
       connection.fail(
         "metadata-connections",
@@ -268,7 +269,9 @@ export class ServerMonitor implements ServerView {
     if (this.current !== undefined) return;
     const leader = this.group()?.leader ?? "";
     if (leader !== "") this.leaderlessAt = this.clock.monotonic() + this.limits.leaderlessMax;
-    else if (this.isLeaderless) this.closeAll("the server has had no leader for too long");
+    else if (this.isLeaderless)
+      for (const { model } of this.connections)
+        if (model.phase !== "new") model.mustClose = "the server has had no leader for too long";
     if (!this.isServing) this.stableSince = Number.POSITIVE_INFINITY;
     else if (leader !== this.leader || this.stableSince > this.now()) this.stableSince = this.now();
     this.leader = leader;
