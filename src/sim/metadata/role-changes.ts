@@ -1,4 +1,5 @@
 import type { NodeId } from "../../core/base/brand.ts";
+import { millisecond } from "../../core/base/units.ts";
 import type { MachineAddress } from "../scenario.ts";
 import type { ServiceWorld } from "../service.ts";
 import type { ServerMonitor } from "./monitor/server-monitor.ts";
@@ -43,10 +44,21 @@ export class RoleChanges {
     if (votes.some((isVoter) => isVoter !== (phase === "participant"))) return waitingFor;
     if (phase === "observer") return undefined;
     this.phase = phase === "unchanged" ? "participant" : "observer";
-    // After a restart of all servers, the observer may win the election.
-    const restartsAll = phase === "participant" && world.draw("metadata/roles", 0) % 4 > 0;
-    for (const monitor of monitors)
-      if (monitor.node === node || restartsAll) world.at(world.now(), () => world.restart(monitor.node));
+    world.at(world.now(), () => {
+      world.restart(node);
+      if (phase === "participant" && world.draw("metadata/roles", 0) % 4 > 0) this.makeLeader(node);
+    });
     return waitingFor;
+  }
+
+  /** Until it is demoted, an observer can win an election. */
+  private makeLeader(node: NodeId): void {
+    const { world, monitors } = this;
+    const leader = monitors.get(node)?.group()?.leader ?? "";
+    if (leader === "") world.at(world.now() + 5 * millisecond, () => this.makeLeader(node));
+    else {
+      const leading = monitors.get(leader);
+      leading?.clock.soon(() => leading.group()?.transfer(node, () => undefined));
+    }
   }
 }

@@ -2,13 +2,13 @@ import type { GroupId } from "../../core/base/brand.ts";
 import { groupId } from "../../core/base/brand.ts";
 import type { Application } from "../../core/commitlog/application.ts";
 import type { Address } from "../../core/io/network.ts";
-import type { LocalGroup } from "../../core/metadata/group-log.ts";
 import { serverWritesOnly } from "../../core/metadata/group-log.ts";
 import { defaultMetadataLimits } from "../../core/metadata/limits.ts";
 import type { MetadataServiceOptions } from "../../core/metadata/service.ts";
 import { MetadataService } from "../../core/metadata/service.ts";
 import type { MetadataState } from "../../core/metadata/state.ts";
 import type { NodeLimits } from "../../core/node/config.ts";
+import type { Group } from "../../core/node/group.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
 import { coreNode } from "../log/core-node.ts";
 import type { MachinePorts, NodeSpec, SimNode } from "../scenario.ts";
@@ -27,10 +27,10 @@ export function metadataServer(
   observe: (state: MetadataState) => Application,
   options: Partial<MetadataServiceOptions> = {},
   nodeLimits?: NodeLimits,
-): SimNode & { readonly group: () => LocalGroup | undefined } {
+): SimNode & { readonly group: () => Group | undefined } {
   const { clock, random, wire } = ports;
   const network = new InProcessNetwork(spec.address, clock, ports.network);
-  const group = (): LocalGroup | undefined => node.groups.get(metadataGroup);
+  const group = (): Group | undefined => node.groups.get(metadataGroup);
   const all = [...spec.peers, ...(spec.observers ?? [])];
   let secrets = 0;
   const service = new MetadataService({

@@ -6,12 +6,12 @@ import { noOutcome } from "../../../core/commitlog/application.ts";
 import type { Roster } from "../../../core/commitlog/roster.ts";
 import type { Clock } from "../../../core/io/clock.ts";
 import type { AcceptedEvents, WireConnection, WireNetwork } from "../../../core/io/wire.ts";
-import type { LocalGroup } from "../../../core/metadata/group-log.ts";
 import type { MetadataLimits } from "../../../core/metadata/limits.ts";
 import type { MetadataEntry } from "../../../core/metadata/log-entry.ts";
 import { decodeEntry } from "../../../core/metadata/log-entry.ts";
 import type { MetadataLog } from "../../../core/metadata/server.ts";
 import type { MetadataState } from "../../../core/metadata/state.ts";
+import type { Group } from "../../../core/node/group.ts";
 import { providedAclFormatVersion } from "../../../core/storage/format/format.ts";
 import { ModelConfig } from "../model/config.ts";
 import type { ServerView } from "../model/connection.ts";
@@ -76,7 +76,7 @@ export class ServerMonitor implements ServerView {
   /** The model at the entry that this server applied last. */
   state: ModelState = initialState;
   /** The node's Raft group, once it has started. */
-  group: () => LocalGroup | undefined = () => undefined;
+  group: () => Group | undefined = () => undefined;
   /** The leader that this node knows, and since when it has also been a healthy member. */
   leader = "";
   stableSince: Micros = Number.POSITIVE_INFINITY;

@@ -128,3 +128,22 @@ describe("a leader's membership proposals", () => {
     expect(() => changedMembers({ ...alone, members: joined }, last)).to.throw("is the only voter");
   });
 });
+
+describe("a voter that is configured as an observer", () => {
+  it("is demoted exactly if the voters of its file have their votes, and a majority of them responds", () => {
+    const outcomes = new Set<boolean>();
+    const others = fc.array(fc.record({ voted: fc.boolean(), live: fc.boolean() }), { maxLength: 4 });
+    fc.assert(
+      fc.property(others, (states) => {
+        const view = viewOf([{ voted: true, live: true }, ...states]);
+        const configuredVoters = view.members.map(({ node }) => node).filter((node) => node !== "n1");
+        Object.assign(view.contacts.get("n1"), { isObserver: true, configuredVoters });
+        const demoted = view.members.with(1, { ...view.members[1], directory: "" });
+        const isSafe = states.every(({ voted }) => voted) && isServed(view, demoted);
+        outcomes.add(isSafe);
+        expect(nextMembers(view)).to.deep.equal(isSafe ? demoted : undefined);
+      }),
+    );
+    expect(outcomes.size).to.equal(2);
+  });
+});
