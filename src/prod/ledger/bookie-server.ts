@@ -79,6 +79,7 @@ export class BookieServer {
         wire: this.createWire(),
         random: new HostRandom(),
         metadata,
+        distrusted: logAuthenticationFailures(logger),
         measure: measureVolume((run) => this.clock.soon(run)),
         capacity: () => this.node?.entries?.space.capacity ?? { total: 0, free: 0 },
         report: () => this.report(),

@@ -14,6 +14,7 @@ import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
 import { readAccess } from "../tls/cluster-access.ts";
+import { warnOnce } from "../tls/command-access.ts";
 import { bookieNetwork } from "./bookie-network.ts";
 import type { ClientContext } from "./client-context.ts";
 import { faultFor } from "./client-context.ts";
@@ -48,7 +49,7 @@ export class LedgerClient {
     const session = { servers: zkServers, sessionTimeoutMs: zkTimeoutMs, access };
     this.metadata = new ZookeeperMetadata(session, clock, this.turns);
     const network = bookieNetwork(this.turns, access);
-    const ports = { clock, network, random: new HostRandom(), metadata: this.metadata };
+    const ports = { clock, network, random: new HostRandom(), metadata: this.metadata, distrusted: warnOnce };
     this.ledgers = new Ledgers(ports, { root: ledgersRoot });
     this.context = {
       turns: this.turns,

@@ -24,7 +24,7 @@ import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
-import { commandAccess } from "../tls/command-access.ts";
+import { commandAccess, warnOnce } from "../tls/command-access.ts";
 import type { BookieSettings } from "./bookie-config.ts";
 import { bookieNetwork } from "./bookie-network.ts";
 
@@ -77,7 +77,13 @@ export class LedgerTools {
       clock,
       turns,
     );
-    const ports = { clock, metadata, random: new HostRandom(), network: bookieNetwork(turns, access) };
+    const ports = {
+      clock,
+      metadata,
+      random: new HostRandom(),
+      network: bookieNetwork(turns, access),
+      distrusted: warnOnce,
+    };
     let tools: LedgerTools | undefined;
     try {
       await waitForMetadata(metadata, zkServers, connectMsMax);

@@ -13,7 +13,7 @@ import { SystemClock } from "../ports/clock.ts";
 import { useNativeCrc32 } from "../ports/native-crc32.ts";
 import { HostRandom } from "../ports/random.ts";
 import type { ClusterAccess } from "../tls/cluster-access.ts";
-import { commandAccess } from "../tls/command-access.ts";
+import { commandAccess, warnOnce } from "../tls/command-access.ts";
 
 const connectMsMax = 10_000;
 
@@ -86,12 +86,15 @@ export class StreamCluster {
       this.ledgerMetadata ??= this.session(bkZkServers);
       await waitForMetadata(this.ledgerMetadata, bkZkServers, connectMsMax);
     }
-    const { clock, turns } = this;
+    const { clock, turns, distrusted = warnOnce } = this;
     const metadata = this.ledgerMetadata ?? this.metadata;
     this.bookies = { ledgerMetadata: metadata, root };
-    const network = bookieNetwork(turns, this.access, this.distrusted);
+    const network = bookieNetwork(turns, this.access, distrusted);
     const suspected = (bookie: string): void => this.suspected(bookie);
-    this.ledgers = new Ledgers({ clock, random: new HostRandom(), network, metadata, suspected }, { root });
+    this.ledgers = new Ledgers(
+      { clock, random: new HostRandom(), network, metadata, suspected, distrusted },
+      { root },
+    );
     return { clock, ledgers: this.ledgers, store: new StreamStore(this.metadata, this.namespace) };
   }
 

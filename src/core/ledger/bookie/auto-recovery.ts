@@ -79,6 +79,11 @@ export class AutoRecovery {
     return new AutoRecovery(context, options, events);
   }
 
+  /** Only bookies of the cluster in this bookie's cookie count, whichever metadata it reaches later. */
+  expectCluster(instanceId: string): void {
+    this.context.bookies.identities.expectCluster(instanceId);
+  }
+
   /**
    * Finds the ledgers of which this bookie may have lost data. On return, the fences that it set are durable.
    * @throws MetadataFault

@@ -6,6 +6,7 @@ import { reportUnlessFatal } from "../../wire/containment.ts";
 import { decodeRequest, encodeResponse } from "../protocol/frames.ts";
 import type { V2Request } from "../protocol/frames-v2.ts";
 import { decodeV2Request } from "../protocol/frames-v2.ts";
+import { asksIdentity } from "../protocol/request.ts";
 import type { Status } from "../protocol/status.ts";
 import { readBatch } from "./batch-read.ts";
 import type { Bookie } from "./bookie.ts";
@@ -64,7 +65,11 @@ export class BookieConnection implements AcceptedEvents {
     }
     const status = this.refusalOf(v2Request, frame.length);
     if (status !== undefined) {
-      this.send(refusalFrame(v2Request, status));
+      // A denial, too, counts only if it comes from the right bookie.
+      if (v2Request.type === "single" && asksIdentity(v2Request.request)) {
+        const { txnId } = v2Request.request;
+        this.send(v2Request.encode({ type: "bookie-info", txnId, status, identity: this.bookie.identity }));
+      } else this.send(refusalFrame(v2Request, status));
       // A client that may not even read must not keep a connection.
       if (this.connection.refusal("read") !== undefined) this.end();
       return;

@@ -60,6 +60,8 @@ export interface BookiePorts {
   readonly random: Random;
   readonly metadata: Metadata;
   readonly events?: Events | undefined;
+  /** Receives why the server at another bookie's address is not accepted as that bookie. */
+  readonly distrusted?: ((why: string) => void) | undefined;
   readonly measure?: MeasureVolume | undefined;
   /** Size and free space of the ledger disk, in bytes. */
   capacity(): { readonly total: number; readonly free: number };
@@ -177,10 +179,11 @@ export class BookieNode {
   private *open(): Task<void> {
     const { config, ports, events } = this;
     const { disk, clock } = ports;
-    const { store, autoRecovery, guard } = yield* this.recover();
+    const { store, autoRecovery, guard, instanceId } = yield* this.recover();
     const bookie = new Bookie({
       clock,
       store,
+      identity: { bookieId: config.id, instanceId },
       gate: new RequestGate(guard, store, this.limbo),
       limits: config.limits,
       events: ports.events,
@@ -225,6 +228,7 @@ export class BookieNode {
     readonly store: EntryStore;
     readonly autoRecovery: AutoRecovery;
     readonly guard: MetadataGuard;
+    readonly instanceId: string;
   }> {
     const { config, ports, events } = this;
     const { disk } = ports;
@@ -254,6 +258,7 @@ export class BookieNode {
       enrolment = yield* finishRejoin(ports, directory, identity);
       yield* this.limbo.enter(losses);
     }
+    autoRecovery.expectCluster(enrolment.instanceId);
     const guard = new MetadataGuard({
       ...{ ...ports, ...enrolment, id, root, directory, store, ledgers: autoRecovery.ledgers },
       cookie: yield* this.extraDirectories.updateCookie(),
@@ -263,7 +268,7 @@ export class BookieNode {
     this.guard = guard;
     if (this.stopped) guard.stop();
     yield* guard.start();
-    return { store, autoRecovery, guard };
+    return { store, autoRecovery, guard, instanceId: enrolment.instanceId };
   }
 
   private *watchDecommission(guard: MetadataGuard): Task<void> {

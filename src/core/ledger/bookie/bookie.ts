@@ -17,6 +17,7 @@ import type {
   WriteLacRequest,
 } from "../protocol/request.ts";
 import {
+  bookieIdentity,
   deferredSync,
   freeDiskSpace,
   highPriority,
@@ -24,7 +25,7 @@ import {
   statusReport,
   totalDiskCapacity,
 } from "../protocol/request.ts";
-import type { BookieResponse, ReadResponse } from "../protocol/response.ts";
+import type { BookieResponse, ReadResponse, StatedIdentity } from "../protocol/response.ts";
 import type { Status } from "../protocol/status.ts";
 import type { EntryStore } from "./entry-store.ts";
 import type { LedgerState } from "./ledger-state.ts";
@@ -40,6 +41,7 @@ export interface BookieOptions {
   readonly clock: Clock;
   readonly store: EntryStore;
   readonly gate?: RequestGate;
+  readonly identity: StatedIdentity;
   readonly limits: BookieLimits;
   readonly events?: Events | undefined;
   /** Size and free space of the ledger disk, in bytes. */
@@ -73,6 +75,10 @@ export class Bookie {
     this.options = options;
     this.store = options.store;
     this.polls = new LongPolls(options.clock);
+  }
+
+  get identity(): StatedIdentity {
+    return this.options.identity;
   }
 
   get waitingReaders(): number {
@@ -326,6 +332,7 @@ export class Bookie {
       totalDiskCapacity: (requested & totalDiskCapacity) === 0 ? undefined : total,
       freeDiskSpace: (requested & freeDiskSpace) === 0 ? undefined : free,
       ...((requested & statusReport) !== 0 && { report: this.options.report?.() }),
+      ...((requested & bookieIdentity) !== 0 && { identity: this.identity }),
     };
   }
 }

@@ -8,7 +8,7 @@ import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import type { BookieService } from "../metadata/registration.ts";
-import { encodeBookieService } from "../metadata/registration.ts";
+import { encodeBookieService, identityProperty } from "../metadata/registration.ts";
 import { unlessMissing } from "../metadata/unless-missing.ts";
 
 const retryDelay: Micros = second;
@@ -90,7 +90,7 @@ export class Registrar {
 
   private *createEphemeral(below: string): Task<void> {
     const { root, service } = this.registration;
-    const data = encodeBookieService(service);
+    const data = encodeBookieService({ ...service, properties: [...service.properties, identityProperty] });
     for (;;) {
       try {
         yield* createBelow(this.metadata, root, below, data, "ephemeral");

@@ -4,8 +4,16 @@ import { millisecond } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { OutboundWire, WireNetwork } from "../../io/wire.ts";
 import type { OutgoingRequest } from "../protocol/frames.ts";
-import { bookieProtocol, decodeResponse, encodePieces } from "../protocol/frames.ts";
+import {
+  bookieProtocol,
+  decodeResponse,
+  encodeOutgoingRequest,
+  encodePieces,
+  operationOf,
+} from "../protocol/frames.ts";
+import { bookieIdentity } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
+import type { Candidate } from "./bookie-identities.ts";
 
 /**
  * @param response undefined if none arrived. The bookie may have executed the request, or may still do so.
@@ -34,12 +42,15 @@ export interface LinkOptions {
   readonly idleMax: Micros;
   /** Resolves the bookie's address; undefined if it is unknown. */
   resolve(done: (address: string | undefined) => void): void;
+  /** Decides whether the server at that address is the bookie. */
+  verify(candidate: Candidate): void;
   /** Called before a request completes without a response. */
   unanswered(): void;
 }
 
 /**
- * The connection to one bookie. Requests wait while it connects. If it breaks, all pending requests complete
+ * The connection to one bookie. Requests wait until it is open and the server's identity is verified, because an
+ * add or a fence must not even reach another bookie. If the connection breaks, all pending requests complete
  * without a response, and the next request reconnects. Late responses on an earlier connection are ignored.
  */
 export class BookieLink {
@@ -104,25 +115,52 @@ export class BookieLink {
     this.options.resolve((address) => {
       if (generation !== this.generation) return;
       if (address === undefined) return this.failAll();
+      let greeting: BookieResponse | undefined;
       this.wire = this.ports.network.connect(address, bookieProtocol, {
         opened: () => {
           if (generation !== this.generation) return;
-          this.isOpen = true;
-          this.isConnecting = false;
           this.activity += 1;
-          this.flush();
+          const txnId = BigInt(this.nextTxnId++);
+          this.wire?.send(encodeOutgoingRequest({ type: "bookie-info", requested: bookieIdentity }, txnId));
         },
         frame: (frame) => {
-          if (generation === this.generation) this.receive(frame);
+          if (generation !== this.generation) return;
+          const response = decoded(frame);
+          if (response === undefined) return this.failAll();
+          this.activity += 1;
+          if (greeting !== undefined) return this.receive(response);
+          greeting = response;
+          this.verify(address, response);
         },
         drained: () => {
-          if (generation === this.generation) this.flush();
+          if (generation === this.generation && this.isOpen) this.flush();
         },
         closed: () => {
-          if (generation === this.generation) this.failAll();
+          // A bookie closes the connection after a denial, which the callers receive once it is verified.
+          if (generation === this.generation && greeting?.status !== "EUA") this.failAll();
         },
       });
     });
+  }
+
+  private verify(address: string, response: BookieResponse): void {
+    const { generation } = this;
+    const isConnected = (): boolean => generation === this.generation;
+    const accept = (): void => {
+      if (!isConnected()) return;
+      if (response.status === "EUA") return this.denyAll();
+      this.isOpen = true;
+      this.isConnecting = false;
+      this.flush();
+    };
+    this.options.verify({ address, response, isConnected, accept, reject: () => this.failAll() });
+  }
+
+  /** A bookie that denies the identity request denies every request. */
+  private denyAll(): void {
+    this.disconnect();
+    for (const { request, onResponse } of this.unsent.splice(0))
+      onResponse({ type: "bare", txnId: 0n, status: "EUA", operation: operationOf(request) });
   }
 
   private flush(): void {
@@ -147,15 +185,7 @@ export class BookieLink {
     return true;
   }
 
-  private receive(frame: Uint8Array): void {
-    let response: BookieResponse;
-    try {
-      response = decodeResponse(frame);
-    } catch {
-      // The peer does not speak the bookie protocol.
-      return this.failAll();
-    }
-    this.activity += 1;
+  private receive(response: BookieResponse): void {
     const txnId = Number(response.txnId);
     const pending = this.waiting.get(txnId);
     if (pending === undefined) return;
@@ -209,5 +239,14 @@ export class BookieLink {
     // request reconnects.
     if (expired.some(({ activity }) => activity === this.activity)) this.failAll();
     this.completeUnanswered(expired);
+  }
+}
+
+/** @returns undefined if the peer does not speak the bookie protocol. */
+function decoded(frame: Uint8Array): BookieResponse | undefined {
+  try {
+    return decodeResponse(frame);
+  } catch {
+    return undefined;
   }
 }

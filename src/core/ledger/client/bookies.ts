@@ -1,27 +1,23 @@
 import type { Task } from "../../base/task.ts";
-import { runTask } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
-import type { Clock } from "../../io/clock.ts";
 import type { Events } from "../../io/events.ts";
-import type { Metadata } from "../../io/metadata.ts";
 import type { Random } from "../../io/random.ts";
 import type { WireNetwork } from "../../io/wire.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
-import { bookieIds, readBookie } from "../metadata/registration.ts";
+import { bookieIds } from "../metadata/registration.ts";
 import type { OutgoingRequest } from "../protocol/frames.ts";
+import type { IdentityPorts } from "./bookie-identities.ts";
+import { BookieIdentities } from "./bookie-identities.ts";
 import type { ResponseHandler } from "./bookie-link.ts";
 import { BookieLink } from "./bookie-link.ts";
 import type { LedgerClientLimits } from "./limits.ts";
 import { chooseBookies } from "./placement.ts";
 import { Replacements } from "./replacements.ts";
 
-export interface LedgerPorts {
-  readonly clock: Clock;
+export interface LedgerPorts extends IdentityPorts {
   readonly random: Random;
   readonly network: WireNetwork;
-  readonly metadata: Metadata;
   readonly events?: Events | undefined;
   /**
    * Called whenever a bookie fails to respond or fails a request. It is replaced if another bookie is
@@ -30,24 +26,14 @@ export interface LedgerPorts {
   readonly suspected?: (bookie: BookieId) => void;
 }
 
-/** Timeout for looking up a bookie's address in the metadata. */
-const resolveTimeout: Micros = second;
-
-/** Registrations and ledgers are written by others, and the network throws on an address that is not `host:port`. */
-function isAddress(text: string): boolean {
-  const port = /^\[?[^\s\p{Cc}/[\]]{1,255}\]?:(\d{1,5})$/u.exec(text)?.[1];
-  return port !== undefined && Number(port) <= 65_535;
-}
-
 /** A client's connections to bookies, and what it knows of their health. */
 export class Bookies {
   readonly replacements: Replacements;
+  readonly identities: BookieIdentities;
   private readonly ports: LedgerPorts;
   private readonly root: string;
   private readonly limits: LedgerClientLimits;
   private readonly links = new Map<BookieId, BookieLink>();
-  /** Last known addresses, used while the metadata is unavailable. */
-  private readonly addresses = new Map<BookieId, string>();
   private readonly suspectedAt = new Map<BookieId, Micros>();
   private draws = 0;
   private isStopped = false;
@@ -56,6 +42,7 @@ export class Bookies {
     this.ports = ports;
     this.root = root;
     this.limits = limits;
+    this.identities = new BookieIdentities(ports, root);
     this.replacements = new Replacements(ports.clock, ports.metadata, root);
   }
 
@@ -73,33 +60,12 @@ export class Bookies {
   private createLink(bookie: BookieId): BookieLink {
     const link = new BookieLink(this.ports, {
       idleMax: this.limits.linkIdleMax,
-      resolve: (done) => this.resolve(bookie, done),
+      resolve: (done) => this.identities.resolve(bookie, done),
+      verify: (candidate) => this.identities.verify(bookie, candidate),
       unanswered: () => this.suspect(bookie),
     });
     this.links.set(bookie, link);
     return link;
-  }
-
-  /**
-   * Resolves a bookie's address for each new connection, because the bookie may restart at another one. A
-   * bookie can still be serving while the metadata is unavailable or no longer lists it. Then use its last
-   * known address, or its id, which is usually an address.
-   */
-  private resolve(bookie: BookieId, done: (address: string | undefined) => void): void {
-    const { clock, metadata } = this.ports;
-    const last = (): string | undefined =>
-      this.addresses.get(bookie) ?? (isAddress(bookie) ? bookie : undefined);
-    let isOpen = true;
-    const end = (): void => {
-      if (isOpen) done(last());
-      isOpen = false;
-      timer.cancel();
-    };
-    const timer = clock.at(clock.monotonic() + resolveTimeout, end);
-    runTask(readBookie(metadata, this.root, bookie), (_, found) => {
-      if (found !== undefined && isAddress(found.address)) this.addresses.set(bookie, found.address);
-      end();
-    });
   }
 
   /** Identifies the current connection to a bookie. On another one, the bookie may have restarted. */
@@ -159,5 +125,6 @@ export class Bookies {
     this.isStopped = true;
     for (const link of this.links.values()) link.close();
     this.links.clear();
+    this.identities.close();
   }
 }

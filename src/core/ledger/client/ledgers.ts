@@ -89,6 +89,7 @@ export class Ledgers {
     let store: LedgerStore;
     try {
       store = new LedgerStore(metadata, this.root, yield* readLayout(metadata, this.root));
+      yield* this.bookies.identities.prepare();
     } catch (error) {
       const { code, message } = error as { code?: string; message: string };
       if (code === "no-node")

@@ -44,6 +44,15 @@ const format: MessageType<BookieService> = message<BookieService>({
 /** The endpoint that ledger clients connect to. */
 export const bookieEndpoint = "bookie";
 
+/** Announces that the bookie states its identity on request. Apache's clients ignore it. */
+export const identityProperty: Property = { key: "quorumlog.confirmsIdentity", value: "true" };
+
+export function confirmsIdentity({ properties }: BookieService): boolean {
+  return properties.some(
+    ({ key, value }) => key === identityProperty.key && value === identityProperty.value,
+  );
+}
+
 export function encodeBookieService(service: BookieService): Uint8Array {
   const to = new ProtoWriter(new Uint8Array(format.sizeOfFields(service)));
   format.putFields(to, service);
@@ -75,7 +84,7 @@ export function addressOf(id: BookieId, service: BookieService): string {
 
 /** Ids of the currently registered bookies. @param watch fires once when they change. */
 export function* bookieIds(
-  metadata: Metadata,
+  metadata: Pick<Metadata, "children">,
   root: string,
   watch?: Watch,
 ): Task<{ readonly writable: readonly BookieId[]; readonly readOnly: readonly BookieId[] }> {
@@ -95,11 +104,21 @@ export function* bookieIds(
 
 /** @returns undefined if the bookie is not registered. */
 export function* readBookie(metadata: Metadata, root: string, id: BookieId): Task<Bookie | undefined> {
+  const found = yield* readRegistration(metadata, root, id);
+  return found && { id, address: addressOf(id, found.service), readOnly: found.readOnly };
+}
+
+/** @returns undefined if the bookie is not registered. */
+export function* readRegistration(
+  metadata: Metadata,
+  root: string,
+  id: BookieId,
+): Task<{ readonly service: BookieService; readonly readOnly: boolean } | undefined> {
   for (const readOnly of [false, true]) {
     try {
       const path = `${root}/available/${readOnly ? "readonly/" : ""}${id}`;
       const { data } = yield* wait<Znode>((done) => metadata.get(path, done));
-      return { id, address: addressOf(id, decodeBookieService(data)), readOnly };
+      return { service: decodeBookieService(data), readOnly };
     } catch (fault) {
       if (!isMetadataFault(fault, "no-node")) throw fault;
     }

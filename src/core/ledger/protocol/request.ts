@@ -92,6 +92,12 @@ export const totalDiskCapacity = 1;
 export const freeDiskSpace = 2;
 /** Our own bit, for `quorumlog status`. Apache's bookies ignore it. */
 export const statusReport = 0x10_0000;
+/** Our own bit, with which a client starts each connection. Apache's bookies ignore it. */
+export const bookieIdentity = 0x20_0000;
+
+export function asksIdentity(request: BookieRequest): boolean {
+  return request.type === "bookie-info" && ((request.requested ?? 0) & bookieIdentity) !== 0;
+}
 
 export interface BookieInfoRequest extends Request {
   readonly type: "bookie-info";

@@ -72,6 +72,14 @@ export interface BookieInfoResponse extends Response {
   readonly freeDiskSpace?: number | undefined;
   /** Our own field, sent only if `statusReport` was requested. */
   readonly report?: string | undefined;
+  /** Our own field, sent only if `bookieIdentity` was requested. */
+  readonly identity?: StatedIdentity | undefined;
+}
+
+export interface StatedIdentity {
+  readonly bookieId: string;
+  /** The cluster, as the bookie's cookie records it. */
+  readonly instanceId: string;
 }
 
 export interface StartTlsResponse extends Response {
@@ -133,6 +141,10 @@ export const bookieInfoResponse: MessageType<Part<BookieInfoResponse>> = message
   totalDiskCapacity: optional(2, integer),
   freeDiskSpace: optional(3, integer),
   report: optional(1_000, text),
+  identity: optional(
+    1_001,
+    message<StatedIdentity>({ bookieId: required(1, text), instanceId: required(2, text) }),
+  ),
 });
 
 export const listEntriesResponse: MessageType<Part<ListEntriesResponse>> = message<Part<ListEntriesResponse>>(

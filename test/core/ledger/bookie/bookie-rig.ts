@@ -102,6 +102,7 @@ export class BookieRig {
     this.store = opened;
     const capacity = { total: 100, free: 50 };
     this.bookie = new Bookie({
+      identity: { bookieId: "bookie", instanceId: "cluster" },
       clock: this.clock,
       store: opened,
       limits,

@@ -3,6 +3,7 @@ import type { WireConnection } from "#core/io/wire";
 import { entryHeadOf } from "#core/ledger/protocol/entry";
 import { bookieProtocol, decodeRequest, encodeResponse } from "#core/ledger/protocol/frames";
 import type { AddRequest, BookieRequest, ReadRequest } from "#core/ledger/protocol/request";
+import { asksIdentity } from "#core/ledger/protocol/request";
 import type { BookieResponse } from "#core/ledger/protocol/response";
 import type { Status } from "#core/ledger/protocol/status";
 import type { SimProcess } from "#sim/world/process";
@@ -93,6 +94,11 @@ export class MemoryBookie {
   }
 
   private receive(connection: WireConnection, request: BookieRequest): void {
+    // Like Apache's bookies, it ignores the request for its identity.
+    if (asksIdentity(request))
+      return void connection.send(
+        encodeResponse({ type: "bookie-info", txnId: request.txnId, status: "EOK" }),
+      );
     this.requests.push(request);
     const whim = this.whim(request);
     if (whim === "silence") return;
