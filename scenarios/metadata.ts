@@ -31,6 +31,7 @@ export const metadata: Scenario = serviceScenario({
     partition: { min: 5 * second, max: 16 * second, last: { min: 500 * millisecond, max: 7 * second } },
     interruptHandOver: { first: 2 * second, min: 3 * second, max: 16 * second },
     clockJump: { min: 5 * second, max: 20 * second },
+    reuseAddresses: { first: 2 * second, about: 15 * second },
     slowDisk: { min: 10 * second, max: 30 * second },
     fullDisk: { first: 5 * second, about: 30 * second },
     rot: { min: 8 * second, max: 25 * second },

@@ -27,6 +27,7 @@ export const streamFailover: Scenario = bookieScenario({
     orderlyRestart: { min: 3 * second, max: 12 * second },
     powerLoss: { min: 15 * second, max: 60 * second },
     pause: { min: 2 * second, max: 6 * second },
+    reuseAddresses: { first: 1 * second, min: 3 * second, max: 9 * second },
     slowDisk: { min: 5 * second, max: 20 * second },
     clockJump: { min: 3 * second, max: 15 * second },
   },

@@ -137,6 +137,7 @@ export const swarm: Scenario = {
     nearlyFull: sometimes(6),
     lull: sometimes(15),
     interruptDownload: sometimes(5),
+    reuseAddresses: sometimes(20),
     secondFault: sometimes(10),
     corruptSnapshots: sometimes(6),
   },

@@ -8,6 +8,8 @@ import { Operator } from "./log/operator.ts";
 import { sessionLimitOffset } from "./log/session-limit-offset.ts";
 import type { Program } from "./machines.ts";
 import { Machines } from "./machines.ts";
+import type { StartForeign } from "./reused-addresses.ts";
+import { ReusedAddresses } from "./reused-addresses.ts";
 import type { CreateNode, MachineAddress } from "./scenario.ts";
 import type { FaultSettings } from "./settings.ts";
 import type { World } from "./world/world.ts";
@@ -26,6 +28,7 @@ export interface ClusterOptions {
 export interface MachineKind {
   readonly machines: readonly MachineAddress[];
   readonly createNode: CreateNode;
+  readonly startForeign?: StartForeign | undefined;
   /** How many machines, at the end of the list, wait to be added to the groups. */
   readonly joiners?: number;
   /** The Raft groups in which these machines vote, and the budget for corrupting their logs. */
@@ -42,6 +45,7 @@ export class Cluster extends Machines {
   readonly topology: Topology;
   /** Processes that run under the id of another running node. */
   readonly seconds: DuplicateProcesses;
+  readonly reusedAddresses: ReusedAddresses;
   /** The corruption injector of each voting machine. */
   private readonly corruptions = new Map<NodeId, DiskCorruption>();
 
@@ -63,6 +67,10 @@ export class Cluster extends Machines {
       crash: (node) => void this.crash(node, "power"),
       start: (node) => this.start(node),
     });
+    this.reusedAddresses = new ReusedAddresses(world, {
+      of: (node) => this.of(node),
+      client: () => this.client(),
+    });
     this.addresses = Array.from({ length: nodes + joiners }, (_, i) => ({
       node: nodeId(`n${i}`),
       address: `10.0.0.${i + 1}:40911`,
@@ -74,6 +82,7 @@ export class Cluster extends Machines {
   addKind(kind: MachineKind): void {
     const { machines, voters } = kind;
     const program = this.program(kind);
+    this.reusedAddresses.addKind(kind);
     if (voters === undefined) {
       for (const { node, address } of machines) this.add(node, address, program);
       return;
@@ -143,6 +152,7 @@ export class Cluster extends Machines {
    */
   heal(): void {
     this.seconds.endAll();
+    this.reusedAddresses.restoreAll();
     this.operator.onHealed();
     this.recover();
   }

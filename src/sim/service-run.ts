@@ -105,12 +105,17 @@ export class ServiceRun {
   }
 
   private addKind(cluster: Cluster, role: Role, machines: readonly MachineAddress[]): void {
-    const { createNode, groups = [] } = role;
+    const { createNode, startForeign, groups = [] } = role;
     const nodes = machines.map(({ node }) => node);
     // As for the log: committed data is on a majority, so a minority may lose data.
     const voting = new FaultBudget("recoverable", nodes.length, (node) => cluster.isWhole(node));
     const votes = groups.length > 0;
-    cluster.addKind({ machines, createNode, ...(votes && { voters: { groups, budget: voting } }) });
+    cluster.addKind({
+      machines,
+      createNode,
+      startForeign,
+      ...(votes && { voters: { groups, budget: voting } }),
+    });
     const budget = votes ? voting : new RoleBudget(role);
     for (const node of nodes) this.budgets.set(node, budget);
     for (const group of groups) this.voters.set(group, nodes);

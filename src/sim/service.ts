@@ -2,6 +2,7 @@ import type { GroupId, NodeId } from "../core/base/brand.ts";
 import type { Micros } from "../core/base/units.ts";
 import { second } from "../core/base/units.ts";
 import type { Checker } from "./checker/checker.ts";
+import type { StartForeign } from "./reused-addresses.ts";
 import type { CreateNode, MachineAddress, WorkloadWorld } from "./scenario.ts";
 import type { DiskWorld } from "./world/disk.ts";
 import type { World } from "./world/world.ts";
@@ -35,6 +36,8 @@ export interface SimService extends FinalChecks {
 export interface Role extends FinalChecks {
   /** Creates a machine's process, at every start. The disk is as the previous process left it. */
   readonly createNode: CreateNode;
+  /** Lets the fault `reuseAddresses` give the address of such a machine to a server of another cluster. */
+  readonly startForeign?: StartForeign;
   /**
    * How many machines of this kind may have lost synced data at the same time, through a wiped disk (`wipe`)
    * or a flipped bit (`rot`). Default 0; see also `groups`. Crashes, power losses, partitions and full disks

@@ -126,9 +126,9 @@ async function discoverProxies(
   }
   let hasProxy = false;
   const stalls = new StallReporter(performance.now());
-  const members = new ProxyMembers({ clock, metadata }, path, (addresses) => {
+  const members = new ProxyMembers({ clock, metadata }, path, (addresses, namespaceId) => {
     hasProxy ||= addresses.length > 0;
-    proxies.setProxies(addresses);
+    proxies.setProxies(addresses, namespaceId);
   });
   for (const until = performance.now() + connectMsMax; !hasProxy; await pause(stepMs)) {
     stalls.watch(0, () => `there is no write proxy at ${name} yet`);

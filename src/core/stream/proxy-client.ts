@@ -95,6 +95,7 @@ export class ProxyClient {
   private readonly links = new Map<string, Link>();
   private readonly avoided = new Map<string, Micros>();
   private proxies: readonly string[] = [];
+  private namespaceId: string | undefined;
   private ids = 0;
   private pending = 0;
   private pendingBytes = 0;
@@ -107,8 +108,9 @@ export class ProxyClient {
     this.limits = limits;
   }
 
-  /** Sets the current list of proxies, each as `host:port`. */
-  setProxies(proxies: readonly string[]): void {
+  /** Sets the current list of proxies, each as `host:port`, and the namespace that they must serve. */
+  setProxies(proxies: readonly string[], namespaceId?: string): void {
+    this.namespaceId = namespaceId;
     this.proxies = proxies;
     for (const route of this.active) this.pump(route);
   }
@@ -240,14 +242,19 @@ export class ProxyClient {
       inFlight: new NumberMap(),
       isOpen: false,
       heardAt: 0,
-      link: this.network.dial(address, {
-        opened: () => {
-          link.isOpen = true;
-          for (const route of this.active) if (route.link === link) this.pump(route);
+      link: this.network.dial(
+        address,
+        {
+          opened: () => {
+            link.isOpen = true;
+            for (const route of this.active) if (route.link === link) this.pump(route);
+          },
+          answered: (id, outcome) => this.handleResponse(link, id, outcome),
+          lost: (reason) => this.lost(link, reason),
+          refused: (reason) => this.refused(link, reason),
         },
-        answered: (id, outcome) => this.handleResponse(link, id, outcome),
-        lost: (reason) => this.lost(link, reason),
-      }),
+        this.namespaceId,
+      ),
     };
     this.links.set(address, link);
     return link;
@@ -288,6 +295,11 @@ export class ProxyClient {
 
   private avoid(address: string): void {
     this.avoided.set(address, this.clock.monotonic() + avoidTime);
+  }
+
+  private refused(link: Link, reason: string): void {
+    for (const write of takeInFlight(link)) write.route.rejected.push(write);
+    this.lost(link, reason);
   }
 
   private lost(link: Link, reason: string): void {

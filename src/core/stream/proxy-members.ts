@@ -55,12 +55,31 @@ export function* announce(metadata: Metadata, namespace: string, member: Uint8Ar
   return yield* wait<string>((done) => metadata.create(path, member, "ephemeral-sequential", done));
 }
 
+/**
+ * Identifies a namespace by the creation of the znode under which its proxies register. Its path would not do: other
+ * clusters use the same one.
+ * @throws MetadataFault
+ */
+function* readNamespaceId(metadata: Metadata, path: string): Task<string> {
+  const { stat } = yield* wait<Znode>((done) => metadata.get(path, done));
+  return `${stat.createdIn}-${stat.createdAt}`;
+}
+
+/** The id that a proxy's clients expect. Call it before each `announce`. @throws MetadataFault */
+export function* identifyNamespace(metadata: Metadata, namespace: string): Task<string> {
+  const path = `${namespace}/${proxiesNode}`;
+  yield* createParents(metadata, `${path}/member_`);
+  return yield* readNamespaceId(metadata, path);
+}
+
+type MembersChanged = (addresses: readonly string[], namespaceId: string) => void;
+
 /** Tracks the set of proxies. */
 export class ProxyMembers {
   private readonly clock: Clock;
   private readonly metadata: Metadata;
   private readonly path: string;
-  private readonly changed: (addresses: readonly string[]) => void;
+  private readonly changed: MembersChanged;
   private retry: Timer | undefined;
   private isReading = false;
   private isStale = false;
@@ -70,7 +89,7 @@ export class ProxyMembers {
   constructor(
     { clock, metadata }: { readonly clock: Clock; readonly metadata: Metadata },
     path: string,
-    changed: (addresses: readonly string[]) => void,
+    changed: MembersChanged,
   ) {
     this.clock = clock;
     this.metadata = metadata;
@@ -86,10 +105,10 @@ export class ProxyMembers {
     this.isReading = true;
     this.isStale = false;
     this.retry?.cancel();
-    runTask(this.read(), (error, addresses) => {
+    runTask(this.read(), (error, found) => {
       this.isReading = false;
       if (this.isClosed) return;
-      if (addresses !== undefined) this.changed(addresses);
+      if (found !== undefined) this.changed(...found);
       if (this.isStale) this.refresh();
       // If the znode is missing or no server is reachable, no watch was set, so poll.
       else if (error !== undefined)
@@ -97,7 +116,7 @@ export class ProxyMembers {
     });
   }
 
-  private *read(): Task<readonly string[]> {
+  private *read(): Task<Parameters<MembersChanged>> {
     const names = yield* wait<readonly string[]>((done) =>
       this.metadata.children(this.path, done, () => this.refresh()),
     );
@@ -111,7 +130,7 @@ export class ProxyMembers {
         if (!isMetadataFault(fault, "no-node")) throw fault;
       }
     }
-    return [...new Set(addresses)];
+    return [[...new Set(addresses)], yield* readNamespaceId(this.metadata, this.path)];
   }
 
   close(): void {

@@ -38,10 +38,20 @@ export function isRejected(outcome: ProxyOutcome): boolean {
   return "owner" in outcome || ("fault" in outcome && ["closed", "unavailable"].includes(outcome.fault.code));
 }
 
+/**
+ * Why a proxy must refuse a connection: it has the address of another namespace's proxy, and would write the records to
+ * its own streams of the same names. Any proxy of the right namespace will do, because it redirects to the owner.
+ * @param wanted the namespace id that the client names, if any.
+ */
+export function namespaceMismatch(wanted: string | undefined, own: string | undefined): string | undefined {
+  if (wanted === undefined || wanted === own) return undefined;
+  return own === undefined ? "it is still starting" : "it serves another namespace";
+}
+
 /** How clients reach proxies. */
 export interface ProxyNetwork {
   /** @param address `host:port`. Events are delivered asynchronously. */
-  dial(address: string, events: ProxyLinkEvents): ProxyLink;
+  dial(address: string, events: ProxyLinkEvents, namespaceId?: string): ProxyLink;
 }
 
 export interface ProxyLink {
@@ -56,4 +66,6 @@ export interface ProxyLinkEvents {
   answered(id: number, outcome: ProxyOutcome): void;
   /** The last event. Writes without a response may or may not have been stored. */
   lost(reason: string): void;
+  /** The last event, instead of `lost`: the proxy has refused the connection, and has written none of its records. */
+  refused(reason: string): void;
 }

@@ -16,11 +16,11 @@ export class GrpcProxies implements ProxyNetwork {
     this.tls = tls;
   }
 
-  dial(address: string, events: ProxyLinkEvents): ProxyLink {
+  dial(address: string, events: ProxyLinkEvents, namespaceId?: string): ProxyLink {
     let link: ProxyLink | undefined;
     let isClosed = false;
     void import("./grpc-proxy-link.ts").then(({ dialProxy }) => {
-      if (!isClosed) link = dialProxy(address, events, this);
+      if (!isClosed) link = dialProxy(address, events, this, namespaceId);
     });
     return {
       send: (write) => link?.send(write),

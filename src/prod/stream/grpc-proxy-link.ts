@@ -2,11 +2,17 @@ import { isIP } from "node:net";
 import type { SecureContext } from "node:tls";
 import { checkServerIdentity } from "node:tls";
 import type { ChannelOptions, ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
-import { credentials, makeGenericClientConstructor } from "@grpc/grpc-js";
+import { credentials, Metadata, makeGenericClientConstructor, status } from "@grpc/grpc-js";
 import type { ProxyLink, ProxyLinkEvents, ProxyWrite } from "../../core/stream/proxy-protocol.ts";
 import type { Turns } from "../base/turn.ts";
 import type { WriteResult } from "./proxy-messages.ts";
-import { bytesOfWrite, messageBytesMax, splitIntoMessages, streamsService } from "./proxy-messages.ts";
+import {
+  bytesOfWrite,
+  messageBytesMax,
+  namespaceHeader,
+  splitIntoMessages,
+  streamsService,
+} from "./proxy-messages.ts";
 
 const dialMsMax = 3_000;
 const options: ChannelOptions = {
@@ -39,29 +45,39 @@ function clientOf(address: string, tls: SecureContext | undefined): InstanceType
 }
 
 /** A connection to one write proxy. Records that are sent together share a message. */
-export function dialProxy(address: string, events: ProxyLinkEvents, { turns, tls }: Dialling): ProxyLink {
+export function dialProxy(
+  address: string,
+  events: ProxyLinkEvents,
+  { turns, tls }: Dialling,
+  namespaceId?: string,
+): ProxyLink {
   const client = clientOf(address, tls);
   let call: Call | undefined;
   let isClosed = false;
   let waiting: ProxyWrite[] = [];
-  const lost = (reason: string): void => {
+  const lost = (reason: string, isRefused = false): void => {
     if (isClosed) return;
     isClosed = true;
     client.close();
     turns.enter();
-    events.lost(reason);
+    if (isRefused) events.refused(reason);
+    else events.lost(reason);
   };
   client.waitForReady(Date.now() + dialMsMax, (error) => {
     if (isClosed) return;
     if (error !== undefined) return lost(error.message);
-    const write = client["Write"] as unknown as () => Call;
-    call = write.call(client);
+    const write = client["Write"] as unknown as (headers: Metadata) => Call;
+    const headers = new Metadata();
+    if (namespaceId !== undefined) headers.set(namespaceHeader, namespaceId);
+    call = write.call(client, headers);
     call.on("data", (responses: readonly WriteResult[]) => {
       if (isClosed) return;
       turns.enter();
       for (const { id, outcome } of responses) events.answered(id, outcome);
     });
-    call.on("error", ({ details, message }: ServiceError) => lost(details || message));
+    call.on("error", ({ code, details, message }: ServiceError) =>
+      lost(details || message, code === status.FAILED_PRECONDITION),
+    );
     call.on("end", () => lost("it closed the connection"));
     turns.enter();
     events.opened();

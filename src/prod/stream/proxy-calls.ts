@@ -2,12 +2,13 @@ import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
 import type { StreamFault } from "../../core/stream/fault.ts";
 import type { ProxyOutcome, ProxyWrite } from "../../core/stream/proxy-protocol.ts";
+import { namespaceMismatch } from "../../core/stream/proxy-protocol.ts";
 import { ProxySession } from "../../core/stream/proxy-session.ts";
 import type { WriteProxy } from "../../core/stream/write-proxy.ts";
 import type { Turns } from "../base/turn.ts";
 import { guardCall } from "../grpc/call-guard.ts";
 import type { WriteResult } from "./proxy-messages.ts";
-import { bytesOfResult, bytesOfWrite, splitIntoMessages } from "./proxy-messages.ts";
+import { bytesOfResult, bytesOfWrite, namespaceHeader, splitIntoMessages } from "./proxy-messages.ts";
 
 /** Limits on a client's unacknowledged records. Beyond them, the proxy stops reading from it. */
 const inFlightBytesMax = 16 * 1_024 * 1_024;
@@ -27,6 +28,13 @@ export interface WriteCallOptions {
 export function serveWrites(call: WriteCall, proxy: WriteProxy, options: WriteCallOptions): void {
   const session = new ProxySession(proxy);
   new WriteStream(call, (write, respond) => session.receive(write, respond), options).start();
+}
+
+/** Ends a call that is meant for another namespace, before it reads any record. @returns whether it did. */
+export function refuseOtherNamespace(call: WriteCall, namespaceId: string | undefined): boolean {
+  const details = namespaceMismatch(call.metadata.get(namespaceHeader)[0]?.toString(), namespaceId);
+  if (details !== undefined) call.emit("error", { code: status.FAILED_PRECONDITION, details });
+  return details !== undefined;
 }
 
 /** Rejects every record of a call with the given fault. */

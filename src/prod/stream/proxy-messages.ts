@@ -40,6 +40,9 @@ const placeTags = { segment: 1 * 8, entry: 2 * 8, slot: 3 * 8 } as const;
 const refusalTags = { code: 1 * 8 + lengthDelimited, message: 2 * 8 + lengthDelimited } as const;
 
 const noBytes: Uint8Array = new Uint8Array(0);
+/** The header in which a client names the namespace that it expects. */
+export const namespaceHeader = "quorumlog-namespace-id";
+
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 

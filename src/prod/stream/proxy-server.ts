@@ -2,11 +2,12 @@ import { Server } from "@grpc/grpc-js";
 import type { Logger } from "pino";
 import { assert } from "../../core/base/assert.ts";
 import { LogError } from "../../core/base/errors.ts";
+import type { Task } from "../../core/base/task.ts";
 import { runTask } from "../../core/base/task.ts";
 import { anyVersion } from "../../core/io/metadata.ts";
 import { findBinding } from "../../core/stream/binding.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
-import { announce, encodeMember } from "../../core/stream/proxy-members.ts";
+import { announce, encodeMember, identifyNamespace } from "../../core/stream/proxy-members.ts";
 import type { ProxyOutcome } from "../../core/stream/proxy-protocol.ts";
 import { isRejected } from "../../core/stream/proxy-protocol.ts";
 import { WriteProxy } from "../../core/stream/write-proxy.ts";
@@ -27,7 +28,7 @@ import { AccessControl } from "../tls/access-control.ts";
 import { authoriseByRole } from "../tls/tls-identity.ts";
 import { logContained } from "../wire/contained-log.ts";
 import type { WriteCall } from "./proxy-calls.ts";
-import { refuseWrites, serveWrites } from "./proxy-calls.ts";
+import { refuseOtherNamespace, refuseWrites, serveWrites } from "./proxy-calls.ts";
 import type { ProxySettings } from "./proxy-config.ts";
 import { streamsService } from "./proxy-messages.ts";
 import { ProxyMetrics } from "./proxy-metrics.ts";
@@ -71,6 +72,7 @@ export class ProxyServer {
   private proxy: WriteProxy | undefined;
   private readiness: ProxyReadiness | undefined;
   private member: string | undefined;
+  private namespaceId: string | undefined;
   private readonly rateLimiter = new LogRateLimiter();
   private isStopping = false;
   private watchers: readonly (() => void)[] = [];
@@ -167,6 +169,7 @@ export class ProxyServer {
       this.proxy = proxy;
       this.grpc.addService(streamsService, {
         Write: (call: WriteCall) => {
+          if (refuseOtherNamespace(call, this.namespaceId)) return;
           const presented = this.port.presentedBy(call.getPeer());
           const why = presented && this.accessControl.refusal(presented, "append");
           const options = { turns, report, count: this.count.bind(this) };
@@ -227,7 +230,7 @@ export class ProxyServer {
     const member = encodeMember({ service, stats, shard: proxyOptions.shard });
     cluster.turns.enter();
     return new Promise((resolve, reject) => {
-      runTask(announce(cluster.metadata, cluster.namespace, member), (error, path) => {
+      runTask(this.register(member), (error, path) => {
         this.member = path;
         if (error === undefined) resolve();
         else
@@ -236,6 +239,12 @@ export class ProxyServer {
           );
       });
     });
+  }
+
+  private *register(member: Uint8Array): Task<string> {
+    const { metadata, namespace } = this.cluster;
+    this.namespaceId = yield* identifyNamespace(metadata, namespace);
+    return yield* announce(metadata, namespace, member);
   }
 
   private announceAgain(): void {

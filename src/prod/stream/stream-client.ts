@@ -196,8 +196,10 @@ export class StreamClient {
   private beginWrite(stream: string, payload: Uint8Array): void {
     const fault = this.isClosed ? closedFault() : writeFault(stream, payload);
     if (fault !== undefined) throw fault;
-    this.members ??= new ProxyMembers(this.cluster, `${this.cluster.namespace}/${proxiesNode}`, (all) =>
-      this.proxies.setProxies(all),
+    this.members ??= new ProxyMembers(
+      this.cluster,
+      `${this.cluster.namespace}/${proxiesNode}`,
+      (all, namespaceId) => this.proxies.setProxies(all, namespaceId),
     );
   }
 

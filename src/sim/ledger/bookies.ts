@@ -28,6 +28,7 @@ import type { MonitoredBookie } from "./connection-monitor.ts";
 import { ConnectionMonitor } from "./connection-monitor.ts";
 import { watchCopies } from "./copy-monitor.ts";
 import { Disturbances } from "./disturbances.ts";
+import { foreignBookie } from "./foreign-bookie.ts";
 import { hangAfterFence } from "./hanging-bookie.ts";
 import type { LedgerCluster } from "./ledger-cluster.ts";
 import { limits as clientLimits } from "./ledger-cluster.ts";
@@ -419,5 +420,8 @@ export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {})
     ...options,
     disturbances,
   };
-  return { createNode: (spec, ports) => new BookieMachine(cluster, spec, ports, all) };
+  return {
+    createNode: (spec, ports) => new BookieMachine(cluster, spec, ports, all),
+    startForeign: foreignBookie(cluster, port),
+  };
 }

@@ -5,6 +5,7 @@ import { ensureNode } from "../../core/ledger/metadata/ledger-ids.ts";
 import type { MachinePorts, SimNode } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { AdminWorkload } from "./admin-workload.ts";
+import { AnonymousBookies } from "./anonymous-bookies.ts";
 import { BookieProbe } from "./bookie-probe.ts";
 import { bookies, journal } from "./bookies.ts";
 import { CheckpointCrashes } from "./checkpoint-crashes.ts";
@@ -53,6 +54,8 @@ export interface LedgerFaults {
   readonly salvages?: boolean;
   /** Bookies fill their ledger directories with their own entries. */
   readonly hasSmallVolumes?: boolean;
+  /** A second cluster has bookies that do not state their identity, and that move between addresses. */
+  readonly hasAnonymousBookies?: boolean;
 }
 
 class LedgerService implements SimService {
@@ -69,6 +72,7 @@ class LedgerService implements SimService {
   private readonly volumes: SmallVolumes | undefined;
   private readonly clients = new Map<string, LedgerClient>();
   private readonly unread = new Set<LedgerModel>();
+  private readonly anonymous: AnonymousBookies | undefined;
   private readonly startProbe: () => void;
 
   constructor(world: ServiceWorld, faults: LedgerFaults) {
@@ -132,6 +136,7 @@ class LedgerService implements SimService {
       ...(this.volumes ? [this.volumes] : []),
       ...(this.accidents ? [this.accidents] : []),
     ];
+    this.anonymous = faults.hasAnonymousBookies ? new AnonymousBookies(cluster) : undefined;
     this.startProbe = () => void new BookieProbe(cluster, limits);
     const segmentBytes = (world.draw("journal", 0) % 2 === 0 ? 64 : 256) * kibibyte;
     this.roles = {
@@ -174,6 +179,7 @@ class LedgerService implements SimService {
 
   start(): void {
     this.startProbe();
+    this.anonymous?.start();
     this.operator?.start();
     if (this.accidents !== undefined) new RestoreOperator(this.workload.cluster, this.workload.registry);
   }

@@ -58,6 +58,7 @@ export const faultDescriptions = {
   secondFault: "a machine fails again while it recovers from a crash or a pause",
   corruptSnapshots: "snapshots and checkpoints are corrupted or deleted, on one node or on all but one",
   interruptDownload: "the leader crashes while a follower fetches its snapshot",
+  reuseAddresses: "servers restart at each other's addresses, or a server of another cluster gets one",
 } as const;
 
 export type Disturbance = keyof typeof faultDescriptions;
@@ -103,6 +104,7 @@ const sizes: { readonly [name in Disturbance]?: { readonly min: number; readonly
   secondProcess: { min: 3 },
   interruptDownload: { min: 3 },
   corruptSnapshots: { min: 2 },
+  reuseAddresses: { min: 3 },
 };
 
 /** Faults that apply to any machine, not only to the log's nodes. */
@@ -123,6 +125,7 @@ const appliesToAnyMachine: ReadonlySet<Disturbance> = new Set([
   "readOutage",
   "interruptHandOver",
   "secondFault",
+  "reuseAddresses",
 ] as const);
 
 /** Whether a fault can have any effect with this many nodes and machines. */

@@ -4,6 +4,7 @@ import type { Address } from "../../core/io/network.ts";
 import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { MembersChange } from "../../core/raft/members.ts";
 import type { CorruptionKind } from "../log/corruption.ts";
+import type { AddressTaker } from "../reused-addresses.ts";
 import type { FaultSettings } from "../settings.ts";
 import type { DiskOperation } from "../world/disk-operation.ts";
 import type { RequestFault } from "../world/process.ts";
@@ -142,6 +143,10 @@ export interface FaultControls {
    * @returns whether there were any, and the group can recover without them.
    */
   corruptSnapshots(node: NodeId, where: "on-node" | "on-others", value: number): boolean;
+  /** Who could get the address of this machine. Empty unless it is a running server. */
+  addressTakers(node: NodeId): readonly AddressTaker[];
+  /** For this long, new connections to the machine's address reach `taker`. They break afterwards. */
+  reassignAddress(node: NodeId, taker: AddressTaker, lasting: Micros): void;
   /** The address of a log node. */
   addressOf(node: NodeId): Address;
   /**

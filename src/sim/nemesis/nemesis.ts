@@ -8,6 +8,7 @@ import type { DiskBudget } from "../fault-budget.ts";
 import { Administrators } from "../log/administrators.ts";
 import type { CorruptionKind } from "../log/corruption.ts";
 import type { CrashKind } from "../machines.ts";
+import type { AddressTaker } from "../reused-addresses.ts";
 import type { WorkloadPort } from "../scenario.ts";
 import type { FaultSettings } from "../settings.ts";
 import type { DiskOperation } from "../world/disk-operation.ts";
@@ -342,6 +343,16 @@ export class Nemesis implements FaultControls {
     const snapshots = this.cluster.decayOf(node)?.snapshots;
     if (this.ended || snapshots === undefined) return false;
     return where === "on-node" ? snapshots.corruptOn(node, value) : snapshots.corruptOnAllBut(node, value);
+  }
+
+  addressTakers(node: NodeId): readonly AddressTaker[] {
+    return this.cluster.reusedAddresses.takersOf(node);
+  }
+
+  reassignAddress(node: NodeId, taker: AddressTaker, lasting: Micros): void {
+    if (this.ended) return;
+    this.cluster.reusedAddresses.reassign(node, taker);
+    this.after(lasting, () => this.cluster.reusedAddresses.restore(node));
   }
 
   addressOf(node: NodeId): Address {

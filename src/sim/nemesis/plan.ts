@@ -47,6 +47,7 @@ import { readOnly } from "./read-only.ts";
 import { readOutage } from "./read-outage.ts";
 import { removalCrash } from "./removal-crash.ts";
 import { repairError } from "./repair-error.ts";
+import { reuseAddresses } from "./reuse-addresses.ts";
 import { rollCrash } from "./roll-crash.ts";
 import { secondFault } from "./second-fault.ts";
 import { sessionStorm } from "./session-storm.ts";
@@ -130,6 +131,7 @@ const starts: { readonly [name in Disturbance]: Start<name> } = {
   secondFault,
   corruptSnapshots,
   interruptDownload,
+  reuseAddresses,
 };
 
 /** Picks the knobs `nemesis.NAME` of a run: the mean interval of each enabled fault, and 0 for the others. */

@@ -1,11 +1,14 @@
+import type { Task } from "../../core/base/task.ts";
 import { runTask } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
 import { second } from "../../core/base/units.ts";
 import { anyVersion } from "../../core/io/metadata.ts";
 import type { Address } from "../../core/io/network.ts";
-import { announce, encodeMember } from "../../core/stream/proxy-members.ts";
+import { announce, encodeMember, identifyNamespace } from "../../core/stream/proxy-members.ts";
+import { ProxySession } from "../../core/stream/proxy-session.ts";
 import { WriteProxy } from "../../core/stream/write-proxy.ts";
 import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
+import type { StartForeign } from "../reused-addresses.ts";
 import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
 import type { Role } from "../service.ts";
 import { ProxyMonitor } from "./proxy-monitor.ts";
@@ -27,6 +30,7 @@ class ProxyMachine implements SimNode {
   private readonly stream: StreamProcess;
   private readonly proxy: WriteProxy;
   private readonly member: Uint8Array;
+  private namespaceId: string | undefined;
   private path: string | undefined;
   private isStopping = false;
 
@@ -55,7 +59,7 @@ class ProxyMachine implements SimNode {
       const options = { address: this.self, protocol: proxyProtocol, connectionsMax: 100 };
       this.ports.wire.listen(
         options,
-        (connection) => acceptWrites(this.proxy, connection),
+        (connection) => acceptWrites(new ProxySession(this.proxy), this.namespaceId, connection),
         (error) => {
           if (error === undefined) this.announce(done);
           else done(error);
@@ -66,12 +70,18 @@ class ProxyMachine implements SimNode {
 
   private announce(done: () => void): void {
     if (this.isStopping || this.path !== undefined) return;
-    runTask(announce(this.stream.metadata, namespace, this.member), (error, path) => {
+    runTask(this.register(), (error, path) => {
       this.path = path;
       if (error === undefined) return done();
       const { clock } = this.ports;
       clock.at(clock.monotonic() + 1 * second, () => this.announce(done));
     });
+  }
+
+  private *register(): Task<string> {
+    const { metadata } = this.stream;
+    this.namespaceId = yield* identifyNamespace(metadata, namespace);
+    return yield* announce(metadata, namespace, this.member);
   }
 
   stop(done: () => void): void {
@@ -88,6 +98,26 @@ class ProxyMachine implements SimNode {
   }
 }
 
+/** A proxy of another namespace. `right-server`: it is never asked to write a record. */
+function foreignProxy({ world }: StreamRun): StartForeign {
+  const receive: ProxySession["receive"] = ({ stream }) =>
+    world.fail({
+      checker: "right-server",
+      kind: "safety",
+      message: `a proxy of another namespace accepts a record of stream ${stream}`,
+      explanation: "",
+      about: [`stream ${stream}`],
+    });
+  return ({ wire }, ip) =>
+    wire.listen(
+      { address: `${ip}:${port}`, protocol: proxyProtocol, connectionsMax: 100 },
+      (connection) => acceptWrites({ receive }, "another namespace", connection),
+      (error) => {
+        if (error !== undefined) throw error;
+      },
+    );
+}
+
 /** Complete write proxies, which use a simulator-specific wire protocol. */
 export function proxies(run: StreamRun, calmSince: CalmSince): Role {
   const monitors = new Map<string, ProxyMonitor>();
@@ -100,6 +130,7 @@ export function proxies(run: StreamRun, calmSince: CalmSince): Role {
       monitors.set(spec.node, machine.monitor);
       return machine;
     },
+    startForeign: foreignProxy(run),
     waitingFor: () => [...monitors.values()].map((one) => one.waitingFor).find((one) => one !== undefined),
   };
 }

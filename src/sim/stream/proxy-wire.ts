@@ -8,12 +8,14 @@ import type {
   ProxyOutcome,
   ProxyWrite,
 } from "../../core/stream/proxy-protocol.ts";
-import { ProxySession } from "../../core/stream/proxy-session.ts";
-import type { WriteProxy } from "../../core/stream/write-proxy.ts";
+import { namespaceMismatch } from "../../core/stream/proxy-protocol.ts";
+import type { ProxySession } from "../../core/stream/proxy-session.ts";
 
 const frameBytesMax = 64 * 1_024;
+/** The id of the response that refuses a connection. */
+const refusalId = -1;
 
-/** Replaces the gRPC transport of production. */
+/** Replaces the gRPC transport of production. A client's first frame stands for the headers of its call. */
 export const proxyProtocol: WireProtocol = {
   name: "write-proxy",
   frameBytesMax,
@@ -69,11 +71,18 @@ export class SimProxies implements ProxyNetwork {
     this.wire = wire;
   }
 
-  dial(address: Address, events: ProxyLinkEvents): ProxyLink {
+  dial(address: Address, events: ProxyLinkEvents, namespaceId?: string): ProxyLink {
     const outbox = new Outbox();
     const connection = this.wire.connect(address, proxyProtocol, {
-      opened: () => events.opened(),
-      frame: (frame) => events.answered(...decodeResponse(frame)),
+      opened: () => {
+        outbox.send(connection, encode({ namespaceId }));
+        events.opened();
+      },
+      frame: (frame) => {
+        const [id, outcome] = decodeResponse(frame);
+        if (id === refusalId && "fault" in outcome) events.refused(outcome.fault.message);
+        else events.answered(id, outcome);
+      },
       drained: () => outbox.flush(connection),
       closed: (reason) => events.lost(reason),
     });
@@ -85,11 +94,22 @@ export class SimProxies implements ProxyNetwork {
 }
 
 /** One client's connection, at the proxy. */
-export function acceptWrites(proxy: WriteProxy, connection: WireConnection): AcceptedEvents {
-  const session = new ProxySession(proxy);
+export function acceptWrites(
+  session: Pick<ProxySession, "receive">,
+  ownId: string | undefined,
+  connection: WireConnection,
+): AcceptedEvents {
   const outbox = new Outbox();
+  let hasHeaders = false;
   return {
     frame: (frame) => {
+      if (!hasHeaders) {
+        hasHeaders = true;
+        const why = namespaceMismatch((decode(frame) as { namespaceId?: string }).namespaceId, ownId);
+        if (why === undefined) return;
+        connection.send(encodeResponse(refusalId, { fault: new StreamFault("unavailable", why) }));
+        return connection.close();
+      }
       const write = decodeWrite(frame);
       session.receive(write, (outcome) => outbox.send(connection, encodeResponse(write.id, outcome)));
     },

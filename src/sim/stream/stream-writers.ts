@@ -58,7 +58,7 @@ export class StreamWriterClient {
     this.process = process;
     this.name = name;
     const network = new SimProxies(process.host.wire);
-    const dial: SimProxies["dial"] = (address, events) => {
+    const dial: SimProxies["dial"] = (address, events, namespaceId) => {
       const message = `${name} connects to ${address} after it was closed`;
       if (this.isClosed)
         process.run.world.fail({
@@ -68,12 +68,12 @@ export class StreamWriterClient {
           explanation: "",
           about: this.closedRecords,
         });
-      return network.dial(address, events);
+      return network.dial(address, events, namespaceId);
     };
     this.client = new ProxyClient(process.clock, { dial }, process.run.settings.client);
-    this.members = new ProxyMembers(process, `${namespace}/${proxiesNode}`, (all) => {
+    this.members = new ProxyMembers(process, `${namespace}/${proxiesNode}`, (all, namespaceId) => {
       this.proxies = all;
-      this.client.setProxies(all);
+      this.client.setProxies(all, namespaceId);
     });
   }
 

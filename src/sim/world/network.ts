@@ -96,6 +96,11 @@ export class NetworkWorld implements EventTarget {
   private readonly open: Set<SimConnection>[] = [];
   /** For each process, the dialled addresses that lead to a different address. */
   private readonly redirects = new Map<SimProcess, Map<Address, Address>>();
+  /** For a machine whose addresses lead to another: that one, and the connections that have reached it this way. */
+  private readonly takers = new Map<
+    SimProcess,
+    { readonly host: SimProcess; readonly ends: SimConnection[] }
+  >();
   /** Called when a connection's send buffer fills, and not again until it has drained. */
   queueFull: (host: SimProcess, service: string) => void = () => {};
 
@@ -121,6 +126,22 @@ export class NetworkWorld implements EventTarget {
     if (to === undefined) redirects.delete(address);
     else redirects.set(address, to);
     for (const end of this.ends(from)) if (end.dialled === address) end.breakInTransit();
+  }
+
+  /**
+   * From now on, a dial of any port of `machine` reaches the same port of `taker`. An undefined `taker` ends that,
+   * and breaks those connections.
+   */
+  reassign(machine: SimProcess, taker: SimProcess | undefined): void {
+    for (const end of this.takers.get(machine)?.ends ?? []) if (!end.ended && end.alive) end.breakInTransit();
+    if (taker === undefined) this.takers.delete(machine);
+    else this.takers.set(machine, { host: taker, ends: [] });
+  }
+
+  hasListener(host: SimProcess): boolean {
+    return [...this.listeners].some(
+      ([address, listener]) => listener.host === host && this.isListening(address),
+    );
   }
 
   link(from: SimProcess, to: SimProcess): Link {
@@ -191,13 +212,18 @@ export class NetworkWorld implements EventTarget {
 
   connect(host: SimProcess, dialled: Address, service: string, events: ConnectionEvents): SimConnection {
     const { scheduler, settings } = this;
-    const address = this.redirects.get(host)?.get(dialled) ?? dialled;
+    const wanted = this.redirects.get(host)?.get(dialled) ?? dialled;
+    const owner = this.machines.get(wanted);
+    const taker = owner === undefined || owner === host ? undefined : this.takers.get(owner);
+    const address =
+      taker === undefined ? wanted : this.hostOf(taker.host) + wanted.slice(wanted.lastIndexOf(":"));
     const machine = this.machines.get(address);
     // An unassigned address behaves like a machine on which the process is not running.
     const out = this.link(host, machine ?? host);
     const end = new SimConnection(this, host, out, service);
     end.events = events;
     end.dialled = dialled;
+    taker?.ends.push(end);
     const arrives = Math.max(scheduler.now, out.clogUntil) + out.controlLatency(settings);
     if (machine === undefined) {
       end.endLater(arrives, "refused");

@@ -42,6 +42,8 @@ const nodeFaults: { readonly [fault: string]: (detail: string) => VerbPhrase } =
     return [`shares ${shared}`, `share ${shared}`];
   },
   "one-process": (who) => [`is one process again: ${who}`, `are one process again: ${who}`],
+  "address-reused": (taker) => [`loses its address to ${taker}`, `lose their addresses to ${taker}`],
+  "address-restored": () => ["is reachable at its address again", "are reachable at their addresses again"],
   "clock-jump": (by) => {
     const jump = `${(Number(by) / 1e6).toFixed(3)} s`;
     return [`has a wall clock that jumps by ${jump}`, `have wall clocks that jump by ${jump}`];

@@ -459,6 +459,11 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "Once a bookie is decommissioned, no entry depends on it.",
   },
+  "right-server": {
+    subject: "service",
+    sentence:
+      "A request is served only by the server that it is meant for, whichever has that server's address.",
+  },
   "no-needless-copy": {
     subject: "service",
     sentence: "Repair replaces only lost bookies, and copies only the entries that a bookie lacks.",

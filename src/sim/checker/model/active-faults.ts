@@ -3,6 +3,7 @@ import type { Micros } from "../../../core/base/units.ts";
 import { millisecond, second } from "../../../core/base/units.ts";
 import type { FaultEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import { duplicateProcessFaults } from "../../log/duplicate-processes.ts";
+import { addressFaults } from "../../reused-addresses.ts";
 import type { Checker } from "../checker.ts";
 
 /**
@@ -48,6 +49,8 @@ export class ActiveFaults implements Checker {
   private readonly down = new Map<string, Micros>();
   /** Nodes whose id two processes use. A message for one may reach the other. */
   private readonly duplicated = new Set<string>();
+  /** Nodes whose address leads to another server. */
+  private readonly displaced = new Set<string>();
   /** Active partitions, by pair. */
   private readonly cuts = new Map<string, number>();
   /** When a frame was last lost, by pair. */
@@ -82,7 +85,7 @@ export class ActiveFaults implements Checker {
   }
 
   private quietAt(node: string): Micros {
-    if ([this.down, this.paused, this.slow, this.duplicated].some((those) => those.has(node)))
+    if ([this.down, this.paused, this.slow, this.duplicated, this.displaced].some((those) => those.has(node)))
       return Number.POSITIVE_INFINITY;
     return this.until.get(node) ?? Number.NEGATIVE_INFINITY;
   }
@@ -131,6 +134,12 @@ export class ActiveFaults implements Checker {
         return;
       case duplicateProcessFaults.ends:
         this.duplicated.delete(node);
+        return this.extendUntil(node, at + redialAfterSilence);
+      case addressFaults.begins:
+        this.displaced.add(node);
+        return;
+      case addressFaults.ends:
+        this.displaced.delete(node);
         return this.extendUntil(node, at + redialAfterSilence);
       case "cut":
         return this.eachPair(detail, (pair) => this.cuts.set(pair, (this.cuts.get(pair) ?? 0) + 1));

@@ -1,0 +1,43 @@
+import { millisecond, second } from "../../core/base/units.ts";
+import type { FaultControls } from "./fault-controls.ts";
+import type { Every } from "./helpers.ts";
+import { drawsOf, nodeNamed, pick } from "./helpers.ts";
+
+const name = "reuse-addresses";
+
+/**
+ * Servers restart at other addresses, as pods do, while caches and registrations still hold the former ones:
+ * - `swap`: two servers of one kind restart, each at the other's address.
+ * - `reuse`: one stays down, and the other restarts at its address.
+ * - `foreign`: one stays down, and a server of another cluster gets its address.
+ */
+export function reuseAddresses(world: FaultControls, every: Every): void {
+  let busyUntil = 0;
+  world.repeat(name, every, (n) => {
+    if (world.now() <= busyUntil) return;
+    const at = (what: string) => ({ stream: `${name}.${what}`, key: n });
+    const value = world.decide({ kind: name, key: `${name}#${n}` }, () => {
+      const servers = world.machines.filter((node) => world.addressTakers(node).length > 0);
+      const node = pick(world, at("who"), servers);
+      if (node === undefined) return undefined;
+      const takers = world.addressTakers(node);
+      const siblings = takers.filter((taker) => taker !== "foreign");
+      const sibling = pick(world, at("taker"), siblings);
+      const ways = sibling === undefined ? [] : [`swap ${sibling}`, `reuse ${sibling}`];
+      if (takers.includes("foreign")) ways.push("foreign", "foreign");
+      return `${node} ${pick(world, at("how"), ways)}`;
+    });
+    const [who, how, other] = value?.split(" ") ?? [];
+    const [node, taker] = [nodeNamed(world, who), nodeNamed(world, other)];
+    if (node === undefined || (taker === undefined && how !== "foreign")) return;
+    const draw = drawsOf(world, name, n);
+    const lasting = draw("lasting", second, 4 * second);
+    const downFor = draw("down", 10 * millisecond, 300 * millisecond);
+    busyUntil = world.now() + lasting;
+    world.crash(node, { how: "kill", downFor: how === "swap" ? downFor : lasting });
+    world.reassignAddress(node, taker ?? "foreign", lasting);
+    if (taker === undefined) return;
+    world.crash(taker, { how: "kill", downFor });
+    if (how === "swap") world.reassignAddress(taker, node, lasting);
+  });
+}
