@@ -113,7 +113,7 @@ async function discoverProxies(
       `the proxies are ${JSON.stringify(name)}; allowed: zk!HOST:PORT!PATH, inet!HOST:PORT`,
     );
   const metadata = new ZookeeperMetadata(
-    { servers, sessionTimeoutMs: connectMsMax, access: commandAccess() },
+    { servers, sessionTimeoutMs: connectMsMax, access: commandAccess(), identityPath: path },
     clock,
     turns,
   );

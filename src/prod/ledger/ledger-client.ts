@@ -46,7 +46,7 @@ export class LedgerClient {
     const access = argument(() => readAccess(options, "all"));
     this.servers = zkServers;
     const clock = new SystemClock(this.turns);
-    const session = { servers: zkServers, sessionTimeoutMs: zkTimeoutMs, access };
+    const session = { servers: zkServers, sessionTimeoutMs: zkTimeoutMs, access, identityPath: ledgersRoot };
     this.metadata = new ZookeeperMetadata(session, clock, this.turns);
     const network = bookieNetwork(this.turns, access);
     const ports = { clock, network, random: new HostRandom(), metadata: this.metadata, distrusted: warnOnce };

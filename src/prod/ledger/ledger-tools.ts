@@ -73,7 +73,7 @@ export class LedgerTools {
     const turns = new Turns();
     const clock = new SystemClock(turns);
     const metadata = new ZookeeperMetadata(
-      { servers: zkServers, sessionTimeoutMs: zkTimeoutMs, access },
+      { servers: zkServers, sessionTimeoutMs: zkTimeoutMs, access, identityPath: ledgersRoot },
       clock,
       turns,
     );

@@ -55,13 +55,13 @@ export class StreamCluster {
     this.servers = servers;
     this.namespace = path;
     this.zkTimeoutMs = zkTimeoutMs;
-    this.metadata = this.session(servers);
+    this.metadata = this.session(servers, path);
   }
 
-  private session(servers: string): ZookeeperMetadata {
+  private session(servers: string, identityPath: string): ZookeeperMetadata {
     const { access, distrusted } = this;
     return new ZookeeperMetadata(
-      { servers, sessionTimeoutMs: this.zkTimeoutMs, access, distrusted },
+      { servers, sessionTimeoutMs: this.zkTimeoutMs, access, distrusted, identityPath },
       this.clock,
       this.turns,
     );
@@ -83,7 +83,7 @@ export class StreamCluster {
       );
     const { bkZkServers, bkLedgersPath: root } = bound.binding;
     if (bkZkServers !== this.servers) {
-      this.ledgerMetadata ??= this.session(bkZkServers);
+      this.ledgerMetadata ??= this.session(bkZkServers, root);
       await waitForMetadata(this.ledgerMetadata, bkZkServers, connectMsMax);
     }
     const { clock, turns, distrusted = warnOnce } = this;

@@ -17,6 +17,8 @@ import { MetadataFault, metadataBytesMax, metadataCallsMax } from "../../../core
 import { createFlags, errors } from "../../../core/metadata/codes.ts";
 import type { Turns } from "../../base/turn.ts";
 import type { ClusterAccess } from "../../tls/cluster-access.ts";
+import { warnOnce } from "../../tls/command-access.ts";
+import { EnsembleIdentity } from "./ensemble-identity.ts";
 import type { GuardedClient } from "./guarded-client.ts";
 import { guardedClient, libraryAcl, setVersion } from "./guarded-client.ts";
 import type { VersionedAcl } from "./protect-tree.ts";
@@ -30,6 +32,8 @@ export interface ZookeeperMetadataOptions {
   readonly sessionTimeoutMs: number;
   /** Without it, connections are plaintext and anonymous. */
   readonly access?: ClusterAccess | undefined;
+  /** A znode that lasts as long as the cluster. The client refuses an ensemble that lacks it: see `EnsembleIdentity`. */
+  readonly identityPath?: string | undefined;
   /** A server rejected this client's credentials, or failed verification. */
   readonly distrusted?: ((why: string) => void) | undefined;
 }
@@ -47,6 +51,9 @@ const barrierPath = "/zookeeper/quorumlog-nothing";
 /** How long `close` waits for the server, so that a long session timeout does not delay a shutdown. */
 const closeTimeMax: Micros = 3_000 * millisecond;
 
+/** The pause before the next session, after one with the wrong ensemble. */
+const wrongEnsemblePause: Micros = 500 * millisecond;
+
 type Watcher = (event: Event) => void;
 /** The library's errors have a code, but not all are typed as `Error`. */
 type Settle<T> = (error: unknown, value: T) => void;
@@ -61,6 +68,10 @@ export class ZookeeperMetadata implements Metadata {
   private readonly turns: Turns;
   private readonly listeners = new Set<(state: SessionState) => void>();
   private readonly watches: ZookeeperWatches;
+  private readonly identity: EnsembleIdentity | undefined;
+  /** Replaces a session that is not verified in time. */
+  private unverified: Timer | undefined;
+  private wrongEnsemble: Refusal | undefined;
   private current: GuardedClient;
   private connected = false;
   private closed = false;
@@ -79,6 +90,8 @@ export class ZookeeperMetadata implements Metadata {
     this.turns = turns;
     this.watches = new ZookeeperWatches(turns);
     this.heardAt = clock.monotonic() - options.sessionTimeoutMs * millisecond;
+    this.identity =
+      options.identityPath === undefined ? undefined : new EnsembleIdentity(options.identityPath);
     this.current = this.begin();
     this.keepAlive();
   }
@@ -90,7 +103,7 @@ export class ZookeeperMetadata implements Metadata {
 
   /** Why no server has admitted this client, if that is known. */
   get refusal(): Refusal | undefined {
-    return this.current.refusal();
+    return this.current.refusal() ?? this.wrongEnsemble;
   }
 
   // ---- Session
@@ -117,10 +130,8 @@ export class ZookeeperMetadata implements Metadata {
     };
     on("connected", () => {
       hasSession = true;
-      this.connected = true;
-      // Only a response from now on renews the lease. Until then the session may have expired.
-      this.ping();
-      this.notify("connected");
+      if (this.identity?.isVerified === false) this.verify(this.identity, guarded);
+      else this.onConnected();
     });
     on("disconnected", () => {
       if (!this.connected) return;
@@ -132,7 +143,43 @@ export class ZookeeperMetadata implements Metadata {
     return guarded;
   }
 
+  private onConnected(): void {
+    this.connected = true;
+    // Only a response from now on renews the lease. Until then the session may have expired.
+    this.ping();
+    this.notify("connected");
+  }
+
+  private verify(identity: EnsembleIdentity, guarded: GuardedClient): void {
+    const replaceAfter = (delay: Micros): void => {
+      this.unverified?.cancel();
+      this.unverified = this.clock.at(this.clock.monotonic() + delay, () => {
+        this.current = this.begin();
+        guarded.abandon();
+      });
+    };
+    replaceAfter(this.sessionTimeout);
+    guarded.client.exists(identity.path, (error, stat) => {
+      this.turns.enter();
+      if (this.closed || this.current !== guarded) return;
+      if (error) return replaceAfter(wrongEnsemblePause);
+      if (identity.verify(stat ? statOf(stat) : undefined)) {
+        this.unverified?.cancel();
+        this.wrongEnsemble = undefined;
+        return this.onConnected();
+      }
+      const found = `${identity.path} ${stat ? "is a different znode" : "does not exist"} there`;
+      const why = `a metadata server at ${this.options.servers} belongs to another cluster: ${found}. If the cluster was replaced on purpose, restart this process`;
+      this.wrongEnsemble = { why, isCertain: false };
+      (this.options.distrusted ?? warnOnce)(why);
+      guarded.client.close();
+      replaceAfter(wrongEnsemblePause);
+    });
+  }
+
   private expired(old: GuardedClient): void {
+    this.unverified?.cancel();
+    this.identity?.sessionEnded();
     this.connected = false;
     if (!this.closed) this.current = this.begin();
     old.abandon();
@@ -155,17 +202,16 @@ export class ZookeeperMetadata implements Metadata {
       if (this.closed) return;
       const silence = this.clock.monotonic() - this.heardAt;
       if (this.connected && silence > (this.sessionTimeout * 2) / 3) this.current.reconnect();
-      else if (this.connected && silence > this.sessionTimeout / 6) this.ping();
+      else if (this.connected && (silence > this.sessionTimeout / 6 || this.identity !== undefined))
+        this.ping();
       this.keepAlive();
     });
   }
 
   private ping(): void {
-    this.call<Stat>(
-      "/",
-      (client, settle) => client.exists("/", settle),
-      () => undefined,
-    );
+    this.exists(this.identity?.path ?? "/", (error, stat) => {
+      if (error === undefined) this.identity?.observe(stat);
+    });
   }
 
   leaseUntil(): Micros {
@@ -181,6 +227,7 @@ export class ZookeeperMetadata implements Metadata {
   simulateCrash(): void {
     this.closed = true;
     this.probe?.cancel();
+    this.unverified?.cancel();
     this.current.abandon();
   }
 
@@ -189,6 +236,7 @@ export class ZookeeperMetadata implements Metadata {
     const first = !this.closed;
     this.closed = true;
     this.probe?.cancel();
+    this.unverified?.cancel();
     if (!first || !connected) {
       if (first) current.abandon();
       return this.clock.soon(() => {
@@ -239,6 +287,7 @@ export class ZookeeperMetadata implements Metadata {
     const settle = (error: unknown, value: T): void => {
       if (!this.calls.delete(end)) return;
       timer.cancel();
+      this.identity?.withdraw(send);
       const fault = error === null || error === undefined ? undefined : faultOf(path, error);
       const hasResponse = fault === undefined || !localFaults.has(fault.code);
       if (hasResponse && startedAt > this.heardAt) this.heardAt = startedAt;
@@ -248,15 +297,19 @@ export class ZookeeperMetadata implements Metadata {
     const timer = this.clock.at(startedAt + this.sessionTimeout, () =>
       end(new MetadataFault("connection-lost", path)),
     );
-    try {
-      make(this.current.client, (error, value) => {
-        this.turns.enter();
-        settle(error, value);
-      });
-    } catch (cause) {
-      // The library validates paths with assertions.
-      settle(new MetadataFault("bad-arguments", path, -1, cause), undefined as never);
-    }
+    const send = (): void => {
+      try {
+        make(this.current.client, (error, value) => {
+          this.turns.enter();
+          settle(error, value);
+        });
+      } catch (cause) {
+        // The library validates paths with assertions.
+        settle(new MetadataFault("bad-arguments", path, -1, cause), undefined as never);
+      }
+    };
+    if (this.identity === undefined) send();
+    else this.identity.whenVerified(send);
     isSynchronous = false;
   }
 
