@@ -6,6 +6,7 @@ import type { Clock, Timer } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
 import type { AccessControl } from "./access/acl.ts";
+import { AddresseeCheck } from "./addressee.ts";
 import { AdminRequests } from "./admin-requests.ts";
 import type { BrokerState } from "./broker-state.ts";
 import { Clients } from "./clients.ts";
@@ -262,7 +263,15 @@ export class Broker {
   }
 
   accept(connection: WireConnection): AcceptedEvents {
+    const { clock, name, group, state } = this.options;
+    const addressee = new AddresseeCheck({
+      clock,
+      name,
+      groupId: () => group()?.cluster ?? "",
+      hasTopic: (topic) => state.topics.has(topic),
+    });
     return new RemotingConnection(connection, {
+      addressee,
       rules: brokerRules,
       authenticate: (request) => this.options.access?.authenticate(request, connection.remote.host),
       handle: (request, reply) => this.handle(connection, request, reply),

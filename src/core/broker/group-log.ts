@@ -14,6 +14,8 @@ import { outcomeUnknown, refuse } from "./remoting-server.ts";
 
 /** What a broker needs from the Raft group on its own node. */
 export interface BrokerGroup {
+  /** The cluster id of the log; empty until the group is bootstrapped. */
+  readonly cluster: string;
   readonly leader: NodeId | "";
   readonly term: number;
   /** Whether the log is left with the space that it has preallocated. */

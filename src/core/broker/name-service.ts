@@ -3,6 +3,7 @@ import { mebibyte, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
+import { groupIdFields } from "./addressee.ts";
 import { permissions, requests, responseCodes } from "./codes.ts";
 import { configResponse, updateConfig } from "./config-requests.ts";
 import { toJson } from "./entries.ts";
@@ -23,6 +24,10 @@ const tablesBytesMax = 256 * mebibyte;
 const topicBytes = 90;
 /** As in RocketMQ, whose brokers register every 30 seconds. */
 const silenceMax: Micros = 120 * second;
+/** Our brokers register every three seconds. A group that has been silent for this long no longer holds its name. */
+const nameLease: Micros = 10 * second;
+/** Keeps a response's header below its limit. */
+const groupIdsMax = 2_000;
 /** Clients before RocketMQ 4.9.4 misread a broker id in quotes. */
 const standardJsonVersion = 401;
 /** Bits of `topicSysFlag`. */
@@ -53,6 +58,8 @@ interface Registered {
   /** 0 for the leader of its group. */
   readonly id: number;
   readonly address: string;
+  /** Undefined for Apache's brokers and earlier releases. */
+  readonly groupId: string | undefined;
   readonly connection: WireConnection;
   readonly at: Micros;
 }
@@ -151,12 +158,12 @@ export class NameService {
       case requests.registerBroker:
         return this.register(connection, fields, body);
       case requests.unregisterBroker:
-        this.forget(fields["brokerAddr"] ?? "");
+        this.unregister(fields);
         return {};
       case requests.getClusterInfo:
         return {
           body: encoder.encode(this.clusterInfo()),
-          fields: this.extension?.(fields, connection) ?? {},
+          fields: { ...this.extension?.(fields, connection), ...this.groupIds(fields, () => true) },
         };
       case requests.getRouteOfTopic:
         return this.route(request);
@@ -201,6 +208,42 @@ export class NameService {
     }
   }
 
+  /** The address may belong to another group's broker by now. */
+  private unregister({ brokerAddr = "", brokerName }: Fields): void {
+    if (brokerName === undefined || this.brokers.get(brokerAddr)?.name === brokerName)
+      this.forget(brokerAddr);
+  }
+
+  /** The header fields with the ids of the listed groups, if the request asks for them. */
+  private groupIds(request: Fields, isListed: (name: string) => boolean): Fields {
+    if (request[groupIdFields.wanted] === undefined) return {};
+    const ids = [...this.groups()].flatMap(([name, [first]]) =>
+      first?.groupId !== undefined && isListed(name) ? [[groupIdFields.prefix + name, first.groupId]] : [],
+    );
+    return Object.fromEntries(ids.slice(0, groupIdsMax));
+  }
+
+  /**
+   * A broker of another cluster registers here if this name server has received the address of its own. It must not
+   * take over the routes of a running group with the same name.
+   * @returns the broker that holds the name, if there is one. Otherwise the registrations that are outdated are dropped.
+   */
+  private claim({
+    name,
+    address,
+    groupId,
+  }: Pick<Registered, "name" | "address" | "groupId">): Registered | undefined {
+    const namesakes = [...this.brokers.values()].filter(
+      (other) => other.name === name && groupId !== undefined && (other.groupId ?? groupId) !== groupId,
+    );
+    const now = this.clock.monotonic();
+    const holder = namesakes.find((other) => other.address !== address && now - other.at < nameLease);
+    if (holder !== undefined) return holder;
+    for (const other of namesakes) this.forget(other.address);
+    if ((this.brokers.get(address)?.name ?? name) !== name) this.forget(address);
+    return undefined;
+  }
+
   /** Lists the topics that have all of some flags, and none of others. */
   private topicsWith(all: number, none: number): RemotingResponse {
     const names = new Set<string>();
@@ -231,6 +274,13 @@ export class NameService {
     const id = Number(brokerId);
     const { topicConfigTable, dataVersion } = jsonBody(body, registrationShape).topicConfigSerializeWrapper;
     const term = dataVersion?.stateVersion ?? 0;
+    const groupId = fields[groupIdFields.id] || undefined;
+    const holder = this.claim({ name, address, groupId });
+    if (holder !== undefined)
+      return refuse(
+        responseCodes.systemError,
+        `the broker at ${holder.address} belongs to another group that is named ${name}. Check namesrvAddr and brokerName`,
+      );
     // Only Apache's brokers count their changes.
     const isIncremental = dataVersion?.counter !== undefined;
     const kept = id === 0 && isIncremental && this.incremental.has(name) ? this.topics.get(name) : undefined;
@@ -263,7 +313,15 @@ export class NameService {
       if (isIncremental) this.incremental.add(name);
       else this.incremental.delete(name);
     }
-    this.brokers.set(address, { cluster, name, id, address, connection, at: this.clock.monotonic() });
+    this.brokers.set(address, {
+      cluster,
+      name,
+      id,
+      address,
+      groupId,
+      connection,
+      at: this.clock.monotonic(),
+    });
     if (id === 0) checkRegistered([...this.brokers.values()].filter((broker) => broker.name === name));
     return {};
   }
@@ -321,6 +379,9 @@ export class NameService {
     });
     const json = JSON.stringify({ brokerDatas, filterServerTable: {}, queueDatas });
     const isStandard = version >= standardJsonVersion || acceptStandardJsonOnly === "true";
-    return { body: encoder.encode(isStandard ? json : json.replace(/([{,])"(\d+)":/g, "$1$2:")) };
+    return {
+      fields: this.groupIds(fields, (name) => this.topics.get(name)?.has(topic) === true),
+      body: encoder.encode(isStandard ? json : json.replace(/([{,])"(\d+)":/g, "$1$2:")),
+    };
   }
 }

@@ -4,6 +4,7 @@ import { second } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Address } from "../io/network.ts";
 import type { OutboundWire, WireNetwork } from "../io/wire.ts";
+import { groupIdFields } from "./addressee.ts";
 import { requests, responseCodes } from "./codes.ts";
 import type { Topic } from "./entries.ts";
 import { decodeCommand, encodeCommand, remotingProtocol } from "./remoting.ts";
@@ -12,6 +13,8 @@ export interface BrokerIdentity {
   readonly cluster: string;
   readonly name: string;
   readonly address: Address;
+  /** The cluster id of its log, once that is known. */
+  readonly groupId?: string | undefined;
   /** 0 for the leader. */
   readonly id: number;
   /** The term in which it was elected. */
@@ -87,7 +90,7 @@ export class Registration {
     this.timer?.cancel();
     this.timer = clock.at(clock.monotonic() + repeatTime, () => this.register());
     if (identity === undefined) return;
-    const { cluster, name, address, id, term, topics } = identity;
+    const { cluster, name, address, id, term, topics, groupId } = identity;
     const topicConfigTable = Object.fromEntries(
       [...topics].map(({ name: topicName, readQueues, writeQueues, permission }) => [
         topicName,
@@ -118,6 +121,7 @@ export class Registration {
           brokerId: String(id),
           compressed: "false",
           bodyCrc32: "0",
+          ...(groupId && { [groupIdFields.id]: groupId }),
         },
         body: new TextEncoder().encode(
           JSON.stringify({

@@ -41,6 +41,11 @@ export interface Reply {
 }
 
 export interface RemotingService {
+  /** Refuses the requests that are meant for another server. */
+  readonly addressee?: {
+    refusal(request: RemotingCommand): RemotingResponse | undefined;
+    readonly isStuck: boolean;
+  };
   readonly rules: RequestRules;
   /** @returns the caller, or why it is refused; undefined without access control. */
   authenticate?(request: RemotingCommand): Caller | string | undefined;
@@ -108,6 +113,14 @@ export class RemotingConnection implements AcceptedEvents {
       );
     const denied = this.connection.refusal(rule.needs);
     if (denied !== undefined) return reply(refuse(responseCodes.forbidden, denied));
+    const { addressee } = this.service;
+    // Before the signature: another cluster's client would take a denial as final.
+    const misdirected = addressee?.refusal(request);
+    if (misdirected !== undefined) {
+      reply(misdirected);
+      if (addressee?.isStuck === true) this.ended();
+      return;
+    }
     const caller = this.service.authenticate?.(request);
     if (typeof caller === "string") return reply(refuse(responseCodes.forbidden, caller));
     try {

@@ -255,6 +255,7 @@ export const nameServerRules: RequestRules = new Map([
       brokerAddr: matching(isAddress, "HOST:PORT"),
       clusterName: name,
       brokerId: natural,
+      quorumlogGroupId: optional(text(64)),
     }),
   ],
   [requests.unregisterBroker, rule("node", { brokerAddr: text(2 * nameBytesMax) })],

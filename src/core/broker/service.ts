@@ -95,6 +95,7 @@ export class BrokerService {
               address,
               id: this.broker.isLeaderReady ? 0 : number + 1,
               term: this.broker.term,
+              groupId: this.options.group()?.cluster,
               topics: this.routedTopics(),
             })),
         );

@@ -6,6 +6,7 @@ import type { Fields, RemotingCommand } from "../../core/broker/remoting.ts";
 import { isOutcomeUnknown } from "../../core/broker/remoting-server.ts";
 import type { WireTls } from "../wire/wire-tcp.ts";
 import type { FromCaller } from "./access/grpc-access.ts";
+import { addressedTo } from "./addressees.ts";
 import type { TopicRoute } from "./name-servers.ts";
 import { queryRoutes } from "./name-servers.ts";
 import { RemotingClient } from "./remoting-client.ts";
@@ -100,11 +101,17 @@ export class BrokerRoutes {
     const faults: Error[] = [];
     const failedAt = (route: TopicRoute | undefined): number =>
       route?.leader === undefined ? Infinity : (this.failedAt.get(route.leader) ?? -Infinity);
+    // A name server of another cluster, at a reused address, may list a group with a known name.
+    const namesakes = new Map<string, TopicRoute>();
+    const isNamesake = ({ name, groupId }: TopicRoute): boolean =>
+      groupId !== undefined &&
+      known.some((other) => other.name === name && (other.groupId ?? groupId) !== groupId);
     return new Promise((resolve, reject) => {
       const queries = this.services.map(async (service) => {
         try {
           for (const route of await queryRoutes(this.client, service, topic))
-            if (failedAt(route) <= failedAt(found.get(route.name))) found.set(route.name, route);
+            if (isNamesake(route)) namesakes.set(route.name, route);
+            else if (failedAt(route) <= failedAt(found.get(route.name))) found.set(route.name, route);
         } catch (error) {
           faults.push(error as Error);
         }
@@ -112,6 +119,8 @@ export class BrokerRoutes {
         if (found.size > 0 && [...known, ...found.values()].every(isGood)) resolve([...found.values()]);
       });
       void Promise.all(queries).then(() => {
+        // A group has been recreated or recovered if no name server lists the former one any more.
+        for (const [name, route] of namesakes) if (!found.has(name)) found.set(name, route);
         if (faults.length < queries.length) return resolve([...found.values()]);
         const why = faults.map(({ message }) => message).join("; ");
         reject(new LogError("unavailable", `no name server provides the routes of ${topic}: ${why}`));
@@ -136,12 +145,13 @@ export class BrokerRoutes {
     let uncertain: string | undefined;
     for (let isFresh = false; performance.now() < until && !this.isClosed; isFresh = true) {
       const routes = await this.routes(topic, isFresh);
-      const leader = choose(routes)?.leader;
-      if (leader !== undefined) {
+      const route = choose(routes);
+      if (route?.leader !== undefined) {
+        const { leader } = route;
         try {
           // Even without a caller, the request must not get the rights of the proxy's address.
           const { code, body, caller = { [proxyFields.client]: "unknown" } } = request;
-          const fields = { ...request.fields, ...caller };
+          const fields = { ...request.fields, ...caller, ...addressedTo(route.name, route.groupId) };
           const answer = await this.client.send(leader, code, fields, body, responseMsMax);
           why = answer.remark ?? why;
           if (answer.code === responseCodes.notServing) this.failedAt.set(leader, performance.now());

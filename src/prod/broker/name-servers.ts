@@ -1,24 +1,23 @@
 import { LogError } from "../../core/base/errors.ts";
+import { groupIdFields } from "../../core/broker/addressee.ts";
 import { requests, responseCodes } from "../../core/broker/codes.ts";
 import { looseJson } from "../../core/broker/loose-json.ts";
+import type { ListedGroup } from "./addressees.ts";
 import type { RemotingClient } from "./remoting-client.ts";
 
 /** A broker group that hosts a topic. */
 export interface TopicRoute {
   readonly name: string;
+  /** Undefined unless the group and the name server both report it. */
+  readonly groupId?: string | undefined;
   /** Undefined during an election. */
   readonly leader: string | undefined;
   readonly queues: number;
   readonly perm: number;
 }
 
-interface BrokerGroup {
-  readonly brokerName: string;
-  readonly brokerAddrs: { readonly [id: string]: string };
-}
-
 interface RouteResponse {
-  readonly brokerDatas: readonly BrokerGroup[];
+  readonly brokerDatas: readonly ListedGroup[];
   readonly queueDatas: readonly {
     readonly brokerName: string;
     readonly readQueueNums: number;
@@ -52,10 +51,12 @@ export async function queryRoutes(
   if (code !== responseCodes.success)
     throw new LogError("unavailable", remark ?? `the name server returned code ${code}`);
   const { brokerDatas, queueDatas } = JSON.parse(new TextDecoder().decode(body)) as RouteResponse;
+  const idOf = (name: string): string | undefined => response.fields[groupIdFields.prefix + name];
   return queueDatas.map(({ brokerName: name, readQueueNums: queues, perm }) => ({
     name,
     queues,
     perm,
+    ...(idOf(name) !== undefined && { groupId: idOf(name) }),
     leader: brokerDatas.find(({ brokerName }) => brokerName === name)?.brokerAddrs["0"],
   }));
 }
@@ -66,7 +67,7 @@ export const noLeaderAt = (address: string): string =>
 /** A leader registers with id 0. A malformed response names no leader. */
 export function hasLeader(clusterInfo: Uint8Array): boolean {
   try {
-    const { brokerAddrTable } = looseJson<{ brokerAddrTable: { readonly [name: string]: BrokerGroup } }>(
+    const { brokerAddrTable } = looseJson<{ brokerAddrTable: { readonly [name: string]: ListedGroup } }>(
       new TextDecoder().decode(clusterInfo),
     );
     return Object.values(brokerAddrTable).some(({ brokerAddrs }) => "0" in brokerAddrs);

@@ -9,6 +9,7 @@ import { Turns } from "../base/turn.ts";
 import type { WireTls } from "../wire/wire-tcp.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import { hmac } from "./access/hmac.ts";
+import { Addressees } from "./addressees.ts";
 
 interface Link {
   readonly connection: OutboundWire;
@@ -25,6 +26,7 @@ export class RemotingClient {
   private readonly wires: WireTcp;
   private readonly links = new Map<string, Link>();
   private readonly keys: AccessKeys | undefined;
+  private readonly addressees = new Addressees();
   private requests = 0;
 
   /** @param tls for servers that use TLS. @param keys sign every request. */
@@ -41,13 +43,14 @@ export class RemotingClient {
   async send(
     address: string,
     code: number,
-    fields: Fields = {},
+    given: Fields = {},
     body: Uint8Array = noBody,
     msMax: number = responseMsMax,
   ): Promise<RemotingCommand> {
     // Request ids are 32 bits wide, and 0 is reserved for a broker's notifications.
     this.requests = (this.requests % 0x7fff_ffff) + 1;
     const opaque = this.requests;
+    const fields = this.addressees.complete(address, code, given);
     const signed = this.keys === undefined ? fields : signedFields(hmac, this.keys, { fields, body });
     // Encode immediately: the caller may reuse its buffer.
     const frame = encodeCommand({ code, opaque, isResponse: false, isOneWay: false, fields: signed, body });
@@ -65,8 +68,9 @@ export class RemotingClient {
       }, msMax);
       link.waiting.set(opaque, (response) => {
         clearTimeout(timer);
-        if (response instanceof LogError) fail(response.code, response.message);
-        else resolve(response);
+        if (response instanceof LogError) return fail(response.code, response.message);
+        this.addressees.learn(code, response);
+        resolve(response);
       });
       link.unsent.set(opaque, frame);
       flush(link);

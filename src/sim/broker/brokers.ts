@@ -23,6 +23,7 @@ import { probeAvailability } from "./workload/probe.ts";
 import { Producer } from "./workload/producers.ts";
 import { PullConsumer } from "./workload/pull-consumer.ts";
 import { exchangeReplies } from "./workload/request-reply.ts";
+import { followStaleRoutes } from "./workload/stale-routes.ts";
 import { TransactionAudit } from "./workload/transaction-audit.ts";
 import { TransactionalProducer } from "./workload/transactional-producer.ts";
 
@@ -98,6 +99,7 @@ class BrokerGroups implements SimService {
       new TransactionalProducer(producer, id, this.audit).start();
       exchangeReplies(producer);
     }
+    for (const usesThisGroup of [false, true]) followStaleRoutes(client(), usesThisGroup);
     this.run.accidents.start();
     probeAvailability(this.probe);
     if (this.dice.oneIn(2)) {

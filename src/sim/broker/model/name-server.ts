@@ -25,6 +25,7 @@ interface Member {
   readonly name: string;
   readonly id: number;
   readonly address: string;
+  readonly groupId: string | undefined;
   readonly connection: object;
   readonly at: Micros;
 }
@@ -79,12 +80,12 @@ export class NameServerModel {
       case requests.registerBroker:
         return this.register(connection, request);
       case requests.unregisterBroker:
-        this.drop(brokerAddr);
+        if (this.members.get(brokerAddr)?.name === brokerName) this.drop(brokerAddr);
         return { code: 0 };
       case requests.getClusterInfo:
         return this.clusterInfo();
       case requests.getRouteOfTopic:
-        return this.route(topic);
+        return this.route(topic, "quorumlogGroupIds" in request.fields);
       case requests.getAllTopics:
         return topicsOf(this.tables.keys());
       case requests.getTopicsByCluster:
@@ -128,6 +129,14 @@ export class NameServerModel {
   private register(connection: object, { fields, body }: Frame): Expected {
     const { brokerName: name = "", brokerAddr: address = "", clusterName: cluster = "" } = fields;
     const id = Number(fields["brokerId"]);
+    const groupId = fields["quorumlogGroupId"];
+    const rivals = this.membersOf(name).filter(
+      (other) => groupId && other.groupId && other.groupId !== groupId,
+    );
+    const heardSince = this.clock.monotonic() - 10 * second;
+    if (rivals.some((rival) => rival.address !== address && rival.at > heardSince)) return { code: 1 };
+    for (const rival of rivals) this.drop(rival.address);
+    if (this.members.get(address)?.name !== name) this.drop(address);
     if (id === 0) {
       const { topicConfigTable, dataVersion } = parse<RegistrationBody>(body).topicConfigSerializeWrapper;
       const term = dataVersion?.stateVersion ?? 0;
@@ -141,7 +150,15 @@ export class NameServerModel {
       const earlier = wasApache && this.apache.has(name) ? (this.tables.get(name) ?? []) : [];
       this.tables.set(name, new Map([...earlier, ...valid]));
     }
-    this.members.set(address, { cluster, name, id, address, connection, at: this.clock.monotonic() });
+    this.members.set(address, {
+      cluster,
+      name,
+      id,
+      address,
+      groupId,
+      connection,
+      at: this.clock.monotonic(),
+    });
     return { code: 0 };
   }
 
@@ -160,7 +177,7 @@ export class NameServerModel {
     return { code: 0, json: { brokerAddrTable, clusterAddrTable } };
   }
 
-  private route(topic: string): Expected {
+  private route(topic: string, wantsIds: boolean): Expected {
     const queueDatas = [...this.tables].flatMap(([brokerName, table]) => {
       const queues = table.get(topic);
       if (queues === undefined || this.membersOf(brokerName).length === 0) return [];
@@ -177,6 +194,11 @@ export class NameServerModel {
     });
     if (queueDatas.length === 0) return { code: 17 };
     const brokerDatas = queueDatas.map(({ brokerName }) => this.describe(brokerName));
-    return { code: 0, json: { brokerDatas, queueDatas, filterServerTable: {} } };
+    const fields: { [name: string]: string } = {};
+    for (const { brokerName } of wantsIds ? queueDatas : []) {
+      const groupId = this.membersOf(brokerName)[0]?.groupId;
+      if (groupId !== undefined) fields[`quorumlogGroupId.${brokerName}`] = groupId;
+    }
+    return { code: 0, fields, json: { brokerDatas, queueDatas, filterServerTable: {} } };
   }
 }

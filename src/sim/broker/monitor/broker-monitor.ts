@@ -395,6 +395,7 @@ export class BrokerMonitor implements ServerModel {
     const { context, consumers } = this;
     const { code, fields } = request;
     const { topic = "", consumerGroup: group = "" } = fields;
+    if (link.addressee.isMisdirected(context, this.options.group()?.cluster, request)) return notServing;
     const denial = expectDenial(context, request);
     // A denial that follows from a read comes after the checks of the consumer group.
     if (denial !== undefined) return ("check" in denial && consumers.expect(link, request)) || denial;

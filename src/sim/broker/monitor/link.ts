@@ -7,6 +7,7 @@ import type { Frame } from "../model/frames.ts";
 import { oneWayFlag, readFrame, responseFlag, senderOf } from "../model/frames.ts";
 import type { Expected } from "../model/responses.ts";
 import { forbidden, mismatch } from "../model/responses.ts";
+import { AddresseeModel } from "./addressees.ts";
 import type { Fail } from "./violations.ts";
 
 /** What the model expects of a request that is not answered at once. */
@@ -106,6 +107,7 @@ export class Link {
   readonly host: string;
   readonly port: number;
   sender: ReturnType<typeof senderOf> = senderOf(false);
+  readonly addressee: AddresseeModel = new AddresseeModel();
   private readonly model: ServerModel;
   private readonly server: AcceptedEvents;
   private readonly exchanges = new Map<number, Exchange>();
@@ -129,7 +131,7 @@ export class Link {
         return wire.queuedBytes;
       },
       send: (bytes) => this.send(wire, bytes),
-      close: () => wire.close(),
+      close: () => (this.isOpen ? this.close(() => wire.close()) : wire.close()),
       pause: () => wire.pause(),
       resume: () => wire.resume(),
       report: (error) => wire.report(error),

@@ -126,6 +126,9 @@ export class LogTap {
   wrap(group: BrokerGroup): BrokerGroup {
     const { base } = this.history;
     return {
+      get cluster() {
+        return group.cluster;
+      },
       get leader() {
         return group.leader;
       },

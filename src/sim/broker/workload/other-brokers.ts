@@ -12,7 +12,9 @@ function registration({ dice }: BrokerClient, epoch: number): Request {
   const fields = {
     brokerName: `other-${group}`,
     clusterName: group === 0 ? clusterName : "second",
-    brokerAddr: `10.9.${group}.${member}:10911`,
+    // The groups reuse each other's addresses, and another cluster has a group with the first one's name.
+    brokerAddr: `10.9.${dice.oneIn(4) ? 1 - group : group}.${member}:10911`,
+    quorumlogGroupId: group === 0 ? dice.pick(["ours", "ours", "foreign", undefined]) : undefined,
     brokerId: dice.oneIn(2) ? 0 : member + 1,
   };
   // Earlier versions registered topics with a fractional number of queues.
@@ -43,7 +45,7 @@ function registration({ dice }: BrokerClient, epoch: number): Request {
 function lookUp({ dice }: BrokerClient): Request {
   return dice.pick<Request>([
     { code: requests.getRouteOfTopic, fields: { topic: dice.pick(topics), role: "read" } },
-    { code: requests.getRouteOfTopic, fields: { topic: anyTopic(dice) } },
+    { code: requests.getRouteOfTopic, fields: { topic: anyTopic(dice), quorumlogGroupIds: "true" } },
     { code: dice.pick([requests.getClusterInfo, requests.getAllTopics]) },
     {
       code: dice.pick([requests.wipeWritePermission, requests.addWritePermission]),

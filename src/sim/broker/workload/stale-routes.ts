@@ -1,0 +1,28 @@
+import { utf8 } from "../../../core/base/utf8.ts";
+import { requests } from "../../../core/broker/codes.ts";
+import { groupName } from "../describe.ts";
+import type { BrokerClient } from "./client.ts";
+import { mainTopic } from "./names.ts";
+
+/**
+ * A client of other groups, whose addresses this group's brokers have received.
+ * @param usesThisGroup it has a current route to this group as well.
+ */
+export function followStaleRoutes(client: BrokerClient, usesThisGroup: boolean): void {
+  const { dice } = client;
+  client.repeat(600, function* () {
+    const [name, quorumlogGroupId] = dice.pick<readonly [string, string?]>([
+      ["other-0"],
+      ["other-0", ""],
+      [groupName, "0".repeat(32)],
+      [usesThisGroup ? groupName : "other-1"],
+    ]);
+    const read = { topic: mainTopic, queueId: 0, bname: name, quorumlogGroupId };
+    const send = { b: mainTopic, c: "TBW102", d: 4, e: 0, n: name, quorumlogGroupId };
+    yield* client.sendToLeader(
+      dice.oneIn(2)
+        ? { code: requests.getMaxOffset, fields: read }
+        : { code: requests.sendMessageV2, fields: send, body: utf8("routed") },
+    );
+  });
+}
