@@ -121,6 +121,8 @@ export class BookieHost {
 export class NodeCluster extends LedgerWorld {
   readonly ensemble = new SimEnsemble(this.world);
   readonly bookies: BookieHost[] = [];
+  /** Why the client has refused servers. */
+  readonly distrusted: string[] = [];
   readonly clock: Clock;
   readonly session: SimMetadata;
   readonly store: LedgerStore;
@@ -138,7 +140,7 @@ export class NodeCluster extends LedgerWorld {
     this.session = metadata;
     this.store = new LedgerStore(metadata, root, "hierarchical");
     const ports = { clock, metadata, random: world.randomPort(machine), network: world.wirePort(machine) };
-    this.client = new Ledgers(ports, { root });
+    this.client = new Ledgers({ ...ports, distrusted: (why) => this.distrusted.push(why) }, { root });
     const { limits } = this.client;
     this.context = {
       clock,
