@@ -60,6 +60,8 @@ describe("a stream reader without follow", () => {
   it("leaves no watch behind, so that polling a stream does not accumulate them", () => {
     append(writerOf(), 1);
     const ports = rig.ports();
+    // The ledger client watches the bookies' registrations from its first call on, however many follow.
+    rig.run(wait((done) => ports.ledgers.newId(done)));
     const watches: unknown[] = [];
     for (const method of ["get", "children"] as const) {
       const original = ports.metadata[method].bind(ports.metadata);
