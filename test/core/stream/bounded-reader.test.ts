@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { runTask } from "#core/base/task";
+import { runTask, wait } from "#core/base/task";
 import type { Dlsn } from "#core/stream/dlsn";
 import { firstDlsn } from "#core/stream/dlsn";
 import type { ReadFrom } from "#core/stream/stream-reader";
