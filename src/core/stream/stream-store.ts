@@ -300,6 +300,8 @@ export class StreamStore {
     const open = segmentName({ ...segment, completed: undefined });
     yield* this.checkNotReplaced(stream, segments);
     const results = yield* this.multi([
+      // Check the version first. Another writer may have deleted the segment, and `no-node` means a missing stream.
+      { type: "set", path: `${base}/ledgers`, data: text(segments.last), version: segments.version },
       {
         type: "create",
         path: `${base}/ledgers/${segmentName(segment)}`,
@@ -307,11 +309,10 @@ export class StreamStore {
         kind: "persistent",
       },
       { type: "remove", path: `${base}/ledgers/${open}`, version: anyVersion },
-      { type: "set", path: `${base}/ledgers`, data: text(segments.last), version: segments.version },
       { type: "set", path: `${base}/maxtxid`, data: text(last), version: txid.version },
     ]);
     return {
-      segments: { ...segments, version: versionOf(results[2]) },
+      segments: { ...segments, version: versionOf(results[0]) },
       txid: { last, version: versionOf(results[3]) },
     };
   }
