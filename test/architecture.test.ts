@@ -3,6 +3,7 @@ import type { Source } from "./support/source-rules.ts";
 import {
   asyncViolations,
   chanceViolations,
+  discardedErrorViolations,
   guestViolations,
   importViolations,
   syntaxViolations,
@@ -50,6 +51,31 @@ const rules: readonly Rule[] = [
       { path: "src/cli/a.ts", bad: 'import "#core/base/b";', good: 'import "../core/base/b.ts";' },
       { path: "scenarios/a.ts", bad: 'import "#prod/b";', good: 'import "#sim/b"; import "#core/base/b";' },
       { path: "scenarios/a.ts", bad: 'import "../src/core/base/b.ts";' },
+    ],
+  },
+  {
+    sentence: "no task's error is discarded",
+    check: discardedErrorViolations,
+    planted: [
+      { path: "src/core/a.ts", bad: "runTask(t, () => next());", good: "runTask(t, rethrowBug);" },
+      { path: "src/core/a.ts", bad: "runTask(t, next);", good: "runTask(t, done);" },
+      {
+        path: "src/prod/a.ts",
+        bad: "runTask(t, (_, v) => use(v));",
+        good: "runTask(t, (e, v) => use(e, v));",
+      },
+      {
+        path: "src/core/a.ts",
+        bad: "runTask(t, (e) => { if (e !== undefined && !isFull(e)) retry(); });",
+        good: "runTask(t, (e) => { if (e !== undefined && !isFull(e)) throw e; });",
+      },
+      {
+        path: "src/core/a.ts",
+        bad: "function* f() { try { yield* t; } catch (e) { note((e as Error).message); } }",
+        good: "function* f() { try { yield* t; } catch (e) { note(asFault(e).message); } }",
+      },
+      { path: "src/core/a.ts", bad: "function* f() { try { yield* t; } catch {} }" },
+      { path: "src/core/a.ts", bad: "clock.at(t, () => runTask(round(), done));" },
     ],
   },
   {

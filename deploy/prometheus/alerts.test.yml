@@ -69,6 +69,16 @@ tests:
         eval_time: 30m
         exp_samples:
           - { labels: '{alertname="QuorumlogCertificateExpires",job="quorumlog-log"}', value: 1 }
+  - name: QuorumlogBackgroundTaskFailing
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_task_failing{job="quorumlog-bookie",instance="a",task="audit"}', values: 1x40 }
+      - { series: 'quorumlog_task_failing{job="quorumlog-ok",instance="b",task="audit"}', values: 0x27 1x12 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogBackgroundTaskFailing",job="quorumlog-bookie"}', value: 1 }
   - name: QuorumlogLogNodeMemoryHigh
     interval: 1m
     input_series:

@@ -50,6 +50,13 @@ groups:
           description: >-
             Run "quorumlog certs --renew", then do a rolling restart. If the CA expires, replace it on all
             servers.
+      - alert: QuorumlogBackgroundTaskFailing
+        expr: quorumlog_task_failing == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The background task {{ $labels.task }} of {{ $labels.instance }} keeps failing.
+          description: Run "quorumlog status" or read the server's log for the cause. The task retries automatically.
       - alert: QuorumlogLogNodeMemoryHigh
         expr: process_resident_memory_bytes{job="quorumlog-log"} > 640 * 1024 * 1024
         for: 5m

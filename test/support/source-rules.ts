@@ -273,3 +273,55 @@ export function syntaxViolations(source: Source): string[] {
     return name === undefined ? [] : [`${at(source, node)}: ${name}`];
   });
 }
+
+function descendantsOf(node: Node): Node[] {
+  return childrenOf(node).flatMap((child) => [child, ...descendantsOf(child)]);
+}
+
+function calledName(node: Node): string | undefined {
+  const callee = node["callee"];
+  if (!isNode(callee)) return undefined;
+  return identifierOf(isNode(callee["property"]) ? callee["property"] : callee);
+}
+
+/** Whether the handler throws the error, stores it, or passes it to a function other than a predicate. */
+function handsOn(error: unknown, handler: Node): boolean {
+  const name = isNode(error) ? identifierOf(error) : undefined;
+  const isError = (value: unknown): boolean => {
+    if (!isNode(value)) return false;
+    if (value.type === "TSAsExpression") return isError(value["expression"]);
+    if (value.type === "ConditionalExpression")
+      return isError(value["consequent"]) || isError(value["alternate"]);
+    return name !== undefined && identifierOf(value) === name;
+  };
+  return descendantsOf(handler).some((node) => {
+    if (node.type === "ThrowStatement") return isError(node["argument"]);
+    if (node.type === "AssignmentExpression") return isError(node["right"]);
+    if (!Array.isArray(node["arguments"]) || /^(is[A-Z]|String$)/.test(calledName(node) ?? "")) return false;
+    return node["arguments"].some(isError);
+  });
+}
+
+/** Tasks whose errors can vanish, and loops that are not built on `PeriodicTask`. */
+export function discardedErrorViolations(source: Source): string[] {
+  if (!under(source, ["src/core/", "src/prod/"])) return [];
+  return nodesOf(source).flatMap((node) => {
+    const { handler, block } = node;
+    if (node.type === "TryStatement" && isNode(handler) && isNode(block)) {
+      const isTask = descendantsOf(block).some((inner) => inner["delegate"] === true);
+      const isDiscarded = isTask && !handsOn(handler["param"], handler);
+      return isDiscarded ? [`${at(source, handler)}: catches bugs too; use asFault`] : [];
+    }
+    const name = calledName(node);
+    if (name === "at" && descendantsOf(node).some((inner) => calledName(inner) === "runTask"))
+      return [`${at(source, node)}: a timer starts a task; use PeriodicTask`];
+    if (name !== "runTask") return [];
+    const callback = (node["arguments"] as Node[])[1] as Node;
+    const isHandled = Array.isArray(callback["params"])
+      ? handsOn(callback["params"][0], callback)
+      : ["done", "rethrowBug"].includes(identifierOf(callback) ?? "");
+    return isHandled
+      ? []
+      : [`${at(source, node)}: discards the task's error; use PeriodicTask or rethrowBug`];
+  });
+}

@@ -1,12 +1,11 @@
-import type { Clock } from "../io/clock.ts";
 import type { Disk } from "../io/disk.ts";
 import type { Network } from "../io/network.ts";
+import type { TaskPorts } from "../io/periodic-task.ts";
 import type { Random } from "../io/random.ts";
 import type { Trace } from "../io/trace.ts";
 
 /** A node's only dependencies on its environment, supplied by production or the simulator. */
-export interface NodePorts {
-  readonly clock: Clock;
+export interface NodePorts extends TaskPorts {
   readonly disk: Disk;
   readonly network: Network;
   readonly random: Random;

@@ -8,6 +8,8 @@ import type { CommitLogLimits } from "../commitlog/limits.ts";
 import { commandsMax } from "../commitlog/limits.ts";
 import type { MemberStatus } from "../commitlog/protocol.ts";
 import { DiskFault, isFull } from "../io/disk.ts";
+import type { Fault } from "../io/faults.ts";
+import { asFault } from "../io/faults.ts";
 import type { Participation } from "../raft/event.ts";
 import type { MembersChange } from "../raft/members.ts";
 import { Applier } from "./applier.ts";
@@ -234,9 +236,15 @@ export class Replica {
       propose: (content, done) => leadership.configure(content, done),
       ignoreCorruptionUpTo: (end) => this.ignoreCorruptionUpTo(end),
       pinnedSnapshot: () => this.snapshotTransfer.pinned,
-      failed: (error) => this.snapshotFailed(error),
+      failed: (error) => {
+        const fault = this.checkSnapshotError(error);
+        ports.tasks?.record("snapshot", fault, this);
+      },
       cancelCheckpoint: () => this.checkpoints.cancel(),
-      notify: (change, index) => ports.trace.emit({ kind: "snapshot", ...this.at, change, index }),
+      notify: (change, index) => {
+        ports.trace.emit({ kind: "snapshot", ...this.at, change, index });
+        if (change === "written") ports.tasks?.record("snapshot", undefined, this);
+      },
       startMoved: ({ index }) => ports.trace.emit({ kind: "start", ...this.at, first: index + 1 }),
       format: () => identities.format,
       allSupport: (version) => identities.allSupport(version),
@@ -251,7 +259,10 @@ export class Replica {
       commitLog: this.commitLog,
       opened: this.opened,
       isSnapshotInProgress: () => this.compactor.isWriting,
-      failed: (error) => this.snapshotFailed(error),
+      failed: (error) => {
+        const fault = this.checkSnapshotError(error);
+        this.options.ports.tasks?.count("checkpoint", fault);
+      },
     });
   }
 
@@ -285,6 +296,7 @@ export class Replica {
     const { config, links, ports } = this.options;
     const { group } = this.at;
     return new SnapshotTransfer({
+      tasks: this.options.ports.tasks,
       group,
       clock: ports.clock,
       store: this.opened.store,
@@ -293,7 +305,10 @@ export class Replica {
       takeSnapshot: (index) => this.compactor.takeSnapshot(index),
       appliedIndex: () => this.commitLog.appliedIndex,
       send: (to, frame) => void links().send(to, group, "bulk", frame),
-      failed: (error) => this.snapshotFailed(error),
+      failed: (error) => {
+        const fault = this.checkSnapshotError(error);
+        this.options.ports.tasks?.count("snapshot-transfer", fault);
+      },
       ignoreCorruptionUpTo: (end) => this.ignoreCorruptionUpTo(end),
       restorer: () => this.commitLog.restorer(),
       arrived: (snapshot, restorer) => this.restore(snapshot.end, restorer),
@@ -312,8 +327,9 @@ export class Replica {
   }
 
   /** A full disk may recover, and a corrupt snapshot is fetched again. Any other disk error fails the log. */
-  private snapshotFailed(error: Error): void {
+  private checkSnapshotError(error: Error): Fault {
     if (error instanceof DiskFault && !isFull(error)) this.opened.store.fail(error, "write snapshot");
+    return asFault(error);
   }
 
   /** Replaces the state with a leader's snapshot that is already on disk. */

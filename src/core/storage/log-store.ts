@@ -4,6 +4,7 @@ import { LogError } from "../base/errors.ts";
 import type { Done, Task } from "../base/task.ts";
 import { runTask } from "../base/task.ts";
 import { DiskFault, isFull } from "../io/disk.ts";
+import { rethrowBug } from "../io/faults.ts";
 import type { CorruptIndexes, CorruptRange, CorruptRangeEnds } from "./corruption.ts";
 import type { ReadOutcomes } from "./direct-reader.ts";
 import type { Identity } from "./format/identity.ts";
@@ -437,7 +438,14 @@ export class LogStore {
     this.reads.runExclusive(() => {
       // Do not wait for a partly preallocated segment.
       this.preallocator.halt();
-      this.meta.whenIdle(() => this.preallocator.whenIdle(() => runTask(this.closeAll(), () => done())));
+      this.meta.whenIdle(() =>
+        this.preallocator.whenIdle(() =>
+          runTask(this.closeAll(), (error) => {
+            rethrowBug(error);
+            done();
+          }),
+        ),
+      );
     });
   }
 

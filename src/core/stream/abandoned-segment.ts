@@ -1,9 +1,7 @@
 import type { Task } from "../base/task.ts";
-import { runTask } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import { second } from "../base/units.ts";
-import type { Timer } from "../io/clock.ts";
-import { streamFaultOf } from "./fault.ts";
+import { PeriodicTask } from "../io/periodic-task.ts";
 import { otherOwnerOf } from "./next-ledger.ts";
 import type { StreamPorts } from "./stream-ports.ts";
 import { openLedger } from "./stream-ports.ts";
@@ -19,8 +17,7 @@ export class AbandonedSegment {
   private readonly stream: string;
   private readonly ledgerId: bigint;
   private readonly isAwaited: () => boolean;
-  private timer: Timer | undefined;
-  private isClosed = false;
+  private readonly task: PeriodicTask;
 
   /** @param isAwaited whether the reader is waiting for such records now. */
   constructor(ports: StreamPorts, stream: string, ledgerId: bigint, isAwaited: () => boolean) {
@@ -28,19 +25,12 @@ export class AbandonedSegment {
     this.stream = stream;
     this.ledgerId = ledgerId;
     this.isAwaited = isAwaited;
-    this.schedule();
-  }
-
-  private schedule(): void {
-    if (this.isClosed) return;
-    const { clock } = this.ports;
-    this.timer = clock.at(clock.monotonic() + checkInterval, () =>
-      runTask(this.recover(), (error) => {
-        // Rethrows a bug. After a fault, the next check tries again.
-        if (error !== undefined) streamFaultOf(this.stream, error);
-        this.schedule();
-      }),
-    );
+    this.task = new PeriodicTask(ports, {
+      name: "segment-recovery",
+      round: () => this.recover(),
+      next: () => checkInterval,
+    });
+    this.task.runWithin(checkInterval);
   }
 
   private *recover(): Task<void> {
@@ -53,7 +43,6 @@ export class AbandonedSegment {
   }
 
   close(): void {
-    this.isClosed = true;
-    this.timer?.cancel();
+    this.task.stop();
   }
 }

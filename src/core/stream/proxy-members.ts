@@ -1,10 +1,11 @@
 import type { Task } from "../base/task.ts";
-import { runTask, wait } from "../base/task.ts";
+import { wait } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import { second } from "../base/units.ts";
-import type { Clock, Timer } from "../io/clock.ts";
+import type { Clock } from "../io/clock.ts";
 import type { Metadata, Znode } from "../io/metadata.ts";
 import { isMetadataFault } from "../io/metadata.ts";
+import { PeriodicTask } from "../io/periodic-task.ts";
 import { createParents } from "./parents.ts";
 
 interface Endpoint {
@@ -76,14 +77,10 @@ type MembersChanged = (addresses: readonly string[], namespaceId: string) => voi
 
 /** Tracks the set of proxies. */
 export class ProxyMembers {
-  private readonly clock: Clock;
+  private readonly task: PeriodicTask;
   private readonly metadata: Metadata;
   private readonly path: string;
   private readonly changed: MembersChanged;
-  private retry: Timer | undefined;
-  private isReading = false;
-  private isStale = false;
-  private isClosed = false;
 
   /** @param path the parent znode of the proxies. @param changed receives all addresses after each change. */
   constructor(
@@ -91,50 +88,41 @@ export class ProxyMembers {
     path: string,
     changed: MembersChanged,
   ) {
-    this.clock = clock;
     this.metadata = metadata;
     this.path = path;
     this.changed = changed;
-    this.refresh();
-  }
-
-  private refresh(): void {
-    if (this.isClosed) return;
-    this.isStale = true;
-    if (this.isReading) return;
-    this.isReading = true;
-    this.isStale = false;
-    this.retry?.cancel();
-    runTask(this.read(), (error, found) => {
-      this.isReading = false;
-      if (this.isClosed) return;
-      if (found !== undefined) this.changed(...found);
-      if (this.isStale) this.refresh();
-      // If the znode is missing or no server is reachable, no watch was set, so poll.
-      else if (error !== undefined)
-        this.retry = this.clock.at(this.clock.monotonic() + retryTime, () => this.refresh());
-    });
-  }
-
-  private *read(): Task<Parameters<MembersChanged>> {
-    const names = yield* wait<readonly string[]>((done) =>
-      this.metadata.children(this.path, done, () => this.refresh()),
+    this.task = new PeriodicTask(
+      { clock },
+      {
+        name: "proxy-discovery",
+        round: () => this.refresh(),
+        // If the znode is missing or no server is reachable, no watch was set, so poll.
+        next: ({ fault }) => fault && retryTime,
+      },
     );
-    const addresses: string[] = [];
+    this.task.run();
+  }
+
+  private *refresh(): Task<void> {
+    const names = yield* wait<readonly string[]>((done) =>
+      this.metadata.children(this.path, done, () => this.task.run()),
+    );
+    const addresses = new Set<string>();
     for (const name of names) {
       try {
         const { data } = yield* wait<Znode>((done) => this.metadata.get(`${this.path}/${name}`, done));
         const address = memberAddress(data);
-        if (address !== undefined) addresses.push(address);
+        if (address !== undefined) addresses.add(address);
       } catch (fault) {
-        if (!isMetadataFault(fault, "no-node")) throw fault;
+        // A proxy whose announcement this client may not read does not hide the others.
+        if (!isMetadataFault(fault, "no-node") && !isMetadataFault(fault, "not-authorised")) throw fault;
       }
     }
-    return [[...new Set(addresses)], yield* readNamespaceId(this.metadata, this.path)];
+    const namespaceId = yield* readNamespaceId(this.metadata, this.path);
+    if (!this.task.isStopped) this.changed([...addresses], namespaceId);
   }
 
   close(): void {
-    this.isClosed = true;
-    this.retry?.cancel();
+    this.task.stop();
   }
 }

@@ -3,16 +3,15 @@ import type { Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import { mebibyte, second } from "../base/units.ts";
-import type { Clock } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
+import type { TaskPorts } from "../io/periodic-task.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
 import type { CreateLedger, Ledgers } from "../ledger/client/ledgers.ts";
 import type { StreamStore } from "./stream-store.ts";
 
 /** The services that streams depend on. */
-export interface StreamPorts {
-  readonly clock: Clock;
+export interface StreamPorts extends TaskPorts {
   readonly store: StreamStore;
   readonly ledgers: Ledgers;
   readonly events?: Events;

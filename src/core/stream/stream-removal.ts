@@ -2,6 +2,8 @@ import type { Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import { millisecond } from "../base/units.ts";
+import type { Fault } from "../io/faults.ts";
+import { asFault } from "../io/faults.ts";
 import { isMetadataFault } from "../io/metadata.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { Dlsn } from "./dlsn.ts";
@@ -34,20 +36,29 @@ export function* truncateStream({ store }: StreamPorts, stream: string, before: 
   return before.segment <= lastCompleted ? before : { segment: lastCompleted + 1, entryId: 0, slot: 0 };
 }
 
-/**
- * Deletes a segment and its ledger. Marks it as truncated first, so that no reader mistakes the missing
- * ledger for data loss.
- */
+/** Deletes a segment and its ledger. */
 export function* removeSegment(ports: StreamPorts, stream: string, segment: Segment): Task<void> {
-  const { store, ledgers } = ports;
+  yield* markTruncated(ports, stream, segment);
+  yield* removeLedger(ports, stream, segment);
+  yield* forgetSegment(ports, stream, segment);
+}
+
+/** Comes first, so that no reader mistakes the missing ledger for data loss. */
+function* markTruncated({ store }: StreamPorts, stream: string, segment: Segment): Task<void> {
   if (segment.completed !== undefined && segment.truncation !== "truncated")
     yield* store.replace(stream, { ...segment, truncation: "truncated" });
+}
+
+function* removeLedger(ports: StreamPorts, stream: string, segment: Segment): Task<void> {
+  const { ledgers, events } = ports;
   if ((yield* otherOwnerOf(ports, stream, segment.ledgerId)) === undefined)
     yield* wait<boolean>((done) => ledgers.remove(segment.ledgerId, done));
-  const about = aboutSegment(stream, segment);
-  ports.events?.emit({ action: "deletes the ledger of", about, isHandOver: true });
+  events?.emit({ action: "deletes the ledger of", about: aboutSegment(stream, segment), isHandOver: true });
+}
+
+function* forgetSegment({ store, events }: StreamPorts, stream: string, segment: Segment): Task<void> {
   yield* store.forget(stream, segment);
-  ports.events?.emit({ action: "deletes", about });
+  events?.emit({ action: "deletes", about: aboutSegment(stream, segment) });
 }
 
 /** Deletes a stream with its ledgers. @throws MetadataFault no-node when there is no such stream. */
@@ -89,20 +100,26 @@ function* fenceSegment(ports: StreamPorts, { ledgerId }: Segment): Task<void> {
  * Deletes segments that are truncated or expired, from the start of the stream up to the first one that is
  * neither. The newest completed segment is always kept, because it records how many segments and records the
  * stream has had.
- * @returns the number of segments deleted.
+ * @throws the fault of a ledger that cannot be deleted. Later ledgers are still deleted, but their segments stay
+ * listed as truncated, because DistributedLog refuses a list with a gap.
  */
-export function* removeExpired(ports: StreamPorts, stream: string, retention: Retention): Task<number> {
+export function* removeExpired(ports: StreamPorts, stream: string, retention: Retention): Task<void> {
   const { store, clock } = ports;
   const names = yield* store.completedNames(stream);
-  let removed = 0;
+  let failure: Fault | undefined;
   for (const name of names.slice(0, -1)) {
     const segment = yield* store.segment(stream, name);
     if (segment !== undefined && !isExpired(segment, retention, clock.wall())) break;
     if (segment === undefined) continue;
-    yield* removeSegment(ports, stream, segment);
-    removed += 1;
+    yield* markTruncated(ports, stream, segment);
+    try {
+      yield* removeLedger(ports, stream, segment);
+    } catch (error) {
+      failure = asFault(error);
+    }
+    if (failure === undefined) yield* forgetSegment(ports, stream, segment);
   }
-  return removed;
+  if (failure !== undefined) throw failure;
 }
 
 function isExpired(

@@ -1,7 +1,9 @@
 import type { Done, Task } from "../base/task.ts";
 import { runTask, wait } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
-import { kibibyte, millisecond } from "../base/units.ts";
+import { kibibyte, millisecond, second } from "../base/units.ts";
+import { isShutdown } from "../io/faults.ts";
+import { PeriodicTask } from "../io/periodic-task.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault, streamFaultOf } from "./fault.ts";
@@ -39,6 +41,8 @@ interface OpenSegment {
   last: { readonly record: StreamRecord; readonly entryId: number; readonly slot: number } | undefined;
 }
 
+const retentionRetryDelay: Micros = 10 * second;
+
 /**
  * The single writer of a stream. Records that arrive together are batched into one entry. They are
  * acknowledged in order, once an ack quorum has synced them. After another writer takes the stream over, this
@@ -48,6 +52,8 @@ export class StreamWriter {
   readonly stream: string;
   private readonly ports: StreamPorts;
   readonly config: StreamConfig;
+  /** Runs whenever a segment starts. */
+  private readonly retention: PeriodicTask;
   private counters: StreamCounters;
   private nextSequence: number;
   /** The number of records in all completed segments. */
@@ -74,6 +80,12 @@ export class StreamWriter {
     this.nextSequence = end.nextSequence;
     this.records = end.records;
     this.lastTxid = end.lastTxid;
+    this.retention = new PeriodicTask(ports, {
+      name: "stream-retention",
+      round: () => removeExpired(ports, stream, config.retention),
+      next: ({ fault, duration }) =>
+        fault === undefined || isShutdown(fault) ? undefined : Math.max(retentionRetryDelay, duration),
+    });
   }
 
   /**
@@ -262,14 +274,7 @@ export class StreamWriter {
     this.nextSequence += 1;
     const startedAt = this.ports.clock.monotonic();
     this.open = { segment, ledger, startedAt, bytes: 0, position: 0, last: undefined };
-    this.expire();
-  }
-
-  /** Applies retention in the background. A failure is retried when the next segment starts. */
-  private expire(): void {
-    runTask(removeExpired(this.ports, this.stream, this.config.retention), (error) => {
-      if (error !== undefined) streamFaultOf(this.stream, error);
-    });
+    this.retention.run();
   }
 
   private *complete(): Task<void> {
@@ -300,6 +305,7 @@ export class StreamWriter {
         values: { fault: fault.code },
       });
     this.failure ??= fault;
+    this.retention.stop();
     const why = `this writer lost the stream: ${this.failure.message}`;
     const reported = this.closing ? this.failure : new StreamFault("closed", why, this.failure);
     const waiting = this.waiting.splice(0);
@@ -315,6 +321,7 @@ export class StreamWriter {
     this.closing = true;
     const { isIdle } = this;
     const end = (): void => {
+      this.retention.stop();
       checkIdle(this.waitingBytes, this.pendingBytes);
       if (this.failure !== undefined) return done(this.failure, undefined);
       // Clients are waiting to continue a busy stream at its next writer.

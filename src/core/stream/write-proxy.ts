@@ -204,6 +204,13 @@ export class WriteProxy {
     }
   }
 
+  private unlockInBackground(owned: Owned, done?: () => void): void {
+    runTask(this.unlock(owned), (bug) => {
+      if (bug !== undefined) throw bug;
+      done?.();
+    });
+  }
+
   private acquired(stream: string, owned: Owned, error: Error | undefined, owner: string | undefined): void {
     const waiting = owned.waiting.splice(0);
     const { writer } = owned;
@@ -213,7 +220,7 @@ export class WriteProxy {
       return;
     }
     if (this.owned.get(stream) === owned) this.owned.delete(stream);
-    if (error !== undefined || writer !== undefined) runTask(this.unlock(owned), () => undefined);
+    if (error !== undefined || writer !== undefined) this.unlockInBackground(owned);
     const fault =
       error === undefined
         ? new StreamFault("unavailable", "the session with the metadata servers has ended")
@@ -262,7 +269,7 @@ export class WriteProxy {
     this.owned.delete(stream);
     this.options.ports.events?.emit({ action: "releases", about: [`stream ${stream}`], isHandOver: true });
     const { writer } = owned;
-    writer.close(() => runTask(this.unlock(owned), () => undefined));
+    writer.close(() => this.unlockInBackground(owned));
   }
 
   private scheduleSweep(): void {
@@ -289,7 +296,7 @@ export class WriteProxy {
       this.owned.delete(stream);
       if (releasing.waiting.length > 0) this.open(stream, releasing.waiting);
     };
-    writer.close(() => runTask(this.unlock(releasing), () => releasing.onReleased?.()));
+    writer.close(() => this.unlockInBackground(releasing, () => releasing.onReleased?.()));
   }
 
   /** Completes the segments of its streams and releases their locks, starting with the most recently written. */
@@ -311,7 +318,7 @@ export class WriteProxy {
         this.refuse(write.done, new StreamFault("closed", "the proxy is stopping"));
       if (owned.onReleased !== undefined) owned.onReleased = onClosed;
       else if (owned.writer === undefined) onClosed();
-      else owned.writer.close(() => runTask(this.unlock(owned), onClosed));
+      else owned.writer.close(() => this.unlockInBackground(owned, onClosed));
     }
   }
 }

@@ -74,6 +74,7 @@ export class BookieServer {
       configOf(settings),
       {
         clock: this.clock,
+        tasks: this.monitor.tasks,
         // The journal and the entry logs may be on different disks.
         disk: new FileDisk("/", turns, metrics.disk),
         wire: this.createWire(),

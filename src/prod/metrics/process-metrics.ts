@@ -1,4 +1,5 @@
 import * as fs from "node:fs/promises";
+import type { TaskHealth } from "../../core/io/task-health.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
 import { expiryOf } from "../tls/tls-files.ts";
 import { LoopDelay } from "./loop-delay.ts";
@@ -15,14 +16,23 @@ export interface ProcessSources {
 /** The metrics that every server has. A service adds its own to the registry. */
 export class ProcessMetrics {
   readonly registry: MetricRegistry = new MetricRegistry();
+  private tasks: TaskHealth | undefined;
   private loop: LoopDelay | undefined;
 
   constructor(sources: ProcessSources) {
     defineProcess(this.registry, sources, () => this.loop);
+    this.registry.collect("quorumlog_task_faults_total", (add) => {
+      for (const [task, count] of this.tasks?.faults ?? []) add(count, { task });
+    });
+    this.registry.collect("quorumlog_task_failing", (add) => {
+      const failing = new Set(this.tasks?.failing.map(({ task }) => task));
+      for (const task of this.tasks?.faults.keys() ?? []) add(Number(failing.has(task)), { task });
+    });
   }
 
   /** Starts sampling the event loop, which wakes the process many times per second. */
-  start(): void {
+  start(tasks?: TaskHealth): void {
+    this.tasks = tasks;
     this.loop ??= new LoopDelay();
   }
 

@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { Logger } from "pino";
+import { TaskHealth } from "../../core/io/task-health.ts";
 import { isLoopback, originOf } from "../base/address.ts";
 import type { ProcessMetrics } from "../metrics/process-metrics.ts";
 import { ownReport } from "../report/own-report.ts";
@@ -8,6 +9,7 @@ import type { TlsMaterial } from "../tls/tls-files.ts";
 import { expiryOf } from "../tls/tls-files.ts";
 import { DescriptorReserve } from "./descriptor-reserve.ts";
 import { HttpServer } from "./http.ts";
+import { logTasks } from "./task-log.ts";
 
 export const noDescriptors = "the process has no file descriptor left (ulimit -n)";
 
@@ -28,6 +30,7 @@ export interface MonitorOptions {
 
 /** A server's health and metrics endpoints, and the file descriptors that keep them reachable. */
 export class Monitor {
+  readonly tasks: TaskHealth;
   private readonly options: MonitorOptions;
   private readonly tls: TlsMaterial | undefined;
   private readonly reserve: DescriptorReserve;
@@ -40,6 +43,7 @@ export class Monitor {
   constructor(options: MonitorOptions) {
     const { logger } = options;
     this.options = options;
+    this.tasks = new TaskHealth(logTasks(logger));
     this.tls = isLoopback(options.httpHost) ? undefined : options.tls;
     this.reserve = new DescriptorReserve((starved) => {
       if (starved) logger.warn(`${noDescriptors}; rejecting new connections`);
@@ -65,7 +69,7 @@ export class Monitor {
     this.expiresAt ??= tls && expiryOf(tls);
     return ownReport(
       { role, instance: this.instance, notReady: this.notReady(), expiresAt: this.expiresAt },
-      facts,
+      { ...facts, failingTasks: this.tasks.failing },
     );
   }
 
@@ -76,7 +80,7 @@ export class Monitor {
     if (port === 0) return;
     const metrics = await this.options.metrics();
     this.metrics = metrics;
-    metrics.start();
+    metrics.start(this.tasks);
     const pages = {
       notReady: () => this.notReady(),
       metrics: () => metrics.registry.metrics(),

@@ -114,7 +114,15 @@ export class RaftNode {
   create(config: NodeConfig, network: Network = this.tcp): Node {
     const { clock, disk, random, trace, contained } = this;
     this.joins = config.groups.some(({ join }) => join === true);
-    this.created = new Node(config, { clock, disk, network, random, trace, contained });
+    this.created = new Node(config, {
+      clock,
+      disk,
+      network,
+      random,
+      trace,
+      contained,
+      tasks: this.monitor.tasks,
+    });
     return this.created;
   }
 

@@ -1,14 +1,14 @@
-import { runTask } from "../../core/base/task.ts";
+import type { Task } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
 import { second } from "../../core/base/units.ts";
-import type { Clock, Timer } from "../../core/io/clock.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
+import type { TaskPorts } from "../../core/io/periodic-task.ts";
+import { PeriodicTask } from "../../core/io/periodic-task.ts";
 import { bookieIds } from "../../core/ledger/metadata/registration.ts";
 
 const pollInterval: Micros = 2 * second;
 
-export interface ProxyDependencies {
-  readonly clock: Clock;
+export interface ProxyDependencies extends TaskPorts {
   /** Holds the streams. */
   readonly metadata: Metadata;
   /** Holds the bookies, under `root`. It may be the same session. */
@@ -20,23 +20,31 @@ export interface ProxyDependencies {
 export class ProxyReadiness {
   private readonly on: ProxyDependencies;
   private readonly ackQuorumSize: number;
+  private polled: (() => void) | undefined;
   private writable: number | undefined;
-  private timer: Timer | undefined;
-  private isStopped = false;
+  private readonly task: PeriodicTask;
 
   constructor(on: ProxyDependencies, ackQuorumSize: number) {
     this.on = on;
     this.ackQuorumSize = ackQuorumSize;
+    this.task = new PeriodicTask(on, {
+      name: "bookie-discovery",
+      round: () => this.poll(),
+      next: () => pollInterval,
+    });
   }
 
   /** @param polled is called after the first poll. */
-  start(polled: () => void = () => undefined): void {
-    const { clock, ledgerMetadata, root } = this.on;
-    runTask(bookieIds(ledgerMetadata, root), (_, found) => {
-      this.writable = found?.writable.length;
-      if (!this.isStopped) this.timer = clock.at(clock.monotonic() + pollInterval, () => this.start());
-      polled();
-    });
+  start(polled?: () => void): void {
+    this.polled = polled;
+    this.task.run();
+  }
+
+  private *poll(): Task<void> {
+    const { ledgerMetadata, root } = this.on;
+    this.writable = (yield* this.task.attempt(bookieIds(ledgerMetadata, root)))?.writable.length;
+    this.polled?.();
+    this.polled = undefined;
   }
 
   get notReady(): readonly string[] {
@@ -56,7 +64,6 @@ export class ProxyReadiness {
   }
 
   stop(): void {
-    this.isStopped = true;
-    this.timer?.cancel();
+    this.task.stop();
   }
 }

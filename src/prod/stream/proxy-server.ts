@@ -4,6 +4,7 @@ import { assert } from "../../core/base/assert.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Task } from "../../core/base/task.ts";
 import { runTask } from "../../core/base/task.ts";
+import { rethrowBug } from "../../core/io/faults.ts";
 import { anyVersion } from "../../core/io/metadata.ts";
 import { findBinding } from "../../core/stream/binding.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
@@ -138,7 +139,7 @@ export class ProxyServer {
     const { clock, metadata, bookies, turns } = this.cluster;
     assert(bookies !== undefined, "the cluster is open");
     const readiness = new ProxyReadiness(
-      { clock, metadata, ...bookies },
+      { clock, metadata, tasks: this.monitor.tasks, ...bookies },
       this.settings.streams.ackQuorumSize,
     );
     this.readiness = readiness;
@@ -165,7 +166,15 @@ export class ProxyServer {
       const self = joinAddress(host, proxyOptions.port);
       const contained = logContained(this.logger);
       const report = (error: unknown): void => contained(error, "the write proxy's gRPC service");
-      const proxy = new WriteProxy({ ports, metadata, namespace, config, limits, self, report });
+      const proxy = new WriteProxy({
+        ports: { ...ports, tasks: this.monitor.tasks },
+        metadata,
+        namespace,
+        config,
+        limits,
+        self,
+        report,
+      });
       this.proxy = proxy;
       this.grpc.addService(streamsService, {
         Write: (call: WriteCall) => {
@@ -231,6 +240,8 @@ export class ProxyServer {
     cluster.turns.enter();
     return new Promise((resolve, reject) => {
       runTask(this.register(member), (error, path) => {
+        rethrowBug(error);
+        this.monitor.tasks.record("registration", error);
         this.member = path;
         if (error === undefined) resolve();
         else

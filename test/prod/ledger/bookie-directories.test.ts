@@ -10,6 +10,7 @@ import { defaultBookieLimits } from "#core/ledger/bookie/limits";
 import { promised, promisedTask } from "#prod/base/promised";
 import { Turns } from "#prod/base/turn";
 import { formatBookie, holdsData } from "#prod/ledger/cluster-tools";
+import { SystemClock } from "#prod/ports/clock";
 import { FileDisk } from "#prod/ports/disk";
 import { HostRandom } from "#prod/ports/random";
 import { entryOf, key } from "../../core/ledger/bookie/bookie-rig.ts";
@@ -32,7 +33,12 @@ async function open(home: string, directories = {}): Promise<EntryStore> {
   const own = { ...options, ...directories };
   await promisedTask(inspectDirectories(disk, own));
   const store = await promised<EntryStore>((done) =>
-    EntryStore.open({ disk, random: new HostRandom() }, own, events, done),
+    EntryStore.open(
+      { disk, clock: new SystemClock(new Turns()), random: new HostRandom() },
+      own,
+      events,
+      done,
+    ),
   );
   await promisedTask(bindJournal(disk, own));
   return store;

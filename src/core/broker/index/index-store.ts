@@ -4,6 +4,7 @@ import type { Task } from "../../base/task.ts";
 import { runTask } from "../../base/task.ts";
 import type { DerivedFiles } from "../../commitlog/application.ts";
 import { DiskFault } from "../../io/disk.ts";
+import { rethrowBug } from "../../io/faults.ts";
 import type { Capacity } from "../capacity.ts";
 import type { Layout } from "./layouts.ts";
 import { MemoryRun } from "./memory-run.ts";
@@ -170,7 +171,12 @@ export class IndexStore implements DerivedFiles {
 
   private remove(run: RunFile): void {
     const finished = this.begin();
-    run.retire(() => runTask((this.directory as RunDirectory).remove(run.name), finished));
+    run.retire(() =>
+      runTask((this.directory as RunDirectory).remove(run.name), (error) => {
+        rethrowBug(error);
+        finished();
+      }),
+    );
   }
 
   private work(): void {

@@ -2,6 +2,7 @@ import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import type { DerivedFiles } from "../../commitlog/application.ts";
 import type { DiskFile } from "../../io/disk.ts";
+import { asFault } from "../../io/faults.ts";
 import { createEmpty } from "../../storage/state-file.ts";
 import type { Span } from "./run.ts";
 import type { RunFileOptions } from "./run-file.ts";
@@ -52,7 +53,7 @@ export class RunDirectory {
         if (span.from <= (runs.at(-1)?.to ?? -1)) yield* this.remove(name);
         else runs.push(yield* this.openRun(span));
       } catch (error) {
-        this.options.warn(`Rebuilding ${this.pathOf(name)} from the log: ${(error as Error).message}.`);
+        this.options.warn(`Rebuilding ${this.pathOf(name)} from the log: ${asFault(error).message}.`);
         yield* this.remove(name);
       }
     }

@@ -2,6 +2,7 @@ import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import type { DiskFile } from "../../io/disk.ts";
+import { asFault } from "../../io/faults.ts";
 import type { Layout } from "./layouts.ts";
 import type { Cursor, KeyRange, Run, Span } from "./run.ts";
 import { firstNotBelow } from "./run.ts";
@@ -157,7 +158,7 @@ export class RunFile implements Run {
       try {
         return yield* this.readVerified(first, count);
       } catch (error) {
-        why = (error as Error).message;
+        why = asFault(error).message;
       } finally {
         this.reads -= 1;
         if (this.reads === 0) (this.close as (() => void) | undefined)?.();
@@ -175,7 +176,7 @@ export class RunFile implements Run {
     return Array.from({ length: count }, (_, at) => {
       const page = all.subarray((at * pageBytes) / 8, ((at + 1) * pageBytes) / 8);
       if (page.byteLength !== pageBytes || page[0] !== pageChecksum(page, this.options.seed, first + at))
-        throw new Error(`page ${first + at} is corrupt`);
+        throw new LogError("damaged", `page ${first + at} is corrupt`);
       return page;
     });
   }

@@ -1,4 +1,5 @@
 import type { Task } from "../../base/task.ts";
+import { rethrowBug } from "../../io/faults.ts";
 import type { ClientContext, LedgerKeys } from "../client/context.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
@@ -94,7 +95,8 @@ class Survivors {
       if (response?.type !== "read" || response.body === undefined) continue;
       try {
         copies.push(decodeEntry(digest, response.body.slice(), { ledgerId, entryId }));
-      } catch {
+      } catch (error) {
+        rethrowBug(error);
         this.unheard.add(bookie);
       }
     }

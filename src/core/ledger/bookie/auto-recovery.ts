@@ -2,6 +2,8 @@ import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Disk } from "../../io/disk.ts";
+import { rethrowBug } from "../../io/faults.ts";
+import type { TaskPorts } from "../../io/periodic-task.ts";
 import type { LedgerPorts } from "../client/bookies.ts";
 import { Bookies } from "../client/bookies.ts";
 import type { ClientContext, LedgerKeys } from "../client/context.ts";
@@ -60,7 +62,7 @@ export class AutoRecovery {
   }
 
   static *open(
-    ports: LedgerPorts,
+    ports: LedgerPorts & TaskPorts,
     options: AutoRecoveryOptions,
     events: AutoRecoveryEvents,
   ): Task<AutoRecovery> {
@@ -75,6 +77,7 @@ export class AutoRecovery {
       limits,
       writers: new Set(),
       events: ports.events,
+      tasks: ports.tasks,
     };
     return new AutoRecovery(context, options, events);
   }
@@ -128,7 +131,7 @@ export class AutoRecovery {
     this.replication.stop();
     this.replication = undefined;
     // If this fails, the connection is lost, and the role ends with the session.
-    runTask(resign(this.ledgers, this.options.id), () => undefined);
+    runTask(resign(this.ledgers, this.options.id), rethrowBug);
   }
 
   /** Under-replicated ledgers in the cluster; undefined while that is unknown. */

@@ -3,11 +3,13 @@ import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { millisecond, second } from "../../base/units.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { Timer } from "../../io/clock.ts";
 import type { Disk, DiskLock } from "../../io/disk.ts";
 import type { Events } from "../../io/events.ts";
+import { rethrowBug } from "../../io/faults.ts";
 import type { Metadata } from "../../io/metadata.ts";
 import type { Address, Listener } from "../../io/network.ts";
+import type { TaskPorts } from "../../io/periodic-task.ts";
 import type { Random } from "../../io/random.ts";
 import type { WireNetwork } from "../../io/wire.ts";
 import type { StoreLimits } from "../../storage/options.ts";
@@ -53,8 +55,7 @@ export interface BookieConfig extends AutoRecoveryOptions, BookieDirectories {
   readonly scrub?: ScrubLimits | undefined;
 }
 
-export interface BookiePorts {
-  readonly clock: Clock;
+export interface BookiePorts extends TaskPorts {
   readonly disk: Disk;
   readonly wire: WireNetwork;
   readonly random: Random;
@@ -121,7 +122,7 @@ export class BookieNode {
     this.extraDirectories = new ExtraDirectories(ports, config);
     const { id, root, service } = config;
     this.limbo = new Limbo(ports.disk, config.ledgerDirectory);
-    this.registrar = new Registrar(ports.metadata, ports.clock, { id, root, service });
+    this.registrar = new Registrar(ports.metadata, ports, { id, root, service });
   }
 
   /** Undefined until the bookie starts serving. */
@@ -178,7 +179,7 @@ export class BookieNode {
 
   private *open(): Task<void> {
     const { config, ports, events } = this;
-    const { disk, clock } = ports;
+    const { disk, clock, tasks } = ports;
     const { store, autoRecovery, guard, instanceId } = yield* this.recover();
     const bookie = new Bookie({
       clock,
@@ -199,6 +200,7 @@ export class BookieNode {
     yield* wait<void>((done) => this.registrar.begin(() => this.availability(), done));
     this.collector = new GarbageCollector({
       clock,
+      tasks,
       guard,
       ledgers: autoRecovery.ledgers,
       interval: config.collectInterval,
@@ -209,7 +211,7 @@ export class BookieNode {
         events.collected?.(ledgers);
       },
     });
-    const scrubbed = { clock, disk, directory: config.ledgerDirectory, logs: () => store.entryLogs };
+    const scrubbed = { clock, tasks, disk, directory: config.ledgerDirectory, logs: () => store.entryLogs };
     this.scrubber = config.scrub && new Scrubber({ ...config.scrub, ...scrubbed });
     if (guard.verdict.state === "verified") this.beginRepair();
     this.repeat("checkpoint", config.checkpointInterval, () => store.checkpointIfDue());
@@ -390,11 +392,12 @@ export class BookieNode {
     for (const timer of this.timers.values()) timer.cancel();
     this.serving?.stop();
     this.listener?.close();
-    const release = (): void => {
-      if (this.lock === undefined) this.ports.clock.soon(done);
-      else this.lock.release(() => done());
-    };
-    const close = (): void => runTask(this.extraDirectories.close(), release);
+    const close = (): void =>
+      runTask(this.extraDirectories.close(), (error) => {
+        rethrowBug(error);
+        if (this.lock === undefined) this.ports.clock.soon(done);
+        else this.lock.release(() => done());
+      });
     if (this.store === undefined) close();
     else this.store.close(close);
   }

@@ -95,7 +95,7 @@ export function* copyEntries(
       for (const location of locations) sources.set(location.entryId, { ...location, log });
     }
     for (const source of [...sources.values()].sort((a, b) => a.entryId - b.entryId)) {
-      if (!shouldContinue()) throw new Error("the compaction was cancelled");
+      if (!shouldContinue()) throw new LogError("cancelled", "the compaction was cancelled");
       const { log, entryId } = source;
       const { isIntact, bytes } = yield* records.read(log, ledgerId, source);
       if (bytes === undefined) throw pinnedError(log);

@@ -1,6 +1,7 @@
 import type { Done, Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
 import { mebibyte } from "../../base/units.ts";
+import { DiskFault } from "../../io/disk.ts";
 
 /** A file system, in bytes. */
 export interface Volume {
@@ -64,12 +65,16 @@ export class DiskSpace {
   }
 
   /** A directory that cannot be measured keeps its last result. */
-  *measure(): Task<void> {
+  /** @returns the fault of a directory that could not be measured, and keeps its last figures. */
+  *measure(): Task<DiskFault | undefined> {
     const { measure, directories, journalDirectory, memtableBytesMax } = this.options;
-    if (measure === undefined) return;
+    if (measure === undefined) return undefined;
+    let fault: DiskFault | undefined;
     for (const directory of [journalDirectory, ...directories])
       yield* wait<void>((done) =>
         measure(directory, (error, volume) => {
+          if (error !== undefined)
+            fault ??= new DiskFault("io", `cannot measure ${directory}: ${error.message}`, error);
           // Some network and FUSE file systems report a size of 0.
           if (error === undefined && volume.total > 0) this.volumes.set(directory, volume);
           done(undefined, undefined);
@@ -81,6 +86,7 @@ export class DiskSpace {
     const share = Math.floor(Math.min(...totals) / logsPerVolumeMin);
     this.logBytesMax = Math.min(memtableBytesMax, Math.max(logBytesMin, share));
     this.updateHeadroom();
+    return fault;
   }
 
   volumeOf(directory: string): Volume {

@@ -3,6 +3,7 @@ import type { Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { isFull } from "../../io/disk.ts";
+import { rethrowBug } from "../../io/faults.ts";
 import { OpenFiles, openSegmentsDefault } from "../../storage/open-files.ts";
 import type { CarriedRecord } from "./compaction.ts";
 import { copyEntries, selectForCompaction, selectForSpace } from "./compaction.ts";
@@ -293,6 +294,7 @@ export class EntryLogs {
     const compaction: Compaction = { from: new Set(from), log: undefined };
     this.compaction = compaction;
     runTask(this.compacted(from, liveBytes), (error, log) => {
+      rethrowBug(error);
       compaction.log = log;
       if (log === undefined) this.compaction = undefined;
       else this.forgetDeleted(log);

@@ -4,6 +4,8 @@ import { bodyOf } from "../../base/entry.ts";
 import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import { isFull } from "../../io/disk.ts";
+import { rethrowBug } from "../../io/faults.ts";
+import type { TaskPorts } from "../../io/periodic-task.ts";
 import type { StoreLimits } from "../../storage/options.ts";
 import { checkMark } from "../invariants.ts";
 import type { EntryHead } from "../protocol/entry.ts";
@@ -42,7 +44,7 @@ export interface EntryStoreEvents {
   corruptionFound?(data: CorruptData): void;
 }
 
-interface Ports extends JournalPorts {
+interface Ports extends Omit<JournalPorts, "clock">, TaskPorts {
   readonly measure?: MeasureVolume | undefined;
 }
 
@@ -73,13 +75,14 @@ export class EntryStore {
   private readonly onIdle: (() => void)[] = [];
 
   private constructor(
+    ports: TaskPorts,
     options: EntryStoreOptions,
     events: EntryStoreEvents,
     { mark, ledgers, logs, findings, space, checkpointFile }: Recovered,
   ) {
     this.space = space;
     this.checkpointFile = checkpointFile;
-    this.reclaimer = new Reclaimer(this, logs, () => {
+    this.reclaimer = new Reclaimer(ports, this, logs, () => {
       space.update(this.memoryBytes);
       events.spaceChanged();
     });
@@ -126,7 +129,7 @@ export class EntryStore {
     const logsOptions = { space, readCacheBytesMax, ledgers, findings };
     const logs = yield* EntryLogs.open(disk, logsOptions, checkpoint?.entryLogs ?? []);
     const checkpointFile = new CheckpointFile(disk, ledgerDirectory, checkpoint?.bytes);
-    const store = new EntryStore(options, events, {
+    const store = new EntryStore(ports, options, events, {
       mark: checkpoint?.mark ?? -1,
       ledgers,
       logs,
@@ -385,6 +388,7 @@ export class EntryStore {
 
   /** Stops all further writes. */
   fail(error: Error): void {
+    rethrowBug(error);
     if (this.failure !== undefined) return;
     this.failure = error;
     this.events.failed(error);
@@ -392,9 +396,10 @@ export class EntryStore {
 
   /** Needs no flush: every acknowledged write is in the journal. */
   close(done: () => void): void {
-    this.reclaimer.isStopped = true;
+    this.reclaimer.stop();
     const close = (): void =>
-      runTask(this.logs.close(), () => {
+      runTask(this.logs.close(), (error) => {
+        rethrowBug(error);
         this.journal.close(done);
       });
     if (this.frozen === undefined || this.failure !== undefined) close();

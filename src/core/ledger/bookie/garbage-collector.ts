@@ -1,8 +1,9 @@
 import type { Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
+import { wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { second } from "../../base/units.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { TaskPorts } from "../../io/periodic-task.ts";
+import { PeriodicTask } from "../../io/periodic-task.ts";
 import type { LedgerStore } from "../metadata/ledger-store.ts";
 import type { MetadataGuard } from "./metadata-guard.ts";
 
@@ -10,12 +11,12 @@ import type { MetadataGuard } from "./metadata-guard.ts";
 const batchMax = 256;
 /** A recursive delete of the cluster's root removes ledgers before the cookies. The grace period lets it reach them. */
 const graceMax: Micros = 60 * second;
+const retryDelay: Micros = 60 * second;
 
 /** A bookie that is short of space collects this many times as often. */
 const urgency = 30;
 
-export interface GarbageCollectorOptions {
-  readonly clock: Clock;
+export interface GarbageCollectorOptions extends TaskPorts {
   readonly ledgers: LedgerStore;
   readonly guard: MetadataGuard;
   /** Time from the end of one round to the start of the next. */
@@ -34,54 +35,43 @@ export interface GarbageCollectorOptions {
  */
 export class GarbageCollector {
   private readonly options: GarbageCollectorOptions;
-  private timer: Timer | undefined;
+  private readonly task: PeriodicTask;
   private deleted = 0;
-  /** The earliest start of a forced round. Infinity during a round. */
+  /** The earliest start of a forced round. */
   private forcibleAt: Micros = 0;
-  private stopped = false;
 
   constructor(options: GarbageCollectorOptions) {
     this.options = options;
-    this.scheduleRound();
-  }
-
-  private scheduleRound(): void {
-    const { clock, interval } = this.options;
-    this.timer = clock.at(clock.monotonic() + interval, () => this.run());
+    this.task = new PeriodicTask(options, {
+      name: "garbage-collection",
+      round: () => this.round(),
+      next: ({ fault, duration }) => {
+        const { clock, interval } = options;
+        // Pause for at least as long as the round took, to limit the load on the metadata servers.
+        this.forcibleAt = clock.monotonic() + Math.max(interval / urgency, duration);
+        if (this.deleted > 0) options.done(this.deleted);
+        return fault === undefined ? interval : Math.min(interval, Math.max(retryDelay, duration));
+      },
+    });
+    this.task.runWithin(options.interval);
   }
 
   /** Call while disk space is short. Starts the next round early; the grace period stays the same. */
   force(): void {
-    if (this.stopped || this.options.clock.monotonic() < this.forcibleAt) return;
-    this.timer?.cancel();
-    this.run();
+    if (!this.task.isRunning && this.options.clock.monotonic() >= this.forcibleAt) this.task.run();
   }
 
-  private run(): void {
-    const { clock, interval } = this.options;
-    const startedAt = clock.monotonic();
-    this.forcibleAt = Number.POSITIVE_INFINITY;
-    this.deleted = 0;
-    runTask(this.round(), () => {
-      // If a round is aborted, the next one finishes its work.
-      if (this.stopped) return;
-      // Pause for at least as long as the round took, to limit the load on the metadata servers.
-      const now = clock.monotonic();
-      this.forcibleAt = now + Math.max(interval / urgency, now - startedAt);
-      if (this.deleted > 0) this.options.done(this.deleted);
-      this.scheduleRound();
-    });
-  }
-
+  /** If a round is aborted, the next one finishes its work. */
   private *round(): Task<void> {
-    const { guard, held, forget } = this.options;
+    const { guard, held, forget, interval } = this.options;
     const { connection } = guard;
+    this.deleted = 0;
     // List the ledgers first, so that the watermark covers the creation of each of them.
     const ids = held();
     if (ids.length === 0 || !(yield* this.confirm(connection))) return;
     const candidates = yield* this.missing(ids, connection);
     if (candidates.length === 0) return;
-    yield* this.gracePeriod();
+    yield* this.task.sleep(Math.min(graceMax, Math.floor(interval / 4)));
     for (let at = 0; at < candidates.length; at += batchMax) {
       const batch = yield* this.missing(candidates.slice(at, at + batchMax), connection);
       if (!(yield* this.confirm(connection))) return;
@@ -94,7 +84,7 @@ export class GarbageCollector {
   }
 
   private isAborted(connection: number): boolean {
-    return this.stopped || this.options.guard.connection !== connection;
+    return this.task.isStopped || this.options.guard.connection !== connection;
   }
 
   private *confirm(connection: number): Task<boolean> {
@@ -107,22 +97,16 @@ export class GarbageCollector {
     const missing: bigint[] = [];
     for (const id of ids) {
       if (this.isAborted(connection)) return [];
-      if ((yield* this.options.ledgers.stat(id)) !== undefined) continue;
-      missing.push(id);
+      if ((yield* this.task.attempt(this.isMissing(id))) === true) missing.push(id);
     }
     return missing;
   }
 
-  private *gracePeriod(): Task<void> {
-    const { clock, interval } = this.options;
-    const until = clock.monotonic() + Math.min(graceMax, Math.floor(interval / 4));
-    yield* wait<void>((done) => {
-      this.timer = clock.at(until, () => done(undefined, undefined));
-    });
+  private *isMissing(id: bigint): Task<boolean> {
+    return (yield* this.options.ledgers.stat(id)) === undefined;
   }
 
   stop(): void {
-    this.stopped = true;
-    this.timer?.cancel();
+    this.task.stop();
   }
 }

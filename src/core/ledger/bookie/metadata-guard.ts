@@ -3,11 +3,14 @@ import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { millisecond, second } from "../../base/units.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import { DiskFault, isFull } from "../../io/disk.ts";
+import type { Fault } from "../../io/faults.ts";
+import { rethrowBug } from "../../io/faults.ts";
 import type { Metadata, Znode, ZnodeStat } from "../../io/metadata.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
+import type { TaskPorts } from "../../io/periodic-task.ts";
+import { PeriodicTask } from "../../io/periodic-task.ts";
 import { counterIdMax } from "../metadata/ledger-ids.ts";
 import type { LedgerStore } from "../metadata/ledger-store.ts";
 import { RestoreRecords } from "../metadata/restore.ts";
@@ -29,9 +32,8 @@ const retryInterval: Micros = second;
 /** Interval between comparisons of all ledgers with restored metadata. */
 const surveyInterval: Micros = 5 * second;
 
-export interface GuardOptions extends Pick<Expectation, "id" | "root" | "instanceId" | "born"> {
+export interface GuardOptions extends TaskPorts, Pick<Expectation, "id" | "root" | "instanceId" | "born"> {
   readonly metadata: Metadata;
-  readonly clock: Clock;
   readonly disk: Disk;
   readonly directory: string;
   readonly ledgers: LedgerStore;
@@ -71,11 +73,11 @@ export class MetadataGuard {
   /** The journal record that created the newest ledger. */
   private newestLedgerIndex = -1;
   private confirmations: Done<boolean>[] = [];
-  private timer: Timer | undefined;
-  private dueAt: Micros = Number.POSITIVE_INFINITY;
+  /** The confirmations that the current round answers. */
+  private answered: readonly Done<boolean>[] = [];
+  private readonly task: PeriodicTask;
   private startedAt: Micros = Number.NEGATIVE_INFINITY;
-  private isWorking = true;
-  private isStopped = false;
+  private isStarted = false;
 
   constructor(options: GuardOptions) {
     this.options = options;
@@ -83,6 +85,11 @@ export class MetadataGuard {
     this.born = options.born;
     this.file = new WatermarkFile(options.disk, options.directory);
     this.records = new RestoreRecords(options.metadata, options.root);
+    this.task = new PeriodicTask(options, {
+      name: "metadata-check",
+      round: () => this.round(),
+      next: ({ fault }) => this.finishRound(fault),
+    });
     this.unsubscribe = options.metadata.onSession((state) => {
       this.connections += 1;
       if (state === "connected") this.schedule(0);
@@ -129,7 +136,7 @@ export class MetadataGuard {
     for (const id of this.options.store.ledgers.keys()) this.noteId(id);
     yield* this.verify();
     if (this.last.state === "foreign") throw new LogError("wrong-cluster", this.last.reason);
-    this.isWorking = false;
+    this.isStarted = true;
     this.schedule(0);
   }
 
@@ -151,29 +158,25 @@ export class MetadataGuard {
   }
 
   private schedule(after: Micros): void {
-    const { clock } = this.options;
-    this.dueAt = Math.min(this.dueAt, clock.monotonic() + Math.max(0, after));
-    if (this.isWorking || this.isStopped) return;
-    this.timer?.cancel();
-    this.timer = clock.at(this.dueAt, () => this.run());
+    if (this.isStarted) this.task.runWithin(after);
   }
 
-  private run(): void {
-    const confirmations = this.confirmations.splice(0);
-    this.isWorking = true;
-    this.dueAt = Number.POSITIVE_INFINITY;
+  private *round(): Task<void> {
+    this.answered = this.confirmations.splice(0);
     this.startedAt = this.options.clock.monotonic();
-    runTask(this.step(confirmations.length > 0), (error) => {
-      this.isWorking = false;
-      if (this.isStopped) return runTask(this.file.close(), () => undefined);
-      if (error instanceof DiskFault && !isFull(error)) return this.options.failed(error);
-      // After any other error the state of the cookie is unknown.
-      if (error !== undefined && !isFull(error)) this.checkedOn = -1;
-      const isConfirmed = error === undefined && this.isVerified;
-      const isBehind = (this.file.mark?.journalIndex ?? -1) < this.newestLedgerIndex;
-      this.schedule(isConfirmed && !isBehind ? idleInterval : retryInterval);
-      for (const done of confirmations) done(undefined, isConfirmed);
-    });
+    yield* this.task.attempt(this.step(this.answered.length > 0));
+    if (this.task.isStopped) yield* this.file.close();
+  }
+
+  /** @returns the pause before the next round. */
+  private finishRound(fault: Fault | undefined): Micros | undefined {
+    if (fault instanceof DiskFault && !isFull(fault)) return void this.options.failed(fault);
+    // After any other fault the state of the cookie is unknown.
+    if (fault !== undefined && !isFull(fault)) this.checkedOn = -1;
+    const isConfirmed = fault === undefined && this.isVerified;
+    const isBehind = (this.file.mark?.journalIndex ?? -1) < this.newestLedgerIndex;
+    for (const done of this.answered) done(undefined, isConfirmed);
+    return isConfirmed && !isBehind ? idleInterval : retryInterval;
   }
 
   private *step(isFullCheck: boolean): Task<void> {
@@ -283,13 +286,12 @@ export class MetadataGuard {
   }
 
   private checkRunning(): void {
-    if (this.isStopped) throw new LogError("stopping", "the bookie is stopping");
+    if (this.task.isStopped) throw new LogError("stopping", "the bookie is stopping");
   }
 
   stop(): void {
-    this.isStopped = true;
-    this.timer?.cancel();
+    this.task.stop();
     this.unsubscribe();
-    if (!this.isWorking) runTask(this.file.close(), () => undefined);
+    if (this.isStarted && !this.task.isRunning) runTask(this.file.close(), rethrowBug);
   }
 }

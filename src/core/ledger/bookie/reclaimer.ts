@@ -1,4 +1,6 @@
-import { runTask } from "../../base/task.ts";
+import type { Task } from "../../base/task.ts";
+import type { TaskPorts } from "../../io/periodic-task.ts";
+import { PeriodicTask } from "../../io/periodic-task.ts";
 import type { EntryLogs } from "./entry-logs.ts";
 import type { EntryStore } from "./entry-store.ts";
 
@@ -7,21 +9,29 @@ import type { EntryStore } from "./entry-store.ts";
  * checkpoint, and each checkpoint with a check of the space.
  */
 export class Reclaimer {
-  isStopped = false;
+  private readonly task: PeriodicTask;
   private readonly store: EntryStore;
   private readonly logs: EntryLogs;
   private readonly measured: () => void;
-  private isMeasuring = false;
   private isBorrowing = false;
 
-  constructor(store: EntryStore, logs: EntryLogs, measured: () => void) {
+  constructor(ports: TaskPorts, store: EntryStore, logs: EntryLogs, measured: () => void) {
     this.store = store;
     this.logs = logs;
     this.measured = measured;
+    this.task = new PeriodicTask(ports, {
+      name: "disk-space-check",
+      round: () => this.round(),
+      next: () => undefined,
+    });
+  }
+
+  get isStopped(): boolean {
+    return this.task.isStopped;
   }
 
   private get isActive(): boolean {
-    return !this.isStopped && !this.store.hasFailed;
+    return !this.task.isStopped && !this.store.hasFailed;
   }
 
   compact(): void {
@@ -34,19 +44,24 @@ export class Reclaimer {
   }
 
   check(): void {
+    if (!this.task.isRunning && this.isActive) this.task.run();
+  }
+
+  stop(): void {
+    this.task.stop();
+  }
+
+  private *round(): Task<void> {
     const { store, logs } = this;
-    if (this.isMeasuring || !this.isActive) return;
-    this.isMeasuring = true;
-    runTask(store.space.measure(), () => {
-      this.isMeasuring = false;
-      if (!this.isActive) return;
-      this.measured();
-      if (store.isShortOfSpace) {
-        if (logs.hasChange) store.checkpoint();
-        this.compact();
-      }
-      this.shareWithJournal();
-    });
+    const fault = yield* store.space.measure();
+    if (!this.isActive) return;
+    this.measured();
+    if (store.isShortOfSpace) {
+      if (logs.hasChange) store.checkpoint();
+      this.compact();
+    }
+    this.shareWithJournal();
+    if (fault !== undefined) throw fault;
   }
 
   /**

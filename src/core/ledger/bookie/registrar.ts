@@ -1,10 +1,10 @@
 import type { Done, Task } from "../../base/task.ts";
-import { runTask } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { second } from "../../base/units.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
 import type { Metadata } from "../../io/metadata.ts";
 import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
+import type { TaskPorts } from "../../io/periodic-task.ts";
+import { PeriodicTask } from "../../io/periodic-task.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import type { BookieService } from "../metadata/registration.ts";
@@ -28,20 +28,21 @@ export type Availability = "writable" | "readonly" | "none";
  */
 export class Registrar {
   private readonly metadata: Metadata;
-  private readonly clock: Clock;
+  private readonly task: PeriodicTask;
   private readonly registration: Registration;
   private readonly unsubscribe: () => void;
   private wanted: () => Availability | undefined = () => undefined;
-  /** The registration in the current session, as far as this bookie knows. */
-  private registered: Availability = "none";
-  private working = false;
-  private stopped = false;
-  private retry: Timer | undefined;
+  /** The registration in the current session, or undefined after a change that failed halfway. */
+  private registered: Availability | undefined = "none";
   private first: Done<void> | undefined;
 
-  constructor(metadata: Metadata, clock: Clock, registration: Registration) {
+  constructor(metadata: Metadata, ports: TaskPorts, registration: Registration) {
     this.metadata = metadata;
-    this.clock = clock;
+    this.task = new PeriodicTask(ports, {
+      name: "registration",
+      round: () => this.round(),
+      next: ({ fault }) => fault && retryDelay,
+    });
     this.registration = registration;
     this.unsubscribe = metadata.onSession((state) => {
       if (state === "expired") this.registered = "none";
@@ -60,23 +61,23 @@ export class Registrar {
 
   /** Call when the wanted availability may have changed, and after each reconnect. */
   update(): void {
-    const wanted = this.wanted();
-    if (this.working || this.stopped || wanted === undefined || this.registered === wanted) return;
-    this.working = true;
-    this.retry?.cancel();
-    runTask(this.register(wanted), (error) => {
-      this.working = false;
-      if (this.stopped) return;
-      if (error !== undefined) {
-        this.retry = this.clock.at(this.clock.monotonic() + retryDelay, () => this.update());
-        return;
-      }
+    if (!this.task.isRunning) this.task.run();
+  }
+
+  private *round(): Task<void> {
+    for (
+      let wanted = this.wanted();
+      wanted !== undefined && wanted !== this.registered;
+      wanted = this.wanted()
+    ) {
+      this.registered = undefined;
+      yield* this.register(wanted);
+      if (this.task.isStopped) return;
       this.registered = wanted;
       const { first } = this;
       this.first = undefined;
       first?.(undefined, undefined);
-      this.update();
-    });
+    }
   }
 
   private *register(wanted: Availability): Task<void> {
@@ -109,8 +110,7 @@ export class Registrar {
   }
 
   stop(): void {
-    this.stopped = true;
-    this.retry?.cancel();
+    this.task.stop();
     this.unsubscribe();
   }
 }

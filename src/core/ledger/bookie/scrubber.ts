@@ -1,10 +1,9 @@
 import type { Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { kibibyte, millisecond, second } from "../../base/units.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
-import { DiskFault } from "../../io/disk.ts";
+import type { TaskPorts } from "../../io/periodic-task.ts";
+import { PeriodicTask } from "../../io/periodic-task.ts";
 import { ledgerFiles } from "./directories.ts";
 import type { EntryLog } from "./entry-log.ts";
 import { indexRowBytes } from "./entry-log.ts";
@@ -20,8 +19,7 @@ export interface ScrubLimits {
   readonly tick: Micros;
 }
 
-export interface ScrubberOptions extends ScrubLimits {
-  readonly clock: Clock;
+export interface ScrubberOptions extends ScrubLimits, TaskPorts {
   readonly disk: Disk;
   /** Holds the file with the scrub's progress. */
   readonly directory: string;
@@ -48,34 +46,36 @@ export class Scrubber {
   private next = 0;
   /** Logs that had corruption before the restart, and have not been checked since. */
   private suspects: readonly number[] = [];
+  /** When the next pass starts; undefined until the file has been read. */
+  private passAt: Micros | undefined;
   private saved = "0";
   private savedAt: Micros = 0;
   /** The time at which the reads so far are within the rate. */
   private paidAt: Micros = 0;
-  private timer: Timer | undefined;
-  private isStopped = false;
+  private readonly task: PeriodicTask;
 
   constructor(options: ScrubberOptions) {
     this.options = options;
-    runTask(this.run(), (error) => {
-      if (error !== undefined) throw error;
+    this.task = new PeriodicTask(options, {
+      name: "scrub",
+      round: () => this.round(),
+      next: () => Math.min(options.tick, options.interval),
     });
+    this.task.runWithin(options.tick);
   }
 
-  private *run(): Task<void> {
-    const { clock, tick, interval, logs } = this.options;
-    yield* this.sleepUntil(clock.monotonic() + tick);
-    yield* ignoringDiskFaults(this.load());
-    for (const log of logs().filter(({ number }) => this.suspects.includes(number))) yield* this.scrub(log);
-    this.suspects = [];
-    for (;;) {
-      const dueAt = clock.monotonic() + interval;
-      yield* this.pass();
-      do {
-        yield* this.save();
-        yield* this.sleepUntil(clock.monotonic() + Math.min(tick, interval));
-      } while (clock.monotonic() < dueAt);
+  private *round(): Task<void> {
+    const { clock, interval, logs } = this.options;
+    if (this.passAt === undefined) {
+      yield* this.task.attempt(this.load());
+      for (const log of logs().filter(({ number }) => this.suspects.includes(number))) yield* this.scrub(log);
+      this.suspects = [];
     }
+    if (this.passAt === undefined || clock.monotonic() >= this.passAt) {
+      this.passAt = clock.monotonic() + interval;
+      yield* this.pass();
+    }
+    yield* this.save();
   }
 
   /** Leaves logs that are written meanwhile to the next pass, or a busy bookie would never finish one. */
@@ -92,8 +92,9 @@ export class Scrubber {
   /** Holds the log only while it reads, because a checkpoint waits for the readers of a log that it deletes. */
   private *scrub(log: EntryLog): Task<void> {
     const records = new RecordReader();
+    const { task } = this;
     function* step<T>(read: () => Task<T>): Task<T | undefined> {
-      return log.isClosed ? undefined : yield* ignoringDiskFaults(holding([log], read));
+      return log.isClosed ? undefined : yield* task.attempt(holding([log], read));
     }
     yield* step(() => log.checkFooter());
     yield* this.pay(0);
@@ -117,15 +118,9 @@ export class Scrubber {
     const cost = Math.ceil((Math.max(bytes, readBytesMin) * second) / bytesPerSecond);
     this.bytesRead += bytes;
     this.paidAt = Math.max(this.paidAt, now - pauseMin) + cost;
-    if (now >= this.savedAt + tick) yield* this.save();
-    if (this.paidAt > now + pauseMin || this.isStopped) yield* this.sleepUntil(this.paidAt);
-  }
-
-  /** Never returns once the scrubber is stopped. */
-  private sleepUntil(time: Micros): Task<void> {
-    return wait<void>((done) => {
-      if (!this.isStopped) this.timer = this.options.clock.at(time, () => done(undefined, undefined));
-    });
+    if (now >= this.savedAt + tick) yield* this.task.attempt(this.save());
+    if (this.paidAt > now + pauseMin || this.task.isStopped)
+      yield* this.task.sleep(Math.max(0, this.paidAt - clock.monotonic()));
   }
 
   private *load(): Task<void> {
@@ -144,27 +139,12 @@ export class Scrubber {
     const corrupt = logs().filter((log) => log.hasCorruption || this.suspects.includes(log.number));
     const text = [this.next, ...corrupt.map(({ number }) => number)].join(" ");
     this.savedAt = clock.monotonic();
-    if (text === this.saved || this.isStopped) return;
-    try {
-      yield* replaceFile(disk, directory, ledgerFiles.scrub, new TextEncoder().encode(text));
-      this.saved = text;
-    } catch (error) {
-      if (!(error instanceof DiskFault)) throw error;
-    }
+    if (text === this.saved || this.task.isStopped) return;
+    yield* replaceFile(disk, directory, ledgerFiles.scrub, new TextEncoder().encode(text));
+    this.saved = text;
   }
 
   stop(): void {
-    this.isStopped = true;
-    this.timer?.cancel();
-  }
-}
-
-/** The bookie's own writes and its watch on its files detect a failed disk. */
-function* ignoringDiskFaults<T>(task: Task<T>): Task<T | undefined> {
-  try {
-    return yield* task;
-  } catch (error) {
-    if (error instanceof DiskFault) return undefined;
-    throw error;
+    this.task.stop();
   }
 }

@@ -43,7 +43,7 @@ export class Bookies {
     this.root = root;
     this.limits = limits;
     this.identities = new BookieIdentities(ports, root);
-    this.replacements = new Replacements(ports.clock, ports.metadata, root);
+    this.replacements = new Replacements(ports, ports.metadata, root);
   }
 
   /** @param onResponse is called once, asynchronously. */

@@ -1,7 +1,7 @@
-import type { Clock } from "../../io/clock.ts";
 import type { Events } from "../../io/events.ts";
-import type { MetadataFault } from "../../io/metadata.ts";
+import { asFault } from "../../io/faults.ts";
 import { metadataBytesMax } from "../../io/metadata.ts";
+import type { TaskPorts } from "../../io/periodic-task.ts";
 import { LedgerFault } from "../fault.ts";
 import type { LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import type { LedgerStore } from "../metadata/ledger-store.ts";
@@ -10,8 +10,7 @@ import type { Bookies } from "./bookies.ts";
 import type { LedgerClientLimits } from "./limits.ts";
 
 /** State shared by all ledgers of one client. */
-export interface ClientContext {
-  readonly clock: Clock;
+export interface ClientContext extends TaskPorts {
   readonly bookies: Bookies;
   readonly store: LedgerStore;
   readonly limits: LedgerClientLimits;
@@ -27,11 +26,11 @@ export interface LedgerKeys {
   readonly masterKey: Uint8Array;
 }
 
-/** Converts a metadata error to a ledger fault. */
+/** Converts a metadata error to a ledger fault. @throws the error if it is a bug. */
 export function ledgerFaultOf(ledgerId: bigint, error: unknown): LedgerFault {
   if (error instanceof LedgerFault) return error;
-  const { message, code } = error as MetadataFault;
-  switch (code as string) {
+  const { message, code } = asFault(error);
+  switch (code) {
     case "no-node":
       // Before a new ledger has an id, only znodes of the cluster itself are read.
       if (ledgerId < 0n)

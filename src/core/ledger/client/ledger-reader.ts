@@ -2,6 +2,7 @@ import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { millisecond, second } from "../../base/units.ts";
+import { rethrowBug } from "../../io/faults.ts";
 import { bookieDenial } from "../denial.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
@@ -160,6 +161,7 @@ export class LedgerReader {
     this.isRefreshing = true;
     const before = this.current;
     runTask(this.refresh(), (error) => {
+      rethrowBug(error);
       this.isRefreshing = false;
       this.refreshAt = error === undefined && !this.isBrief ? 0 : clock.monotonic() + refreshDelay;
       if (error instanceof LedgerFault && error.code !== "metadata-unavailable") this.fatalFault = error;

@@ -1,9 +1,11 @@
 import { ConcurrencyLimit } from "../../base/concurrency-limit.ts";
-import { runTask } from "../../base/task.ts";
+import type { Task } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { second } from "../../base/units.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { Timer } from "../../io/clock.ts";
 import type { Metadata } from "../../io/metadata.ts";
+import type { TaskPorts } from "../../io/periodic-task.ts";
+import { PeriodicTask } from "../../io/periodic-task.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { bookieIds } from "../metadata/registration.ts";
 
@@ -21,14 +23,15 @@ interface Waiter {
  */
 export class Replacements {
   readonly ensembleChanges: ConcurrencyLimit = new ConcurrencyLimit(ensembleChangesMax);
-  private readonly clock: Clock;
+  private readonly ports: TaskPorts;
   private readonly metadata: Metadata;
   private readonly root: string;
   private readonly waiters = new Set<Waiter>();
-  private timer: Timer | undefined;
+  /** Exists while a writer waits. */
+  private task: PeriodicTask | undefined;
 
-  constructor(clock: Clock, metadata: Metadata, root: string) {
-    this.clock = clock;
+  constructor(ports: TaskPorts, metadata: Metadata, root: string) {
+    this.ports = ports;
     this.metadata = metadata;
     this.root = root;
   }
@@ -37,30 +40,30 @@ export class Replacements {
   whenAvailable(inUse: readonly BookieId[], wake: () => void): Pick<Timer, "cancel"> {
     const waiter = { inUse, wake };
     this.waiters.add(waiter);
-    this.schedule();
-    return {
-      cancel: () => {
-        this.waiters.delete(waiter);
-        if (this.waiters.size > 0) return;
-        this.timer?.cancel();
-        this.timer = undefined;
-      },
-    };
+    if (this.task === undefined) {
+      this.task = new PeriodicTask(this.ports, {
+        name: "bookie-discovery",
+        round: () => this.poll(),
+        next: () => pollInterval,
+      });
+      this.task.runWithin(pollInterval);
+    }
+    return { cancel: () => void this.remove(waiter) };
   }
 
-  private schedule(): void {
-    if (this.waiters.size === 0) return;
-    this.timer ??= this.clock.at(this.clock.monotonic() + pollInterval, () =>
-      // If the metadata is unavailable, the next poll tries again.
-      runTask(bookieIds(this.metadata, this.root), (_, found) => this.polled(found?.writable ?? [])),
-    );
+  /** @returns whether it was waiting. */
+  private remove(waiter: Waiter): boolean {
+    const wasWaiting = this.waiters.delete(waiter);
+    if (this.waiters.size === 0) {
+      this.task?.stop();
+      this.task = undefined;
+    }
+    return wasWaiting;
   }
 
-  private polled(writable: readonly BookieId[]): void {
-    this.timer?.cancel();
-    this.timer = undefined;
+  private *poll(): Task<void> {
+    const { writable } = yield* bookieIds(this.metadata, this.root);
     for (const waiter of [...this.waiters])
-      if (writable.some((id) => !waiter.inUse.includes(id)) && this.waiters.delete(waiter)) waiter.wake();
-    this.schedule();
+      if (writable.some((id) => !waiter.inUse.includes(id)) && this.remove(waiter)) waiter.wake();
   }
 }

@@ -1,7 +1,7 @@
 import { sameBytes } from "../../base/bytes.ts";
 import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
-import type { Metadata, Watch, Znode, ZnodeStat } from "../../io/metadata.ts";
+import type { Metadata, MetadataFault, Watch, Znode, ZnodeStat } from "../../io/metadata.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
 import { createBelow, newLedgerId } from "./ledger-ids.ts";
 import type { LedgerMetadata } from "./ledger-metadata.ts";
@@ -143,25 +143,34 @@ export class LedgerStore {
   /**
    * Lists all ledger ids in ascending order, one parent znode at a time.
    * @param each receives a batch of ids. The next batch is read when its task finishes.
+   * @throws MetadataFault not-authorised, after all other batches, if a parent znode is protected.
    */
   *list(each: (ids: readonly bigint[]) => Task<void>): Task<void> {
-    yield* this.listBelow("", each);
+    const denials: MetadataFault[] = [];
+    yield* this.listBelow("", each, denials);
+    if (denials.length > 0) throw denials[0];
   }
 
-  private *listBelow(below: string, each: (ids: readonly bigint[]) => Task<void>): Task<void> {
+  private *listBelow(
+    below: string,
+    each: (ids: readonly bigint[]) => Task<void>,
+    denials: MetadataFault[],
+  ): Task<void> {
     let names: readonly string[];
     try {
       names = yield* this.retried<readonly string[]>((done) => this.port.children(this.root + below, done));
     } catch (fault) {
       // The znode was deleted concurrently.
       if (below !== "" && isMetadataFault(fault, "no-node")) return;
-      throw fault;
+      if (!isMetadataFault(fault, "not-authorised")) throw fault;
+      denials.push(fault);
+      return;
     }
     const ids = names.flatMap((name) => ledgerIdOf(this.layout, `${below}/${name}`.slice(1)) ?? []);
     if (ids.length > 0) yield* each(ids);
     const inner = names.filter((name) => /^\d{2,4}$/.test(name));
     // The hierarchical layout keeps short ids under two-digit names, and long ids under three-digit names.
     inner.sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
-    for (const name of inner) yield* this.listBelow(`${below}/${name}`, each);
+    for (const name of inner) yield* this.listBelow(`${below}/${name}`, each, denials);
   }
 }

@@ -1,11 +1,12 @@
 import { sameBytes } from "../../base/bytes.ts";
 import type { Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
+import { wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { millisecond, second } from "../../base/units.ts";
-import type { Timer } from "../../io/clock.ts";
+import { asFault } from "../../io/faults.ts";
 import type { Znode, ZnodeStat } from "../../io/metadata.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
+import { PeriodicTask } from "../../io/periodic-task.ts";
 import type { ClientContext } from "../client/context.ts";
 import { isClosed } from "../client/context.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
@@ -87,9 +88,8 @@ export class Auditor {
   private readonly options: AuditorOptions;
   private readonly events: AuditorEvents;
   private readonly open: OpenLedgers;
-  private timer: Timer | undefined;
+  private readonly task: PeriodicTask;
   private currentRound: RepairRound | undefined;
-  private isStopped = false;
   private readonly reportedLost = new Set<BookieId>();
   private survey: Survey | undefined;
   private abandoned: Survey | undefined;
@@ -109,17 +109,12 @@ export class Auditor {
     this.options = options;
     this.events = events;
     this.open = new OpenLedgers(context, options.openLedgerGrace ?? openLedgerGraceDefault);
-    this.scheduleRound();
-  }
-
-  private scheduleRound(): void {
-    const { clock } = this.context;
-    this.timer = clock.at(clock.monotonic() + this.options.interval, () =>
-      runTask(this.round(), () => {
-        // The next round finishes any work that a lost connection interrupted.
-        if (!this.isStopped) this.scheduleRound();
-      }),
-    );
+    this.task = new PeriodicTask(context, {
+      name: "audit",
+      round: () => this.round(),
+      next: () => options.interval,
+    });
+    this.task.runWithin(options.interval);
   }
 
   private *round(): Task<void> {
@@ -131,13 +126,13 @@ export class Auditor {
       return;
     }
     const { epoch } = membership;
-    if (epoch === undefined || this.isStopped) return;
+    if (epoch === undefined || this.task.isStopped) return;
     for (const bookie of this.reportedLost)
       if (!membership.isAbsent(bookie)) this.reportedLost.delete(bookie);
     const survey = yield* this.repair(epoch);
     const lacking = survey.lacking.size;
     // A round during which the membership changed proves nothing.
-    if (this.isStopped || membership.epoch !== epoch || this.survey !== survey) return;
+    if (this.task.isStopped || membership.epoch !== epoch || this.survey !== survey) return;
     if (this.copied > 0 || lacking > 0 || this.hadUnderReplicated)
       this.events.repaired(this.copied, survey.lacking);
     this.copied = 0;
@@ -180,7 +175,7 @@ export class Auditor {
       options.ledgersInFlightMax,
     );
     this.currentRound = round;
-    if (this.isStopped) round.stop();
+    if (this.task.isStopped) round.stop();
     this.survey = undefined;
     try {
       if (isAuditDue) yield* this.audit(pass, round, previous === undefined);
@@ -193,7 +188,7 @@ export class Auditor {
     const now = context.clock.monotonic();
     survey.retryAt = now + pauseAfter(now - startedAt, options.interval) - options.interval;
     this.open.retain(survey.lacking);
-    if (isAuditDue && pass.unverified === 0) yield* record.publish(zxid);
+    if (isAuditDue && pass.unverified === 0) yield* this.task.attempt(record.publish(zxid));
     return survey;
   }
 
@@ -211,7 +206,8 @@ export class Auditor {
   /** Once false, it stays false for this survey: some of its ledgers may have been skipped. */
   private isCurrent(survey: Survey): boolean {
     const { epoch, isDisabled } = this.membership;
-    if (this.isStopped || epoch !== survey.epoch || isDisabled !== survey.isDisabled) this.abandoned = survey;
+    if (this.task.isStopped || epoch !== survey.epoch || isDisabled !== survey.isDisabled)
+      this.abandoned = survey;
     return this.abandoned !== survey;
   }
 
@@ -259,7 +255,7 @@ export class Auditor {
     try {
       outcome = yield* repairLedger(this.context, plan, ledgerId);
     } catch (error) {
-      outcome = { copied: 0, problem: (error as Error).message };
+      outcome = { copied: 0, problem: asFault(error).message };
     }
     const { metadata, verifiedUpTo, problem } = outcome;
     const isPostponed = outcome.isPostponed === true || this.needsNewBookie(plan, metadata);
@@ -296,8 +292,13 @@ export class Auditor {
       return sameBytes(data, id);
     } catch (fault) {
       if (!isMetadataFault(fault, "no-node")) throw fault;
+    }
+    try {
       yield* createBelow(port, root, auditorPath, id, "ephemeral");
       return true;
+    } catch (fault) {
+      if (!isMetadataFault(fault, "node-exists")) throw fault;
+      return false;
     }
   }
 
@@ -324,8 +325,7 @@ export class Auditor {
   }
 
   stop(): void {
-    this.isStopped = true;
-    this.timer?.cancel();
+    this.task.stop();
     this.currentRound?.stop();
   }
 }

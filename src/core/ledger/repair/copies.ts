@@ -3,6 +3,7 @@ import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { mebibyte, millisecond } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
+import { rethrowBug } from "../../io/faults.ts";
 import type { ClientContext, LedgerKeys } from "../client/context.ts";
 import { bookiesFor } from "../client/entry-read.ts";
 import { ReadWindow } from "../client/read-window.ts";
@@ -91,6 +92,7 @@ export function copyShare(
     let firstError: Error | undefined;
     let isDone = false;
     const finished = (error: Error | undefined, bytes = 0): void => {
+      rethrowBug(error);
       inFlight -= 1;
       if (isDone) return;
       firstError ??= error;

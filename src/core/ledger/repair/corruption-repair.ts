@@ -1,7 +1,6 @@
 import type { Task } from "../../base/task.ts";
-import { runTask } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
-import type { Timer } from "../../io/clock.ts";
+import { PeriodicTask } from "../../io/periodic-task.ts";
 import type { CorruptLedgers } from "../bookie/corrupt-ledgers.ts";
 import type { ClientContext } from "../client/context.ts";
 import { isClosed } from "../client/context.ts";
@@ -27,8 +26,7 @@ export class CorruptionRepair {
   /** Corrupt ledgers without metadata. They wait for garbage collection. */
   private readonly deleted = new Set<bigint>();
   private round: RepairRound | undefined;
-  private timer: Timer | undefined;
-  private isStopped = false;
+  private readonly task: PeriodicTask;
 
   constructor(
     context: ClientContext,
@@ -38,7 +36,12 @@ export class CorruptionRepair {
     this.context = context;
     this.options = options;
     this.finished = finished;
-    this.schedule(options.interval);
+    this.task = new PeriodicTask(context, {
+      name: "corruption-repair",
+      round: () => this.repairPending(),
+      next: ({ duration }) => pauseAfter(duration, options.interval),
+    });
+    this.task.runWithin(options.interval);
   }
 
   /** The ledgers that are waiting for repair. */
@@ -46,22 +49,19 @@ export class CorruptionRepair {
     return [...this.options.corrupt.all.keys()].filter((ledgerId) => !this.deleted.has(ledgerId));
   }
 
-  private schedule(after: Micros): void {
-    const { clock } = this.context;
-    const { interval, corrupt, ledgersInFlightMax } = this.options;
-    this.timer = clock.at(clock.monotonic() + after, () => {
-      for (const ledgerId of this.deleted) if (!corrupt.all.has(ledgerId)) this.deleted.delete(ledgerId);
-      const { pending } = this;
-      if (pending.length === 0) return this.schedule(interval);
-      const startedAt = clock.monotonic();
-      const round = new RepairRound(clock, (ledgerId) => this.repair(ledgerId), ledgersInFlightMax);
-      this.round = round;
-      runTask(round.repairAll(pending), () => {
-        if (this.isStopped) return;
-        this.finished(round);
-        this.schedule(pauseAfter(clock.monotonic() - startedAt, interval));
-      });
-    });
+  private *repairPending(): Task<void> {
+    const { corrupt, ledgersInFlightMax } = this.options;
+    for (const ledgerId of this.deleted) if (!corrupt.all.has(ledgerId)) this.deleted.delete(ledgerId);
+    const { pending } = this;
+    if (pending.length === 0) return;
+    const round = new RepairRound(
+      this.context.clock,
+      (ledgerId) => this.repair(ledgerId),
+      ledgersInFlightMax,
+    );
+    this.round = round;
+    yield* round.repairAll(pending);
+    if (!this.task.isStopped) this.finished(round);
   }
 
   private *repair(ledgerId: bigint): Task<RepairResult> {
@@ -89,14 +89,13 @@ export class CorruptionRepair {
       const remedy = `The entry may be unconfirmed, so first close the ledger with \`bkshell closeledger -l ${ledgerId}\``;
       return { ...result, problem: `${result.problem}. ${remedy}` };
     }
-    if (result.problem !== undefined || this.isStopped) return result;
+    if (result.problem !== undefined || this.task.isStopped) return result;
     corrupt.resolve(ledgerId, corruption);
     return result;
   }
 
   stop(): void {
-    this.isStopped = true;
-    this.timer?.cancel();
+    this.task.stop();
     this.round?.stop();
   }
 }

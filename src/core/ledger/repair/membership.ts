@@ -1,9 +1,10 @@
 import type { Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
+import { wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
-import type { Clock, Timer } from "../../io/clock.ts";
+import type { Clock } from "../../io/clock.ts";
 import type { Metadata, ZnodeStat } from "../../io/metadata.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
+import { PeriodicTask } from "../../io/periodic-task.ts";
 import type { ClientContext } from "../client/context.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { bookieIds } from "../metadata/registration.ts";
@@ -54,20 +55,24 @@ export class Membership {
   private polledChanges = -1;
   private polledAt: Micros = 0;
   private isConnected = true;
-  private isPolling = false;
-  private isStopped = false;
-  private timer: Timer | undefined;
+  private readonly task: PeriodicTask;
 
-  constructor({ clock, store }: ClientContext, options: MembershipOptions) {
+  constructor(context: ClientContext, options: MembershipOptions) {
+    const { clock, store } = context;
     this.clock = clock;
     this.metadata = store.port;
     this.root = store.root;
     this.options = options;
+    this.task = new PeriodicTask(context, {
+      name: "bookie-discovery",
+      round: () => this.poll(),
+      next: () => options.interval,
+    });
     this.unsubscribe = this.metadata.onSession((state) => {
       this.isConnected = state === "connected";
       this.invalidate();
     });
-    this.poll();
+    this.task.run();
   }
 
   /** Whether a metadata server has responded recently enough for this bookie's registration to be valid. */
@@ -130,21 +135,18 @@ export class Membership {
 
   private invalidate(): void {
     this.changes += 1;
-    if (this.isConnected) this.poll();
+    if (this.isConnected) this.task.run();
   }
 
-  private poll(): void {
-    if (this.isPolling || this.isStopped) return;
-    this.isPolling = true;
-    this.timer?.cancel();
-    const { changes, clock } = this;
-    runTask(this.refresh(), (error) => {
-      this.isPolling = false;
-      this.polledChanges = error === undefined ? changes : -1;
-      if (this.isStopped) return;
-      if (changes !== this.changes && this.isConnected) this.poll();
-      else this.timer = clock.at(clock.monotonic() + this.options.interval, () => this.poll());
-    });
+  private *poll(): Task<void> {
+    const { changes } = this;
+    try {
+      yield* this.refresh();
+      this.polledChanges = changes;
+    } catch (error) {
+      this.polledChanges = -1;
+      throw error;
+    }
   }
 
   private *refresh(): Task<void> {
@@ -159,7 +161,7 @@ export class Membership {
     if (epoch !== this.view.epoch) this.adopt(yield* this.readView(epoch));
     this.polledAt = this.clock.monotonic();
     this.isDisabled = yield* this.watchSwitch();
-    this.report = yield* readReport(this.metadata, this.root);
+    this.report = yield* this.task.attempt(readReport(this.metadata, this.root));
   }
 
   private *watch(directory: string): Task<void> {
@@ -229,8 +231,7 @@ export class Membership {
   }
 
   stop(): void {
-    this.isStopped = true;
-    this.timer?.cancel();
+    this.task.stop();
     this.unsubscribe();
   }
 }

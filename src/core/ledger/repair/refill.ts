@@ -1,9 +1,9 @@
 import type { Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
+import { wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
-import type { Timer } from "../../io/clock.ts";
 import type { Disk } from "../../io/disk.ts";
 import type { ZnodeStat } from "../../io/metadata.ts";
+import { PeriodicTask } from "../../io/periodic-task.ts";
 import { ledgerFiles } from "../bookie/directories.ts";
 import type { Limbo } from "../bookie/limbo.ts";
 import { readWholeFile, replaceFile } from "../bookie/small-file.ts";
@@ -63,8 +63,7 @@ export class Refill {
   private readonly options: RefillOptions;
   private readonly checked: (underReplicated: ReadonlyMap<bigint, string>) => void;
   private round: RepairRound | undefined;
-  private timer: Timer | undefined;
-  private isStopped = false;
+  private readonly task: PeriodicTask;
 
   /** @param checked is called after each pass of a bookie that lacks entries, or lacked them before. */
   constructor(
@@ -77,24 +76,22 @@ export class Refill {
     this.membership = membership;
     this.options = options;
     this.checked = checked;
-    this.run();
-  }
-
-  private run(): void {
-    const { clock } = this.context;
-    const startedAt = clock.monotonic();
-    // A pass that fails leaves the status as it was, and is repeated.
-    runTask(this.pass(), (error) => {
-      if (this.isStopped || (error === undefined && this.underReplicated?.size === 0)) return;
-      const now = clock.monotonic();
-      this.timer = clock.at(now + pauseAfter(now - startedAt, this.options.interval), () => this.run());
+    this.task = new PeriodicTask(context, {
+      name: "refill",
+      round: () => this.pass(),
+      // A pass that fails leaves the status as it was, and is repeated.
+      next: ({ fault, duration }) =>
+        fault === undefined && this.underReplicated?.size === 0
+          ? undefined
+          : pauseAfter(duration, options.interval),
     });
+    this.task.run();
   }
 
   private *pass(): Task<void> {
     const { id, disk, ledgerDirectory, limbo } = this.options;
     const cookieZxid = (yield* this.stat(`cookies/${id}`))?.createdIn;
-    if (cookieZxid === undefined || this.isStopped) return;
+    if (cookieZxid === undefined || this.task.isStopped) return;
     const marker = yield* readWholeFile(disk, `${ledgerDirectory}/${markerName}`);
     if (limbo.all.size === 0 && new TextDecoder().decode(marker) === String(cookieZxid)) {
       this.underReplicated = new Map();
@@ -106,12 +103,12 @@ export class Refill {
     // If the metadata was replaced during the pass, existing ledgers may have appeared to be deleted.
     if ((yield* this.stat(`cookies/${id}`))?.createdIn !== cookieZxid) return;
     if (pass.deleted.length > 0 && !(yield* this.options.confirmMetadata())) return;
-    if (this.isStopped) return;
+    if (this.task.isStopped) return;
     for (const ledgerId of pass.deleted) limbo.release(ledgerId);
     this.underReplicated = lacking;
     if (lacked || lacking.size > 0) this.checked(lacking);
     yield* limbo.save();
-    if (lacking.size > 0 || this.isStopped) return;
+    if (lacking.size > 0 || this.task.isStopped) return;
     // Without the marker, for example on a full disk, the next start checks again.
     yield* replaceFile(disk, ledgerDirectory, markerName, new TextEncoder().encode(String(cookieZxid)));
   }
@@ -120,7 +117,7 @@ export class Refill {
     const { clock, store } = this.context;
     const round = new RepairRound(clock, (id) => this.check(id, pass), this.options.ledgersInFlightMax);
     this.round = round;
-    if (this.isStopped) round.stop();
+    if (this.task.isStopped) round.stop();
     const inLimbo = new Set(this.options.limbo.all.keys());
     yield* round.repairAll(inLimbo);
     // A recovery or a re-replication may have recorded this bookie in a ledger only after the rejoin.
@@ -168,7 +165,7 @@ export class Refill {
     const range = { lastEntryId: settledEntries(metadata), copies };
     const { copied, problem } = yield* completeOwnShare(context, id, { keys, metadata }, range);
     if (mustEnd) yield* this.options.fence(keys);
-    if (notRecovered === undefined && problem === undefined && !this.isStopped) limbo.release(ledgerId);
+    if (notRecovered === undefined && problem === undefined && !this.task.isStopped) limbo.release(ledgerId);
     return { copied, problem: notRecovered ?? problem };
   }
 
@@ -178,8 +175,7 @@ export class Refill {
   }
 
   stop(): void {
-    this.isStopped = true;
-    this.timer?.cancel();
+    this.task.stop();
     this.round?.stop();
   }
 }

@@ -2,6 +2,7 @@ import type { Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
+import { asFault } from "../../io/faults.ts";
 
 /**
  * Number of ledgers repaired concurrently, so that one that waits for an unresponsive bookie does not block
@@ -56,7 +57,10 @@ export class RepairRound {
       const work = (): void => {
         const next = left.next();
         if (next.done !== true && !this.isStopped)
-          return runTask(this.repair(next.value), () => void clock.soon(work));
+          return runTask(this.repair(next.value), (bug) => {
+            if (bug !== undefined) throw bug;
+            clock.soon(work);
+          });
         working -= 1;
         if (working === 0) done(undefined, undefined);
       };
@@ -71,7 +75,7 @@ export class RepairRound {
       if (problem !== undefined) this.underReplicated.set(ledgerId, problem);
       if (isPostponed === true) this.postponed.add(ledgerId);
     } catch (error) {
-      this.underReplicated.set(ledgerId, (error as Error).message);
+      this.underReplicated.set(ledgerId, asFault(error).message);
     }
   }
 

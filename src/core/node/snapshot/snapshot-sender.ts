@@ -2,17 +2,17 @@ import type { GroupId, NodeId } from "../../base/brand.ts";
 import { runTask } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { second } from "../../base/units.ts";
-import type { Clock } from "../../io/clock.ts";
 import { isMissing } from "../../io/disk.ts";
+import { rethrowBug } from "../../io/faults.ts";
+import type { TaskPorts } from "../../io/periodic-task.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
 import type { ChunkRequest } from "./snapshot-frame.ts";
 import { encodeChunk, encodeOffer, offerRequestOffset } from "./snapshot-frame.ts";
 import { SnapshotVerifier } from "./snapshot-verifier.ts";
 
-export interface SnapshotSenderOptions {
+export interface SnapshotSenderOptions extends TaskPorts {
   readonly group: GroupId;
-  readonly clock: Clock;
   readonly store: LogStore;
   readonly chunkBytesMax: number;
   /** The latest snapshot that covers the entries before the log's start. */
@@ -83,7 +83,9 @@ export class SnapshotSender {
     runTask(store.snapshots.readChunk(snapshot, offset, chunkBytesMax), (error, bytes) => {
       this.reading.delete(from);
       if (isMissing(error)) return this.discard(snapshot);
-      if (error !== undefined || bytes === undefined) return;
+      rethrowBug(error);
+      if (error !== undefined) this.options.tasks?.count("snapshot-transfer", error);
+      if (bytes === undefined) return;
       if (!this.verifierOf(snapshot).accepts(offset, bytes)) return this.discard(snapshot);
       this.options.send(from, encodeChunk(group, { index, offset, bytes }));
     });

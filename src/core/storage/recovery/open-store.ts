@@ -2,6 +2,7 @@ import type { LogEnd, TermRun } from "../../base/entry.ts";
 import type { Done } from "../../base/task.ts";
 import { runTask } from "../../base/task.ts";
 import type { Disk } from "../../io/disk.ts";
+import { rethrowBug } from "../../io/faults.ts";
 import type { CorruptIndexes } from "../corruption.ts";
 import type { Identity } from "../format/identity.ts";
 import type { Meta } from "../format/meta.ts";
@@ -57,7 +58,10 @@ export function openStore(
     if (error !== undefined || opened === undefined) return done(openFault(error), undefined as never);
     if (earlyError !== undefined) {
       const failed = openFault(earlyError);
-      return runTask(closeOpened(opened), () => done(failed, undefined as never));
+      return runTask(closeOpened(opened), (closeError) => {
+        rethrowBug(closeError);
+        done(failed, undefined as never);
+      });
     }
     store = new LogStore(opened, options, events);
     const { scan, meta, files, created, replayed } = opened;

@@ -93,7 +93,7 @@ export class BookieRig {
     };
     let opened: EntryStore | undefined;
     let failure: Error | undefined;
-    EntryStore.open(ports, options, events, (error, store) => {
+    EntryStore.open({ ...ports, clock: this.clock }, options, events, (error, store) => {
       failure = error;
       opened = store;
     });

@@ -2,6 +2,7 @@ import type { Done } from "#core/base/task";
 import { wait } from "#core/base/task";
 import { second } from "#core/base/units";
 import type { Clock } from "#core/io/clock";
+import { TaskHealth } from "#core/io/task-health";
 import type { BookieConfig } from "#core/ledger/bookie/bookie-node";
 import { BookieNode } from "#core/ledger/bookie/bookie-node";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
@@ -31,6 +32,7 @@ export class BookieHost {
   readonly machine: SimProcess;
   /** The events that it has reported. */
   readonly events: string[] = [];
+  readonly tasks = new TaskHealth();
   node!: BookieNode;
   metadata!: SimMetadata;
   disk!: DiskWorld;
@@ -69,6 +71,7 @@ export class BookieHost {
     const ports = {
       ...{ clock, disk: new SimDisk(this.disk), metadata: this.metadata },
       ...{ wire: world.wirePort(machine), random: world.randomPort(machine) },
+      tasks: this.tasks,
       measure: measureVolume(this.disk),
       capacity: () => ({ total: 1, free: 1 }),
     };
