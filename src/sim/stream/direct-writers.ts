@@ -2,10 +2,15 @@ import type { Task } from "../../core/base/task.ts";
 import { wait } from "../../core/base/task.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { Events } from "../../core/io/events.ts";
+import type { Ledgers } from "../../core/ledger/client/ledgers.ts";
+import { LedgerFault } from "../../core/ledger/fault.ts";
+import { ledgerPath } from "../../core/ledger/metadata/ledger-path.ts";
 import type { StreamFault } from "../../core/stream/fault.ts";
 import { createNextLedger } from "../../core/stream/next-ledger.ts";
 import type { Segment } from "../../core/stream/segment.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
+import { removeExpired, truncateStream } from "../../core/stream/stream-removal.ts";
+import type { StreamCounters } from "../../core/stream/stream-store.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import { StreamWriter } from "../../core/stream/stream-writer.ts";
 import { takeOver } from "../../core/stream/takeover.ts";
@@ -36,7 +41,9 @@ export class DirectWriters {
       plan.hasDirectWriters === true ? (plan.weight === 0 ? 3 : 1) : 0,
     );
     if (target === undefined) return;
-    if (process.draw(2) === 0) yield* this.write(target, process.pick(["close", "close", "die", "abort"]));
+    if (target.plan.weight === 0 && process.draw(4) === 0) yield* this.overtakeWriter(target);
+    else if (process.draw(2) === 0)
+      yield* this.write(target, process.pick(["close", "close", "die", "abort"]));
     else isFault(target.model, yield* attempt(target.model.name, this.writeForeign(target)), lostCodes);
   }
 
@@ -196,6 +203,50 @@ export class DirectWriters {
     const before = process.draw(3) === 0 ? [] : [group()];
     yield* send([...before, [{ kind: "end", text: "", txid: 2n ** 63n - 1n, position }]]);
     yield* new CheckedReader(process, model, { dlsn: startOf(segment.sequence) }, true).readFor(second);
+  }
+
+  /** A writer stalls before it completes a segment, until others have completed and deleted that segment. */
+  private *overtakeWriter(target: Target): Task<void> {
+    const { process } = this;
+    const overtake = this.replaceAllSegments(target);
+    class StallingStore extends StreamStore {
+      override *complete(stream: string, segment: Segment, counters: StreamCounters): Task<StreamCounters> {
+        yield* overtake;
+        return yield* super.complete(stream, segment, counters);
+      }
+    }
+    yield* this.write(target, "close", new StallingStore(process.metadata, namespace));
+  }
+
+  /** Writes new segments, and deletes the earlier ones: first while the oldest ledger is protected, then all. */
+  private *replaceAllSegments(target: Target): Task<void> {
+    const { process } = this;
+    const { model } = target;
+    const { clock, store, run } = process;
+    const { retention } = run.settings.config;
+    for (let n = 0; n < 2; n++) yield* this.write(target, "close");
+    const before = startOf(Math.max(1, model.lastCompleted));
+    model.truncations.push(before);
+    yield* truncateStream(process, model.name, before);
+    const isStored = (ledgerId: bigint): boolean =>
+      run.cluster.ensemble.view(`${run.cluster.root}/${ledgerPath("hierarchical", ledgerId)}`) !== undefined;
+    const [oldest, ...others] = model.segments
+      .slice(0, before.segment - 1)
+      .map(({ node }) => node.ledgerId)
+      .filter(isStored);
+    const denial = new LedgerFault("not-authorised", `ledger ${oldest} is protected`);
+    const remove: Ledgers["remove"] = (ledgerId, done) =>
+      ledgerId === oldest ? clock.soon(() => done(denial, false)) : process.ledgers.remove(ledgerId, done);
+    const metadataOf = process.ledgers.metadataOf.bind(process.ledgers);
+    const ledgers = Object.assign(Object.create(process.ledgers) as Ledgers, { remove, metadataOf });
+    try {
+      yield* removeExpired({ clock, store, ledgers }, model.name, retention);
+    } catch (error) {
+      if (error !== denial) throw error;
+      if (others.some(isStored))
+        model.fail("retention-is-exact", `protected ledger ${oldest} keeps later ones from being deleted`);
+    }
+    yield* removeExpired(process, model.name, retention);
   }
 
   /** Two writers delete an empty segment. One of them stalls until the other has reused its name. */

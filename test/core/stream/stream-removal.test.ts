@@ -1,12 +1,14 @@
 import { expect } from "chai";
 import type { Task } from "#core/base/task";
 import { runTask, wait } from "#core/base/task";
+import { LedgerFault } from "#core/ledger/fault";
 import type { Dlsn } from "#core/stream/dlsn";
 import { firstDlsn } from "#core/stream/dlsn";
 import type { StreamFault } from "#core/stream/fault";
+import { streamFaultOf } from "#core/stream/fault";
 import type { Retention } from "#core/stream/stream-ports";
 import { StreamReader } from "#core/stream/stream-reader";
-import { deleteStream, truncateStream } from "#core/stream/stream-removal";
+import { deleteStream, removeExpired, truncateStream } from "#core/stream/stream-removal";
 import type { ScannedRecord } from "#core/stream/stream-scan";
 import { countRecords, lastRecordOf, scanStream } from "#core/stream/stream-scan";
 import { StreamWriter } from "#core/stream/stream-writer";
@@ -215,5 +217,43 @@ describe("a stream whose ledger id now belongs to another stream, as after the b
     expect(open).to.throw(/belongs to \/ns\/s/);
     kept.write(1);
     expect(kept.records()).to.have.length(2);
+  });
+});
+
+describe("the deletion of segments", () => {
+  it("leaves a stalled writer with stream-taken, not with no-such-stream", () => {
+    const kept = new Kept(forEver);
+    const { rig, ports } = kept;
+    kept.write(1);
+    const stale = rig.run(ports.store.read("s"));
+    kept.write(12);
+    const [completed] = rig.run(ports.store.read("s")).all;
+    rig.run(truncateStream(ports, "s", behindAll));
+    kept.write(4);
+    expect(kept.segments()).not.to.include(completed.sequence);
+    expect(() => rig.run(ports.store.complete("s", completed, stale)))
+      .to.throw()
+      .that.satisfies((error) => streamFaultOf("s", error).code === "stream-taken");
+  });
+
+  it("continues after a ledger that cannot be deleted, and leaves no gap in the list", () => {
+    const kept = new Kept(forEver);
+    const { rig, ports } = kept;
+    kept.write(17);
+    rig.run(truncateStream(ports, "s", behindAll));
+    const ledgerIds = rig.run(ports.store.read("s")).all.map(({ ledgerId }) => ledgerId);
+    const denial = new LedgerFault("not-authorised", "protected");
+    const remove = ports.ledgers.remove.bind(ports.ledgers);
+    ports.ledgers.remove = (id, done) =>
+      id === ledgerIds[1] ? ports.clock.soon(() => done(denial)) : remove(id, done);
+    expect(() => rig.run(removeExpired(ports, "s", forEver))).to.throw(denial);
+    expect(kept.segments()).to.deep.equal([2, 3, 4, 5]);
+    expect(
+      rig.ask((done) => remove(ledgerIds[2], done)),
+      "whether the next ledger still existed",
+    ).to.equal(false);
+    ports.ledgers.remove = remove;
+    rig.run(removeExpired(ports, "s", forEver));
+    expect(kept.segments()).to.deep.equal([4, 5]);
   });
 });
