@@ -5,6 +5,7 @@ import { enrolledBookies } from "../../core/ledger/admin/cookies.ts";
 import { decommission, readOnlyWithin } from "../../core/ledger/admin/decommission.ts";
 import type { Dependents, EvacuationOptions, Progress } from "../../core/ledger/admin/evacuation.ts";
 import { Evacuation } from "../../core/ledger/admin/evacuation.ts";
+import { EvacuationRecord } from "../../core/ledger/admin/evacuation-record.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { decommissioningPath, isSwitchSet, setSwitch } from "../../core/ledger/metadata/switches.ts";
@@ -66,7 +67,11 @@ export const evacuationCommands: { readonly [name: string]: BkCommand } = {
         long: "skipUnrecoverableLedgers",
         about: "try each ledger once, and report those that fail",
       },
-      { short: "d", long: "deleteCookie", about: "delete the bookies' cookies once no ledger names them" },
+      {
+        short: "d",
+        long: "deleteCookie",
+        about: "delete the bookies' cookies once their entries are moved and verified",
+      },
       timeout,
       json,
     ],
@@ -94,10 +99,10 @@ class Watcher {
 
   describe(): string {
     if (this.latest === undefined) return "Reading the ledgers, and waiting for writers to leave";
-    const { ledgers, movedLedgers, copiedEntries, remaining } = this.latest;
+    const { ledgers, movedLedgers, copiedEntries, readEntries, verifiedLedgers, remaining } = this.latest;
     const [first] = remaining;
     const waiting = first === undefined ? "" : `; ${this.problemOf(first)}`;
-    return `Moved ${movedLedgers} of ${ledgers} ledgers, ${copiedEntries} entries${waiting}`;
+    return `Moved ${movedLedgers} of ${ledgers} ledgers, ${copiedEntries} entries; ${readEntries} reads of copies, ${verifiedLedgers} ledgers verified${waiting}`;
   }
 
   private problemOf([ledgerId, reason]: readonly [bigint, string]): string {
@@ -106,7 +111,7 @@ class Watcher {
 
   /** @returns whether every ledger was moved. */
   async report(bookies: readonly BookieId[], result: Progress, { options }: DashArguments): Promise<boolean> {
-    const { movedLedgers, copiedEntries } = result;
+    const { movedLedgers, copiedEntries, verifiedLedgers } = result;
     const left = [...result.remaining];
     const remaining = left.map(([id, reason]) => ({
       ledgerId: ledgerIdText(id, this.shell.idFormat),
@@ -116,8 +121,11 @@ class Watcher {
     await write(
       `${options.has("json") ? JSON.stringify({ bookies, movedLedgers, copiedEntries, remaining }) : summary}\n`,
     );
-    if (left.length === 0) return true;
-    printError(`Ledgers that could not be moved: ${left.length}`);
+    if (left.length === 0) {
+      printError(`Read back the new copies of ${verifiedLedgers} ledgers.`);
+      return true;
+    }
+    printError(`Ledgers that could not be moved or verified: ${left.length}`);
     for (const problem of left.slice(0, shownLedgersMax)) printError(`  ${this.problemOf(problem)}`);
     return false;
   }
@@ -171,7 +179,11 @@ async function recover(tools: LedgerTools, shell: BkShell, args: DashArguments):
   const dependents = await run(() => tools.run(evacuation.dependents()));
   const enrolled = await tools.run(enrolledBookies(tools.store));
   const unknown = bookies.find((one) => !enrolled.includes(one));
-  if (dependents.size === 0 && unknown !== undefined)
+  if (
+    dependents.size === 0 &&
+    unknown !== undefined &&
+    (await tools.run(EvacuationRecord.load(tools.store, unknown))).positions.size === 0
+  )
     throw new LedgerFault("bad-arguments", `${unknown} is not a bookie of this cluster`);
   if (options.has("q") || options.has("dr")) {
     await listDependents(dependents, bookies, shell, options.has("json"));
@@ -188,11 +200,7 @@ async function recover(tools: LedgerTools, shell: BkShell, args: DashArguments):
   if (registered !== undefined) printError(`Waiting for the registration of ${registered} to expire.`);
   const writable = await run(() => tools.run(evacuation.awaitReadOnly(readOnlyWithin)));
   if (writable !== undefined) throw stillWritable(writable);
-  await run(async () => {
-    let left = await tools.run(evacuation.dependents());
-    while (left.size > 0 && (await tools.run(evacuation.move(left.keys()))))
-      left = await tools.run(evacuation.dependents());
-  });
+  await run(() => tools.run(evacuation.run(dependents)));
   const isDone = await watcher.report(bookies, evacuation.progress, args);
   const { port, root } = tools.store;
   for (const bookie of isDone && options.has("d") ? bookies : [])

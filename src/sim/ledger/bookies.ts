@@ -7,6 +7,7 @@ import { kibibyte, mebibyte, millisecond, second } from "../../core/base/units.t
 import { DiskFault } from "../../core/io/disk.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { MetadataFault } from "../../core/io/metadata.ts";
+import { TaskHealth } from "../../core/io/task-health.ts";
 import type { WireNetwork } from "../../core/io/wire.ts";
 import type { BookieEvents } from "../../core/ledger/bookie/bookie-node.ts";
 import { BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
@@ -83,6 +84,7 @@ export interface BookieProcess {
   readonly metadata: Metadata;
   readonly monitor: BookieMonitor;
   readonly node: BookieNode;
+  readonly tasks: TaskHealth;
   readonly clock: MachinePorts["clock"];
   /** It was started in read-only mode. */
   readonly isReadOnly: boolean;
@@ -148,6 +150,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   readonly isReadOnly: boolean;
   readonly limits: BookieLimits;
   readonly clock: MachinePorts["clock"];
+  readonly tasks = new TaskHealth();
   node: BookieNode;
   private readonly cluster: LedgerCluster;
   private readonly host: string;
@@ -313,7 +316,17 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
         clientLimits: shortTimeouts,
         repair,
       },
-      { clock, disk, wire, random, metadata, events, measure, capacity: () => diskCapacity },
+      {
+        clock,
+        disk,
+        wire,
+        random,
+        metadata,
+        events,
+        measure,
+        tasks: this.tasks,
+        capacity: () => diskCapacity,
+      },
       this.nodeEvents(),
     );
   }

@@ -2,6 +2,7 @@ import type { Task } from "../../core/base/task.ts";
 import { runTask } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
 import { second } from "../../core/base/units.ts";
+import type { ObjectEvent } from "../../core/io/events.ts";
 import { MetadataFault } from "../../core/io/metadata.ts";
 import { enrolledBookies } from "../../core/ledger/admin/cookies.ts";
 import { decommission } from "../../core/ledger/admin/decommission.ts";
@@ -14,15 +15,26 @@ import { sleep } from "../../core/ledger/repair/copies.ts";
 import type { BookieObserver, BookieProcess } from "./bookies.ts";
 import { repair } from "./bookies.ts";
 import type { Workload } from "./ledger-client.ts";
+import type { ReplacementMonitor } from "./replacement-monitor.ts";
 
 const kind = "decommission";
 const patience: Micros = 4 * second;
+
+/** A share that the command has copied off the current bookie. */
+interface Move {
+  readonly ledgerId: bigint;
+  readonly first: number;
+  readonly last: number;
+  readonly index: number;
+  readonly at: Micros;
+}
 
 /**
  * Decommissions one bookie after another, as `bkshell decommissionbookie` does. When that succeeds it erases the
  * bookie's disk and starts it as a new bookie. When it fails, the operator repeats it or cancels it.
  *
  * - `decommissioned-holds-nothing`: no entry that the metadata places on a decommissioned bookie was stored there.
+ * - `copy-is-read-back`: before it succeeds, the command reads the copies of all its attempts once more.
  */
 export class DecommissionOperator implements BookieObserver {
   private readonly workload: Workload;
@@ -30,7 +42,11 @@ export class DecommissionOperator implements BookieObserver {
   /** The bookie that is being decommissioned, and whether its disk is to be erased. */
   private current: { readonly id: string; isGone: boolean } | undefined;
 
-  constructor(workload: Workload) {
+  private readonly replacements: ReplacementMonitor;
+  private moves: Move[] = [];
+
+  constructor(workload: Workload, replacements: ReplacementMonitor) {
+    this.replacements = replacements;
     this.workload = workload;
   }
 
@@ -52,7 +68,13 @@ export class DecommissionOperator implements BookieObserver {
   start(): void {
     const { cluster, limits } = this.workload;
     const host = cluster.world.client();
-    const { clock, random, wire, events } = host;
+    const { clock, random, wire } = host;
+    const events = {
+      emit: (event: ObjectEvent): void => {
+        host.events.emit(event);
+        if (event.action === "has re-replicated a fragment of") this.noteMove(event);
+      },
+    };
     const metadata = cluster.metadata(host);
     const bookies = new Bookies({ clock, random, network: wire, metadata, events }, cluster.root, limits);
     const store = new LedgerStore(metadata, cluster.root, "hierarchical");
@@ -73,6 +95,7 @@ export class DecommissionOperator implements BookieObserver {
           () => ids[draw(kind, n) % ids.length],
         );
         const isEnrolled = id !== undefined && this.processes.get(id)?.node.bookie !== undefined;
+        this.moves = [];
         this.current = isEnrolled ? { id, isGone: false } : undefined;
       }
       if (this.current === undefined || this.current.isGone) continue;
@@ -108,6 +131,7 @@ export class DecommissionOperator implements BookieObserver {
       monitor.isLeaving = true;
       const { remaining } = yield* decommission(context, id, { ...repair, patience });
       if (remaining.size > 0) return;
+      this.checkReadBack();
     }
     this.checkHoldsNothing(id);
     world.world.count(kind);
@@ -119,6 +143,29 @@ export class DecommissionOperator implements BookieObserver {
       this.checkHoldsNothing(id);
       world.restart(machine);
     });
+  }
+
+  private ensembleAt(ledgerId: bigint, first: number): readonly string[] {
+    return (
+      this.workload.registry.of(ledgerId)?.fragments.find(({ firstEntryId }) => firstEntryId === first)
+        ?.bookies ?? []
+    );
+  }
+
+  private noteMove({ about: [name = ""], values = {} }: ObjectEvent): void {
+    const ledgerId = BigInt(name.slice("ledger ".length));
+    const [first, last] = [Number(values["first"]), Number(values["last"])];
+    const index = this.ensembleAt(ledgerId, first).indexOf(String(values["lost"]));
+    this.moves.push({ ledgerId, first, last, index, at: this.workload.cluster.world.now() });
+  }
+
+  private checkReadBack(): void {
+    for (const { ledgerId, first, last, index, at } of this.moves) {
+      const bookie = this.ensembleAt(ledgerId, first)[index];
+      for (let entryId = first; bookie !== undefined && entryId <= last; entryId++)
+        if (this.workload.registry.isPlacedOn(bookie, { ledgerId, entryId }))
+          this.replacements.checkServedSince(at, bookie, { ledgerId, entryId });
+    }
   }
 
   private checkHoldsNothing(id: string): void {

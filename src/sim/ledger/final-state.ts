@@ -49,7 +49,7 @@ export class FinalState implements BookieObserver {
     return undefined;
   }
 
-  private statusProblem({ id, node, isRunning, isReadOnly }: BookieProcess): string | undefined {
+  private statusProblem({ id, node, isRunning, isReadOnly, tasks }: BookieProcess): string | undefined {
     const { ensemble, root } = this.cluster;
     const [reason] = isRunning ? node.notReady : ["it is not running"];
     if (reason !== undefined) return `is not ready: ${reason}`;
@@ -57,6 +57,9 @@ export class FinalState implements BookieObserver {
       ensemble.view(`${root}/available/${below}${id}`) !== undefined;
     if (isRegistered("") === isReadOnly || isRegistered("readonly/") !== isReadOnly)
       return `is not registered as ${isReadOnly ? "read-only" : "writable"} alone`;
+    // `ProtectedLedgers` outlasts the other faults.
+    const failing = tasks.failing.find(({ code }) => code !== "not-authorised");
+    if (failing !== undefined) return `keeps failing in ${failing.task}: ${failing.message}`;
     const count = node.underReplicatedLedgers;
     return count === 0 ? undefined : `reports ${count ?? "an unknown number of"} under-replicated ledgers`;
   }

@@ -40,6 +40,8 @@ function creatorOf({ customMetadata }: Pick<LedgerMetadata, "customMetadata">): 
 
 /** Tracks all ledgers in the metadata, and checks their creation and their updates. */
 export class LedgerRegistry {
+  /** Called for each settled entry that an update places on another bookie. */
+  onMoved: (bookie: BookieId, entry: EntryRef) => void = () => undefined;
   private readonly world: ServiceWorld;
   private readonly cluster: LedgerCluster;
   private readonly ledgers = new Map<bigint, LedgerMetadata>();
@@ -178,13 +180,16 @@ export class LedgerRegistry {
   private checkMoved(ledgerId: bigint, now: LedgerMetadata, before: LedgerMetadata): void {
     for (let entryId = 0; entryId < settledEnd(before); entryId++) {
       const former = bookiesOf(before, entryId);
-      for (const bookie of bookiesOf(now, entryId))
-        if (!former.includes(bookie) && !this.cluster.watch(bookie).has(ledgerId, entryId))
+      for (const bookie of bookiesOf(now, entryId)) {
+        if (former.includes(bookie)) continue;
+        if (!this.cluster.watch(bookie).has(ledgerId, entryId))
           return this.fail(
             "replacement-has-its-copies",
             ledgerId,
             `places entry ${entryId} on ${bookie}, which lacks it`,
           );
+        this.onMoved(bookie, { ledgerId, entryId });
+      }
     }
   }
 

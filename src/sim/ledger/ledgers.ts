@@ -26,9 +26,11 @@ import type { LedgerModel } from "./ledger-model.ts";
 import { LedgerRegistry } from "./ledger-registry.ts";
 import { drawBookieLimits, drawClientLimits } from "./limits.ts";
 import { MetadataAccidents } from "./metadata-accidents.ts";
+import { ProtectedLedgers } from "./protected-ledgers.ts";
 import { ReadErrors } from "./read-errors.ts";
 import { ReaderWorkload } from "./reader-workload.ts";
 import { RepairMonitor } from "./repair-monitor.ts";
+import { ReplacementMonitor } from "./replacement-monitor.ts";
 import { RestoreOperator } from "./restore-operator.ts";
 import { SalvageOperator } from "./salvage-operator.ts";
 import { SmallVolumes } from "./small-volumes.ts";
@@ -65,6 +67,8 @@ class LedgerService implements SimService {
   private readonly world: ServiceWorld;
   private readonly workload: Workload;
   private readonly finalState: FinalState;
+  private readonly replacements: ReplacementMonitor;
+  private readonly protectedLedgers: ProtectedLedgers;
   private readonly accidents: DiskAccidents | undefined;
   private readonly corruption: EntryCorruption | undefined;
   private readonly operator: DecommissionOperator | undefined;
@@ -105,9 +109,12 @@ class LedgerService implements SimService {
       onCreated: new Map(),
     };
     this.finalState = new FinalState(cluster, registry, this.workload.models);
+    this.replacements = new ReplacementMonitor(this.workload);
+    this.protectedLedgers = new ProtectedLedgers(this.workload);
     this.accidents = hasDiskAccidents ? new DiskAccidents(cluster, hasWrongMetadata) : undefined;
     this.corruption = faults.corruptsEntries ? new EntryCorruption(cluster, registry) : undefined;
-    this.operator = faults.decommissions === true ? new DecommissionOperator(this.workload) : undefined;
+    this.operator =
+      faults.decommissions === true ? new DecommissionOperator(this.workload, this.replacements) : undefined;
     const isWhole = (): boolean =>
       (world.machines["bookie"] ?? []).every(({ node }) => cluster.hasRejoined(node)) &&
       this.underReplicatedEntry() === undefined;
@@ -130,6 +137,8 @@ class LedgerService implements SimService {
       new LateAcknowledgements(this.workload),
       ...(hasDiskAccidents ? [new CheckpointCrashes(cluster)] : []),
       this.finalState,
+      this.replacements,
+      this.protectedLedgers,
       ...(this.corruption ? [this.corruption] : []),
       ...(this.operator ? [this.operator] : []),
       ...(this.salvages ? [this.salvages] : []),
@@ -236,6 +245,8 @@ class LedgerService implements SimService {
       this.operator?.waitingFor() ??
       this.salvages?.waitingFor() ??
       this.finalState.waitingFor() ??
+      this.replacements.waitingFor() ??
+      this.protectedLedgers.waitingFor() ??
       this.underReplicatedEntry() ??
       this.workload.registry.missingCopy()?.text ??
       this.volumes?.waitingFor()

@@ -169,7 +169,8 @@ export class RepairMonitor implements BookieObserver {
   booted(bookie: BookieProcess): void {
     const { metadata } = bookie;
     const set = metadata.set.bind(metadata);
-    metadata.set = (path, data, version, done) => {
+    const multi = metadata.multi.bind(metadata);
+    const writing = (path: string, data: Uint8Array, version: number): void => {
       const ledgerId = ledgerIdOf("hierarchical", path.slice(this.cluster.root.length + 1));
       if (ledgerId !== undefined && bookie.node.bookie !== undefined) {
         const written = decodeLedgerMetadata(data);
@@ -179,6 +180,14 @@ export class RepairMonitor implements BookieObserver {
         else if (this.cluster.ensemble.view(path)?.znode.version === version)
           this.replaces(bookie.id, ledgerId, written);
       }
+    };
+    metadata.multi = (operations, done) => {
+      for (const operation of operations)
+        if (operation.type === "set") writing(operation.path, operation.data, operation.version);
+      multi(operations, done);
+    };
+    metadata.set = (path, data, version, done) => {
+      writing(path, data, version);
       set(path, data, version, done);
     };
   }

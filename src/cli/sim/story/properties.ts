@@ -407,6 +407,14 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A confirmed entry is durable on an ack quorum of the bookies on which readers look for it.",
   },
+  "replacement-is-locked": {
+    subject: "service",
+    sentence: "A bookie replaces another in a fragment only under the ledger's under-replication lock.",
+  },
+  "copy-is-read-back": {
+    subject: "service",
+    sentence: "A copy is read back before the metadata names it, and again before a decommission succeeds.",
+  },
   "replacement-has-its-copies": {
     subject: "service",
     sentence: "A bookie replaces another in a fragment only after it has received the entries.",

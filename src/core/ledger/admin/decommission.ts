@@ -29,7 +29,7 @@ export type DecommissionOptions = Omit<EvacuationOptions, "ledgerId" | "skipsOpe
  * Removes a bookie from the cluster. If it is running, no entry ever has fewer copies than before.
  *
  * 1. Mark the bookie. It becomes read-only, so writers leave it and no repair picks it.
- * 2. Move its share of every ledger to other bookies, until no ledger names it.
+ * 2. Move its share of every ledger to other bookies, until no ledger names it, and read the copies back.
  * 3. Delete its cookie and the mark. It then refuses writes, and does not start again from its disk.
  *
  * It can be repeated after an interruption or an error.
@@ -58,8 +58,7 @@ export function* decommission(
     throw refusal(obstacle);
   }
   yield* sleep(clock, settleDelay);
-  for (let left = yield* evacuation.dependents(); left.size > 0; left = yield* evacuation.dependents())
-    if (!(yield* evacuation.move(left.keys()))) return evacuation.progress;
+  if (!(yield* evacuation.run(before))) return evacuation.progress;
   if (!(yield* isSwitchSet(port, root, mark))) throw refusal(`the decommissioning of ${id} was cancelled`);
   const paths = (yield* enrolledBookies(store)).includes(id) ? [mark, `cookies/${id}`] : [mark];
   const removals = paths.map((path) => ({

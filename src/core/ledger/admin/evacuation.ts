@@ -9,15 +9,18 @@ import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { namesBookie } from "../metadata/ledger-metadata.ts";
 import { bookieIds } from "../metadata/registration.ts";
 import { openLedgerGraceDefault } from "../repair/auditor.ts";
-import { callBookie, sleep } from "../repair/copies.ts";
+import { callBookie, shareOf, sleep } from "../repair/copies.ts";
 import type { RepairPlan } from "../repair/ledger-repair.ts";
-import { repairLedger } from "../repair/ledger-repair.ts";
+import { keysOf, noPassword, repairLedger, settledEntries } from "../repair/ledger-repair.ts";
 import { Listings } from "../repair/listings.ts";
 import { OpenLedgers } from "../repair/open-ledgers.ts";
+import { readBackAndRestore } from "../repair/read-back.ts";
 import type { RepairResult } from "../repair/repair-round.ts";
-import { RepairRound } from "../repair/repair-round.ts";
+import { fullyReplicated, RepairRound } from "../repair/repair-round.ts";
 import { findForRepair } from "../repair/unreadable.ts";
 import { apacheBookies } from "./cookies.ts";
+import type { Position } from "./evacuation-record.ts";
+import { EvacuationRecord } from "./evacuation-record.ts";
 
 const readsInFlightMax = 128;
 const retryDelay: Micros = second;
@@ -38,7 +41,10 @@ export interface Progress {
   readonly ledgers: number;
   readonly movedLedgers: number;
   readonly copiedEntries: number;
-  /** The ledgers that could not be moved in the last attempt, and why. */
+  /** Each copy is read back twice: before the metadata names it, and after all ledgers have moved. */
+  readonly readEntries: number;
+  readonly verifiedLedgers: number;
+  /** The ledgers that could not be moved or verified in the last attempt, and why. */
   readonly remaining: ReadonlyMap<bigint, string>;
 }
 
@@ -51,7 +57,14 @@ export class Evacuation {
   private readonly bookies: readonly BookieId[];
   private readonly options: EvacuationOptions;
   private readonly open: OpenLedgers;
-  private current: Progress = { ledgers: 0, movedLedgers: 0, copiedEntries: 0, remaining: new Map() };
+  private current: Progress = {
+    ledgers: 0,
+    movedLedgers: 0,
+    copiedEntries: 0,
+    readEntries: 0,
+    verifiedLedgers: 0,
+    remaining: new Map(),
+  };
 
   constructor(context: ClientContext, bookies: readonly BookieId[], options: EvacuationOptions) {
     this.context = context;
@@ -120,15 +133,47 @@ export class Evacuation {
     }
   }
 
-  /** Moves these ledgers, and retries those that fail. @returns whether all were moved. */
-  *move(ledgerIds: Iterable<bigint>): Task<boolean> {
+  /**
+   * Moves ledgers until none names the bookies. Then reads every moved entry back from the bookie that the metadata
+   * names now, including those that the auditor or an interrupted command has moved.
+   * @param earlier the result of `dependents` when the command began.
+   * @returns whether the bookies' copies are no longer needed. If not, `progress` lists the remaining ledgers.
+   */
+  *run(earlier: Dependents): Task<boolean> {
+    const { ledgerId: only, skipsOpen = false } = this.options;
+    const records: EvacuationRecord[] = [];
+    for (const bookie of this.bookies) records.push(yield* EvacuationRecord.load(this.context.store, bookie));
+    for (const record of records) yield* record.add(earlier);
+    let left = yield* this.dependents();
+    do {
+      for (const record of records) yield* record.add(left);
+      this.report({ ledgers: this.current.movedLedgers + left.size, verifiedLedgers: 0 });
+      if (!(yield* this.retry(left.keys(), (id, plan) => this.moveOne(plan, id)))) return false;
+      const moved = new Set(records.flatMap(({ positions }) => [...positions.keys()]));
+      const verify = (id: bigint, plan: RepairPlan): Task<RepairResult> =>
+        this.verify(
+          plan,
+          id,
+          records.flatMap(({ positions }) => positions.get(id) ?? []),
+        );
+      if (!(yield* this.retry(only === undefined ? moved : [only], verify))) return false;
+      left = yield* this.dependents();
+    } while (left.size > 0);
+    if (only === undefined && !skipsOpen) for (const record of records) yield* record.remove();
+    return true;
+  }
+
+  /** Runs a step for each ledger, and retries those that fail. @returns whether all succeeded. */
+  private *retry(
+    ledgerIds: Iterable<bigint>,
+    step: (ledgerId: bigint, plan: RepairPlan) => Task<RepairResult>,
+  ): Task<boolean> {
     const { clock } = this.context;
     let left = [...ledgerIds];
-    this.report({ ledgers: this.current.movedLedgers + left.length });
     let progressAt = clock.monotonic();
     while (left.length > 0) {
       const plan = yield* this.plan();
-      const round = new RepairRound(clock, (id) => this.moveOne(plan, id), this.options.ledgersInFlightMax);
+      const round = new RepairRound(clock, (id) => step(id, plan), this.options.ledgersInFlightMax);
       yield* round.repairAll(left);
       const remaining = round.underReplicated;
       this.report({ remaining });
@@ -154,6 +199,7 @@ export class Evacuation {
       open: this.open,
       listings: new Listings(context, (bookie) => apache.has(bookie)),
       onCopy: () => this.report({ copiedEntries: this.current.copiedEntries + 1 }),
+      onReadBack: () => this.report({ readEntries: this.current.readEntries + 1 }),
     };
   }
 
@@ -162,6 +208,33 @@ export class Evacuation {
     const isMoved = !this.isDependent(metadata);
     this.report({ movedLedgers: this.current.movedLedgers + Number(isMoved) });
     return { copied, problem: isMoved ? undefined : (problem ?? "its ensemble has changed") };
+  }
+
+  private *verify(
+    { onCopy, onReadBack }: RepairPlan,
+    ledgerId: bigint,
+    positions: readonly Position[],
+  ): Task<RepairResult> {
+    const { context } = this;
+    const metadata = (yield* findForRepair(context.store, ledgerId))?.metadata;
+    if (metadata === undefined) return fullyReplicated;
+    const keys = keysOf(ledgerId, metadata);
+    if (keys === undefined) return { copied: 0, problem: noPassword(ledgerId) };
+    const ledger = { keys, metadata, onCopy, onReadBack, formerBookies: this.bookies };
+    for (const [at, { firstEntryId, bookies }] of metadata.fragments.entries())
+      for (const [index, bookie] of bookies.entries()) {
+        // A writer that replaces another bookie starts a fragment in which the leaving one keeps its position.
+        const wasHeld = positions.some((held) => held.index === index && held.firstEntryId <= firstEntryId);
+        if (!wasHeld || this.bookies.includes(bookie)) continue;
+        yield* readBackAndRestore(
+          context,
+          ledger,
+          shareOf(metadata, at, index, settledEntries(metadata)),
+          bookie,
+        );
+      }
+    this.report({ verifiedLedgers: this.current.verifiedLedgers + 1 });
+    return fullyReplicated;
   }
 
   private report(change: Partial<Progress>): void {

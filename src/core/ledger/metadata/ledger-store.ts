@@ -1,7 +1,14 @@
 import { sameBytes } from "../../base/bytes.ts";
 import type { Task } from "../../base/task.ts";
 import { wait } from "../../base/task.ts";
-import type { Metadata, MetadataFault, Watch, Znode, ZnodeStat } from "../../io/metadata.ts";
+import type {
+  Metadata,
+  MetadataFault,
+  MetadataOperation,
+  Watch,
+  Znode,
+  ZnodeStat,
+} from "../../io/metadata.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
 import { createBelow, newLedgerId } from "./ledger-ids.ts";
 import type { LedgerMetadata } from "./ledger-metadata.ts";
@@ -106,13 +113,25 @@ export class LedgerStore {
     }
   }
 
-  /** @throws MetadataFault bad-version if another client has changed the ledger since `version`. */
-  *write(id: bigint, metadata: LedgerMetadata, version: number): Task<VersionedMetadata> {
+  /**
+   * @param conditions checks that must pass in the same transaction.
+   * @throws MetadataFault bad-version if another client has changed the ledger since `version`.
+   */
+  *write(
+    id: bigint,
+    metadata: LedgerMetadata,
+    version: number,
+    conditions: readonly MetadataOperation[] = [],
+  ): Task<VersionedMetadata> {
     const changed = { ...metadata, creationToken: 0n };
     const data = encodeLedgerMetadata(changed);
     const path = this.pathOf(id);
     for (let attempt = 1; ; attempt++) {
       try {
+        if (conditions.length > 0) {
+          yield* wait((done) => this.port.multi([{ type: "set", path, data, version }, ...conditions], done));
+          return { metadata: changed, version: version + 1 };
+        }
         const stat = yield* wait<ZnodeStat>((done) => this.port.set(path, data, version, done));
         return { metadata: changed, version: stat.version };
       } catch (fault) {

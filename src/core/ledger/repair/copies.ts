@@ -40,6 +40,9 @@ export interface SettledLedger {
   readonly isUrgent?: boolean;
   /** Called after each entry that is copied. */
   readonly onCopy?: (() => void) | undefined;
+  readonly onReadBack?: (() => void) | undefined;
+  /** Bookies that the metadata no longer names, but that may still have the entries. */
+  readonly formerBookies?: readonly BookieId[];
 }
 
 /** The entries up to `lastEntryId` that position `index` of fragment `at` stores. */
@@ -82,12 +85,29 @@ export function copyShare(
   to: BookieId,
   has: Has,
 ): Task<number> {
+  return forEachEntry(context, ledger.metadata, share, has, (entryId) =>
+    copyEntry(context, ledger, entryId, to),
+  );
+}
+
+/**
+ * Visits the entries of a share, many at a time. It stops at a fault other than `no-such-entry`.
+ * @param visit returns the size of the entry.
+ * @returns how many it visited.
+ */
+export function forEachEntry(
+  context: ClientContext,
+  metadata: LedgerMetadata,
+  share: Share,
+  isSkipped: Has,
+  visit: (entryId: number) => Task<number>,
+): Task<number> {
   return wait<number>((done) => {
     const entriesMax = Math.min(copiesMax, context.limits.readAheadEntriesMax);
     const window = new ReadWindow({ entriesMax, bytesMax: copyBytesMax });
     let next = share.first;
     let inFlight = 0;
-    let copied = 0;
+    let visited = 0;
     let lost = 0;
     let firstError: Error | undefined;
     let isDone = false;
@@ -97,9 +117,8 @@ export function copyShare(
       if (isDone) return;
       firstError ??= error;
       const isLost = error instanceof LedgerFault && error.code === "no-such-entry";
-      if (error === undefined) copied += 1;
+      if (error === undefined) visited += 1;
       else if (!isLost || ++lost > lostEntriesMax) next = Number.POSITIVE_INFINITY;
-      if (error === undefined) ledger.onCopy?.();
       window.received(bytes);
       advance();
     };
@@ -107,22 +126,20 @@ export function copyShare(
       for (let checks = 0; !isDone && inFlight < window.size && next <= share.last; checks++) {
         if (checks === checksPerTurnMax) return context.clock.soon(advance);
         const entryId = next++;
-        if (positionInWriteSet(ledger.metadata, entryId, share.index) < 0 || has(entryId)) continue;
+        if (positionInWriteSet(metadata, entryId, share.index) < 0 || isSkipped(entryId)) continue;
         inFlight += 1;
-        runTask(copyEntry(context, ledger, entryId, to), (error, bytes) =>
-          context.clock.soon(() => finished(error, bytes)),
-        );
+        runTask(visit(entryId), (error, bytes) => context.clock.soon(() => finished(error, bytes)));
       }
       if (isDone || inFlight > 0) return;
       isDone = true;
-      done(firstError, copied);
+      done(firstError, visited);
     };
     context.clock.soon(advance);
   });
 }
 
 /** @returns the size of the entry. */
-function* copyEntry(
+export function* copyEntry(
   context: ClientContext,
   ledger: SettledLedger,
   entryId: number,
@@ -130,22 +147,33 @@ function* copyEntry(
 ): Task<number> {
   const { keys } = ledger;
   const body = yield* readIntactCopy(context, ledger, entryId, to);
+  const response = yield* callPatiently(context, to, {
+    type: "add",
+    ledgerId: keys.ledgerId,
+    entryId,
+    masterKey: keys.masterKey,
+    body,
+    flag: "RECOVERY_ADD",
+    ...(ledger.isUrgent === true ? { priority: highPriority } : {}),
+  });
+  if (response?.status !== "EOK")
+    throw new LedgerFault(
+      "bookies-unavailable",
+      `${to} did not store entry ${entryId} of ledger ${keys.ledgerId}: ${response?.status ?? "no response"}`,
+    );
+  ledger.onCopy?.();
+  return body.length;
+}
+
+/** Repeats a request while the bookie is overloaded. */
+export function* callPatiently(
+  context: ClientContext,
+  bookie: BookieId,
+  request: BookieCall,
+): Task<BookieResponse | undefined> {
   for (let attempt = 1; ; attempt++) {
-    const response = yield* callBookie(context, to, {
-      type: "add",
-      ledgerId: keys.ledgerId,
-      entryId,
-      masterKey: keys.masterKey,
-      body,
-      flag: "RECOVERY_ADD",
-      ...(ledger.isUrgent === true ? { priority: highPriority } : {}),
-    });
-    if (response?.status === "EOK") return body.length;
-    if (response?.status !== "ETOOMANYREQUESTS" || attempt === attemptsMax)
-      throw new LedgerFault(
-        "bookies-unavailable",
-        `${to} did not store entry ${entryId} of ledger ${keys.ledgerId}: ${response?.status ?? "no response"}`,
-      );
+    const response = yield* callBookie(context, bookie, request);
+    if (response?.status !== "ETOOMANYREQUESTS" || attempt === attemptsMax) return response;
     yield* sleep(context.clock, busyDelay);
   }
 }
@@ -157,30 +185,43 @@ export function sleep(clock: Clock, span: Micros): Task<void> {
 /** Reads an intact copy from any bookie except `excluded`. */
 function* readIntactCopy(
   context: ClientContext,
-  { keys, metadata }: SettledLedger,
+  { keys, metadata, formerBookies = [] }: SettledLedger,
   entryId: number,
   excluded: BookieId,
 ): Task<Uint8Array> {
-  const { ledgerId, digest } = keys;
+  const { ledgerId } = keys;
   const refusals: string[] = [];
   let isLost = true;
-  for (const bookie of bookiesFor(context.bookies, metadata, entryId)) {
+  for (const bookie of [...bookiesFor(context.bookies, metadata, entryId), ...formerBookies]) {
     if (bookie === excluded) continue;
     const response = yield* callBookie(context, bookie, { type: "read", ledgerId, entryId });
     if (response === undefined || response.status === "ETOOMANYREQUESTS") isLost = false;
-    if (response?.type === "read" && response.status === "EOK" && response.body !== undefined) {
-      try {
-        decodeEntry(digest, response.body, { ledgerId, entryId });
-        return response.body;
-      } catch {
-        refusals.push(`${bookie}: corrupt`);
-      }
-    } else refusals.push(`${bookie}: ${response?.status ?? "no response"}`);
+    const body = intactBody(keys, entryId, response);
+    if (body !== undefined) return body;
+    refusals.push(
+      `${bookie}: ${response?.status === "EOK" ? "corrupt" : (response?.status ?? "no response")}`,
+    );
   }
   const text = `no copy of entry ${entryId} of ledger ${ledgerId} can be read (${refusals.join("; ")})`;
   if (!isLost) throw new LedgerFault("bookies-unavailable", text);
   const remedy = `if it is permanently lost, delete the ledger with \`bkshell deleteledger -l ${ledgerId}\``;
   throw new LedgerFault("no-such-entry", `${text}; ${remedy}`);
+}
+
+/** The entry in the response to a read, if it has one whose ids and digest are right. */
+export function intactBody(
+  { ledgerId, digest }: LedgerKeys,
+  entryId: number,
+  response: BookieResponse | undefined,
+): Uint8Array | undefined {
+  if (response?.type !== "read" || response.status !== "EOK" || response.body === undefined) return undefined;
+  try {
+    decodeEntry(digest, response.body, { ledgerId, entryId });
+    return response.body;
+  } catch (error) {
+    rethrowBug(error);
+    return undefined;
+  }
 }
 
 type BookieCall = Parameters<ClientContext["bookies"]["sendRequest"]>[1];

@@ -16,7 +16,9 @@ import type { Has, SettledLedger, Share } from "./copies.ts";
 import { copyShare, fenceAt, firstMissing, shareOf, sleep } from "./copies.ts";
 import type { Listings } from "./listings.ts";
 import type { OpenLedgers } from "./open-ledgers.ts";
+import { readBack } from "./read-back.ts";
 import type { RepairResult } from "./repair-round.ts";
+import { ReplicationLock } from "./replication-lock.ts";
 import { findForRepair } from "./unreadable.ts";
 
 /** What is known about the bookies of a cluster, and what a repair may do. */
@@ -36,6 +38,7 @@ export interface RepairPlan {
   readonly listings: Listings;
   /** Called after each entry that is copied. */
   readonly onCopy?: () => void;
+  readonly onReadBack?: () => void;
 }
 
 export interface LedgerOutcome extends RepairResult {
@@ -76,8 +79,8 @@ export function whyNotRecovered(ledgerId: bigint, fault: LedgerFault): string {
 /**
  * Restores every entry of a ledger to the number of copies that it was written with.
  *
- * - A lost bookie is replaced. The replacement receives the entries first, and then a compare-and-set records
- *   it in the metadata. Until then, readers use the other copies.
+ * - A lost bookie is replaced. Under the ledger's lock, the replacement receives the entries, they are read back,
+ *   and a compare-and-set records it in the metadata. Until then, readers use the other copies.
  * - Any other bookie receives the entries that it lacks: those that it missed while the writer continued on an
  *   ack quorum, and those that it lost with its disk.
  * - The current ensemble of an open ledger belongs to its writer, which replaces a lost bookie with its next
@@ -107,6 +110,7 @@ class LedgerRepair {
   private readonly context: ClientContext;
   private readonly plan: RepairPlan;
   private readonly ledgerId: bigint;
+  private readonly lock: ReplicationLock;
   private current: VersionedMetadata;
   private lastEntryId: number;
   /** Why a copy could not be made. */
@@ -119,6 +123,7 @@ class LedgerRepair {
     this.context = context;
     this.plan = plan;
     this.ledgerId = ledgerId;
+    this.lock = new ReplicationLock(context, ledgerId);
     this.current = current;
     this.lastEntryId = settledEntries(current.metadata);
   }
@@ -158,10 +163,14 @@ class LedgerRepair {
       return true;
     }
     if (!isClosed(metadata) && !(yield* this.orNote(this.examineOpen(keys)))) return false;
-    for (let at = 0; at < metadata.fragments.length; at++)
-      for (let index = 0; index < metadata.ensembleSize; index++)
-        if (!(yield* this.orNote(this.repairPosition(keys, at, index)))) return false;
-    return true;
+    try {
+      for (let at = 0; at < metadata.fragments.length; at++)
+        for (let index = 0; index < metadata.ensembleSize; index++)
+          if (!(yield* this.orNote(this.repairPosition(keys, at, index)))) return false;
+      return true;
+    } finally {
+      yield* this.lock.release();
+    }
   }
 
   /** A step that fails does not keep the other fragments and positions from getting their copies. */
@@ -231,7 +240,7 @@ class LedgerRepair {
     const { metadata } = this.current;
     const share = shareOf(metadata, at, index, this.lastEntryId);
     const bookie = (metadata.fragments[at] as Fragment).bookies[index] as BookieId;
-    const ledger: SettledLedger = { keys, metadata, onCopy: plan.onCopy };
+    const ledger: SettledLedger = { keys, metadata, onCopy: plan.onCopy, onReadBack: plan.onReadBack };
     const belongsToWriter = !isClosed(metadata) && at === metadata.fragments.length - 1;
     if (plan.isLost(bookie) && !belongsToWriter) {
       this.requireWritable(bookie, `bookie ${bookie} must be replaced`);
@@ -268,6 +277,7 @@ class LedgerRepair {
     const { createdIn = 0n } = this.current;
     if (isClosed(metadata) && plan.hasNewerDisk(bookie, createdIn)) yield* fenceAt(context, keys, bookie);
     this.copied += yield* copyShare(context, ledger, { ...share, first: missing }, bookie, has);
+    yield* readBack(context, ledger, { ...share, first: missing }, bookie, has);
   }
 
   private *entriesOf(ledger: SettledLedger, share: Share, bookie: BookieId): Task<Has> {
@@ -284,10 +294,15 @@ class LedgerRepair {
     const [replacement] = yield* bookies.pick(1, new Set(ensemble), ensemble);
     if (replacement === undefined)
       throw new LedgerFault("not-enough-bookies", "no bookie is available to store the entries");
+    const stillLocked = yield* this.lock.acquire();
+    // The lock's previous owner may have made this repair.
+    if ((yield* findForRepair(store, ledgerId))?.version !== version) return false;
     if (isClosed(metadata)) yield* fenceAt(this.context, ledger.keys, replacement);
     // A replacement that failed is retried in every round, and must not fill the disk with duplicates.
     const replacementHas = (yield* this.plan.listings.list(ledgerId, replacement)) ?? (() => false);
-    this.copied += yield* copyShare(this.context, ledger, share, replacement, replacementHas);
+    const copied = yield* copyShare(this.context, ledger, share, replacement, replacementHas);
+    yield* readBack(this.context, ledger, share, replacement);
+    this.copied += copied;
     this.context.events?.emit(
       handOverEvent("has re-replicated a fragment of", ledgerId, {
         first: share.first,
@@ -302,7 +317,7 @@ class LedgerRepair {
       position === at ? { ...fragment, bookies: ensemble.with(share.index, replacement) } : fragment,
     );
     try {
-      const written = yield* store.write(ledgerId, { ...metadata, fragments }, version);
+      const written = yield* store.write(ledgerId, { ...metadata, fragments }, version, stillLocked);
       this.current = { ...this.current, ...written };
       return true;
     } catch (error) {

@@ -43,6 +43,59 @@ describe("decommissioning", () => {
     }
   });
 
+  it("holds Apache's lock while it copies, and waits for another owner of it", () => {
+    const cluster = new NodeCluster(2);
+    const ledgerId = cluster.written(3, { ...single, ledgerId: 42n });
+    const leaving = hostOf(cluster, ledgerId);
+    const lock = "underreplication/locks/urL0000000042";
+    const isLocked = () => cluster.ensemble.view(`${root}/${lock}`) !== undefined;
+    cluster.run(setSwitch(cluster.session, root, lock, true));
+    const blocked = cluster.run(decommission(cluster.context, leaving.id, options));
+    expect(blocked.remaining.get(ledgerId)).to.contain("another process");
+    expect([blocked.copiedEntries, isLocked()]).to.deep.equal([0, true]);
+    cluster.run(setSwitch(cluster.session, root, lock, false));
+    const seen = new Set();
+    const progress = ({ copiedEntries, movedLedgers }) =>
+      copiedEntries > 0 && movedLedgers === 0 && seen.add(isLocked());
+    expect(
+      cluster.run(decommission(cluster.context, leaving.id, { ...options, progress })).remaining.size,
+    ).to.equal(0);
+    expect([...seen, isLocked()]).to.deep.equal([true, false]);
+  });
+
+  for (const [when, isDue] of [
+    ["during the copy", ({ copiedEntries }) => copiedEntries === 1],
+    ["after the metadata names it", ({ movedLedgers }) => movedLedgers === 1],
+  ])
+    it(`copies a ledger again that its new bookie deletes ${when}`, () => {
+      const cluster = new NodeCluster(2);
+      const ledgerId = cluster.written(5, single);
+      const leaving = hostOf(cluster, ledgerId);
+      const target = cluster.bookies.find((bookie) => bookie !== leaving);
+      let deletions = 0;
+      const progress = (current) =>
+        isDue(current) && deletions++ === 0 && target.node.bookie.forget(ledgerId);
+      const result = cluster.run(decommission(cluster.context, leaving.id, { ...options, progress }));
+      expect(result.copiedEntries).to.be.above(5);
+      expect(result.remaining.size).to.equal(0);
+      expect(target.entryIds(ledgerId)).to.deep.equal([0, 1, 2, 3, 4]);
+    });
+
+  it("does not finish, even when repeated, until the moved entries can be read", () => {
+    const cluster = new NodeCluster(2);
+    const ledgerId = cluster.written(5, single);
+    const leaving = hostOf(cluster, ledgerId);
+    const target = cluster.bookies.find((bookie) => bookie !== leaving);
+    const progress = ({ movedLedgers }) => movedLedgers === 1 && target.isServing && target.kill();
+    const attempt = () => cluster.run(decommission(cluster.context, leaving.id, { ...options, progress }));
+    for (let n = 0; n < 2; n++) expect(attempt().remaining.get(ledgerId)).to.contain("cannot be read back");
+    expect(hostOf(cluster, ledgerId)).to.equal(target);
+    expect(cluster.run(enrolledBookies(cluster.store))).to.include(leaving.id);
+    target.restartWithNewDisk();
+    expect(attempt()).to.include({ copiedEntries: 5, verifiedLedgers: 1 });
+    expect(target.entryIds(ledgerId)).to.have.length(5);
+  });
+
   it("reports progress within a ledger", () => {
     const cluster = new NodeCluster(2);
     const leaving = hostOf(cluster, cluster.written(3, single));
