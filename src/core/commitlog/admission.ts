@@ -1,14 +1,16 @@
 import { assert } from "../base/assert.ts";
 import type { Entry, EntryContent } from "../base/entry.ts";
-import { recordHeaderBytes, recordOverheadBytes } from "../base/entry.ts";
+import { bodyOf, recordHeaderBytes, recordOverheadBytes } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import { applyAppend, applyOpening } from "./commit-log.ts";
 import type { CommitLogLimits } from "./limits.ts";
 import { openingBody } from "./session-entry.ts";
+import { SessionKey } from "./session-key.ts";
 import type { SessionTable } from "./session-table.ts";
 
 /** A client's append. Outside a session, session and firstSequence are both 0. */
 export interface AppendBatch {
+  /** As the client knows it: see `SessionKey`. */
   readonly session: number;
   /** The sequence of the first body; the others follow it. */
   readonly firstSequence: number;
@@ -29,6 +31,13 @@ export type Admitted =
     }
   | { readonly kind: "refused"; readonly error: LogError };
 
+export interface SessionSecrets {
+  /** The applied key, if the group has one. */
+  readonly key: SessionKey | undefined;
+  /** Random bytes for a key at this index; undefined while a member may not support tokens. */
+  newSecret(index: number): Uint8Array | undefined;
+}
+
 const noDuplicates: readonly number[] = [];
 const noContents: readonly EntryContent[] = [];
 
@@ -45,9 +54,13 @@ export class Admission {
   private readonly limits: CommitLogLimits;
   private readonly table: SessionTable;
   private last: number;
+  private readonly secrets: SessionSecrets | undefined;
+  private key: SessionKey | undefined;
 
   /** @param applied the state machine's sessions as of `lastIndex`, the last entry of the log: the leader's no-op. */
-  constructor(applied: SessionTable, lastIndex: number, limits: CommitLogLimits) {
+  constructor(applied: SessionTable, lastIndex: number, limits: CommitLogLimits, secrets?: SessionSecrets) {
+    this.secrets = secrets;
+    this.key = secrets?.key;
     this.table = applied.clone();
     this.last = lastIndex;
     this.limits = limits;
@@ -58,21 +71,30 @@ export class Admission {
     return this.last;
   }
 
+  /** The id of the open session that a client means; undefined if there is none. */
+  sessionOf(token: number): number | undefined {
+    const session = this.key === undefined ? token : this.key.sessionOf(token);
+    return session !== undefined && this.table.has(session) ? session : undefined;
+  }
+
   admit(batch: AppendBatch): Admitted {
     const tooLarge = this.checkSizes(batch);
     if (tooLarge !== undefined) return { kind: "refused", error: tooLarge };
-    const { session, firstSequence, bodies } = batch;
-    if (session === 0) return { kind: "admitted", known: noDuplicates, contents: contentsOf(batch, 0) };
+    const { firstSequence, bodies } = batch;
+    if (batch.session === 0)
+      return { kind: "admitted", known: noDuplicates, contents: contentsOf(batch, 0, 0) };
+    const session = this.sessionOf(batch.session);
+    if (session === undefined) return { kind: "refused", error: refusal("session-expired", batch) };
     const first = this.table.admit(session, firstSequence);
     if (first.kind === "fresh")
-      return { kind: "admitted", known: noDuplicates, contents: contentsOf(batch, 0) };
+      return { kind: "admitted", known: noDuplicates, contents: contentsOf(batch, session, 0) };
     if (first.kind === "refused") return { kind: "refused", error: refusal(first.code, batch) };
     const known = [first.index];
     for (let i = 1; i < bodies.length; i++) {
       const status = this.table.admit(session, firstSequence + i);
       if (status.kind !== "duplicate") {
         assert(status.kind === "fresh", "the sequence after a session's last one is new");
-        return { kind: "admitted", known, contents: contentsOf(batch, i) };
+        return { kind: "admitted", known, contents: contentsOf(batch, session, i) };
       }
       known.push(status.index);
     }
@@ -81,10 +103,14 @@ export class Admission {
 
   /**
    * The entry that opens a session. Its index becomes the session id, and its body carries this leader's
-   * session limit.
+   * session limit or, once, the group's session key.
    */
   sessionContent(): EntryContent {
-    return { kind: "session", body: openingBody(this.limits.sessionsMax), session: 0, sequence: 0 };
+    const index = this.last + 1;
+    const secret = this.key === undefined ? this.secrets?.newSecret(index) : undefined;
+    const body =
+      secret === undefined ? openingBody(this.limits.sessionsMax) : SessionKey.encode(index, secret);
+    return { kind: "session", body, session: 0, sequence: 0 };
   }
 
   /** Records what Raft appended. Every entry after the leader's no-op must be passed here, in order. */
@@ -95,8 +121,10 @@ export class Admission {
         "the admission check sees every entry of the leader's log in order",
       );
       this.last = entry.index;
-      if (entry.kind === "session") applyOpening(this.table, entry, this.limits.sessionsMax);
-      else if (entry.kind === "data") applyAppend(this.table, entry);
+      if (entry.kind === "session") {
+        applyOpening(this.table, entry, this.limits.sessionsMax);
+        this.key ??= SessionKey.decode(bodyOf(entry));
+      } else if (entry.kind === "data") applyAppend(this.table, entry);
     }
   }
 
@@ -133,7 +161,7 @@ export class Admission {
   }
 }
 
-function contentsOf({ session, firstSequence, bodies }: AppendBatch, from: number): EntryContent[] {
+function contentsOf({ firstSequence, bodies }: AppendBatch, session: number, from: number): EntryContent[] {
   const contents: EntryContent[] = [];
   for (let i = from; i < bodies.length; i++) {
     const sequence = session === 0 ? 0 : firstSequence + i;

@@ -11,6 +11,7 @@ import type { SessionLimits } from "./limits.ts";
 import type { GroupState } from "./log-snapshot.ts";
 import { SnapshotReader, writeSnapshot } from "./log-snapshot.ts";
 import { sessionsMaxOf } from "./session-entry.ts";
+import { SessionKey } from "./session-key.ts";
 import { SessionTable } from "./session-table.ts";
 import type { StateMachine } from "./state-machine.ts";
 
@@ -62,7 +63,7 @@ export class CommitLog implements StateMachine {
     return this.end;
   }
 
-  /** The body of the last configuration entry applied; undefined before the first. */
+  /** The last session key, or body of an unknown configuration entry; undefined before the first. */
   get configuration(): Uint8Array | undefined {
     return this.lastConfiguration;
   }
@@ -124,6 +125,8 @@ export class CommitLog implements StateMachine {
   }
 
   private opened(entry: Entry): void {
+    // Earlier releases have no use for this part of the state, but keep it in their snapshots.
+    if (SessionKey.isKey(bodyOf(entry))) this.lastConfiguration = bodyOf(entry).slice();
     const evicted = applyOpening(this.table, entry, this.limits.sessionsMax);
     this.events?.session(entry.index, "opened");
     for (const session of evicted) this.events?.session(session, "evicted");

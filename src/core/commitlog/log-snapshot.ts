@@ -20,7 +20,7 @@ export interface GroupState {
   readonly start: LogEnd;
   /** The members; undefined if the log has no configuration. */
   readonly members: MembersAt | undefined;
-  /** The body of the last configuration entry that is not a `GroupChange`. */
+  /** The last `SessionKey`, or body of a configuration entry that is not a `GroupChange`. */
   readonly configuration: Uint8Array | undefined;
 }
 

@@ -21,7 +21,7 @@ export function openingBody(sessionsMax: number): Uint8Array {
 /**
  * The session limit that a session-opening entry sets.
  *
- * This version writes only four bytes with a value in range. Anything else must still mean the same on every
+ * This version writes only four bytes with a value in range, or a `SessionKey`. Anything else must still mean the same on every
  * node, and must not stop any. A value out of range is clamped. A body of another length evicts no session,
  * because a session that lives too long is harmless.
  * @param localLimit this node's limit, used for the empty bodies that earlier versions wrote.

@@ -11,3 +11,11 @@ export interface Random {
 export function between(draw: number, low: number, high: number): number {
   return low + (draw % (high - low + 1));
 }
+
+/**
+ * Bytes that others cannot predict. Each comes from its own stream: in production, streams are cryptographically
+ * independent, but the numbers within one stream are not.
+ */
+export function secretBytes(random: Random, name: string, length: number): Uint8Array {
+  return Uint8Array.from({ length }, (_, at) => random.draw(`${name}.${at}`, 0) & 0xff);
+}

@@ -8,6 +8,8 @@ import type { AppendBatch } from "../commitlog/admission.ts";
 import { Admission } from "../commitlog/admission.ts";
 import type { CommitLog } from "../commitlog/commit-log.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
+import { SessionKey, sessionSecretBytes } from "../commitlog/session-key.ts";
+import { secretBytes } from "../io/random.ts";
 import type { RaftView } from "../raft/view.ts";
 import type { NodePorts } from "./ports.ts";
 import type { Appended, ProposalLimits, Proposer } from "./proposals.ts";
@@ -21,6 +23,8 @@ export interface LeadershipOptions {
   readonly commitLimits: CommitLogLimits;
   readonly proposalLimits: ProposalLimits;
   readonly view: RaftView;
+  /** Whether every member can take over sessions that clients know by tokens. */
+  allSupportTokens(): boolean;
   /** Bytes that clients may still append on this disk. */
   clientBytes(): number;
   propose(request: number, contents: readonly EntryContent[]): void;
@@ -59,12 +63,23 @@ export class Leadership implements Proposer {
     this.proposals.submit(batch, done);
   }
 
-  /** Opens a session. Its id is the index of the entry that opens it. */
+  /** Opens a session. @param done receives its token, or its id while the group has no key. */
   openSession(done: Done<number>): void {
     this.proposals.submit(undefined, (error, appended) => {
-      if (error !== undefined) done(error, 0);
-      else done(undefined, appended.indexes[0] as number);
+      if (error !== undefined) return done(error, 0);
+      const session = appended.indexes[0] as number;
+      done(undefined, this.appliedKey()?.tokenOf(session) ?? session);
     });
+  }
+
+  private appliedKey(): SessionKey | undefined {
+    return SessionKey.decode(this.options.commitLog.configuration);
+  }
+
+  private newSecret(index: number): Uint8Array | undefined {
+    const { group, ports, allSupportTokens } = this.options;
+    if (!allSupportTokens()) return undefined;
+    return secretBytes(ports.random, `session-key(${group},${index})`, sessionSecretBytes);
   }
 
   /** Appends a configuration entry. */
@@ -101,7 +116,10 @@ export class Leadership implements Proposer {
     if (view.termStart < 0 || this.appliedIndex < view.termStart) return;
     assert(view.lastIndex === this.appliedIndex, "a leader appends nothing before its no-op is applied");
     const { commitLog, commitLimits } = this.options;
-    this.gate = new Admission(commitLog.sessions, this.appliedIndex, commitLimits);
+    this.gate = new Admission(commitLog.sessions, this.appliedIndex, commitLimits, {
+      key: this.appliedKey(),
+      newSecret: (index) => this.newSecret(index),
+    });
     this.flushSoon();
   }
 

@@ -169,7 +169,7 @@ export class Proposals {
     const { known: duplicateIndexes, contents } = admitted;
     if (batch !== undefined) {
       duplicateIndexes.forEach((index, n) => {
-        this.proposer.duplicate(batch.session, batch.firstSequence + n, index);
+        this.proposer.duplicate(admission.sessionOf(batch.session) ?? 0, batch.firstSequence + n, index);
       });
     }
     if (contents.length === 0) return this.awaitApplied(submitted, duplicateIndexes);

@@ -23,6 +23,7 @@ import { MembershipChanger } from "./membership/membership-changer.ts";
 import { PeerIdentities } from "./membership/peer-identities.ts";
 import type { OpenedGroup } from "./open-group.ts";
 import type { PeerLinks } from "./peers/links.ts";
+import { sessionTokenVersion } from "./peers/peer-frame.ts";
 import type { NodePorts } from "./ports.ts";
 import type { Staleness } from "./reads.ts";
 import { Reads } from "./reads.ts";
@@ -210,6 +211,7 @@ export class Replica {
       commitLimits: commitLogLimits,
       proposalLimits: config.limits,
       view: opened.raft.view,
+      allSupportTokens: () => this.identities.allSupport(sessionTokenVersion),
       clientBytes: () => this.diskSpace.clientBytes(),
       propose: (request, contents) => {
         opened.store.beginBatch();

@@ -28,6 +28,7 @@ export class HostRandom implements Random {
   }
 }
 
+/** `secretBytes` relies on this being a cryptographic hash. */
 function streamKey(seed: Uint8Array, stream: string): Uint32Array {
   const digest = createHash("sha256").update(seed).update(stream).digest();
   const words = new Uint32Array(4);

@@ -10,6 +10,7 @@ import type { CreateService } from "../service.ts";
 import { EvictedClients } from "./evicted-clients.ts";
 import { readImpatiently } from "./impatient-reader.ts";
 import { RudeClient } from "./rude-client.ts";
+import { guessSessions } from "./session-guesser.ts";
 import { SizesClient } from "./sizes-client.ts";
 
 const group = groupId("limits");
@@ -38,6 +39,7 @@ export const logAtItsLimits: CreateService = (world) => {
   const evicted = new EvictedClients(world, connect);
   const rude = new RudeClient(world.client(), nodes);
   let stopReading = (): void => undefined;
+  let stopGuessing = (): void => undefined;
   const trace = { detailed: false, emit: (): void => undefined };
   return {
     roles: {
@@ -53,6 +55,7 @@ export const logAtItsLimits: CreateService = (world) => {
       sizes.start();
       evicted.start();
       rude.start();
+      stopGuessing = guessSessions(world, group, nodes);
       stopReading = readImpatiently(
         world,
         connect(world.client()),
@@ -63,6 +66,7 @@ export const logAtItsLimits: CreateService = (world) => {
       sizes.finish();
       evicted.stop();
       rude.stop();
+      stopGuessing();
       stopReading();
     },
     waitingFor: () => sizes.waitingFor(),

@@ -245,14 +245,20 @@ describe("gRPC on a node's port", function () {
     client.close();
   });
 
-  it("deduplicates an append that is sent twice in a session", async () => {
+  it("deduplicates an append that is sent twice in a session, which its index does not name", async () => {
     const session = await connected(node.port);
-    const opened = await whole(session, "OpenSession", framed(new Uint8Array()));
+    const opened = new RawCall(session, "OpenSession");
+    const response: Buffer[] = [];
+    opened.stream.on("data", (chunk) => response.push(chunk)).end(framed(new Uint8Array()));
+    await opened.closed;
     expect(opened.status).to.equal("0");
     const id = node.status.lastIndex;
-    const append = framed(
-      Buffer.from([0x12, 1, 0x7a, 0x18, (id % 128) + 128, Math.floor(id / 128), 0x20, 1]),
-    );
+    const appendIn = (varint: Iterable<number>) =>
+      framed(Buffer.from([0x12, 1, 0x7a, 0x18, ...varint, 0x20, 1]));
+    const guess = appendIn([(id % 128) + 128, Math.floor(id / 128)]);
+    expect((await whole(session, "Append", guess)).status).to.equal("9");
+    // The session follows the message's prefix and the field's tag.
+    const append = appendIn(Buffer.concat(response).subarray(6));
     for (let n = 0; n < 2; n++) expect((await whole(session, "Append", append)).status).to.equal("0");
     for (const field of [0x18, 0x20]) {
       const half = framed(Buffer.from([0x12, 1, 0x7a, field, 1]));

@@ -6,6 +6,7 @@ import { Client, credentials, status } from "@grpc/grpc-js";
 import { expect } from "chai";
 import fc from "fast-check";
 import { pino } from "pino";
+import { ProtoReader } from "#core/ledger/protocol/protobuf-bytes";
 import { LogClient } from "#prod/index";
 import { loadConfig, Program, QuorumServer } from "#prod/server-exports";
 import { mutations, oddTexts, protoField, protoFields } from "../../support/field-mutations.ts";
@@ -33,6 +34,7 @@ describe("a log node that receives invalid requests", function () {
   let httpPort = 0;
   let server: QuorumServer<Echo>;
   let grpc: Client;
+  let session: bigint;
   let log: LogClient;
   const call = (method: string, request: Uint8Array) =>
     rawCall(grpc, `/${method === "Check" ? "grpc.health.v1.Health" : "quorumlog.v1.Log"}/${method}`, [
@@ -57,9 +59,9 @@ describe("a log node that receives invalid requests", function () {
     await server.start();
     grpc = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
     log = new LogClient({ peers });
-    // The session that the mutated appends use must be their own: nothing stops a client from naming another's.
     await log.readIndex();
-    expect((await call("OpenSession", new Uint8Array(0))).messages).to.deep.equal([protoField(1, 1n)]);
+    const [opened] = (await call("OpenSession", new Uint8Array(0))).messages;
+    session = new ProtoReader(opened.subarray(1)).bigint(false);
   });
   afterEach(async () => {
     expect(errorsLogged.splice(0)).to.deep.equal([]);
@@ -76,7 +78,7 @@ describe("a log node that receives invalid requests", function () {
   it("ends every gRPC call with wrong fields, without an internal error @slow", async () => {
     const [group = ""] = server.node.groups.keys();
     const { arbitrary, examples } = mutations({
-      Append: protoFields({ 1: group, 2: "1", 3: 1n, 4: 1n }),
+      Append: protoFields({ 1: group, 2: "1", 3: session, 4: 1n }),
       AppendStream: protoFields({ 1: group, 2: "1" }),
       OpenSession: protoFields({ 1: group }),
       Get: protoFields({ 1: group, 2: 2n }),

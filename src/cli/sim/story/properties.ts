@@ -467,6 +467,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "Once a bookie is decommissioned, no entry depends on it.",
   },
+  "private-sessions": {
+    subject: "service",
+    sentence: "A client cannot reach another client's session by guessing its id.",
+  },
   "right-server": {
     subject: "service",
     sentence:

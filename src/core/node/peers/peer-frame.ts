@@ -18,6 +18,8 @@ export const peerVersionLowest = 1;
  * has upgraded to a format, peers that do not support it are rejected. The frame format is the same.
  */
 export const formatVersionHighest: number = carryingFormatVersion;
+/** A node that announces this version accepts session tokens. They need no switch of the group's format. */
+export const sessionTokenVersion = 5;
 const votersMax = 16;
 const addressBytesMax = 256;
 
