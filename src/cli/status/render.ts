@@ -34,11 +34,12 @@ function cellsOf(row: ServerRow): readonly string[] {
     diskFreeBytes: free,
     diskTotalBytes: total,
   } = row;
+  const peerPort = row.peerAddress === null ? "" : `peer ${row.peerAddress}`;
   const disk =
     free === null || !total ? "" : `${Math.round(100 * (1 - free / total))}%, ${bytesText(free)} free`;
   return [
     name,
-    address === name ? "" : (address ?? ""),
+    address === name ? "" : (address ?? peerPort),
     ready || version === null ? state : `${state}, not ready`,
     version ?? "",
     uptimeSeconds === null ? "" : uptimeText(uptimeSeconds),

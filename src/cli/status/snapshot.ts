@@ -15,12 +15,14 @@ export interface Snapshot {
 /** Why there is no report of a server. */
 export interface Failure {
   /**
-   * - `down`: nothing accepts connections.
+   * - `down`: nothing accepts connections, or another server has its address.
    * - `silent`: there is no response in time.
-   * - `refused`: it rejects the credentials, or is not the expected server.
+   * - `refused`: it rejects the credentials, or speaks another protocol.
    * - `no-report`: it responds, but is an Apache server or an earlier version.
    */
   readonly kind: "down" | "silent" | "refused" | "no-report";
+  /** Set where the diagnosis depends on more than the kind. `certificate`: it has expired, or is not valid yet. */
+  readonly code?: "closed" | "other-protocol" | "other-server" | "certificate";
   readonly why: string;
 }
 
@@ -40,11 +42,17 @@ export interface RaftServer extends Server {
   readonly node: string;
   /** By the leader's configuration, or else by the most recent one. An `outsider` was removed, or not added yet. */
   readonly membership: "voter" | "learner" | "observer" | "outsider";
+  /** Of a metadata server or broker: its peer port, which is also the last of its addresses. */
+  readonly peerAddress?: string | undefined;
+  /** Why its client port cannot be reached, although its peer port has given a report. */
+  readonly clientFailure?: Failure | undefined;
 }
 
 export interface RaftGroup {
   readonly role: RaftRole;
   readonly name: string;
+  /** Empty or undefined if it is not known. */
+  readonly clusterId?: string | undefined;
   readonly servers: readonly RaftServer[];
   /** Of metadata servers: those that serve clients now, as a connection string. */
   readonly metadata?: string | undefined;
@@ -71,6 +79,10 @@ export interface BookieCluster {
   readonly metadata: string;
   readonly servers: readonly Bookie[];
   readonly isAutoRecoveryDisabled: boolean;
+  /** Its instance id. */
+  readonly clusterId?: string | undefined;
+  /** The quorums of its newest ledger. They are read only if a bookie is not writable, and no namespace uses it. */
+  readonly latestQuorums?: Quorums | undefined;
   /** The placements of all ledgers, or why they could not be read. They are read only on request. */
   readonly placements?: readonly Placement[] | string | undefined;
 }
@@ -82,6 +94,8 @@ export interface Namespace {
   readonly root: string | undefined;
   /** Whether a write proxy has ever served it. */
   readonly hasHadProxies: boolean;
+  /** The id that its proxies report. */
+  readonly clusterId?: string | undefined;
   readonly servers: readonly Server[];
 }
 
@@ -119,6 +133,14 @@ export function hostOf(address: string): string {
   return canonical(address)
     .replace(/:\d+$/, "")
     .replace(/^\[|\]$/g, "");
+}
+
+/** Undefined if only a peer port is known. */
+export function clientAddressOf({
+  addresses,
+  peerAddress,
+}: Pick<RaftServer, "addresses" | "peerAddress">): string | undefined {
+  return addresses.find((address) => address !== peerAddress);
 }
 
 export function hasAddress(server: Pick<Server, "addresses">, address: string): boolean {

@@ -30,7 +30,8 @@ export class DiskGuard {
     this.options = options;
   }
 
-  private get shortage(): string | undefined {
+  /** Why the broker refuses sends as a leader; undefined while it has space. */
+  get shortage(): string | undefined {
     const { group, diskShortage } = this.options;
     return group()?.isDiskFull === true ? "the log cannot allocate its next segment" : diskShortage?.();
   }

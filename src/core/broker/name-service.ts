@@ -71,6 +71,8 @@ export interface NameServiceOptions {
   readonly config?: Fields | undefined;
   /** Reads our own header fields in a request for the cluster's brokers, and returns those of the response. */
   readonly extension?: ((fields: Fields, connection: WireConnection) => Fields) | undefined;
+  /** Receives the header fields of each accepted registration. */
+  readonly onRegistered?: ((fields: Fields) => void) | undefined;
 }
 
 const encoder = new TextEncoder();
@@ -98,9 +100,11 @@ export class NameService {
   private readonly events: Events | undefined;
   private readonly config: Fields;
   private readonly extension: NameServiceOptions["extension"];
+  private readonly onRegistered: NameServiceOptions["onRegistered"];
 
-  constructor({ clock, events, config = {}, extension }: NameServiceOptions) {
+  constructor({ clock, events, config = {}, extension, onRegistered }: NameServiceOptions) {
     this.extension = extension;
+    this.onRegistered = onRegistered;
     this.clock = clock;
     this.events = events;
     this.config = config;
@@ -118,6 +122,10 @@ export class NameService {
   get absentGroups(): readonly string[] {
     const live = this.groups();
     return [...this.topics.keys()].filter((name) => !live.has(name));
+  }
+
+  get unwritableGroups(): readonly string[] {
+    return [...this.unwritable];
   }
 
   accept(connection: WireConnection): AcceptedEvents {
@@ -322,6 +330,7 @@ export class NameService {
       connection,
       at: this.clock.monotonic(),
     });
+    this.onRegistered?.(fields);
     if (id === 0) checkRegistered([...this.brokers.values()].filter((broker) => broker.name === name));
     return {};
   }

@@ -15,12 +15,17 @@ export interface BrokerIdentity {
   readonly address: Address;
   /** The cluster id of its log, once that is known. */
   readonly groupId?: string | undefined;
+  /** Its id in the Raft group. */
+  readonly node: string;
   /** 0 for the leader. */
   readonly id: number;
   /** The term in which it was elected. */
   readonly term: number;
   readonly topics: Iterable<Topic>;
 }
+
+/** Our own header field of a registration, which Apache's name servers ignore. */
+export const nodeField = "quorumlogNode";
 
 const repeatTime: Micros = 3 * second;
 /**
@@ -122,6 +127,7 @@ export class Registration {
           compressed: "false",
           bodyCrc32: "0",
           ...(groupId && { [groupIdFields.id]: groupId }),
+          [nodeField]: identity.node,
         },
         body: new TextEncoder().encode(
           JSON.stringify({

@@ -93,6 +93,7 @@ export class BrokerService {
               cluster,
               name,
               address,
+              node: self,
               id: this.broker.isLeaderReady ? 0 : number + 1,
               term: this.broker.term,
               groupId: this.options.group()?.cluster,

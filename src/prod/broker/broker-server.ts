@@ -124,7 +124,8 @@ export class BrokerServer {
         broker: {
           group: settings.name,
           address: joinAddress(host, port),
-          diskShortage: shortageOf(this.disk, settings.diskPercentMax),
+          diskShortage: this.service.broker.disk.shortage,
+          permission: settings.operation.permission,
         },
       }),
       directory: path.join(settings.directory, directory),

@@ -6,11 +6,12 @@ import { version } from "../base/version.ts";
 import { ProcessMetrics } from "../metrics/process-metrics.ts";
 import { proxyFields } from "../report/report.ts";
 import { logDependency } from "../service/dependency-log.ts";
+import { DependencyProbes } from "../service/dependency-probes.ts";
 import { Monitor } from "../service/monitor.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { WatchedAcl } from "./access/watched-acl.ts";
 import { GrpcProxy } from "./grpc-proxy.ts";
-import { hasLeader, noLeaderAt } from "./name-servers.ts";
+import { leadersIn, noLeaderAt } from "./name-servers.ts";
 import type { GrpcProxySettings } from "./port-config.ts";
 import { RemotingClient } from "./remoting-client.ts";
 
@@ -27,6 +28,11 @@ export class GrpcProxyServer {
   private readonly client: RemotingClient;
   /** Why the proxy cannot route requests, as of the last probe. */
   private problem: string | undefined = "the proxy is starting";
+  /** The broker leaders that each name server listed last. */
+  private readonly leaders = new Map<string, readonly string[]>();
+  private readonly leaderProbes = new DependencyProbes(
+    (address, done) => void this.responds(address).then(done),
+  );
   private timer: NodeJS.Timeout | undefined;
   private unwatch = (): void => undefined;
   private isListening = false;
@@ -53,7 +59,9 @@ export class GrpcProxyServer {
       this.monitor.isStarved,
       this.acl?.control,
     );
-    this.proxy.serveReport(() => this.monitor.report("broker-proxy", { nameServers }));
+    this.proxy.serveReport(() =>
+      this.monitor.report("broker-proxy", { nameServers, unreachable: this.leaderProbes.unreachable }),
+    );
     this.client = new RemotingClient(tls);
   }
 
@@ -89,24 +97,43 @@ export class GrpcProxyServer {
 
   private async probe(): Promise<void> {
     this.problem = await this.routingProblem();
-    if (!this.isStopped) this.timer = setTimeout(() => void this.probe(), probeIntervalMs);
+    if (this.isStopped) return;
+    const leaders = [...new Set([...this.leaders.values()].flat())];
+    this.leaderProbes.check(leaders);
+    if (leaders.length > 0 && this.leaderProbes.unreachable.length === leaders.length)
+      this.problem ??= `no broker leader responds at ${leaders.join(" or ")}`;
+    this.timer = setTimeout(() => void this.probe(), probeIntervalMs);
+  }
+
+  /** A broker refuses a name server's request before it asks for an account, which the proxy does not have. */
+  private async responds(broker: string): Promise<boolean> {
+    try {
+      await this.client.send(broker, requests.getClusterInfo);
+      return true;
+    } catch (error) {
+      if (!(error instanceof LogError)) throw error;
+      return false;
+    }
   }
 
   /** As for routes, one name server that knows a leader is enough. Each learns of this proxy from the request. */
   private routingProblem(): Promise<string | undefined> {
     const { nameServers } = this.settings;
     let refusal: string | undefined;
-    const fields = { [proxyFields.announce]: this.address };
+    const fields = { [proxyFields.announce]: this.address, [proxyFields.instance]: this.monitor.instance };
     return new Promise((resolve, reject) => {
       const ask = async (address: string): Promise<void> => {
         try {
           const { code, body, remark } = await this.client.send(address, requests.getClusterInfo, fields);
+          const leaders = leadersIn(body);
+          this.leaders.set(address, leaders);
           if (code !== responseCodes.success)
             refusal = `the name server ${address} refuses requests: ${remark ?? `code ${code}`}`;
-          else if (hasLeader(body)) resolve(undefined);
+          else if (leaders.length > 0) resolve(undefined);
           else refusal = noLeaderAt(address);
         } catch (error) {
           if (!(error instanceof LogError)) throw error;
+          this.leaders.delete(address);
         }
       };
       const failed = (): void => resolve(refusal ?? `no name server responds at ${nameServers.join(" or ")}`);

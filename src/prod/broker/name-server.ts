@@ -14,6 +14,7 @@ import { listedMax, reportField } from "../report/report.ts";
 import { Monitor } from "../service/monitor.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
+import { BrokerDirectory } from "./broker-directory.ts";
 import type { PortSettings } from "./port-config.ts";
 import { ProxyDirectory } from "./proxy-directory.ts";
 
@@ -26,6 +27,7 @@ export class NameServer {
   private readonly monitor: Monitor;
   private readonly wires: WireTcp;
   private readonly proxies = new ProxyDirectory();
+  private readonly brokers = new BrokerDirectory();
   private listener: Listener | undefined;
   private isListening = false;
 
@@ -52,6 +54,7 @@ export class NameServer {
       clock: new SystemClock(turns),
       config,
       extension: this.extension.bind(this),
+      onRegistered: (fields) => this.brokers.note(fields),
     });
     this.wires = new WireTcp({ turns, tls, contained: logContained(logger), isStarved });
   }
@@ -59,10 +62,15 @@ export class NameServer {
   private extension(fields: Fields, connection: WireConnection): Fields {
     this.proxies.note(fields, connection);
     if (!(reportField in fields)) return {};
-    const absentGroups = this.service.absentGroups.slice(0, listedMax);
-    return {
-      [reportField]: this.monitor.report("name-server", { proxies: this.proxies.addresses, absentGroups }),
+    const proxies = this.proxies.addresses;
+    const facts = {
+      proxies,
+      proxyInstances: proxies.map((address) => this.proxies.instanceAt(address)),
+      absentGroups: this.service.absentGroups.slice(0, listedMax),
+      unwritableGroups: this.service.unwritableGroups.slice(0, listedMax),
+      knownBrokers: this.brokers.all,
     };
+    return { [reportField]: this.monitor.report("name-server", facts) };
   }
 
   /** @throws LogError unavailable if a port is in use. */

@@ -2,6 +2,7 @@ import { LogError } from "../../core/base/errors.ts";
 import { groupIdFields } from "../../core/broker/addressee.ts";
 import { requests, responseCodes } from "../../core/broker/codes.ts";
 import { looseJson } from "../../core/broker/loose-json.ts";
+import { isAddress } from "../../core/broker/request-rules.ts";
 import type { ListedGroup } from "./addressees.ts";
 import type { RemotingClient } from "./remoting-client.ts";
 
@@ -41,7 +42,7 @@ export async function queryRoutes(
   let response = await request(requests.getRouteOfTopic);
   if (response.code === responseCodes.noTopic) {
     // Only leaders register topics, so a name server that has just restarted knows none.
-    if (!hasLeader((await request(requests.getClusterInfo)).body))
+    if (leadersIn((await request(requests.getClusterInfo)).body).length === 0)
       throw new LogError("unavailable", noLeaderAt(address));
     // The leader may have registered since the first request.
     response = await request(requests.getRouteOfTopic);
@@ -64,14 +65,16 @@ export async function queryRoutes(
 export const noLeaderAt = (address: string): string =>
   `no broker leader is registered at the name server ${address}`;
 
-/** A leader registers with id 0. A malformed response names no leader. */
-export function hasLeader(clusterInfo: Uint8Array): boolean {
+/** The addresses of the leaders, which register with id 0. A malformed response names none. */
+export function leadersIn(clusterInfo: Uint8Array): readonly string[] {
   try {
     const { brokerAddrTable } = looseJson<{ brokerAddrTable: { readonly [name: string]: ListedGroup } }>(
       new TextDecoder().decode(clusterInfo),
     );
-    return Object.values(brokerAddrTable).some(({ brokerAddrs }) => "0" in brokerAddrs);
+    return Object.values(brokerAddrTable)
+      .map(({ brokerAddrs }) => String(brokerAddrs["0"]))
+      .filter(isAddress);
   } catch {
-    return false;
+    return [];
   }
 }

@@ -6,15 +6,21 @@ import { listedMax, proxyFields } from "../report/report.ts";
 
 /** A proxy that was killed stays listed for this long, so that `quorumlog status` reports it as down. */
 const silenceMsMax = 600_000;
+const instanceCharsMax = 64;
 
 /** The gRPC proxies that poll a name server. Only `quorumlog status` uses the list. */
 export class ProxyDirectory {
-  private readonly heardAt = new Map<string, number>();
+  private readonly announcements = new Map<string, { readonly at: number; readonly instance: string }>();
 
   get addresses(): readonly string[] {
     const since = performance.now() - silenceMsMax;
-    for (const [address, at] of this.heardAt) if (at < since) this.heardAt.delete(address);
-    return [...this.heardAt.keys()];
+    for (const [address, { at }] of this.announcements) if (at < since) this.announcements.delete(address);
+    return [...this.announcements.keys()];
+  }
+
+  /** Empty for a proxy of an earlier version. */
+  instanceAt(address: string): string {
+    return this.announcements.get(address)?.instance ?? "";
   }
 
   /** Notes the announcement in a request, if it has one. As with brokers, it needs a node's certificate. */
@@ -24,8 +30,9 @@ export class ProxyDirectory {
     if (connection.refusal("node") !== undefined) return;
     const { host, port } = splitAddress(given);
     const address = joinAddress(host === "0.0.0.0" || host === "::" ? connection.remote.host : host, port);
-    if (fields[proxyFields.announce] === undefined) this.heardAt.delete(address);
-    else if (this.heardAt.has(address) || this.addresses.length < listedMax)
-      this.heardAt.set(address, performance.now());
+    const instance = (fields[proxyFields.instance] ?? "").slice(0, instanceCharsMax);
+    if (fields[proxyFields.announce] === undefined) this.announcements.delete(address);
+    else if (this.announcements.has(address) || this.addresses.length < listedMax)
+      this.announcements.set(address, { at: performance.now(), instance });
   }
 }

@@ -141,13 +141,14 @@ export class BookieServer {
   private report(): string {
     const { node, id } = this;
     const { disk } = this.metrics;
-    const { ledgerDirectory, extraLedgerDirectories } = this.settings;
+    const { journalDirectory, ledgerDirectory, extraLedgerDirectories } = this.settings;
     return this.monitor.report("bookie", {
-      disk: diskReport([ledgerDirectory, ...extraLedgerDirectories], disk.waitingSeconds),
+      disk: diskReport([journalDirectory, ledgerDirectory, ...extraLedgerDirectories], disk.waitingSeconds),
       traffic: trafficOf(disk.syncSeconds.count, disk.syncSeconds),
       bookie: {
         id,
         isReadOnly: node?.bookie?.readOnly ?? true,
+        isRefusing: node?.isRefusing,
         corruptLedgers: node?.entries?.corrupt.all.size ?? 0,
         underReplicatedLedgers: node?.underReplicatedLedgers,
       },

@@ -6,7 +6,7 @@ import type { DiskReport, ServerReport, ServiceFacts, Traffic } from "./report.t
 
 const dayMs = 86_400_000;
 
-interface OwnServer extends Pick<ServerReport, "role" | "instance" | "notReady"> {
+interface OwnServer extends Pick<ServerReport, "role" | "instance" | "notReady" | "notReadyCodes"> {
   /** When its certificate expires, in milliseconds since the Unix epoch. */
   readonly expiresAt: number | undefined;
 }
@@ -22,6 +22,7 @@ export function ownReport(server: OwnServer, facts: ServiceFacts): string {
     instance: server.instance,
     uptimeSeconds: Math.floor(process.uptime()),
     notReady,
+    notReadyCodes: server.notReadyCodes,
     certificateDays: expiresAt === undefined ? undefined : Math.floor((expiresAt - Date.now()) / dayMs),
     ...facts,
   };
@@ -29,18 +30,18 @@ export function ownReport(server: OwnServer, facts: ServiceFacts): string {
 }
 
 /**
- * The sum over the file systems of these directories. Like `df`, it leaves out the blocks that are reserved for root.
+ * The fullest file system of these directories. Like `df`, it leaves out the blocks that are reserved for root.
  * @returns undefined if a directory is gone.
  */
 export function diskReport(directories: readonly string[], stalledSeconds: number): DiskReport | undefined {
-  const sum = { totalBytes: 0, freeBytes: 0, stalledSeconds };
   try {
-    for (const directory of new Map(directories.map((one) => [fs.statSync(one).dev, one])).values()) {
+    const disks = directories.map((directory): DiskReport => {
       const { blocks, bfree, bavail, bsize } = fs.statfsSync(directory);
-      sum.totalBytes += (blocks - bfree + bavail) * bsize;
-      sum.freeBytes += bavail * bsize;
-    }
-    return sum;
+      return { totalBytes: (blocks - bfree + bavail) * bsize, freeBytes: bavail * bsize, stalledSeconds };
+    });
+    const freeShare = ({ totalBytes, freeBytes }: DiskReport): number =>
+      totalBytes === 0 ? 1 : freeBytes / totalBytes;
+    return disks.sort((a, b) => freeShare(a) - freeShare(b))[0];
   } catch {
     return undefined;
   }

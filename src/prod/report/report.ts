@@ -17,9 +17,16 @@ export interface ServerReport extends ServiceFacts {
   readonly uptimeSeconds: number;
   /** The reasons of `/readyz`; empty if it is ready. */
   readonly notReady: readonly string[];
+  /** The `NotReadyCode` of each of those reasons. */
+  readonly notReadyCodes?: readonly string[] | undefined;
   /** How long its certificate chain remains valid, by its own clock. */
   readonly certificateDays?: number | undefined;
 }
+
+export type NotReadyCode = "no-leader" | "no-quorum" | "certificate" | "no-descriptors" | "other";
+
+/** Why a server is not ready. A reason has a code of its own if the diagnosis depends on it. */
+export type NotReadyReason = string | { readonly code: NotReadyCode; readonly text: string };
 
 /** The part of a report that depends on the kind of server. */
 export interface ServiceFacts {
@@ -36,6 +43,16 @@ export interface ServiceFacts {
   readonly proxies?: readonly string[] | undefined;
   /** Of a name server: the groups that it has routes for, but no registered broker. */
   readonly absentGroups?: readonly string[] | undefined;
+  /** Of a name server: the `instance` of each of `proxies`; empty if it is not known. */
+  readonly proxyInstances?: readonly string[] | undefined;
+  /** Of a name server: the groups whose routes `wipeWritePerm` has made read-only. */
+  readonly unwritableGroups?: readonly string[] | undefined;
+  /** Of a name server: the last client address of each broker, even if it is no longer registered. */
+  readonly knownBrokers?: readonly KnownBroker[] | undefined;
+  /** Of a proxy: the ids of the bookies, or the addresses of the broker leaders, that do not respond to it. */
+  readonly unreachable?: readonly string[] | undefined;
+  /** Of a bookie: the instance id of its cluster. Of a write proxy: the id of its namespace. */
+  readonly clusterId?: string | undefined;
   /** The background tasks that keep failing. */
   readonly failingTasks?: readonly FailingTaskReport[] | undefined;
 }
@@ -50,6 +67,13 @@ export interface FailingTaskReport {
   readonly message: string;
 }
 
+export interface KnownBroker {
+  readonly group: string;
+  readonly node: string;
+  readonly address: string;
+}
+
+/** Of several file systems, the fullest. */
 export interface DiskReport {
   readonly totalBytes: number;
   readonly freeBytes: number;
@@ -81,6 +105,15 @@ export interface RaftReport {
   /** The voters of the latest configuration, committed or not. */
   readonly voters: readonly string[];
   readonly members: readonly RaftMember[];
+  /** How its static configuration differs from the members in its log. */
+  readonly differences?: readonly MembershipDifference[] | undefined;
+}
+
+export interface MembershipDifference {
+  /** `not-member`, `not-configured`, `has-vote`, `no-vote` or `address`. */
+  readonly code: string;
+  readonly node: string;
+  readonly text: string;
 }
 
 export interface RaftMember {
@@ -97,6 +130,8 @@ export interface RaftMember {
 export interface BookieReport {
   readonly id: string;
   readonly isReadOnly: boolean;
+  /** Whether it refuses new ledgers because its disk has failed, or because it distrusts the metadata. */
+  readonly isRefusing?: boolean | undefined;
   readonly corruptLedgers: number;
   /** In the whole cluster. Undefined while that is unknown. */
   readonly underReplicatedLedgers?: number | undefined;
@@ -107,14 +142,20 @@ export interface BrokerReport {
   readonly address: string;
   /** Why it refuses sends, if its disk is too full. */
   readonly diskShortage?: string | undefined;
+  /** `brokerPermission`. */
+  readonly permission?: number | undefined;
 }
 
 /** The gRPC method of log nodes, peer ports and both kinds of proxy. Its request is empty. */
 export const reportPath = "/quorumlog.v1.Server/Report";
 /** The header field of a remoting request that asks for the report, and of the response that carries it. */
 export const reportField = "quorumlogReport";
-/** The header field in which a gRPC proxy gives its address to a name server, and the one that withdraws it. */
-export const proxyFields = { announce: "quorumlogProxy", withdraw: "quorumlogProxyStopped" } as const;
+/** The header field in which a gRPC proxy gives its address to a name server, the one that withdraws it, and that of its `instance`. */
+export const proxyFields = {
+  announce: "quorumlogProxy",
+  withdraw: "quorumlogProxyStopped",
+  instance: "quorumlogProxyInstance",
+} as const;
 
 export const listedMax = 1_000;
 const name = text(1_024);
@@ -132,6 +173,7 @@ const reportShape = record<ServerReport>({
   instance: name,
   uptimeSeconds: number,
   notReady: list(text(65_536), listedMax),
+  notReadyCodes: optional(names),
   certificateDays: optional(number),
   disk: optional(record({ totalBytes: number, freeBytes: number, stalledSeconds: number })),
   traffic: optional(record({ operations: number, timed: number, seconds: number })),
@@ -152,21 +194,30 @@ const reportShape = record<ServerReport>({
         record({ node: name, address: name, isVoter: boolean, isObserver: boolean, clientAddresses: names }),
         64,
       ),
+      differences: optional(list(record({ code: name, node: name, text: name }), listedMax)),
     }),
   ),
   bookie: optional(
     record({
       id: name,
       isReadOnly: boolean,
+      isRefusing: optional(boolean),
       corruptLedgers: number,
       underReplicatedLedgers: optional(number),
     }),
   ),
-  broker: optional(record({ group: name, address: name, diskShortage: optional(name) })),
+  broker: optional(
+    record({ group: name, address: name, diskShortage: optional(name), permission: optional(number) }),
+  ),
   quorums: optional(record({ ensembleSize: number, writeQuorumSize: number, ackQuorumSize: number })),
   nameServers: optional(names),
   proxies: optional(names),
   absentGroups: optional(names),
+  proxyInstances: optional(names),
+  unwritableGroups: optional(names),
+  knownBrokers: optional(list(record({ group: name, node: name, address: name }), listedMax)),
+  unreachable: optional(names),
+  clusterId: optional(name),
   failingTasks: optional(
     list(record({ task: name, failures: number, code: name, message: text(65_536) }), listedMax),
   ),

@@ -4,14 +4,18 @@ import { TaskHealth } from "../../core/io/task-health.ts";
 import { isLoopback, originOf } from "../base/address.ts";
 import type { ProcessMetrics } from "../metrics/process-metrics.ts";
 import { ownReport } from "../report/own-report.ts";
-import type { ServiceFacts } from "../report/report.ts";
-import type { TlsMaterial } from "../tls/tls-files.ts";
-import { expiryOf } from "../tls/tls-files.ts";
+import type { NotReadyCode, NotReadyReason, ServiceFacts } from "../report/report.ts";
+import type { TlsMaterial, Validity } from "../tls/tls-files.ts";
+import { validityOf, whyNotValid } from "../tls/tls-files.ts";
+import { logDependency } from "./dependency-log.ts";
 import { DescriptorReserve } from "./descriptor-reserve.ts";
 import { HttpServer } from "./http.ts";
 import { logTasks } from "./task-log.ts";
 
-export const noDescriptors = "the process has no file descriptor left (ulimit -n)";
+export const noDescriptors = {
+  code: "no-descriptors",
+  text: "the process has no file descriptor left (ulimit -n)",
+} as const;
 
 export interface MonitorOptions {
   /** For messages, such as `the bookie`. */
@@ -25,7 +29,7 @@ export interface MonitorOptions {
   /** Called only if there is an HTTP port. */
   metrics(): ProcessMetrics | Promise<ProcessMetrics>;
   /** Why the service is not ready; empty when it is. */
-  notReady(): readonly string[];
+  notReady(): readonly NotReadyReason[];
 }
 
 /** A server's health and metrics endpoints, and the file descriptors that keep them reachable. */
@@ -36,8 +40,9 @@ export class Monitor {
   private readonly reserve: DescriptorReserve;
   private http: HttpServer | undefined;
   private metrics: ProcessMetrics | undefined;
-  private readonly instance = randomUUID();
-  private expiresAt: number | undefined;
+  readonly instance: string = randomUUID();
+  private readonly validity: Validity | undefined;
+  private unwatch = (): void => undefined;
   private isStopping = false;
 
   constructor(options: MonitorOptions) {
@@ -45,8 +50,9 @@ export class Monitor {
     this.options = options;
     this.tasks = new TaskHealth(logTasks(logger));
     this.tls = isLoopback(options.httpHost) ? undefined : options.tls;
+    this.validity = options.tls && validityOf(options.tls);
     this.reserve = new DescriptorReserve((starved) => {
-      if (starved) logger.warn(`${noDescriptors}; rejecting new connections`);
+      if (starved) logger.warn(`${noDescriptors.text}; rejecting new connections`);
       else logger.info("file descriptors are available again");
     });
   }
@@ -59,16 +65,33 @@ export class Monitor {
   }
 
   notReady(): readonly string[] {
-    if (this.isStopping) return [`${this.options.name} is stopping`];
-    return [...new Set([...(this.isStarved() ? [noDescriptors] : []), ...this.options.notReady()])];
+    return [...this.reasons().keys()];
+  }
+
+  /** The code of each reason, by its text. */
+  private reasons(): ReadonlyMap<string, NotReadyCode> {
+    const reasons = new Map<string, NotReadyCode>();
+    if (this.isStopping) return reasons.set(`${this.options.name} is stopping`, "other");
+    const invalid = this.validity && whyNotValid(this.validity);
+    if (invalid !== undefined) reasons.set(invalid, "certificate");
+    for (const reason of [...(this.isStarved() ? [noDescriptors] : []), ...this.options.notReady()]) {
+      if (typeof reason === "string") reasons.set(reason, "other");
+      else reasons.set(reason.text, reason.code);
+    }
+    return reasons;
   }
 
   /** The server's report for `quorumlog status`, as JSON. */
   report(role: string, facts: ServiceFacts): string {
-    const { tls } = this.options;
-    this.expiresAt ??= tls && expiryOf(tls);
+    const reasons = this.reasons();
     return ownReport(
-      { role, instance: this.instance, notReady: this.notReady(), expiresAt: this.expiresAt },
+      {
+        role,
+        instance: this.instance,
+        notReady: [...reasons.keys()],
+        notReadyCodes: [...reasons.values()],
+        expiresAt: this.validity?.to,
+      },
       { ...facts, failingTasks: this.tasks.failing },
     );
   }
@@ -77,6 +100,9 @@ export class Monitor {
   async start(): Promise<void> {
     const { httpHost: host, httpPort: port } = this.options;
     this.reserve.start();
+    const { validity } = this;
+    if (validity !== undefined)
+      this.unwatch = logDependency(() => whyNotValid(validity), this.options.logger);
     if (port === 0) return;
     const metrics = await this.options.metrics();
     this.metrics = metrics;
@@ -99,6 +125,7 @@ export class Monitor {
   close(): void {
     this.http?.close();
     this.reserve.stop();
+    this.unwatch();
     this.metrics?.close();
   }
 }

@@ -13,9 +13,10 @@ import { SystemClock } from "../ports/clock.ts";
 import type { DirectorySetting } from "../ports/directory.ts";
 import { FileDisk } from "../ports/disk.ts";
 import { HostRandom } from "../ports/random.ts";
+import { logMembershipDifferences, membershipDifferences } from "../report/membership-differences.ts";
 import { diskReport } from "../report/own-report.ts";
 import { raftReport } from "../report/raft-report.ts";
-import type { ServiceFacts } from "../report/report.ts";
+import type { MembershipDifference, NotReadyReason, ServiceFacts } from "../report/report.ts";
 import type { Contained } from "../wire/contained-log.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { fanOut, TraceLog } from "./logging.ts";
@@ -72,6 +73,7 @@ export class RaftNode {
   private readonly refusals = new PeerRefusals();
   private created: Node | undefined;
   private joins = false;
+  private unwatch = (): void => undefined;
 
   constructor(options: RaftNodeOptions) {
     const { self, directory, logger, tls, logService, listener, turns = new Turns() } = options;
@@ -141,7 +143,8 @@ export class RaftNode {
     const [[status], [config]] = [this.statuses(), this.node.config.groups];
     return this.monitor.report(role, {
       disk: diskReport([directory], this.metrics.disk.waitingSeconds),
-      raft: status && config && raftReport(status, config, clientAddresses),
+      raft: status &&
+        config && { ...raftReport(status, config, clientAddresses), differences: this.differences() },
       ...this.options.facts(),
     });
   }
@@ -157,6 +160,7 @@ export class RaftNode {
       await this.monitor.start();
       const started = (): Promise<void> => this.step((done) => this.node.start(done));
       await withStartupProgress(this.node, this.options.logger, started, { slow });
+      this.unwatch = logMembershipDifferences(() => this.differences(), this.options.logger);
     } catch (error) {
       this.monitor.close();
       throw error;
@@ -177,6 +181,7 @@ export class RaftNode {
    */
   async stop(stopService: () => Promise<void> | void): Promise<void> {
     this.monitor.stopping();
+    this.unwatch();
     await stopService();
     this.disk.stopWaitingForDescriptors();
     await new Promise<void>((resolve) => this.node.stop(resolve));
@@ -189,7 +194,16 @@ export class RaftNode {
     await threadsIdle();
   }
 
-  private notReady(): readonly string[] {
+  private differences(): readonly MembershipDifference[] {
+    return [...this.node.groups.values()].flatMap((group) => {
+      const { opening, standing, voters } = group.status();
+      // Otherwise the node does not know the members yet.
+      if (opening !== undefined || standing !== "member") return [];
+      return membershipDifferences(group.groupConfig, { nodes: group.nodes, voters });
+    });
+  }
+
+  private notReady(): readonly NotReadyReason[] {
     const unreachable = [...this.reachability.peers()].flatMap(({ peer, connected }) =>
       connected ? [] : [peer],
     );

@@ -1,5 +1,6 @@
 import type { Trace, TraceEvent } from "../../core/io/trace.ts";
 import type { GroupStatus } from "../../core/node/status.ts";
+import type { NotReadyReason } from "../report/report.ts";
 import { progressText } from "./startup-progress.ts";
 
 /**
@@ -7,19 +8,26 @@ import { progressText } from "./startup-progress.ts";
  * @param unreachable the peers to which it has no connection.
  * @param joins whether it was started to join an existing group.
  */
-export function groupNotReady(status: GroupStatus, unreachable: readonly string[], joins: boolean): string[] {
+export function groupNotReady(
+  status: GroupStatus,
+  unreachable: readonly string[],
+  joins: boolean,
+): NotReadyReason[] {
   const { group, standing, reason, leader, waitingFor, removed, outdated, cluster, opening, voters } = status;
   if (opening !== undefined) return [`group ${group} is starting: ${progressText(opening)}`];
   if (removed || outdated) return [reason];
   if (joins && cluster === "")
     return ["the node is waiting to be added to a group: quorumlog log add ID=HOST:PORT"];
-  const reasons: string[] = [];
+  const reasons: NotReadyReason[] = [];
   const waits = waitingFor.length === 0 ? "" : `; not heard from ${waitingFor.join(", ")}`;
   if (standing !== "member") reasons.push(`group ${group} is ${standing}: ${reason}${waits}`);
-  else if (leader === "") reasons.push(`group ${group} has no leader${waits}`);
+  else if (leader === "") reasons.push({ code: "no-leader", text: `group ${group} has no leader${waits}` });
   const lost = voters.filter((voter) => unreachable.includes(voter));
   if (leader === "" && standing !== "failed" && lost.length > 0 && 2 * lost.length >= voters.length)
-    reasons.push(`group ${group} has no quorum: cannot reach ${lost.join(", ")}`);
+    reasons.push({
+      code: "no-quorum",
+      text: `group ${group} has no quorum: cannot reach ${lost.join(", ")}`,
+    });
   if (status.intake === "full") reasons.push("the disk is full, so the node rejects appends");
   return reasons;
 }

@@ -267,16 +267,39 @@ function checkCaExpiry(ca: TlsSetting, signer: X509Certificate): void {
   throw new DateProblem(ca, `the CA expired at ${signer.validTo}`, advice);
 }
 
-/**
- * The earliest expiry of the certificate, its chain and their CA, in milliseconds since the Unix epoch.
- * Undefined without a certificate.
- */
-export function expiryOf({ ca, cert }: TlsMaterial): number | undefined {
+/** In milliseconds since the Unix epoch. */
+export interface Validity {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** When the certificate, its chain and their CA are all valid. Undefined without a certificate. */
+export function validityOf({ ca, cert }: TlsMaterial): Validity | undefined {
   if (cert === undefined) return undefined;
   const chain = certificatesIn(cert).map((block) => new X509Certificate(block));
   const cas = certificatesIn(ca).map((block) => new X509Certificate(block));
-  const signers = chain.flatMap((one) => lastSigner(cas, one) ?? []);
-  return Math.min(...[...chain, ...signers].map(endOf));
+  // Clients stop at the first CA that they trust, so an expired cross-signature beyond it does not matter.
+  const signedAt = chain.findIndex((below) => cas.some((root) => signs(root, root) && signs(root, below)));
+  const used = signedAt < 0 ? chain : chain.slice(0, signedAt + 1);
+  const signers = used.flatMap((below) => lastSigner(cas, below) ?? []);
+  return {
+    from: Math.max(...used.map(({ validFrom }) => Date.parse(validFrom))),
+    to: Math.min(...[...used, ...signers].map(endOf)),
+  };
+}
+
+export function expiryOf(material: TlsMaterial): number | undefined {
+  return validityOf(material)?.to;
+}
+
+/** Why clients reject a running server's certificate now; undefined while it is valid. */
+export function whyNotValid({ from, to }: Validity): string | undefined {
+  const now = Date.now();
+  if (now > to)
+    return `its certificate expired at ${new Date(to).toISOString()}, so no client can connect: renew it (quorumlog certs --renew) and restart the server`;
+  if (now < from)
+    return `its certificate is not valid before ${new Date(from).toISOString()}: correct this machine's clock`;
+  return undefined;
 }
 
 /**

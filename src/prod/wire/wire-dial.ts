@@ -19,7 +19,7 @@ export interface WireDialOptions {
   /** With it, nothing is ever sent in plaintext. */
   readonly context: tls.SecureContext | undefined;
   /** The server has no TLS, or failed verification. */
-  readonly distrusted: ((why: string) => void) | undefined;
+  readonly distrusted: ((why: string, cause?: Error) => void) | undefined;
 }
 
 /** Connects to a server of a third-party protocol. */
@@ -48,7 +48,7 @@ export function dialWire(
     pipe.attach(stream, ready);
     ready.once("error", (error) => {
       const why = whyDistrusted(error, address);
-      if (why !== undefined) distrusted?.(why);
+      if (why !== undefined) distrusted?.(why, error);
     });
     ready.once(secured === undefined ? "connect" : "secureConnect", () => {
       clearTimeout(timer);

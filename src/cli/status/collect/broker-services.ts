@@ -1,6 +1,7 @@
 import type { Gap, NameServer, RaftGroup, Server } from "../snapshot.ts";
 import { canonical, hasAddress } from "../snapshot.ts";
 import type { Answer, Prober } from "./prober.ts";
+import { onlyFrom } from "./prober.ts";
 import { collectGroups } from "./raft-groups.ts";
 import { outcomeOf } from "./stream-services.ts";
 
@@ -20,13 +21,22 @@ export async function collectBrokers(
   const answers = new Map<string, Answer>();
   const keyOf = ({ protocol, address }: Answer): string => `${protocol} ${canonical(address)}`;
   const visit = async (answer: Answer): Promise<void> => {
-    if (answers.has(keyOf(answer))) return;
+    const earlier = answers.get(keyOf(answer));
+    // One name server may still list the previous owner of an address.
+    if (earlier !== undefined && (earlier.report !== undefined || answer.report === undefined)) return;
     answers.set(keyOf(answer), answer);
-    const { nameServers = [], proxies = [] } = answer.report ?? {};
+    const { nameServers = [], proxies = [], proxyInstances = [] } = answer.report ?? {};
     const next = [
-      ...(answer.brokers ?? []).map(({ address }) => prober.ask("broker", address)),
+      ...(answer.brokers ?? []).map(async ({ address, group }) =>
+        onlyFrom(await prober.ask("broker", address), ({ broker }) => broker?.group === group),
+      ),
       ...nameServers.map((address) => prober.ask("name-server", address)),
-      ...proxies.map((address) => prober.ask("grpc", address)),
+      ...proxies.map(async (address, at) =>
+        onlyFrom(
+          await prober.ask("grpc", address),
+          ({ role, instance }) => role === "broker-proxy" && instance === (proxyInstances[at] || instance),
+        ),
+      ),
     ];
     await Promise.all(next.map(async (one) => visit(await one)));
   };
@@ -55,7 +65,9 @@ export async function collectBrokers(
       ({ protocol, address }) =>
         protocol === "broker" && registered.some((one) => one.group === name && one.address === address),
     );
-    const servers = own.map((answer) => ({ ...serverOf("broker", answer), node: answer.address }));
+    const servers = own
+      .map((answer) => onlyFrom(answer, ({ broker }) => broker?.group === name))
+      .map((answer) => ({ ...serverOf("broker", answer), node: answer.address }));
     groups.push({ role: "broker", name, servers: servers.map((one) => ({ ...one, membership: "voter" })) });
   }
   const gaps: Gap[] = [];

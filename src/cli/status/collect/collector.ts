@@ -1,3 +1,4 @@
+import type { ServerReport } from "../../../prod/report/report.ts";
 import { roles } from "../../config/roles.ts";
 import { nouns } from "../diagnose/wording.ts";
 import type { BookieCluster, Gap, RaftGroup, RaftRole, RaftServer, Snapshot } from "../snapshot.ts";
@@ -5,7 +6,7 @@ import { hasAddress, hostOf, serversOf } from "../snapshot.ts";
 import { collectBrokers } from "./broker-services.ts";
 import { unknownHost } from "./exchange.ts";
 import type { Answer, Credentials, Protocol } from "./prober.ts";
-import { Prober } from "./prober.ts";
+import { onlyFrom, Prober } from "./prober.ts";
 import { collectGroups } from "./raft-groups.ts";
 import type { StreamParts } from "./stream-services.ts";
 import { StreamServices } from "./stream-services.ts";
@@ -76,10 +77,8 @@ export class Collector {
     const [seeded, remembered] = await Promise.all([
       Promise.all(sources.seeds.map((seed) => this.askSeed(seed).then((answer) => this.lookAhead(answer)))),
       Promise.all([
-        ...last.groups.flatMap(({ role, servers }) =>
-          servers.flatMap(({ addresses: [address] }) =>
-            address === undefined ? [] : [this.askKnown(role, address, servers)],
-          ),
+        ...last.groups.flatMap((group) =>
+          group.servers.flatMap((server) => this.askKnown(group, server) ?? []),
         ),
         ...last.nameServers.map(({ name }) => prober.ask("name-server", name)),
         ...last.brokerProxies.map(({ name }) => prober.ask("grpc", name)),
@@ -146,10 +145,13 @@ export class Collector {
     return answer;
   }
 
-  private askKnown(role: RaftRole, address: string, servers: readonly RaftServer[]): Promise<Answer> {
-    const server = servers.find((one) => one.addresses[0] === address);
-    const isPeerPort = server?.addresses.length === 1 && servers.length > 1 && server.name !== address;
-    return this.prober.ask(role === "log" || isPeerPort ? "grpc" : role, address);
+  private askKnown({ role, clusterId }: RaftGroup, server: RaftServer): Promise<Answer> | undefined {
+    const [address] = server.addresses;
+    if (address === undefined) return undefined;
+    const isOfGroup = (report: ServerReport): boolean =>
+      report.role === role && (!clusterId || !report.raft?.cluster || report.raft.cluster === clusterId);
+    const protocol = role === "log" || address === server.peerAddress ? "grpc" : role;
+    return this.prober.ask(protocol, address).then((answer) => onlyFrom(answer, isOfGroup));
   }
 
   /** Tries one protocol after another. A server logs the wrong ones, so the right one is remembered. */
@@ -164,7 +166,7 @@ export class Collector {
       const answer = await this.prober.ask(one, address);
       if (isResponse(answer)) this.detected.set(address, one);
       if (isResponse(answer) || (refusal === undefined && answer.failure?.kind !== "refused")) return answer;
-      const isVague = /^it (closed the connection|speaks another)/.test(refusal?.failure?.why ?? "");
+      const isVague = refusal?.failure?.code === "closed" || refusal?.failure?.code === "other-protocol";
       if (refusal === undefined || (isVague && answer.failure?.kind === "refused")) refusal = answer;
       if (answer.failure?.kind === "silent") break;
     }
@@ -191,11 +193,15 @@ export class Collector {
 
   /** The groups of the last round of which no member gives a report now. */
   private vanished(role: RaftRole, found: readonly RaftGroup[], answers: readonly Answer[]): RaftGroup[] {
-    const present = found.flatMap(({ servers }) => servers);
-    const isPresent = ({ addresses }: RaftServer): boolean =>
-      addresses.some((address) => present.some((one) => hasAddress(one, address)));
+    // A group that was recreated has a new id. One whose servers gave no report had no id, and no name.
+    const isSuccessor = (group: RaftGroup, next: RaftGroup): boolean =>
+      (Boolean(group.clusterId) && group.clusterId === next.clusterId) ||
+      ((group.name === next.name || group.clusterId === undefined) &&
+        group.servers.some(({ addresses }) =>
+          addresses.some((address) => next.servers.some((server) => hasAddress(server, address))),
+        ));
     const failed = (server: RaftServer): RaftServer => {
-      const failure = answers.find(({ address }) => hasAddress(server, address))?.failure;
+      const failure = answers.find((answer) => answer.failure && hasAddress(server, answer.address))?.failure;
       return {
         ...server,
         report: undefined,
@@ -203,7 +209,7 @@ export class Collector {
       };
     };
     return this.last.groups
-      .filter((group) => group.role === role && !group.servers.some(isPresent))
+      .filter((group) => group.role === role && !found.some((next) => isSuccessor(group, next)))
       .map((group) => ({ ...group, servers: group.servers.map(failed) }));
   }
 

@@ -36,7 +36,7 @@ function exchange(
       close();
     };
     // If this process was stalled itself, the response may be waiting already.
-    const expire = (): void => end({ kind: "silent", why: `no response within ${timeoutMs} ms` });
+    const expire = (): void => end({ kind: "silent", why: `the request timed out after ${timeoutMs} ms` });
     const timer = setTimeout(() => setImmediate(expire), timeoutMs);
     try {
       close = begin(end);
@@ -53,9 +53,15 @@ function failureOf(reason: CloseReason, { context }: Exchange): Failure {
   if (reason === "timeout") return { kind: "silent", why: "the connection timed out" };
   const guess =
     context === undefined
-      ? "it may require TLS, or be another kind of server"
+      ? "it may require TLS, be at its limit of connections, or be another kind of server"
       : "it may not use TLS, or rejects the certificate";
-  return { kind: "refused", why: `it closed the connection; ${guess}` };
+  return { kind: "refused", code: "closed", why: `it closed the connection; ${guess}` };
+}
+
+function handshakeFailure(why: string, error: NodeJS.ErrnoException | undefined): Failure {
+  const code = error?.code;
+  const isOutOfDate = code === "CERT_HAS_EXPIRED" || code === "CERT_NOT_YET_VALID";
+  return { kind: "refused", why, ...(isOutOfDate && { code: "certificate" }) };
 }
 
 function dial(to: Exchange, end: (failure: Failure) => void, protocols?: string[]): net.Socket {
@@ -66,7 +72,7 @@ function dial(to: Exchange, end: (failure: Failure) => void, protocols?: string[
       : tls.connect({ ...at, ...hostTlsOptions(to.context, at.host), ALPNProtocols: protocols });
   return socket.on("error", (error) => {
     const why = whyDistrusted(error, to.address);
-    end(why === undefined ? failureOf(closeReasonOf(error), to) : { kind: "refused", why });
+    end(why === undefined ? failureOf(closeReasonOf(error), to) : handshakeFailure(why, error));
   });
 }
 
@@ -97,8 +103,8 @@ export function sendWord(to: Exchange, word: string): Promise<Outcome> {
 export function sendFrame(to: Exchange, protocol: WireProtocol, request: Uint8Array): Promise<Outcome> {
   return exchange(to, (end) => {
     let distrust: Failure | undefined;
-    const distrusted = (why: string): void => {
-      distrust = { kind: "refused", why };
+    const distrusted = (why: string, error?: Error): void => {
+      distrust = handshakeFailure(why, error);
     };
     const wire = dialWire(
       to.address,
@@ -150,6 +156,12 @@ export function callGrpc(to: Exchange, path: string): Promise<Outcome> {
 }
 
 export const unknownHost: Failure = { kind: "silent", why: "its host name is not known" };
+
+export const otherServer: Failure = {
+  kind: "down",
+  code: "other-server",
+  why: "another server responds at its address",
+};
 
 export const noReport: Failure = {
   kind: "no-report",

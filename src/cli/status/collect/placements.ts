@@ -1,4 +1,5 @@
 import type { Task } from "../../../core/base/task.ts";
+import type { Quorums } from "../../../core/ledger/client/schedule.ts";
 import { layoutOf } from "../../../core/ledger/metadata/ledger-path.ts";
 import type { VersionedMetadata } from "../../../core/ledger/metadata/ledger-store.ts";
 import { LedgerStore } from "../../../core/ledger/metadata/ledger-store.ts";
@@ -52,4 +53,22 @@ export async function readPlacements(session: MetadataSession, root: string): Pr
   }
   await promisedTask(store.list(readAll));
   return [...placements.values()];
+}
+
+/** The quorums of the ledger with the highest id; undefined without one. It takes a request per 10,000 ledgers. */
+export async function readLatestQuorums(
+  session: MetadataSession,
+  root: string,
+): Promise<Quorums | undefined> {
+  const store = await openStore(session, root);
+  let latest = -1n;
+  // biome-ignore lint/correctness/useYield: the listing takes a task
+  function* note(ids: readonly bigint[]): Task<void> {
+    for (const id of ids) if (id > latest) latest = id;
+  }
+  await session.run(store.list(note));
+  const found = latest < 0n ? undefined : await session.run(findForRepair(store, latest));
+  if (found === undefined) return undefined;
+  const { ensembleSize, writeQuorumSize, ackQuorumSize } = found.metadata;
+  return { ensembleSize, writeQuorumSize, ackQuorumSize };
 }

@@ -21,7 +21,7 @@ import type { Cluster } from "../../mq/admin-client.ts";
 import type { Failure, RegisteredBroker } from "../snapshot.ts";
 import { canonical } from "../snapshot.ts";
 import type { Exchange } from "./exchange.ts";
-import { callGrpc, noReport, sendFrame, sendWord } from "./exchange.ts";
+import { callGrpc, noReport, otherServer, sendFrame, sendWord } from "./exchange.ts";
 
 /** How a server is asked. Log nodes, peer ports and both kinds of proxy speak `grpc`. */
 export type Protocol = "grpc" | "metadata" | "bookie" | "broker" | "name-server";
@@ -45,7 +45,13 @@ export interface Answer {
 type Result = Omit<Answer, "protocol" | "address">;
 
 const decoder = new TextDecoder();
-const otherProtocol: Failure = { kind: "refused", why: "it speaks another protocol" };
+const otherProtocol: Failure = { kind: "refused", code: "other-protocol", why: "it speaks another protocol" };
+
+/** Addresses are reused, so the report of an unexpected server counts as a failure, and leads nowhere. */
+export function onlyFrom(answer: Answer, isExpected: (report: ServerReport) => boolean): Answer {
+  const { protocol, address, report } = answer;
+  return report === undefined || isExpected(report) ? answer : { protocol, address, failure: otherServer };
+}
 
 /** Asks servers for their reports. Within a round, each is asked once. */
 export class Prober {

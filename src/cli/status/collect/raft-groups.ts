@@ -1,9 +1,11 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { joinAddress } from "../../../prod/base/address.ts";
-import type { RaftMember, RaftReport } from "../../../prod/report/report.ts";
+import type { KnownBroker, RaftMember, RaftReport } from "../../../prod/report/report.ts";
 import type { Failure, RaftGroup, RaftRole, RaftServer } from "../snapshot.ts";
 import { canonical, hostOf } from "../snapshot.ts";
+import { otherServer } from "./exchange.ts";
 import type { Answer, Prober } from "./prober.ts";
+import { onlyFrom } from "./prober.ts";
 
 /** Under load, a healthy member is always a little behind. It has this long to reach what the leader reported. */
 const catchUpPausesMs = [50, 150, 400];
@@ -44,18 +46,27 @@ export async function collectGroups(
     else own.push(answer);
   }
   const known = previous.flatMap(({ servers }) => servers);
-  return await Promise.all(groups.map((found) => new GroupSurvey(prober, role, found, known).run()));
+  const brokers = answers.flatMap(({ report }) => report?.knownBrokers ?? []);
+  return await Promise.all(groups.map((found) => new GroupSurvey(prober, role, found, known, brokers).run()));
 }
 
 class GroupSurvey {
   private readonly prober: Prober;
   private readonly role: RaftRole;
   private readonly known: readonly RaftServer[];
+  private readonly brokers: readonly KnownBroker[];
   /** By node. */
   private readonly found = new Map<string, Answer>();
   private readonly failures = new Map<string, Failure>();
 
-  constructor(prober: Prober, role: RaftRole, found: readonly Answer[], known: readonly RaftServer[]) {
+  constructor(
+    prober: Prober,
+    role: RaftRole,
+    found: readonly Answer[],
+    known: readonly RaftServer[],
+    brokers: readonly KnownBroker[],
+  ) {
+    this.brokers = brokers;
     this.prober = prober;
     this.role = role;
     this.known = known;
@@ -85,7 +96,25 @@ class GroupSurvey {
     const servers = [...roster.members.map(({ node }) => node), ...outsiders].map((node) =>
       this.serverOf(name, node),
     );
-    return { role: this.role, name, servers };
+    const checked = await Promise.all(servers.map((server) => this.withClientPort(server)));
+    return { role: this.role, name, clusterId: roster.cluster, servers: checked };
+  }
+
+  /** Clients use the address that a broker advertises, which may be wrong or blocked while its peer port works. */
+  private async withClientPort(server: RaftServer): Promise<RaftServer> {
+    const { report } = server;
+    if (report?.broker === undefined || report.notReady.length > 0) return server;
+    const answer = await this.prober.ask("broker", report.broker.address);
+    const { failure } = onlyFrom(answer, () => this.isMember(answer, server.node));
+    // A refusal may be due to this command's credentials.
+    return failure?.kind === "down" || failure?.kind === "silent"
+      ? { ...server, clientFailure: failure }
+      : server;
+  }
+
+  private isMember(answer: Answer, node: string): boolean {
+    const raft = raftOf(answer);
+    return answer.report?.role === this.role && raft?.node === node && isSameGroup(raft, this.roster);
   }
 
   /** The client ports of a member that other servers, or an earlier round, know of. */
@@ -95,7 +124,12 @@ class GroupSurvey {
       (answer) => raftOf(answer)?.members.find(({ node }) => node === member.node)?.clientAddresses ?? [],
     );
     const earlier = this.known.find(({ addresses }) => addresses.at(-1) === member.address)?.addresses ?? [];
-    return [...earlier.slice(0, -1), ...told];
+    const registered = this.brokers
+      .filter(({ group, node }) => group === this.authority.report?.broker?.group && node === member.node)
+      .map(({ address }) => address);
+    const isTaken = (address: string): boolean =>
+      [...this.found].some(([node, answer]) => node !== member.node && answer.address === address);
+    return [...registered, ...earlier.slice(0, -1), ...told].filter((address) => !isTaken(address));
   }
 
   private async find(member: RaftMember): Promise<void> {
@@ -112,12 +146,8 @@ class GroupSurvey {
         addresses.length > 0 ? [] : ports.map((port) => joinAddress(hostOf(member.address), port));
       for (const address of [...addresses, ...guesses]) asked.push(prober.ask(role, address));
     }
-    const isMember = (answer: Answer): boolean => {
-      const raft = raftOf(answer);
-      return answer.report?.role === role && raft?.node === member.node && isSameGroup(raft, this.roster);
-    };
     try {
-      const mine = asked.map(async (one) => (isMember(await one) ? one : Promise.reject()));
+      const mine = asked.map(async (one) => (this.isMember(await one, member.node) ? one : Promise.reject()));
       this.found.set(member.node, await Promise.any(mine));
     } catch {
       this.failures.set(member.node, failureAmong(await Promise.all(asked), role));
@@ -136,7 +166,7 @@ class GroupSurvey {
         await pause(ms);
         const again = await this.prober.askAgain(answer.protocol, answer.address);
         const now = raftOf(again);
-        if (now?.node !== node) {
+        if (now === undefined || !this.isMember(again, node)) {
           if (this.found.size === 1) return;
           this.found.delete(node);
           return void this.failures.set(node, failureAmong([again], this.role));
@@ -173,6 +203,7 @@ class GroupSurvey {
         (one, at) => all.findIndex((first) => canonical(first) === canonical(one)) === at,
       ),
       membership: member !== undefined && roster.voters.includes(node) ? "voter" : withoutVote,
+      peerAddress: role === "log" ? undefined : peer,
       report,
       failure: report === undefined ? this.failures.get(node) : undefined,
     };
@@ -181,13 +212,12 @@ class GroupSurvey {
 
 /** A member is down only if nothing contradicts that. */
 function failureAmong(answers: readonly Answer[], role: RaftRole): Failure {
+  if (answers.some(({ protocol, report }) => protocol === "grpc" && report !== undefined)) return otherServer;
   const failures = answers.flatMap(({ failure }) => failure ?? []);
   for (const kind of ["no-report", "silent", "refused", "down"]) {
     const found = failures.find((failure) => failure.kind === kind);
     if (found !== undefined) return found;
   }
-  if (answers.some(({ protocol }) => protocol === "grpc"))
-    return { kind: "refused", why: "another server responds at its address" };
   const advice = role === "metadata" ? "list it in --metadata" : "it is not registered with a name server";
   return { kind: "silent", why: `its client port is not known: ${advice}` };
 }

@@ -6,10 +6,13 @@ import {
 import { memberAddress, proxiesNode } from "../../../core/stream/proxy-members.ts";
 import { commandFaultOf } from "../../client/fault.ts";
 import type { Role } from "../../config/roles.ts";
+import { acceptsEntries } from "../diagnose/condition.ts";
 import type { Bookie, BookieCluster, Gap, Namespace, Server } from "../snapshot.ts";
+import { bookiesOf } from "../snapshot.ts";
 import { MetadataSession } from "./metadata-session.ts";
-import { readPlacements } from "./placements.ts";
+import { readLatestQuorums, readPlacements } from "./placements.ts";
 import type { Answer, Prober } from "./prober.ts";
+import { onlyFrom } from "./prober.ts";
 import type { TreeLayout } from "./tree-search.ts";
 import { searchTree } from "./tree-search.ts";
 
@@ -24,13 +27,18 @@ const roles: readonly Role[] = ["bookie", "write-proxy"];
 
 /** The report, if it comes from the expected server. */
 export function outcomeOf(
-  { report, failure }: Answer,
+  answer: Answer,
   role: Role,
-  id?: string,
+  expected: { readonly bookieId?: string | undefined; readonly clusterId?: string | undefined } = {},
 ): Pick<Server, "report" | "failure"> {
-  if (report === undefined) return { failure };
-  if (report.role === role && report.bookie?.id === id) return { report };
-  return { failure: { kind: "refused", why: "another server responds at its address" } };
+  const { report, failure } = onlyFrom(
+    answer,
+    ({ role: actual, bookie, clusterId }) =>
+      actual === role &&
+      bookie?.id === expected.bookieId &&
+      (clusterId === undefined || expected.clusterId === undefined || clusterId === expected.clusterId),
+  );
+  return { report, failure };
 }
 
 /** Finds the bookies and write proxies that are registered with one ensemble of metadata servers. */
@@ -54,9 +62,32 @@ export class StreamServices {
       else this.last = this.withoutMetadata("no metadata server is serving");
     } catch (error) {
       void this.close();
-      this.last = this.withoutMetadata(commandFaultOf(error).message);
+      const { code, message } = commandFaultOf(error);
+      this.last = this.withoutMetadata(message, code === "not-authorised");
     }
-    return await this.probe(this.last);
+    const parts = await this.probe(this.last);
+    const bookieClusters = await Promise.all(
+      parts.bookieClusters.map((cluster) => this.withLatestQuorums(cluster, parts)),
+    );
+    return { ...parts, bookieClusters };
+  }
+
+  /** Without write proxies, only the ledgers show how many bookies the clients need. */
+  private async withLatestQuorums(cluster: BookieCluster, parts: StreamParts): Promise<BookieCluster> {
+    const { session } = this;
+    const hasStreams = parts.namespaces.some(
+      (namespace) => namespace.hasHadProxies && bookiesOf(namespace, parts.bookieClusters) === cluster,
+    );
+    const isUnknown = cluster.servers.some(({ registration }) => registration === "unknown");
+    if (session === undefined || hasStreams || isUnknown || cluster.servers.every(acceptsEntries))
+      return cluster;
+    try {
+      return { ...cluster, latestQuorums: await readLatestQuorums(session, cluster.root) };
+    } catch (error) {
+      // Rethrows a bug. The ledgers may be protected; the diagnosis then assumes the default quorums.
+      commandFaultOf(error);
+      return cluster;
+    }
   }
 
   /** Adds the placements of a cluster's ledgers. */
@@ -105,11 +136,12 @@ export class StreamServices {
   }
 
   private async readCluster(session: MetadataSession, root: string): Promise<BookieCluster> {
-    const [{ writable, readOnly }, enrolled = [], leaving = [], disabled] = await Promise.all([
+    const [{ writable, readOnly }, enrolled = [], leaving = [], disabled, instanceId] = await Promise.all([
       session.run(bookieIds(session.port, root)),
       session.children(`${root}/cookies`),
       session.children(`${root}/${decommissioningDirectory}`),
       session.stat(`${root}/${autoRecoveryDisabledPath}`),
+      session.get(`${root}/INSTANCEID`),
     ]);
     const earlier = this.last.bookieClusters.find((one) => one.root === root)?.servers;
     const bookieOf = async (name: string): Promise<Bookie> => {
@@ -127,33 +159,49 @@ export class StreamServices {
     };
     const names = [...new Set([...writable, ...readOnly, ...enrolled])].sort();
     const servers = await Promise.all(names.map(bookieOf));
-    return { root, metadata: session.servers, servers, isAutoRecoveryDisabled: disabled !== undefined };
+    const clusterId = instanceId && new TextDecoder().decode(instanceId.data).trim();
+    return {
+      root,
+      metadata: session.servers,
+      clusterId,
+      servers,
+      isAutoRecoveryDisabled: disabled !== undefined,
+    };
   }
 
   /** Keeps the servers of the last round, which can still be asked. */
-  private withoutMetadata(why: string): StreamParts {
+  private withoutMetadata(why: string, isDenied = false): StreamParts {
     const bookieClusters = this.last.bookieClusters.map((cluster) => ({
       ...cluster,
       servers: cluster.servers.map((one): Bookie => ({ ...one, registration: "unknown" })),
     }));
     const text = `Bookies and write proxies cannot be listed: ${why}.`;
-    const advice = /login|denied|certificate/.test(why)
-      ? "Check the credentials."
-      : "Restore the metadata service.";
+    const advice = isDenied ? "Check the credentials." : "Restore the metadata service.";
     return { bookieClusters, namespaces: this.last.namespaces, gaps: [{ roles, text, advice }] };
   }
 
   private async probe({ bookieClusters, namespaces, gaps }: StreamParts): Promise<StreamParts> {
-    const ask = async <T extends Server>(server: T): Promise<T> => {
+    const ask = async <T extends Server>(server: T, clusterId: string | undefined): Promise<T> => {
       const { role, name, addresses } = server;
       if (addresses[0] === undefined)
         return { ...server, failure: { kind: "down", why: "it is not registered" } };
       const answer = await this.prober.ask(role === "bookie" ? role : "grpc", addresses[0]);
-      return { ...server, ...outcomeOf(answer, role, role === "bookie" ? name : undefined) };
+      return {
+        ...server,
+        ...outcomeOf(answer, role, { bookieId: role === "bookie" ? name : undefined, clusterId }),
+      };
     };
-    const askAll = <S extends Server, T extends { readonly servers: readonly S[] }>(services: readonly T[]) =>
+    const askAll = <
+      S extends Server,
+      T extends { readonly servers: readonly S[]; readonly clusterId?: string | undefined },
+    >(
+      services: readonly T[],
+    ) =>
       Promise.all(
-        services.map(async (one) => ({ ...one, servers: await Promise.all(one.servers.map(ask)) })),
+        services.map(async (one) => ({
+          ...one,
+          servers: await Promise.all(one.servers.map((server) => ask(server, one.clusterId))),
+        })),
       );
     const [clusters, spaces] = await Promise.all([askAll(bookieClusters), askAll(namespaces)]);
     return { bookieClusters: clusters, namespaces: spaces, gaps };

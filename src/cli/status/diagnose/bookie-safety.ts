@@ -14,14 +14,19 @@ export function canStartSegments(quorums: Quorums, writable: number, enrolled: n
   return arrangeEnsemble(quorums, ids.slice(0, writable), ids.slice(writable)) !== undefined;
 }
 
+/** How many bookies an ensemble may include, whether they are writable or absent. */
+export const segmentCandidates = (bookies: readonly Bookie[]): number =>
+  bookies.filter(({ registration, isDecommissioning }) => registration !== "read-only" && !isDecommissioning)
+    .length;
+
 /**
  * Why these bookies must not stop; empty if they may.
- * @param segments the quorums of the write proxies that use the cluster.
+ * @param proxies the write proxies that use the cluster.
  */
 export function* bookieObstacles(
   { root, servers, placements }: BookieCluster,
   stopping: ReadonlySet<Server>,
-  segments: readonly (Quorums | undefined)[],
+  proxies: readonly Server[],
 ): Iterable<string> {
   const isGone = (one: Bookie): boolean => one.registration === "absent" && one.failure?.kind === "down";
   const leaving = servers.filter((one) => stopping.has(one) && !isGone(one));
@@ -40,13 +45,13 @@ export function* bookieObstacles(
   if (failing.length > 0) return;
   const writable = new Set(others.filter(isWritable).map(({ name }) => name));
   if (writable.size === 0) return yield `No other bookie of ${root} is writable.`;
-  const candidates = servers.filter(
-    (one) => one.registration !== "read-only" && !one.isDecommissioning,
-  ).length;
-  for (const quorums of segments) {
+  const candidates = segmentCandidates(servers);
+  for (const { report } of proxies) {
+    const { quorums, unreachable = [] } = report ?? {};
+    const usable = [...writable].filter((name) => !unreachable.includes(name)).length;
     if (quorums === undefined) yield "The quorums of a write proxy are not known.";
-    else if (!canStartSegments(quorums, writable.size, candidates))
-      yield `Streams need ${quorums.ackQuorumSize} of ${quorums.ensembleSize} bookies for each record, and ${writable.size} would be writable.`;
+    else if (!canStartSegments(quorums, usable, candidates))
+      yield `Streams need ${quorums.ackQuorumSize} of ${quorums.ensembleSize} bookies for each record, and ${usable} would be writable.`;
   }
   if (typeof placements !== "object")
     return yield `The ledgers of ${root} could not be read${placements === undefined ? "" : `: ${placements}`}.`;

@@ -1,4 +1,5 @@
-import type { RaftReport } from "../../../prod/report/report.ts";
+import { permissions } from "../../../core/broker/codes.ts";
+import type { RaftReport, ServerReport } from "../../../prod/report/report.ts";
 import type { Bookie, RaftGroup, RaftServer, Server } from "../snapshot.ts";
 import { counted } from "./wording.ts";
 
@@ -13,10 +14,35 @@ const failures = {
 } as const;
 
 /** Why a server cannot be relied on, as a predicate such as `is down`; undefined if it is proven to serve. */
-export function unfit({ report, failure }: Server): string | undefined {
+export function unfit(server: Server): string | undefined {
+  const { report, failure } = server;
+  if (failure?.code === "certificate") return "has no valid certificate";
   if (report === undefined) return failures[failure?.kind ?? "silent"];
   if (report.notReady.length > 0) return "is not ready";
-  return (report.disk?.stalledSeconds ?? 0) >= stalledSecondsMin ? "has a stalled disk" : undefined;
+  return isStalled(server) ? "has a stalled disk" : undefined;
+}
+
+export const isStalled = ({ report }: Server): boolean =>
+  (report?.disk?.stalledSeconds ?? 0) >= stalledSecondsMin;
+
+/** Whether a server runs, but no client can open a connection to it. */
+export const rejectsConnections = ({ report, failure }: Server): boolean =>
+  failure?.code === "certificate" ||
+  report?.notReadyCodes?.some((code) => code === "certificate" || code === "no-descriptors") === true;
+
+/** It runs, so it may well serve, but its state is not known. */
+export const isOpaque = ({ failure }: Server): boolean =>
+  failure?.kind === "no-report" || failure?.kind === "refused";
+
+export const mayServe = (server: Server): boolean =>
+  unfit(server) === undefined || server.failure?.kind === "no-report";
+
+/** Unlike `isWritable`, this needs no proof, and includes a bookie that is still fetching its copies. */
+export function acceptsEntries(bookie: Bookie): boolean {
+  const { registration, report, failure } = bookie;
+  if (registration !== "writable" || rejectsConnections(bookie) || isStalled(bookie)) return false;
+  if (report?.bookie === undefined) return failure?.kind === "no-report";
+  return !report.bookie.isReadOnly && !(report.bookie.isRefusing ?? report.notReady.length > 0);
 }
 
 export function unfitBookie(bookie: Bookie): string | undefined {
@@ -51,6 +77,7 @@ export function unfitVoter(server: RaftServer, leader: RaftServer): string | und
   if (own.standing !== "member") return "has failed";
   if (own.intake === "full" || server.report?.broker?.diskShortage !== undefined) return "has a full disk";
   if (own.leader !== leading.node || own.term !== leading.term) return "does not follow the leader";
+  if (server.clientFailure !== undefined) return "cannot be reached by clients";
   const lag = lagOf(server, leader) ?? 0;
   return lag > 0 ? `is ${counted(lag, "entry", "entries")} behind` : unfit(server);
 }
@@ -63,3 +90,7 @@ export function underReplicated(bookies: readonly Bookie[]): number | undefined 
   const most = Math.max(0, ...counts.map((count) => count ?? 0));
   return most > 0 || (counts.length > 0 && !counts.includes(undefined)) ? most : undefined;
 }
+
+/** True unless the report is that of a broker whose `brokerPermission` forbids the access. */
+export const brokerPermits = (report: ServerReport | undefined, access: "read" | "write"): boolean =>
+  ((report?.broker?.permission ?? permissions[access]) & permissions[access]) !== 0;

@@ -1,7 +1,8 @@
 import type { Role } from "../../config/roles.ts";
 import type { Bookie, RaftGroup, RaftServer, Server, Snapshot } from "../snapshot.ts";
+import { clientAddressOf } from "../snapshot.ts";
 import { lagOf, leaderOf, underReplicated } from "./condition.ts";
-import type { Problem } from "./problems.ts";
+import type { Problem } from "./problem.ts";
 import { problemsOf } from "./problems.ts";
 import { counted } from "./wording.ts";
 
@@ -24,7 +25,10 @@ export interface ServiceRow {
 
 export interface ServerRow {
   readonly name: string;
+  /** Its client port. */
   readonly address: string | null;
+  /** Of a metadata server or broker whose client port is not known: its peer port. */
+  readonly peerAddress: string | null;
   readonly machine: string | null;
   /** Such as `leader`, `follower`, `learner`, `writable`, `up`, `down` or `silent`. */
   readonly state: string;
@@ -111,10 +115,13 @@ function bookieState({ isDecommissioning, registration, report }: Bookie): strin
   return report?.bookie?.isReadOnly === true ? "read-only" : "writable";
 }
 
-function serverRow({ name, addresses, report, failure }: Server, state: string): ServerRow {
+function serverRow(server: Server, state: string): ServerRow {
+  const { name, addresses, report, failure } = server;
+  const address = clientAddressOf(server) ?? null;
   return {
     name,
-    address: addresses[0] ?? null,
+    address,
+    peerAddress: address === null ? (addresses[0] ?? null) : null,
     machine: report?.machine ?? null,
     state: report === undefined ? failureStates[failure?.kind ?? "silent"] : state,
     ready: report?.notReady.length === 0,

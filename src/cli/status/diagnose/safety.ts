@@ -1,7 +1,7 @@
 import type { NameServer, RaftGroup, Server, Snapshot } from "../snapshot.ts";
 import { bookiesOf, canonical, hasAddress, hostOf, serversOf } from "../snapshot.ts";
 import { bookieObstacles } from "./bookie-safety.ts";
-import { leaderOf, majorityOf, unfit, unfitVoter } from "./condition.ts";
+import { brokerPermits, leaderOf, majorityOf, unfit, unfitVoter } from "./condition.ts";
 import { called, capital, counted, groupTitle, listed } from "./wording.ts";
 
 /** The servers that a name stands for. */
@@ -57,11 +57,10 @@ export function obstaclesTo(snapshot: Snapshot, { servers, isMachine }: Target):
     ...gaps.map(({ text }) => text),
     ...snapshot.groups.flatMap((group) => [...groupObstacles(group, stopping)]),
     ...snapshot.bookieClusters.flatMap((cluster) => {
-      const segments = snapshot.namespaces
+      const proxies = snapshot.namespaces
         .filter((namespace) => bookiesOf(namespace, snapshot.bookieClusters) === cluster)
-        .flatMap((namespace) => namespace.servers.filter(({ failure }) => failure?.kind !== "down"))
-        .map(({ report }) => report?.quorums);
-      return [...bookieObstacles(cluster, stopping, segments)];
+        .flatMap((namespace) => namespace.servers.filter(({ failure }) => failure?.kind !== "down"));
+      return [...bookieObstacles(cluster, stopping, proxies)];
     }),
     ...snapshot.namespaces.flatMap(({ path, servers }) => [
       ...lastOf(servers, stopping, `write proxy of ${path}`),
@@ -92,6 +91,10 @@ function* groupObstacles(group: RaftGroup, stopping: ReadonlySet<Server>): Itera
   }
   if (raft.members.some(({ node, isVoter }) => isVoter !== raft.voters.includes(node)))
     yield `The members of ${title} are changing.`;
+  const refusesSends = ({ report }: Server): boolean => !brokerPermits(report, "write");
+  if (stopping.has(leader) && !refusesSends(leader))
+    for (const voter of fit.filter(refusesSends))
+      yield `${called(voter)} may become the leader, and its brokerPermission forbids sends.`;
   if (!fit.some(({ report }) => report?.raft?.intake === "open"))
     yield `${title} would reject writes, because its other voters are read-only.`;
 }

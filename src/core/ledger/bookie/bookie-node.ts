@@ -150,6 +150,11 @@ export class BookieNode {
     return this.full ? [...reasons, "the disk is full, so the bookie is read-only"] : reasons;
   }
 
+  /** Whether it refuses new ledgers for another reason than being read-only. */
+  get isRefusing(): boolean {
+    return this.failure !== undefined || this.reportedProblem !== undefined;
+  }
+
   /** Why the bookie deletes nothing and restricts writes, and what to do about it. */
   get metadataProblem(): string | undefined {
     return this.reportedProblem;
