@@ -40,6 +40,11 @@ const broker = (name: string, n: number): HostOptions =>
     transactionCheckMax: 1_000,
   });
 
+/** Replaces the native addon of RocketMQ's client. */
+export const clientEnvironment: Readonly<Record<string, string>> = {
+  NAPI_RS_NATIVE_LIBRARY_PATH: fileURLToPath(new URL("brokers/crc32.js", import.meta.url)),
+};
+
 /** The real commands of two name servers, three brokers and the gRPC proxy, under RocketMQ's clients. */
 export const simulation: SimulateOptions<History> = {
   name: "prod-brokers",
@@ -50,7 +55,7 @@ export const simulation: SimulateOptions<History> = {
   },
   client: {
     entry: new URL("brokers/client.js", import.meta.url),
-    env: { NAPI_RS_NATIVE_LIBRARY_PATH: fileURLToPath(new URL("brokers/crc32.js", import.meta.url)) },
+    env: clientEnvironment,
   },
   check(history, { logs }) {
     checkNoInternalError(logs);

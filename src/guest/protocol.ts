@@ -204,6 +204,11 @@ export interface Simulation<Data = unknown> {
   /** Suspends the host's process, as SIGSTOP does. */
   pause(host: string): Promise<void>;
   resume(host: string): Promise<void>;
+  /** Leaves the host's disk without free space. */
+  fillDisk(host: string): Promise<void>;
+  freeDisk(host: string): Promise<void>;
+  /** The host's disk completes no further asynchronous operation for this long. Resolves at once. */
+  stallDisk(host: string, ms: number): Promise<void>;
   /**
    * Blocks all traffic between two sets of hosts, which may include `client`. The second defaults to all
    * other hosts.

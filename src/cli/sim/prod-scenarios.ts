@@ -9,4 +9,7 @@ export const prodScenarios: readonly Pick<Scenario, "name" | "summary">[] = [
   { name: "prod-backup", summary: "the real backup and restore commands" },
   { name: "prod-streams", summary: "the real metadata servers, bookies and write proxies" },
   { name: "prod-brokers", summary: "the real name servers, brokers and gRPC proxy" },
+  { name: "prod-status-log", summary: "status, compared with the writers of a log" },
+  { name: "prod-status-streams", summary: "status, compared with the writers of streams" },
+  { name: "prod-status-brokers", summary: "status, compared with the writers of brokers" },
 ];

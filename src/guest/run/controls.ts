@@ -22,6 +22,10 @@ export function controlsOf(
       `sim.${method}: there is no host ${JSON.stringify(name)}. The hosts are ${known.join(", ")}.`,
     );
   };
+  const spanOf = (method: string, ms: number): number => {
+    if (Number.isFinite(ms) && ms >= 0) return Math.max(1, Math.round(ms * millisecond));
+    throw invalid(`sim.${method}: ${ms} is not a number of milliseconds.`);
+  };
   /** A fault takes effect between two turns. `act` calls `done` when the client may continue. */
   const inject = (
     method: string,
@@ -37,9 +41,8 @@ export function controlsOf(
 
   const methods: Omit<Simulation, "seed" | "data" | "faulty"> = {
     sleep: (ms) => {
-      if (!(Number.isFinite(ms) && ms >= 0))
-        throw invalid(`sim.sleep: ${ms} is not a number of milliseconds.`);
-      return new realm.Promise((resolve) => client.later(Math.max(1, Math.round(ms * millisecond)), resolve));
+      const span = spanOf("sleep", ms);
+      return new realm.Promise((resolve) => client.later(span, resolve));
     },
     crash: (host, how = "kill") => {
       if (how !== "kill" && how !== "power")
@@ -71,6 +74,25 @@ export function controlsOf(
         cluster.resume(node);
         done();
       }),
+    fillDisk: (host) =>
+      inject("fillDisk", host, (node, done) => {
+        cluster.fillDisk(node, 0);
+        done();
+      }),
+    freeDisk: (host) =>
+      inject("freeDisk", host, (node, done) => {
+        cluster.fillDisk(node, Number.POSITIVE_INFINITY);
+        done();
+      }),
+    stallDisk: (host, ms) => {
+      const span = spanOf("stallDisk", ms);
+      return inject("stallDisk", host, (node, done) => {
+        run.world.count("hung-disk");
+        run.world.trace.fault(node, "hung-disk", `until ${run.now + span}`);
+        cluster.diskOf(node).stallFor(span);
+        done();
+      });
+    },
     partition: (side, otherSide) => {
       const namesOf = (names: readonly string[]): string[] => {
         if (!Array.isArray(names)) throw invalid('sim.partition: each side is an array, such as ["a", "b"].');

@@ -1,0 +1,11 @@
+import { simulation as cluster } from "./log.ts";
+import type { StatusSimulation } from "./status/options.ts";
+import { statusOptions } from "./status/options.ts";
+
+/** `quorumlog status` and writers, on log nodes. */
+export const simulation: StatusSimulation = {
+  ...statusOptions,
+  name: "prod-status-log",
+  hosts: cluster.hosts,
+  client: new URL("./status/log-client.js", import.meta.url),
+};
