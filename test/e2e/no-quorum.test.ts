@@ -46,6 +46,13 @@ describe("e2e: one node of three", function () {
     }
   });
 
+  it("shows the members that the remaining node knows", async () => {
+    const result = await log("members", "--json", "--timeout", "1s");
+    expect(result.code, result.stderr).to.equal(75);
+    const members = jsonOf(result).members.map(({ id, vote, reason }) => `${id} ${vote} ${reason}`);
+    expect(members).to.deep.equal(["n0", "n1", "n2"].map((id) => `${id} true as last known to n0`));
+  });
+
   it("reports an unknown outcome when a transfer times out, since leadership may have moved", async () => {
     const { code, stderr } = await log("transfer", "--to", "n1", "--timeout", "2s");
     expect(code, stderr).to.equal(75);

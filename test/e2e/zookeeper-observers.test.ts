@@ -76,10 +76,39 @@ describe("two participants and an observer, listed in a dynamic configuration fi
     expect(String(stderr)).to.contain("lists zk3 as an observer");
   });
 
+  it("refuse the appends and trims of a log client", () => {
+    const peer = /=([\d.]+:\d+)/.exec(lines[0])?.[1] ?? "";
+    for (const command of [
+      ["append", "--data", "hello"],
+      ["trim", "--before", "1"],
+    ]) {
+      const args = ["log", ...command, "--group", "metadata", "--peers", peer];
+      const { stderr } = spawnSync(process.execPath, [compiledProgram("quorumlog"), ...args]);
+      expect(String(stderr)).to.contain("log clients cannot append to it or trim it");
+    }
+  });
+
   it("have no quorum without one participant, although the observer runs", async () => {
     const leader = await ensemble.leader();
     await ensemble.kill(ensemble.servers[leader.id === 1 ? 1 : 0], "SIGKILL");
     await until(leader.port, "srvr", "not currently serving");
     await until(ensemble.servers[2].port, "isro", "null");
+  });
+
+  it("move a vote when their file does, and log the difference meanwhile", async () => {
+    const [, second, third] = ensemble.servers;
+    for (const server of ensemble.servers) await ensemble.kill(server, "SIGKILL");
+    const moved = [
+      lines[0],
+      lines[1].replace("participant", "observer"),
+      lines[2].replace("observer", "participant"),
+    ];
+    fs.writeFileSync(path.join(ensemble.root, "zoo.cfg.dynamic"), moved.join("\n"));
+    await ensemble.startAll();
+    await until(second.port, "srvr", "Mode: observer");
+    await until(third.port, "conf", moved.join("\n"));
+    expect(fs.readFileSync(second.log, "utf8")).to.contain(
+      "zk2 is configured as an observer, but the log lists it as a voter",
+    );
   });
 });

@@ -1,12 +1,16 @@
 import { LogError } from "../../core/base/errors.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { parseNodes } from "../../prod/base/peer-list.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
 import type { LogClient, MemberStatus } from "../../prod/index.ts";
+import { readClientTls } from "../client/tls.ts";
 import type { LogRequest } from "./log-options.ts";
 import { table, write } from "./log-output.ts";
 
 type MembersRequest = Extract<LogRequest, { command: "members" | "add" | "remove" }>;
+
+const reportMsMax = 1_000;
 
 /** `log members`, `log add` and `log remove`. Each prints the resulting members. @returns the exit code. */
 export async function members(
@@ -14,10 +18,52 @@ export async function members(
   request: MembersRequest,
   signal: AbortSignal,
 ): Promise<number> {
-  const seen = await execute(client, request, { signal });
   const { group, json } = request;
+  const seen = await execute(client, request, { signal }).catch(async (error: unknown) => {
+    if (
+      request.command === "members" &&
+      error instanceof LogError &&
+      error.retry !== "never" &&
+      !signal.aborted
+    )
+      await printLastKnown(request);
+    throw error;
+  });
   await write(json ? `${JSON.stringify({ group, members: seen.map(row) })}\n` : `${membersTable(seen)}\n`);
   return exitCodes.ok;
+}
+
+/** Without a leader, prints the members in the longest log among the nodes that respond. The command still fails. */
+async function printLastKnown({ peers, group, json, tls }: MembersRequest): Promise<void> {
+  const [{ Prober }, { plainAccess }] = await Promise.all([
+    import("../status/collect/prober.ts"),
+    import("../../prod/tls/cluster-access.ts"),
+  ]);
+  const access = { ...plainAccess, tls: tls && readClientTls(tls) };
+  const prober = new Prober({ access, keys: undefined }, reportMsMax);
+  const addresses = (parseNodes(peers) ?? []).flatMap(({ address, otherwise }) => [
+    address,
+    ...(otherwise ? [otherwise.address] : []),
+  ]);
+  const answers = await Promise.all(addresses.map((address) => prober.ask("grpc", address)));
+  const [latest] = answers
+    .flatMap(({ report }) => (report?.raft?.group === group ? [report.raft] : []))
+    .sort((a, b) => b.commitIndex - a.commitIndex);
+  if (latest === undefined) return;
+  const reason = `as last known to ${latest.node}`;
+  const known = latest.members.map(({ node: id, address, isVoter: vote }) => ({
+    id,
+    address,
+    vote,
+    directory: null,
+    answers: null,
+    lag: null,
+    reason,
+  }));
+  const rows = known.map(({ id, address, vote }) =>
+    [id, address, vote ? "yes" : "no", "", reason].map(escapeControls),
+  );
+  await write(`${json ? JSON.stringify({ group, members: known }) : table(head, rows)}\n`);
 }
 
 async function execute(

@@ -101,21 +101,32 @@ export function statusTable({ group, leader, nodes }: StatusReport): string {
 }
 
 /** Whether there is a leader and a majority can vote. It determines the exit code. */
-export function isHealthy({ leader, nodes }: StatusReport): boolean {
+export function isHealthy(report: StatusReport): boolean {
+  const { leader, nodes } = report;
   const voting = nodes.filter(canVote);
   // Nodes keep naming a leader that just died or failed until they notice.
   const hasLeader = leader !== null && !nodes.some((node) => node.id === leader && !canVote(node));
-  return hasLeader && voting.length * 2 > nodes.length;
+  return hasLeader && voting.length * 2 > nodes.length && whyNoAppends(report) === undefined;
+}
+
+function whyNoAppends({ leader, nodes }: StatusReport): string | undefined {
+  if (nodes.filter((node) => canVote(node) && node.intake !== "full").length * 2 <= nodes.length)
+    return "The log rejects appends, because no majority has disk space: free some, or trim the log.";
+  const intake = nodes.find(({ id }) => id === leader)?.intake ?? "open";
+  return intake === "open"
+    ? undefined
+    : `The log rejects appends, because its leader ${leader} is ${intake}.`;
 }
 
 function canVote(node: StatusRow): boolean {
   return node.role !== "unreachable" && node.standing === undefined;
 }
 
-/** Advice if too few nodes can vote to elect a leader; "" otherwise. */
-export function statusAdvice({ nodes }: StatusReport): string {
+/** Advice if too few nodes can vote to elect a leader, or if appends are rejected; "" otherwise. */
+export function statusAdvice(report: StatusReport): string {
+  const { nodes } = report;
   const voters = nodes.filter(canVote);
-  if (voters.length * 2 > nodes.length) return "";
+  if (voters.length * 2 > nodes.length) return whyNoAppends(report) ?? "";
   return `A majority cannot vote, so there is no leader: start the nodes that are unreachable. ${recoveryHint}`;
 }
 

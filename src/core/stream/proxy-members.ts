@@ -61,7 +61,7 @@ export function* announce(metadata: Metadata, namespace: string, member: Uint8Ar
  * clusters use the same one.
  * @throws MetadataFault
  */
-function* readNamespaceId(metadata: Metadata, path: string): Task<string> {
+export function* readNamespaceId(metadata: Metadata, path: string): Task<string> {
   const { stat } = yield* wait<Znode>((done) => metadata.get(path, done));
   return `${stat.createdIn}-${stat.createdAt}`;
 }

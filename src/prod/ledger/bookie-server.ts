@@ -47,6 +47,7 @@ export class BookieServer {
   private readonly monitor: Monitor;
   private readonly wait: StartupWait;
   private metadata: ZookeeperMetadata | undefined;
+  private disk: FileDisk | undefined;
   private node: BookieNode | undefined;
   private unwatch = (): void => undefined;
 
@@ -70,13 +71,14 @@ export class BookieServer {
     const { settings, logger, turns, metrics } = this;
     const logRefusal = logRefusals(logger);
     const logCorrupt = logCorruption(logger);
+    // The journal and the entry logs may be on different disks.
+    this.disk = new FileDisk("/", turns, metrics.disk);
     return new BookieNode(
       configOf(settings),
       {
         clock: this.clock,
         tasks: this.monitor.tasks,
-        // The journal and the entry logs may be on different disks.
-        disk: new FileDisk("/", turns, metrics.disk),
+        disk: this.disk,
         wire: this.createWire(),
         random: new HostRandom(),
         metadata,
@@ -143,8 +145,12 @@ export class BookieServer {
     const { disk } = this.metrics;
     const { journalDirectory, ledgerDirectory, extraLedgerDirectories } = this.settings;
     return this.monitor.report("bookie", {
-      disk: diskReport([journalDirectory, ledgerDirectory, ...extraLedgerDirectories], disk.waitingSeconds),
+      disk: diskReport(
+        [journalDirectory, ledgerDirectory, ...extraLedgerDirectories],
+        this.disk?.stalledSeconds ?? 0,
+      ),
       traffic: trafficOf(disk.syncSeconds.count, disk.syncSeconds),
+      clusterId: node?.bookie?.identity.instanceId,
       bookie: {
         id,
         isReadOnly: node?.bookie?.readOnly ?? true,

@@ -109,10 +109,11 @@ export class OpenFile implements DiskFile {
     if (syncing === "unknown") {
       this.waitingForOpen.push(() => this.writeSynced(offset, parts, done));
       if (this.waitingForOpen.length > 1) return;
-      openDsync(this.path, this.fd, (fd) => {
+      const complete = this.complete<number | undefined>(`open ${this.name}`, (_, fd) => {
         this.syncing = fd;
         for (const opened of this.waitingForOpen.splice(0)) opened();
       });
+      openDsync(this.path, this.fd, (fd) => complete(undefined, fd));
       return;
     }
     if (syncing === undefined) {

@@ -45,6 +45,8 @@ export class FileDisk implements Disk {
   private waitsForDescriptors = true;
   private abandoned = false;
   private waiting = 0;
+  /** The oldest first. */
+  private readonly operations = new Set<{ readonly startedAt: number }>();
 
   /**
    * @param root the node's directory. The first `makeDirectory("")` creates it and its parents.
@@ -65,6 +67,12 @@ export class FileDisk implements Disk {
   /** Whether an operation is waiting for a file descriptor. */
   get isStarved(): boolean {
     return this.waiting > 0;
+  }
+
+  /** The age of the oldest operation in flight. Any may hang, and others may complete on another device meanwhile. */
+  get stalledSeconds(): number {
+    const [oldest] = this.operations;
+    return oldest === undefined ? 0 : (performance.now() - oldest.startedAt) / 1_000;
   }
 
   /** Makes operations fail instead of waiting for a descriptor, which could block a shutdown forever. */
@@ -221,7 +229,10 @@ export class FileDisk implements Disk {
    * for as long as the file is open.
    */
   private readonly completion = <T>(operation: string, done: Done<T>): Done<T> => {
+    const inFlight = { startedAt: performance.now() };
+    this.operations.add(inFlight);
     return (error, value) => {
+      this.operations.delete(inFlight);
       if (this.abandoned) return;
       this.turns.enter();
       if (error === undefined) done(undefined, value);

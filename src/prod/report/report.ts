@@ -77,7 +77,7 @@ export interface KnownBroker {
 export interface DiskReport {
   readonly totalBytes: number;
   readonly freeBytes: number;
-  /** How long syncs have been in flight without any completing. */
+  /** How long its oldest disk operation has been in flight. */
   readonly stalledSeconds: number;
 }
 

@@ -142,7 +142,7 @@ export class RaftNode {
     const { role, directory, clientAddresses } = this.options;
     const [[status], [config]] = [this.statuses(), this.node.config.groups];
     return this.monitor.report(role, {
-      disk: diskReport([directory], this.metrics.disk.waitingSeconds),
+      disk: diskReport([directory], this.disk.stalledSeconds),
       raft: status &&
         config && { ...raftReport(status, config, clientAddresses), differences: this.differences() },
       ...this.options.facts(),

@@ -4,9 +4,14 @@ import { second } from "../../core/base/units.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import type { TaskPorts } from "../../core/io/periodic-task.ts";
 import { PeriodicTask } from "../../core/io/periodic-task.ts";
+import type { Bookies } from "../../core/ledger/client/bookies.ts";
 import { bookieIds } from "../../core/ledger/metadata/registration.ts";
+import { DependencyProbes } from "../service/dependency-probes.ts";
 
 const pollInterval: Micros = 2 * second;
+const probeTimeout: Micros = 5 * second;
+/** A bookie without recent failures is probed only with every so many polls. */
+const pollsPerProbe = 5;
 
 export interface ProxyDependencies extends TaskPorts {
   /** Holds the streams. */
@@ -14,6 +19,8 @@ export interface ProxyDependencies extends TaskPorts {
   /** Holds the bookies, under `root`. It may be the same session. */
   readonly ledgerMetadata: Metadata;
   readonly root: string;
+  /** The connections that carry its records. */
+  readonly links: Pick<Bookies, "sendRequest" | "isSuspect">;
 }
 
 /** Checks whether the services that a write proxy depends on can accept a record. */
@@ -21,8 +28,14 @@ export class ProxyReadiness {
   private readonly on: ProxyDependencies;
   private readonly ackQuorumSize: number;
   private polled: (() => void) | undefined;
+  private polls = 0;
   private writable: number | undefined;
   private readonly task: PeriodicTask;
+  private readonly probes = new DependencyProbes((bookie, done) =>
+    this.on.links.sendRequest(bookie, { type: "bookie-info", requested: 0 }, probeTimeout, (response) =>
+      done(response !== undefined && response.status !== "EUA"),
+    ),
+  );
 
   constructor(on: ProxyDependencies, ackQuorumSize: number) {
     this.on = on;
@@ -42,9 +55,18 @@ export class ProxyReadiness {
 
   private *poll(): Task<void> {
     const { ledgerMetadata, root } = this.on;
-    this.writable = (yield* this.task.attempt(bookieIds(ledgerMetadata, root)))?.writable.length;
+    const writable = (yield* this.task.attempt(bookieIds(ledgerMetadata, root)))?.writable;
+    this.writable = writable?.length;
+    const isDue = ++this.polls % pollsPerProbe === 0;
+    if (writable !== undefined)
+      this.probes.check(writable, (bookie) => isDue || this.on.links.isSuspect(bookie));
     this.polled?.();
     this.polled = undefined;
+  }
+
+  /** The writable bookies that do not respond to this proxy, or refuse it. */
+  get unreachable(): readonly string[] {
+    return this.probes.unreachable;
   }
 
   get notReady(): readonly string[] {
@@ -58,9 +80,10 @@ export class ProxyReadiness {
 
   /** Set while too few bookies are writable. */
   get bookieShortage(): string | undefined {
-    const { writable, ackQuorumSize } = this;
-    if (writable === undefined || writable >= ackQuorumSize) return undefined;
-    return `a record needs ${ackQuorumSize} bookies; writable: ${writable}`;
+    const { writable, ackQuorumSize, unreachable } = this;
+    if (writable === undefined || writable - unreachable.length >= ackQuorumSize) return undefined;
+    const lost = unreachable.length === 0 ? "" : `, of which ${unreachable.length} cannot be reached`;
+    return `a record needs ${ackQuorumSize} bookies; writable: ${writable}${lost}`;
   }
 
   stop(): void {

@@ -6,6 +6,7 @@ import type { Task } from "../../core/base/task.ts";
 import { runTask } from "../../core/base/task.ts";
 import { rethrowBug } from "../../core/io/faults.ts";
 import { anyVersion } from "../../core/io/metadata.ts";
+import type { Bookies } from "../../core/ledger/client/bookies.ts";
 import { findBinding } from "../../core/stream/binding.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { announce, encodeMember, identifyNamespace } from "../../core/stream/proxy-members.ts";
@@ -125,7 +126,12 @@ export class ProxyServer {
   private report(): string {
     const { ensembleSize, writeQuorumSize, ackQuorumSize } = this.settings.streams;
     const quorums = { ensembleSize, writeQuorumSize, ackQuorumSize };
-    return this.monitor.report("write-proxy", { quorums, traffic: trafficOf(this.metrics.records) });
+    return this.monitor.report("write-proxy", {
+      quorums,
+      clusterId: this.namespaceId,
+      unreachable: this.readiness?.unreachable,
+      traffic: trafficOf(this.metrics.records),
+    });
   }
 
   private notReady(): readonly string[] {
@@ -135,11 +141,11 @@ export class ProxyServer {
     return this.readiness.notReady;
   }
 
-  private watchDependencies(): Promise<void> {
+  private watchDependencies(links: Bookies): Promise<void> {
     const { clock, metadata, bookies, turns } = this.cluster;
     assert(bookies !== undefined, "the cluster is open");
     const readiness = new ProxyReadiness(
-      { clock, metadata, tasks: this.monitor.tasks, ...bookies },
+      { clock, metadata, tasks: this.monitor.tasks, ...bookies, links },
       this.settings.streams.ackQuorumSize,
     );
     this.readiness = readiness;
@@ -191,7 +197,7 @@ export class ProxyServer {
         },
       });
       await this.port.listen(host, proxyOptions.port);
-      await this.watchDependencies();
+      await this.watchDependencies(ports.ledgers.bookies);
       await wait.until("waiting for a metadata server to announce the proxy", () => this.announce());
       this.watchers = [
         logMetadataOutage(metadata, cluster.servers, this.logger),

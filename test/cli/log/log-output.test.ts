@@ -131,3 +131,17 @@ describe("what `quorumlog log` prints", () => {
     }
   });
 });
+
+describe("the status of a log that rejects appends", () => {
+  const reportOf = (...intakes: string[]) => ({
+    leader: "n0",
+    nodes: intakes.map((intake, n) => ({ id: `n${n}`, intake })),
+  });
+
+  it("is unhealthy, and says why", () => {
+    expect(isHealthy(reportOf("open", "read-only", "full"))).to.equal(true);
+    expect(isHealthy(reportOf("open", "full", "full"))).to.equal(false);
+    expect(statusAdvice(reportOf("open", "full", "full"))).to.contain("no majority has disk space");
+    expect(statusAdvice(reportOf("read-only"))).to.contain("n0 is read-only");
+  });
+});

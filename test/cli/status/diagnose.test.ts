@@ -210,7 +210,7 @@ describe("whether proxies, name servers and machines are safe to stop", () => {
 });
 
 describe("the problems of a cluster", () => {
-  it("are absent exactly if every member is healthy, and critical if a majority cannot vote", () => {
+  it("are absent exactly if every member is healthy, and critical if no majority can store entries", () => {
     fc.assert(
       fc.property(members, (all) => {
         const { health, problems } = overviewOf(snapshotWith(all));
@@ -220,6 +220,9 @@ describe("the problems of a cluster", () => {
           ["down", "silent", "wiped", "corrupt", "failed"].includes(ailment),
         );
         if (2 * out.length >= voters.length) expect(problems[0]).to.include({ code: "no-quorum" });
+        const stuck = voters.filter(({ ailment }) => ["full", "stalled", "partitioned"].includes(ailment));
+        if (2 * (out.length + stuck.length) >= voters.length) expect(health).to.equal("unavailable");
+        else if (all[0].ailment === undefined) expect(health).to.not.equal("unavailable");
         for (const { text, advice } of problems)
           expect(`${text} ${advice}`)
             .to.match(/^[A-Z].*\. .*\.$/)

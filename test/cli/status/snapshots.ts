@@ -79,6 +79,7 @@ export function groupOf(memberships: readonly RaftServer["membership"][]): RaftG
     intake: "open",
     term: 3,
     leader: "n0",
+    differences: [],
   };
   const servers = members.map(({ node, address }, n) => {
     const role = n === 0 ? "leader" : "follower";

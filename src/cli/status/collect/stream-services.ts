@@ -3,7 +3,7 @@ import {
   autoRecoveryDisabledPath,
   decommissioningDirectory,
 } from "../../../core/ledger/metadata/switches.ts";
-import { memberAddress, proxiesNode } from "../../../core/stream/proxy-members.ts";
+import { memberAddress, proxiesNode, readNamespaceId } from "../../../core/stream/proxy-members.ts";
 import { commandFaultOf } from "../../client/fault.ts";
 import type { Role } from "../../config/roles.ts";
 import { acceptsEntries } from "../diagnose/condition.ts";
@@ -227,5 +227,6 @@ async function readNamespace(
   const servers = [...addresses]
     .sort()
     .map((name): Server => ({ role: "write-proxy", name, addresses: [name] }));
-  return { path, metadata: session.servers, root, hasHadProxies: names !== undefined, servers };
+  const clusterId = names && (await session.run(readNamespaceId(session.port, `${path}/${proxiesNode}`)));
+  return { path, metadata: session.servers, root, clusterId, hasHadProxies: names !== undefined, servers };
 }

@@ -3,7 +3,7 @@ import type { RaftReport, ServerReport } from "../../../prod/report/report.ts";
 import type { Bookie, RaftGroup, RaftServer, Server } from "../snapshot.ts";
 import { counted } from "./wording.ts";
 
-/** A sync that takes this long means that the disk has stalled. */
+/** An operation that takes this long means that the disk has stalled. */
 export const stalledSecondsMin = 5;
 
 const failures = {

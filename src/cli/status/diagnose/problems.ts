@@ -62,7 +62,7 @@ function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> 
   if (reasons.length > 0)
     yield warning("not-ready", `${who} is not ready: ${reasons.join("; ")}.`, readyAdvice(server), server);
   if (disk !== undefined && isStalled(server)) {
-    const text = `The disk of ${who} has not completed a sync for ${Math.round(disk.stalledSeconds)} s.`;
+    const text = `The disk of ${who} has not completed an operation for ${Math.round(disk.stalledSeconds)} s.`;
     yield warning("disk-stalled", text, "Check the disk and the kernel's log.", server);
   }
   const share = disk === undefined || disk.totalBytes === 0 ? 0 : 1 - disk.freeBytes / disk.totalBytes;

@@ -1,0 +1,54 @@
+import { ensureFormatted, ensureNamespace } from "../../../dist/cli/client/provision.js";
+import { Clients } from "../../../dist/cli/console/browse/clients.js";
+import { ledgerPage, ledgersPage } from "../../../dist/cli/console/browse/ledgers.js";
+import { streamPage, streamsPage, streamTail } from "../../../dist/cli/console/browse/streams.js";
+import { Collector } from "../../../dist/cli/status/collect/collector.js";
+import { parseNamespaceUri } from "../../../dist/core/stream/namespace-uri.js";
+import { withMetadata } from "../../../dist/prod/ledger/cluster-tools.js";
+import { StreamClient } from "../../../dist/prod/stream/stream-client.js";
+import { plainAccess } from "../../../dist/prod/tls/cluster-access.js";
+
+const zkServers = "zk1:2181,zk2:2181,zk3:2181";
+const namespace = `distributedlog://${zkServers}/streams`;
+
+async function versionsBelow(session, path) {
+  const below = await Promise.all(
+    (await session.children(path)).map((name) => versionsBelow(session, `${path}/${name}`)),
+  );
+  return [`${path} ${(await session.stat(path)).version}`, ...below.flat()];
+}
+
+/** Kills a write proxy before it confirms its last record, and opens the pages of the stream and its ledger. */
+export default async function run(sim) {
+  await withMetadata({ zkServers, zkTimeoutMs: 10_000 }, async (metadata) => {
+    await ensureFormatted(metadata, "/ledgers");
+    await ensureNamespace(metadata, parseNamespaceUri(namespace), { servers: zkServers, root: "/ledgers" });
+  });
+  await sim.sleep(3_000);
+  const client = new StreamClient({ namespace });
+  await client.create("orders");
+  for (const record of ["first", "last"]) await client.append("orders", record);
+  await sim.crash("proxy1");
+  await sim.sleep(5_000);
+
+  const credentials = { access: plainAccess };
+  const seeds = [{ address: "zk1:2181", protocol: "metadata" }];
+  const snapshot = await new Collector({ seeds, paths: [], credentials, timeoutMs: 1_000 }).collect();
+  const clients = new Clients(credentials);
+  const { signal } = new AbortController();
+  const visit = (query) => ({ clients, snapshot, signal, query });
+  const session = await clients.metadata(zkServers, signal);
+  const versions = () => Promise.all(["/streams", "/ledgers/00"].map((path) => versionsBelow(session, path)));
+
+  const before = await versions();
+  await streamsPage(visit({}));
+  await streamPage(visit({ name: "orders", show: "segments" }));
+  const records = await streamPage(visit({ name: "orders", show: "records" }));
+  await streamTail(visit({ name: "orders" }))
+    [Symbol.asyncIterator]()
+    .next();
+  const ledgers = await ledgersPage(visit({}));
+  await ledgerPage(visit({ id: ledgers.tables[0].rows[0][0].text }));
+  await sim.sleep(2_000);
+  return { before, after: await versions(), rows: records.tables[0].rows.length };
+}
