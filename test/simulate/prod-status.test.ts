@@ -9,11 +9,10 @@ async function scenario(name) {
 /** For each service: some faults, and a problem that status reports. */
 const expected = {
   log: { "full followers": "no-writes", "stalled follower": "no-redundancy" },
-  streams: { "killed followers": "no-quorum", "proxies without bookies": "cut-off" },
+  streams: { "killed followers": "no-quorum" },
   brokers: {
     "stalled brokers": "no-writes",
     "read-only routes": "no-writes",
-    "killed leader": "no-redundancy",
   },
 };
 

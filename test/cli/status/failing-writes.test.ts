@@ -101,6 +101,22 @@ describe("the status of bookies", () => {
     ).to.deep.equal([]);
   });
 
+  it("counts only those that a write proxy can reach", () => {
+    const bookieClusters = [
+      clusterOf(
+        [0, 1, 2].map((n) => bookieOf(n)),
+        [],
+      ),
+    ];
+    const without = (...unreachable) => ({
+      bookieClusters,
+      namespaces: namespacesWith(reporting({ unreachable })(proxy)),
+    });
+    expect(critical(without("h0:3181"))).to.deep.equal([]);
+    expect(verdictOf(snapshotOf(without("h0:3181")), ["h1:3181"]).safe).to.equal(false);
+    expect(critical(without("h0:3181", "h1:3181"))).to.deep.equal(["cut-off"]);
+  });
+
   it("is unavailable if a write proxy keeps its streams with an expired certificate", () => {
     expect(critical({ namespaces: namespacesWith(proxy, expired(proxy)) })).to.deep.equal(["no-writes"]);
   });
