@@ -91,7 +91,8 @@ export class TopicReader {
       queueId: String(queueId),
       queueOffset: String(cursor.next),
       maxMsgNums: String(Math.min(pullMessagesMax, maxOffset - cursor.next)),
-      sysFlag: "0",
+      sysFlag: "4",
+      subscription: "*",
     };
     // `pullOffsetMoved`: the oldest messages have expired.
     const accepted = [responseCodes.pullOffsetMoved, responseCodes.pullAgain, responseCodes.pullNotFound];

@@ -141,6 +141,14 @@ export class Clients {
     return newest;
   }
 
+  /** The subscription that applies to a consumer. A broadcasting one shares no offsets, so its own applies. */
+  subscriptionOf(connection: WireConnection, group: string, topic: string): Subscription | undefined {
+    const own = this.on(connection)?.consumerGroups.get(group);
+    if (String(own?.messageModel).toUpperCase() !== "BROADCASTING")
+      return this.subscriptions(group).get(topic);
+    return own?.subscriptionDataSet?.find((subscription) => subscription.topic === topic);
+  }
+
   /** Sends a one-way request. @returns false if the client is gone, is not reading or may not receive it. */
   notify({ connection }: Client, request: ClientRequest): boolean {
     if (this.rights.get(connection)?.(needsOfRecipient(request)) !== undefined) return false;

@@ -24,6 +24,7 @@ export const everything: Filter = { hashes: undefined, tags: [] };
 export const sqlType = "SQL92";
 /** The bit of a pull's `sysFlag` that says that the request includes its expression. */
 const includesExpression = 4;
+const usesClassFilter = 8;
 
 const invalid = (why: string): RemotingResponse =>
   refuse(responseCodes.invalidFilter, `invalid filter expression: ${why}`);
@@ -51,24 +52,39 @@ const sqlDisabled = refuse(
   `this broker does not filter by ${sqlType}; set enablePropertyFilter=true`,
 );
 
-/** @param subscription the consumer group's, from its heartbeats. */
+const noClassFilters = invalid("class filters are not supported");
+
+function enabledFilter(
+  settings: MessagingSettings,
+  expression?: string,
+  type?: string,
+): Filter | RemotingResponse {
+  return type === sqlType && !settings.isPropertyFilterEnabled ? sqlDisabled : filterOf(expression, type);
+}
+
+/**
+ * A pull's own expression, or else the subscription in the heartbeats. The pull's `expressionType` says nothing about
+ * the latter: Go's client always sends TAG.
+ */
 export function filterOfPull(
-  { isPropertyFilterEnabled }: MessagingSettings,
+  settings: MessagingSettings,
   { sysFlag, subscription: expression, expressionType: type, subVersion }: Fields,
   subscription: Subscription | undefined,
 ): Filter | RemotingResponse {
-  if (type === sqlType && !isPropertyFilterEnabled) return sqlDisabled;
-  if ((Number(sysFlag) & includesExpression) !== 0) return filterOf(expression, type);
-  // Clients check tags again, so without a subscription they may get every message. They cannot check SQL.
-  const isSql = subscription?.expressionType === sqlType;
-  if (type !== sqlType) return filterOf(isSql ? "*" : subscription?.subString, type);
-  if (!isSql) return refuse(responseCodes.noSubscription, "no heartbeat has announced this subscription yet");
+  if ((Number(sysFlag) & usesClassFilter) !== 0) return noClassFilters;
+  if ((Number(sysFlag) & includesExpression) !== 0) return enabledFilter(settings, expression, type);
+  if (subscription === undefined) {
+    // Every consumer refers to its subscription with one of these. A tool that reads a whole queue does not.
+    if ((expression ?? type ?? subVersion) === undefined) return everything;
+    return refuse(responseCodes.noSubscription, "no heartbeat has announced this subscription yet");
+  }
   if (Number(subVersion) > Number(subscription.subVersion))
     return refuse(
       responseCodes.staleSubscription,
       "no heartbeat has announced this version of the subscription yet",
     );
-  return filterOf(subscription.subString, type);
+  if (String(subscription.classFilterMode) === "true") return noClassFilters;
+  return enabledFilter(settings, subscription.subString, String(subscription.expressionType ?? ""));
 }
 
 const checkShape = record({
@@ -78,8 +94,7 @@ const checkShape = record({
 /** A consumer has its filter checked when it starts. @throws InvalidRequest */
 export function checkFilter(settings: MessagingSettings, body: Uint8Array): RemotingResponse {
   const { subString, expressionType } = jsonBody(body, checkShape).subscriptionData;
-  if (expressionType === sqlType && !settings.isPropertyFilterEnabled) return sqlDisabled;
-  const filter = filterOf(subString, expressionType);
+  const filter = enabledFilter(settings, subString, expressionType);
   return "tags" in filter ? {} : filter;
 }
 

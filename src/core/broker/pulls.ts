@@ -28,6 +28,7 @@ interface Pull {
   readonly countMax: number;
   readonly bytesMax: number;
   readonly filter: Filter;
+  currentFilter(): Filter | RemotingResponse;
   readonly reply: Reply;
 }
 
@@ -67,7 +68,9 @@ export class Pulls {
     const { clients, messaging } = this.context;
     const { topic = "", consumerGroup = "", suspendTimeoutMillis } = fields;
     const sysFlag = Number(fields["sysFlag"]);
-    const filter = filterOfPull(messaging, fields, clients.subscriptions(consumerGroup).get(topic));
+    const currentFilter = (): Filter | RemotingResponse =>
+      filterOfPull(messaging, fields, clients.subscriptionOf(connection, consumerGroup, topic));
+    const filter = currentFilter();
     if (!("tags" in filter)) return reply(filter);
     const pull: Pull = {
       group: consumerGroup,
@@ -77,6 +80,7 @@ export class Pulls {
       countMax: Math.min(countMax, Math.max(1, Number(fields["maxMsgNums"]) || 32)),
       bytesMax: Math.min(bytesMax, Math.max(1, Number(fields["maxMsgBytes"]) || 262_144)),
       filter,
+      currentFilter,
       reply,
     };
     if (!this.context.state.topics.has(topic)) return reply(noTopic(topic));
@@ -136,6 +140,13 @@ export class Pulls {
 
   private offsetFields({ topic, queue }: Pull, next: number): Fields {
     return pullFields(this.context.state.queue(topic, queue), next);
+  }
+
+  /** The subscription may have changed while the pull waited, and the old one would skip wanted messages. */
+  private resume(pull: Pull): void {
+    const filter = pull.currentFilter();
+    if ("tags" in filter) this.deliver({ ...pull, filter });
+    else pull.reply(filter);
   }
 
   private deliver(pull: Pull): void {
@@ -199,7 +210,7 @@ export class Pulls {
     if (all === undefined) return;
     for (const one of all) {
       this.forget(one);
-      this.context.clock.soon(one.reply.guard(() => this.deliver(one)));
+      this.context.clock.soon(one.reply.guard(() => this.resume(one)));
     }
   }
 

@@ -4,7 +4,7 @@ import { requests, responseCodes } from "#core/broker/codes";
 import { decodeMessages, propertiesOf } from "#core/broker/message";
 import { defaultMessaging } from "#core/broker/messaging-settings";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
-import { bytesOfJson } from "./support/remoting-peer.ts";
+import { bytesOfJson, RemotingPeer } from "./support/remoting-peer.ts";
 
 /** A broker with messages whose text and property `n` count from 0, and of which the last has a tag. */
 function brokerWith(count: number): InProcessBroker {
@@ -55,6 +55,77 @@ describe("a filter", () => {
       "enablePropertyFilter",
     );
     expect(brokerWith(1).ask(requests.checkFilter, {}, check).code).to.equal(responseCodes.invalidFilter);
+  });
+});
+
+describe("a subscription in a heartbeat", () => {
+  /** As Go's client sends it, whatever the type of its filter. */
+  const pull = {
+    consumerGroup: "g",
+    topic: "t",
+    queueId: "0",
+    queueOffset: "0",
+    expressionType: "TAG",
+    subVersion: "0",
+  };
+  function subscribe(broker, subscription, messageModel = "CLUSTERING", peer = broker.peer) {
+    const consumerDataSet = [
+      { groupName: "g", messageModel, subscriptionDataSet: [{ topic: "t", ...subscription }] },
+    ];
+    peer.post(requests.heartBeat, {}, bytesOfJson({ clientID: "c", consumerDataSet }));
+    broker.clock.pass(1_000);
+  }
+
+  it("applies to a pull that is already waiting, unless that has its own expression", () => {
+    const broker = brokerWith(1);
+    subscribe(broker, { subString: "A", subVersion: 1 });
+    const waiting = [{ sysFlag: "2" }, { sysFlag: "6", subscription: "A" }].map((more) =>
+      broker.peer.post(requests.pullMessage, { ...pull, queueOffset: "1", ...more }),
+    );
+    subscribe(broker, { subString: "A || B", subVersion: 2 });
+    broker.send("t", "b", { TAGS: "B" });
+    broker.clock.pass(1_000);
+    const received = waiting.map((id) => decodeMessages(broker.peer.answers.get(id).body).map(textOf));
+    expect(received).to.deep.equal([["b"], []]);
+  });
+
+  it("decides the type of the filter", () => {
+    const broker = brokerWith(5);
+    subscribe(broker, { subString: "n BETWEEN 2 AND 3", expressionType: "SQL92", subVersion: 1 });
+    expect(broker.pull("t", 0, pull).map(textOf)).to.deep.equal(["2", "3"]);
+  });
+
+  it("is the newest of its group, or a broadcasting consumer's own", () => {
+    for (const [model, expected] of [
+      ["CLUSTERING", ["1"]],
+      ["BroadCasting", ["0", "1"]],
+    ]) {
+      const broker = brokerWith(2);
+      subscribe(broker, { subString: "*", subVersion: 1 }, model);
+      subscribe(
+        broker,
+        { subString: "last", subVersion: 2 },
+        model,
+        new RemotingPeer((wire) => broker.accept(wire)),
+      );
+      expect(broker.pull("t", 0, pull).map(textOf)).to.deep.equal(expected);
+    }
+  });
+
+  it("that is missing, outdated or cannot be applied fails the pull", () => {
+    const broker = new InProcessBroker();
+    broker.send("t", "a");
+    const code = () => broker.ask(requests.pullMessage, { ...pull, subVersion: "2" }).code;
+    expect(code()).to.equal(responseCodes.noSubscription);
+    for (const [subscription, expected] of [
+      [{ subVersion: 1 }, responseCodes.staleSubscription],
+      [{ subString: "n = 1", expressionType: "SQL92" }, responseCodes.systemError],
+      [{ expressionType: "REGEX" }, responseCodes.invalidFilter],
+      [{ classFilterMode: true }, responseCodes.invalidFilter],
+    ]) {
+      subscribe(broker, { subString: "*", subVersion: 2, ...subscription });
+      expect(code()).to.equal(expected);
+    }
   });
 });
 

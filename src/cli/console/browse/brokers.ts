@@ -106,7 +106,8 @@ export class Brokers {
       queueId: `${queueId}`,
       queueOffset: `${offset}`,
       maxMsgNums: `${most}`,
-      sysFlag: "0",
+      sysFlag: "4",
+      subscription: "*",
     };
     return (await this.request(address, requests.pullMessage, fields))?.body;
   }

@@ -424,7 +424,7 @@ export class BrokerMonitor implements ServerModel {
         return this.transactions.expectPoll(fields);
       case requests.pullMessage:
       case requests.litePullMessage:
-        return expectPull(context, fields, this.clients.subscriptions(group).get(topic));
+        return expectPull(context, fields, link);
       case requests.checkFilter:
         return expectFilterCheck(context, request);
       case requests.searchOffsetByTime:

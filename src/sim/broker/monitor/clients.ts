@@ -40,6 +40,8 @@ const noticeTicksMax = 3;
 
 /** The model of the clients that one broker knows, and of its notifications to rebalance. */
 export class ClientModel {
+  /** Called before each change of the members or their subscriptions. */
+  readonly observers: Set<() => void> = new Set();
   private readonly context: MonitorContext;
   private readonly heartbeats = new Map<Link, { clientID: string; at: number; atMs: number }>();
   /** In the order in which they joined. */
@@ -51,7 +53,8 @@ export class ClientModel {
     this.context = context;
   }
 
-  private current(): readonly Member[] {
+  /** Expires the silent members first. */
+  current(): readonly Member[] {
     for (const [link, { at }] of this.heartbeats)
       if (this.context.monotonic() >= at + silenceMax) this.closed(link);
     return this.members;
@@ -83,6 +86,18 @@ export class ClientModel {
     return new Map(all.map((one) => [one.topic, one]));
   }
 
+  /** The subscription for a link's pulls. It expires no member, so an observer may call it. */
+  subscriptionFor(link: Link, group: string, topic: string): Subscription | undefined {
+    const members = this.members.filter((member) => member.group === group);
+    const own = members.find(
+      (member) => member.link === link && member.data?.messageModel === "BROADCASTING",
+    );
+    return (own ? [own] : members)
+      .flatMap(({ data }) => data?.subscriptionDataSet ?? [])
+      .sort((a, b) => (a.subVersion ?? 0) - (b.subVersion ?? 0))
+      .findLast((subscription) => subscription.topic === topic);
+  }
+
   heartbeat(link: Link, { clientID, producerDataSet = [], consumerDataSet }: Heartbeat): void {
     this.current();
     this.heartbeats.set(link, { clientID, at: this.context.monotonic(), atMs: this.context.nowMs() });
@@ -112,6 +127,7 @@ export class ClientModel {
   }
 
   private remove(isGone: (member: Member) => boolean): void {
+    for (const observer of this.observers) observer();
     const gone = this.members.filter(isGone);
     this.members = this.members.filter((one) => !gone.includes(one));
     for (const one of gone) {

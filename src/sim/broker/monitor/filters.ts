@@ -25,12 +25,14 @@ export function pullFilter(
   { sysFlag, subscription, expressionType, subVersion }: Fields,
   subscribed: Subscription | undefined,
 ): { readonly filter: MessageFilter } | Expected {
-  const [isSql, isIncluded] = [expressionType === "SQL92", (Number(sysFlag) & 4) !== 0];
-  const known = (subscribed?.expressionType === "SQL92") === isSql ? subscribed : undefined;
-  if (isSql && !messaging.isPropertyFilterEnabled) return sqlDisabled;
-  if (isSql && !isIncluded && known === undefined) return { code: 24 };
-  if (isSql && !isIncluded && Number(subVersion) > Number(known?.subVersion)) return { code: 25 };
-  const filter = filterFor(isIncluded ? subscription : known?.subString, expressionType);
+  const isIncluded = (Number(sysFlag) & 4) !== 0;
+  const isBare = [subscription, expressionType, subVersion, subscribed].every((given) => given === undefined);
+  const applied = isIncluded || isBare ? { subString: subscription, expressionType } : subscribed;
+  if ((Number(sysFlag) & 8) !== 0) return invalidFilter;
+  if (applied === undefined) return { code: 24 };
+  if (!isIncluded && Number(subVersion) > Number(subscribed?.subVersion)) return { code: 25 };
+  if (applied.expressionType === "SQL92" && !messaging.isPropertyFilterEnabled) return sqlDisabled;
+  const filter = filterFor(applied.subString, applied.expressionType);
   return filter === undefined ? invalidFilter : { filter };
 }
 

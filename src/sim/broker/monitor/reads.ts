@@ -1,18 +1,17 @@
 import { mebibyte, millisecond } from "../../../core/base/units.ts";
 import { difference } from "../model/difference.ts";
 import type { Fields, Frame } from "../model/frames.ts";
-import type { Message } from "../model/messages.ts";
+import type { Message, MessageFilter } from "../model/messages.ts";
 import { countThatFits, forPull, forRemoting, readMessages } from "../model/messages.ts";
 import { firstOffset } from "../model/queries.ts";
 import type { Expected } from "../model/responses.ts";
 import { mismatch, noTopic, notServing } from "../model/responses.ts";
 import type { Queue } from "../model/state.ts";
 import { retained } from "../model/state.ts";
-import type { Subscription } from "./clients.ts";
 import type { MonitorContext } from "./context.ts";
 import { afterConfirmation } from "./context.ts";
 import { pulledUpTo, pullFilter } from "./filters.ts";
-import type { Expectation, Pending } from "./link.ts";
+import type { Expectation, Link, Pending } from "./link.ts";
 import { destinationOf } from "./timers.ts";
 
 const bounded = (text: string | undefined, fallback: number, max: number): number =>
@@ -41,21 +40,19 @@ export function checkGenuine(
   return difference("messages", received, stored);
 }
 
-/** @param subscribed the subscription in the consumer group's heartbeats. */
-export function expectPull(
-  context: MonitorContext,
-  fields: Fields,
-  subscribed: Subscription | undefined,
-): Expectation {
+export function expectPull(context: MonitorContext, fields: Fields, link: Link): Expectation {
   const { topic = "" } = fields;
   const [flags, id, offset] = [
     Number(fields["sysFlag"]),
     Number(fields["queueId"]),
     Number(fields["queueOffset"]),
   ];
-  const selected = pullFilter(context, fields, subscribed);
+  const clients = context.clients();
+  const select = () =>
+    pullFilter(context, fields, clients.subscriptionFor(link, fields["consumerGroup"] ?? "", topic));
+  clients.current();
+  const selected = select();
   if ("code" in selected) return selected;
-  const { filter } = selected;
   const asPulled = (message: Message): Message => forPull(message, context.messaging);
   if (!context.state().topics.has(topic)) return noTopic;
   const current = (): Queue => context.state().queue(topic, id);
@@ -77,7 +74,6 @@ export function expectPull(
   if (waits && (flags & 2) === 0) return { code: 19, fields: offsetFields(arrived, offset) };
   const pull = {
     offset,
-    filter,
     countMax: bounded(fields["maxMsgNums"], 32, 1_024),
     bytesMax: bounded(fields["maxMsgBytes"], 262_144, 4 * mebibyte),
   };
@@ -89,31 +85,53 @@ export function expectPull(
     context.log.failures,
   ];
   const hasFailed = ({ commitLogOffset }: Message) => context.log.hasFailedSince(failures, commitLogOffset);
+  const checkWith = (filter: MessageFilter, response: Frame, isLate: boolean): string | undefined => {
+    const queue = current();
+    if (context.log.isIndexFailure(failures, response)) return undefined;
+    if (waits && context.stepDowns() > stepDowns && response.code === notServing.code) return undefined;
+    if (context.state().generation(topic) !== generation || (waits && queue.first > offset))
+      return checkGenuine(context, response, asPulled);
+    const { minOffset = "", nextBeginOffset, maxOffset = "" } = response.fields;
+    const fieldsOf = (next: number): Fields => ({
+      ...offsetFields(queue, next),
+      ...(isLate && { minOffset, maxOffset }),
+    });
+    const next = nextBeginOffset === undefined ? offset : Number(nextBeginOffset);
+    const hasArrived = queue.all.length > offset;
+    if (waits && response.code === 19 && context.monotonic() >= deadline && (isLate || !hasArrived))
+      return mismatch(response, { code: 19, fields: fieldsOf(offset) });
+    if (!hasArrived) return `code ${response.code} came too early`;
+    // The index may have the first messages, and lack later ones.
+    const least = waits || context.hasIndexGap() ? offset + 1 : end;
+    const { skippedMax } = context.history.capacity;
+    const messages = pulledUpTo({ ...pull, filter }, queue, { next, end: least, skippedMax }, hasFailed)?.map(
+      asPulled,
+    );
+    if (messages === undefined) return `the pull stops before ${next}, which is not where it reaches a limit`;
+    if (messages.length > 0) return mismatch(response, { code: 0, fields: fieldsOf(next), messages });
+    return mismatch(response, next > offset ? { code: 20, fields: fieldsOf(next) } : { code: 1 });
+  };
+  /** A pull that waits uses a subscription that was current at some time after a message arrived. */
+  const candidates: ReturnType<typeof select>[] = [];
+  const observe = (): void => {
+    if (waits && current().all.length > offset) candidates.push(select());
+  };
+  clients.observers.add(observe);
   return {
+    abandoned: () => void clients.observers.delete(observe),
     check: (response, isLate) => {
-      const queue = current();
-      if (context.log.isIndexFailure(failures, response)) return undefined;
-      if (waits && context.stepDowns() > stepDowns && response.code === notServing.code) return undefined;
-      if (context.state().generation(topic) !== generation || (waits && queue.first > offset))
-        return checkGenuine(context, response, asPulled);
-      const { minOffset = "", nextBeginOffset, maxOffset = "" } = response.fields;
-      const fieldsOf = (next: number): Fields => ({
-        ...offsetFields(queue, next),
-        ...(isLate && { minOffset, maxOffset }),
-      });
-      const next = nextBeginOffset === undefined ? offset : Number(nextBeginOffset);
-      const hasArrived = queue.all.length > offset;
-      if (waits && response.code === 19 && context.monotonic() >= deadline && (isLate || !hasArrived))
-        return mismatch(response, { code: 19, fields: fieldsOf(offset) });
-      if (!hasArrived) return `code ${response.code} came too early`;
-      // The index may have the first messages, and lack later ones.
-      const least = waits || context.hasIndexGap() ? offset + 1 : end;
-      const { skippedMax } = context.history.capacity;
-      const messages = pulledUpTo(pull, queue, { next, end: least, skippedMax }, hasFailed)?.map(asPulled);
-      if (messages === undefined)
-        return `the pull stops before ${next}, which is not where it reaches a limit`;
-      if (messages.length > 0) return mismatch(response, { code: 0, fields: fieldsOf(next), messages });
-      return mismatch(response, next > offset ? { code: 20, fields: fieldsOf(next) } : { code: 1 });
+      clients.current();
+      observe();
+      clients.observers.delete(observe);
+      if (candidates.some((candidate) => "code" in candidate && candidate.code === response.code))
+        return undefined;
+      const filters = candidates.flatMap((candidate) => ("filter" in candidate ? [candidate] : []));
+      if (filters.length === 0 && candidates.length > 0 && response.code === 0)
+        return "no subscription applies any more";
+      const problems = (filters.length > 0 ? filters : [selected]).map(({ filter }) =>
+        checkWith(filter, response, isLate),
+      );
+      return problems.includes(undefined) ? undefined : problems[0];
     },
     mayWait: () => {
       const isEmpty = current().all.length === offset && context.state().generation(topic) === generation;

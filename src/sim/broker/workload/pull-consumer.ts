@@ -41,6 +41,7 @@ export class PullConsumer {
       client.handlers.set(code, (_, respond) => client.fork(this.report(respond)));
     client.repeat(900, () => this.heartbeat());
     client.repeat(500, () => this.lock());
+    client.repeat(1_500, () => this.resubscribe());
     client.repeat(150, () => this.pull(mainTopic, (this.rank + 2 * dice.below(2)) % 4));
     client.repeat(300, () =>
       this.pull(dice.pick([bulkTopic, bulkTopic, quietTopic, `%RETRY%${this.group}`]), 0),
@@ -95,6 +96,23 @@ export class PullConsumer {
     if (dice.oneIn(3)) yield* client.send(request);
   }
 
+  /** Changes its subscription while a pull waits at the end of a queue. */
+  private *resubscribe(): Task<void> {
+    const { client } = this;
+    const queue = { consumerGroup: this.group, topic: mainTopic, queueId: client.dice.below(4) };
+    const { code, fields } = yield* client.send({ code: requests.getMaxOffset, fields: queue });
+    if (code !== 0) return;
+    const waiting = {
+      ...queue,
+      queueOffset: fields["offset"],
+      sysFlag: 2,
+      subVersion: 0,
+      suspendTimeoutMillis: 1 + client.spanMs(1_000),
+    };
+    client.fork(client.send({ code: requests.pullMessage, fields: waiting }));
+    yield* this.heartbeat();
+  }
+
   private *rebalance(): Task<void> {
     if (this.isRebalancing) return;
     this.isRebalancing = true;
@@ -141,11 +159,13 @@ export class PullConsumer {
     const filter = anyFilter(dice);
     if (dice.oneIn(50))
       yield* client.send({ code: requests.checkFilter, body: json({ subscriptionData: filter }) });
+    const isAnnounced = topic === mainTopic || topic === quietTopic;
     const isPatient = topic !== mainTopic && client.clients.setup.speed >= 10 && dice.oneIn(15);
     const fields = {
       ...queue,
       queueOffset: from,
-      sysFlag: dice.pick([0, 2, 2, 3, 4, 6, 7]),
+      sysFlag:
+        dice.pick([0, 2, 2, 3]) | (dice.oneIn(isAnnounced ? 2 : 10) ? 0 : 4) | (dice.oneIn(60) ? 8 : 0),
       commitOffset: dice.oneIn(5) ? -1 : from,
       maxMsgNums: dice.pick([1, 3, 32, 32, 0, -1, 5_000]),
       maxMsgBytes: dice.pick([undefined, undefined, 1, 500, 20_000]),
