@@ -4,6 +4,7 @@ import type { Micros } from "../base/units.ts";
 import { second } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
+import type { TaskHealth } from "../io/task-health.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
 import type { AccessControl } from "./access/acl.ts";
 import { AddresseeCheck } from "./addressee.ts";
@@ -73,6 +74,7 @@ export interface BrokerOptions {
   readonly operation?: OperationSettings | undefined;
   /** Describes how the file system exceeds its limit; undefined while it does not. */
   readonly diskShortage?: (() => string | undefined) | undefined;
+  readonly tasks?: TaskHealth | undefined;
   readonly warn: (text: string) => void;
   /** Called when the broker gains or loses leadership, and when topics change. */
   readonly changed: () => void;
@@ -145,6 +147,7 @@ export class Broker {
     this.rebuilder = new IndexRebuilder(this.context);
     this.leaderWork = new LeaderWork(this.context, this.rebuilder);
     state.index.warn = options.warn;
+    state.index.tasks = options.tasks;
     this.transactions = new Transactions(this.context);
     this.transactionChecks = new TransactionChecks(this.context, this.transactions);
     this.adminRequests = new AdminRequests(this.context);

@@ -1,5 +1,5 @@
-import type { Clock } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
+import type { TaskPorts } from "../io/periodic-task.ts";
 import type { BrokerState } from "./broker-state.ts";
 import type { Clients } from "./clients.ts";
 import { responseCodes } from "./codes.ts";
@@ -36,8 +36,7 @@ export const needsUpgrade: RemotingResponse = refuse(
 );
 
 /** State shared by the parts of a broker. */
-export interface BrokerContext {
-  readonly clock: Clock;
+export interface BrokerContext extends TaskPorts {
   readonly events?: Events | undefined;
   /** The replicated state as of the last applied entry. It changes only through entries of `log`. */
   readonly state: BrokerState;

@@ -1,8 +1,8 @@
 import type { Task } from "../base/task.ts";
-import { runTask } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import { millisecond, second } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
+import { PeriodicTask } from "../io/periodic-task.ts";
 import { carryingFormatVersion, indexedBrokerFormatVersion } from "../storage/format/format.ts";
 import { Carrier } from "./carrier.ts";
 import type { BrokerContext } from "./context.ts";
@@ -28,7 +28,7 @@ export class LeaderWork {
   private readonly delayed: DelayedDelivery;
   readonly carrier: Carrier;
   private timer: Timer | undefined;
-  private isBusy = false;
+  private readonly task: PeriodicTask;
   private nextExpiry: Micros = 0;
   private nextReminder: Micros = 0;
   private nextHandOver: Micros = 0;
@@ -38,6 +38,15 @@ export class LeaderWork {
     this.rebuilder = rebuilder;
     this.delayed = new DelayedDelivery(context);
     this.carrier = new Carrier(context);
+    this.task = new PeriodicTask(context, {
+      name: "message-scheduling",
+      round: () => this.round(),
+      next: ({ fault }) => {
+        // A gap in the index is the only expected fault. `poll` starts the next round.
+        if (fault !== undefined && !isIncomplete(fault)) throw fault;
+        return undefined;
+      },
+    });
   }
 
   /** Call when the broker becomes the leader. */
@@ -52,6 +61,7 @@ export class LeaderWork {
   stop(): void {
     this.timer?.cancel();
     this.timer = undefined;
+    this.context.tasks?.forget(this.task);
   }
 
   private poll(): void {
@@ -62,13 +72,7 @@ export class LeaderWork {
       this.poll(),
     );
     this.handOverIfIncomplete();
-    if (this.isBusy) return;
-    this.isBusy = true;
-    runTask(this.round(), (error) => {
-      this.isBusy = false;
-      // The next round tries again, and the rebuilder reports its own problems.
-      if (error !== undefined && !isIncomplete(error)) throw error;
-    });
+    if (!this.task.isRunning) this.task.run();
   }
 
   private deferHandOver(time: Micros): void {

@@ -2,6 +2,7 @@ import type { NodeId } from "../base/brand.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
 import type { Address, Listener } from "../io/network.ts";
+import type { TaskHealth } from "../io/task-health.ts";
 import type { WireNetwork } from "../io/wire.ts";
 import type { AccessControl } from "./access/acl.ts";
 import { Broker } from "./broker.ts";
@@ -30,6 +31,7 @@ export interface BrokerServiceOptions {
   /** The commit log that the group imported from a legacy master. The caller must also import its state. */
   readonly old?: LegacyLog | undefined;
   readonly clock: Clock;
+  readonly tasks?: TaskHealth | undefined;
   readonly events?: Events | undefined;
   readonly capacity?: Capacity | undefined;
   readonly consumerSettings?: ConsumerSettings | undefined;

@@ -154,6 +154,7 @@ export class BrokerServer {
       old: legacy,
       consumerSettings: { ...settings.consumers, importedGroups: legacy?.groups },
       clock,
+      tasks: monitor.tasks,
       wires: new WireTcp({ turns, tls, contained, isStarved: monitor.isStarved }),
       messaging: settings.messaging,
       operation: settings.operation,

@@ -5,6 +5,7 @@ import { runTask } from "../../base/task.ts";
 import type { DerivedFiles } from "../../commitlog/application.ts";
 import { DiskFault } from "../../io/disk.ts";
 import { rethrowBug } from "../../io/faults.ts";
+import type { TaskHealth } from "../../io/task-health.ts";
 import type { Capacity } from "../capacity.ts";
 import type { Layout } from "./layouts.ts";
 import { MemoryRun } from "./memory-run.ts";
@@ -34,6 +35,7 @@ export class IndexStore implements DerivedFiles {
   readonly live: RunBuilder;
   /** Runs that were found corrupt since the start. */
   corruptRuns = 0;
+  tasks: TaskHealth | undefined;
   warn: (text: string) => void = () => undefined;
   private readonly base: number;
   private readonly capacity: Capacity;
@@ -212,6 +214,7 @@ export class IndexStore implements DerivedFiles {
       error instanceof DiskFault && error.code === "full" ? "Free some disk space" : "Check the disk";
     if (!this.isFailing) this.warn(`Cannot write the message index: ${error.message}. ${advice}.`);
     this.isFailing = true;
+    this.tasks?.record("index-write", error);
   }
 
   /** @param requests are answered even if the flush fails: a snapshot may be needed to free disk space. */
@@ -240,6 +243,7 @@ export class IndexStore implements DerivedFiles {
       },
     });
     this.isFailing = false;
+    this.tasks?.record("index-write", undefined);
     if (isWanted()) this.replace(inputs, written);
     else if (this.closed === undefined) this.remove(written);
     else written.retire(this.begin());

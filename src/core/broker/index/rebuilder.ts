@@ -1,11 +1,10 @@
 import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
-import { runTask } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { mebibyte, millisecond, second } from "../../base/units.ts";
 import type { LogHistory } from "../../commitlog/log-history.ts";
 import type { Timer } from "../../io/clock.ts";
-import { DiskFault } from "../../io/disk.ts";
+import { PeriodicTask } from "../../io/periodic-task.ts";
 import { BrokerState } from "../broker-state.ts";
 import type { BrokerContext } from "../context.ts";
 import { queueOfKey } from "../queues.ts";
@@ -26,13 +25,17 @@ const legacyStepBytes = mebibyte / 4;
 export class IndexRebuilder {
   private readonly context: BrokerContext;
   private timer: Timer | undefined;
-  private isBusy = false;
+  private readonly task: PeriodicTask;
   private readonly scrubber = new IndexScrubber();
   private wasIncomplete = false;
-  private lastProblem = "";
 
   constructor(context: BrokerContext) {
     this.context = context;
+    this.task = new PeriodicTask(context, {
+      name: "index-rebuild",
+      round: () => this.fillAll(),
+      next: () => undefined,
+    });
   }
 
   start(): void {
@@ -40,7 +43,7 @@ export class IndexRebuilder {
     this.timer = clock.at(clock.monotonic() + checkInterval, () => this.start());
     state.index.retry();
     this.scrubber.step(state.index.files);
-    if (this.isBusy) return;
+    if (this.task.isRunning) return;
     const isIncomplete = this.gaps.length > 0;
     if (isIncomplete !== this.wasIncomplete)
       this.context.warn(
@@ -49,19 +52,11 @@ export class IndexRebuilder {
           : "The message index is complete.",
       );
     this.wasIncomplete = isIncomplete;
-    if (!isIncomplete) return;
-    this.isBusy = true;
-    runTask(this.fillAll(), (error) => {
-      this.isBusy = false;
-      if (error !== undefined && !(error instanceof LogError || error instanceof DiskFault)) throw error;
-      const problem = error === undefined || this.timer === undefined ? "" : error.message;
-      if (problem !== "" && problem !== this.lastProblem)
-        this.context.warn(`Cannot rebuild the message index: ${problem}. Trying again every second.`);
-      this.lastProblem = problem;
-    });
+    this.task.run();
   }
 
   stop(): void {
+    this.task.stop();
     this.timer?.cancel();
     this.timer = undefined;
   }
@@ -79,17 +74,11 @@ export class IndexRebuilder {
   /** Newest first, since consumers mostly need recent messages. */
   private *fillAll(): Task<void> {
     const { state, events } = this.context;
-    let failure: unknown;
     for (const gap of this.gaps.toReversed()) {
       events?.emit({ action: "rebuilds its index", about: [], values: { ...gap } });
-      try {
-        if (gap.from < state.firstCommitLogOffset) yield* this.fillFromLegacyLog(gap);
-        else yield* this.fillFromLog(gap);
-      } catch (error) {
-        failure ??= error;
-      }
+      const isLegacy = gap.from < state.firstCommitLogOffset;
+      yield* this.task.attempt(isLegacy ? this.fillFromLegacyLog(gap) : this.fillFromLog(gap));
     }
-    if (failure !== undefined) throw failure;
   }
 
   private get history(): LogHistory {
