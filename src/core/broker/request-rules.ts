@@ -140,7 +140,10 @@ const brokerRequests: RequestRules = new Map([
       transactionId: optional(name),
     }),
   ],
-  [requests.pollTransactionChecks, rule("append", { topic: name, pollTime: natural })],
+  [
+    requests.pollTransactionChecks,
+    rule("append", { topic: name, pollTime: natural, producerId: optional(name) }),
+  ],
   [requests.pullMessage, pull],
   [requests.litePullMessage, pull],
   [

@@ -2,6 +2,7 @@ import { expect } from "chai";
 import { nodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
 import { requests, responseCodes } from "#core/broker/codes";
+import { proxyProducerGroup } from "#core/broker/half-messages";
 import { commitLogOffsetOf, decodeMessage, propertiesOf } from "#core/broker/message";
 import { discardTopic } from "#core/broker/origins";
 import type { Fields } from "#core/broker/remoting";
@@ -48,6 +49,28 @@ describe("a transaction", () => {
     expect(broker.broker.transactions.refusedCommits).to.equal(1);
     expect(broker.warnings.join()).to.match(/Refused to commit the message b of topic t.*rolled back/);
     expect(checksWithin(10)).to.deep.equal([]);
+  });
+
+  it("of a gRPC producer is checked with each transactional producer in turn, and seldom with another", () => {
+    begin("a", { PGROUP: proxyProducerGroup });
+    const poll = (producerId: string) =>
+      broker.peer.post(requests.pollTransactionChecks, {
+        topic: "t",
+        pollTime: "10000",
+        producerId,
+        transactional: String(producerId !== "ordinary"),
+      });
+    const polls = new Map(["x", "y", "ordinary"].map((producer) => [producer, poll(producer)]));
+    const asked = [];
+    for (let step = 0; step < 600; step++) {
+      broker.clock.pass(second / 4);
+      for (const [producer, id] of polls) {
+        const response = broker.peer.answers.get(id);
+        if (response?.code === 0) asked.push(producer);
+        if (response !== undefined) polls.set(producer, poll(producer));
+      }
+    }
+    expect(asked).to.deep.equal(["y", "x", "y", "ordinary", "x"]);
   });
 
   it("cannot be decided or delivered by its offset alone", () => {

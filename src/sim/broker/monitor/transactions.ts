@@ -60,6 +60,13 @@ export class TransactionMonitor {
   private readonly counted = new Set<number>();
   /** For how many ticks each transaction has been due without anything happening to it. */
   private readonly overdue = new Map<number, number>();
+  /** The polls that wait, and for each transaction those that have waited since its first check. */
+  private readonly polls = new Set<Fields>();
+  private readonly firstPolls = new Map<number, readonly Fields[]>();
+  /** The poll that received the last check of each transaction. */
+  private readonly lastPoll = new Map<number, Fields>();
+  /** Polls that should have received a check. That is certain once one ends without any. */
+  private readonly passedOver = new Map<Fields, number>();
   private appends = 0;
   private appendsInFlight = 0;
   /** The most that the wall clock has been ahead of the monotonic one. It may jump back after the broker reads it. */
@@ -120,11 +127,21 @@ export class TransactionMonitor {
   }
 
   /** The proxy's poll returns only half messages of gRPC producers whose checks have come due. */
-  expectPoll({ topic, pollTime }: Fields): Pending {
+  expectPoll(poll: Fields): Pending {
+    const { topic, pollTime } = poll;
+    this.polls.add(poll);
     const { context } = this;
-    const [deadline, stepDowns] = [context.monotonic() + Number(pollTime) * millisecond, context.stepDowns()];
+    const [deadline, stepDowns] = [
+      context.monotonic() + Math.min(60_000, Number(pollTime)) * millisecond,
+      context.stepDowns(),
+    ];
     return {
-      check: (response) => {
+      abandoned: () => void this.polls.delete(poll),
+      check: (response, isLate) => {
+        this.polls.delete(poll);
+        const missed = this.passedOver.get(poll);
+        if (missed !== undefined && !isLate && response.code === 19)
+          return `the checks of ${missed} do not rotate to this producer`;
         if (response.code === 19) return context.monotonic() < deadline ? "the poll ends early" : undefined;
         if (response.code !== 0 && context.stepDowns() > stepDowns) return mismatch(response, notServing);
         const messages = readMessages(response.body).flatMap(({ commitLogOffset }) => {
@@ -132,10 +149,25 @@ export class TransactionMonitor {
           const isDue = one?.group === grpcGroup && one.topic === topic && this.counted.has(commitLogOffset);
           return (isDue && context.history.messages.get(commitLogOffset)) || [];
         });
+        for (const { commitLogOffset } of messages) this.checkRotation(commitLogOffset, poll);
         return mismatch(response, { code: 0, messages });
       },
       mayWait: () => context.log.reads > 0 || (context.monotonic() < deadline && context.isServing()),
     };
+  }
+
+  /** A producer that has waited all along is not passed over for a repeated check, nor for an ordinary producer. */
+  private checkRotation(offset: number, poll: Fields): void {
+    const last = this.lastPoll.get(offset);
+    this.lastPoll.set(offset, poll);
+    const isRepeated = last?.["producerId"] === poll["producerId"];
+    const passedOver = this.firstPolls.get(offset)?.find((other) => {
+      if (!this.polls.has(other) || other["producerId"] === poll["producerId"]) return false;
+      return other["transactional"] === poll["transactional"]
+        ? isRepeated
+        : last === undefined && other["transactional"] === "true";
+    });
+    if (passedOver !== undefined) this.passedOver.set(passedOver, offset);
   }
 
   readonly checked: RequestObserver = (link, { fields, body }) => {
@@ -198,6 +230,7 @@ export class TransactionMonitor {
     for (const [offset, checks] of due) {
       const one = this.find(offset);
       const wasAsked = this.asked.delete(offset);
+      if (!this.counted.has(offset)) this.firstPolls.set(offset, [...this.polls]);
       this.counted.add(offset);
       if (one === undefined || checks >= transactionChecksMax) return `${offset} has no check left`;
       // An earlier count, whose result was unknown, may have been applied meanwhile.

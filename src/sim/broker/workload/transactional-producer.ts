@@ -29,6 +29,7 @@ export class TransactionalProducer {
     client.handlers.set(requests.checkTransaction, ({ body }) => this.answer(body));
     client.repeat(600, () => this.transact());
     client.fork(this.stayReachable());
+    for (const name of ["a", "b", "ordinary"]) client.fork(this.pollChecks(name));
   }
 
   /** Continues after the faults, until every transaction is settled. */
@@ -38,10 +39,28 @@ export class TransactionalProducer {
     while (this.audit.isOpen) {
       if (client.dice.oneIn(15)) client.disconnect();
       yield* client.sendToLeader({ code: requests.heartBeat, body: json(heartbeat) });
-      const fields = { topic: paymentsTopic, pollTime: client.spanMs(1_200) };
-      const { code, body } = yield* client.send({ code: requests.pollTransactionChecks, fields });
-      if (code === 0) this.answer(body);
-      yield* client.pause(200 * millisecond);
+      yield* client.pause((200 + client.dice.below(1_200)) * millisecond);
+    }
+  }
+
+  /** Polls as the proxy does for one of its producers. An ordinary one has no checker. */
+  private *pollChecks(name: string): Task<void> {
+    const { client } = this;
+    const isTransactional = name !== "ordinary";
+    while (this.audit.isOpen) {
+      const fields = {
+        topic: paymentsTopic,
+        pollTime: client.spanMs(3_000),
+        producerId: `${this.id}-${name}`,
+        transactional: String(isTransactional),
+      };
+      const { code, body } = yield* client.send({
+        code: requests.pollTransactionChecks,
+        fields,
+        timeout: 4_000 * millisecond,
+      });
+      if (code === 0) this.answer(body, isTransactional);
+      yield* client.pause((code === 0 || code === 19 ? 1 : 200) * millisecond);
     }
   }
 
@@ -54,7 +73,7 @@ export class TransactionalProducer {
       intent: dice.pick(["commit", "commit", "commit", "rollback", "race", "race", "hang"]),
       isAudited: topic === paymentsTopic,
     };
-    const [group, tag] = [dice.oneIn(4) ? grpcGroup : ownGroup, dice.pick(tags)];
+    const [group, tag] = [dice.oneIn(2) ? grpcGroup : ownGroup, dice.pick(tags)];
     const properties = {
       UNIQ_KEY: payment.key,
       TRAN_MSG: "true",
@@ -88,12 +107,12 @@ export class TransactionalProducer {
       client.fork(this.end(payment, group, offset));
   }
 
-  private answer(halves: Uint8Array): void {
+  private answer(halves: Uint8Array, hasChecker = true): void {
     for (const { properties, commitLogOffset } of readMessages(halves)) {
       const payment = this.audit.payments.get(properties["UNIQ_KEY"] ?? "");
       if (payment === undefined) continue;
       payment.isChecked = true;
-      if (!this.client.dice.oneIn(5))
+      if (hasChecker && !this.client.dice.oneIn(5))
         this.client.fork(this.end(payment, properties["PGROUP"], commitLogOffset));
     }
   }
