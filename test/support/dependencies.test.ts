@@ -89,6 +89,7 @@ const productionPackages: readonly string[] = [
   "y18n",
   "yargs",
   "yargs-parser",
+  "zstddec",
 ];
 
 interface LockedPackage {

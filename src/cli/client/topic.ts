@@ -4,7 +4,7 @@ import { defaultTopic, propertyNames, requests, topicNameRule } from "../../core
 import { queueIdMax, queuesMax } from "../../core/broker/limits.ts";
 import { propertyOf } from "../../core/broker/message.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
-import { plainBody } from "../../prod/broker/message-format.ts";
+import { plainBody } from "../../prod/broker/compression.ts";
 import type { Finish } from "../command/commander.ts";
 import { matching, runActions, wholeNumber } from "../command/commander.ts";
 import { dataFields } from "../log/log-output.ts";
@@ -209,7 +209,7 @@ async function tail(run: ClientRun, client: TopicClient, topic: string, values: 
       const { queue, queueOffset: offset, storedAt, properties } = message;
       const key = propertyOf(properties, propertyNames.keys);
       const tag = propertyOf(properties, propertyNames.tag);
-      const body = plainBody(message);
+      const body = await plainBody(message);
       await run.print(
         { broker, queue, offset, id: uniqueIdOf(message), storedAt, key, tag, ...dataFields(body) },
         `${`${queue}:${offset}`.padEnd(10)}  ${dataText(body)}`,

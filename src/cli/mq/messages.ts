@@ -11,7 +11,7 @@ import {
   propertyOf,
 } from "../../core/broker/message.ts";
 import type { Fields } from "../../core/broker/remoting.ts";
-import { plainBody } from "../../prod/broker/message-format.ts";
+import { plainBody } from "../../prod/broker/compression.ts";
 import { required } from "../command/dash-command.ts";
 import { UsageError } from "../command/usage-error.ts";
 import type { Admin, AdminCommands, Options } from "./admin-client.ts";
@@ -92,8 +92,8 @@ async function* messagesOf(
   }
 }
 
-function printLine(message: StoredMessage, withBody = true): void {
-  const body = withBody ? ` BODY: ${new TextDecoder().decode(plainBody(message))}` : "";
+async function printLine(message: StoredMessage, withBody = true): Promise<void> {
+  const body = withBody ? ` BODY: ${new TextDecoder().decode(await plainBody(message))}` : "";
   print(`MSGID: ${uniqueIdOf(message)} queueId=${message.queue} queueOffset=${message.queueOffset}${body}`);
 }
 
@@ -103,7 +103,7 @@ async function consumeMessage(admin: Admin, options: Options): Promise<void> {
   await admin.eachLeader(topic, async ({ address, queues }) => {
     for (let queue = 0; queue < queues && left > 0; queue++)
       for await (const message of messagesOf(admin, address, { topic, queueId: `${queue}` }, "0")) {
-        printLine(message);
+        await printLine(message);
         left -= 1;
         if (left <= 0) break;
       }
@@ -119,7 +119,7 @@ async function printMessages(admin: Admin, options: Options): Promise<void> {
       const { fields } = await admin.request(address, requests.searchOffsetByTime, { ...queue, timestamp });
       for await (const message of messagesOf(admin, address, queue, fields["offset"] ?? "0")) {
         if (message.storedAt > end) break;
-        printLine(message, options.get("d") !== "false");
+        await printLine(message, options.get("d") !== "false");
       }
     }
   });
@@ -134,14 +134,14 @@ async function queryByOffset(admin: Admin, options: Options): Promise<void> {
   const { done, value } = await messagesOf(admin, address, queue, offset).next();
   if (done === true || value.queueOffset !== Number(offset))
     throw new LogError("unavailable", `the queue has no message at offset ${offset}`);
-  show(value);
+  await show(value);
 }
 
 export const uniqueIdOf = (message: StoredMessage): string =>
   propertyOf(message.properties, propertyNames.uniqueId) ??
   messageId(message.storeHost, message.commitLogOffset);
 
-function show(message: StoredMessage): void {
+async function show(message: StoredMessage): Promise<void> {
   const properties = propertiesOf(message.properties);
   const host = ({ ip, port }: StoredMessage["bornHost"]): string => `${ip}:${port}`;
   const { tag, keys } = propertyNames;
@@ -160,7 +160,7 @@ function show(message: StoredMessage): void {
     ["Store Host:", host(message.storeHost)],
     ["System Flag:", message.sysFlag],
     ["Properties:", `{${[...properties].map((pair) => pair.join("=")).join(", ")}}`],
-    ["Message Body:", new TextDecoder().decode(plainBody(message))],
+    ["Message Body:", new TextDecoder().decode(await plainBody(message))],
   ];
   for (const [name, value] of lines) print(`${name.padEnd(20)} ${value}`);
 }
@@ -186,7 +186,7 @@ async function queryById(admin: Admin, options: Options): Promise<void> {
   const named = found.filter(({ isOrigin }) => isOrigin);
   const seen = (named.length > 0 ? named : found).flatMap(({ messages }) => messages);
   if (seen.length === 0) throw new LogError("unavailable", `topic ${topic} has no message ${id}`);
-  for (const message of seen) show(message);
+  for (const message of seen) await show(message);
 }
 
 /** Finds messages by key, or by the id that their producer assigned. */
@@ -273,7 +273,7 @@ export const messageCommands: AdminCommands = {
     about: "show a message by the id that its producer assigned",
     options: [namesrv, topicOption, option("i", "msgId", "id", "the id; required")],
     run: async (admin, options) => {
-      for (const message of await found(admin, options, required(options, "i"))) show(message);
+      for (const message of await found(admin, options, required(options, "i"))) await show(message);
     },
   },
   queryMsgByKey: {

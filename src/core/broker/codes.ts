@@ -139,6 +139,9 @@ export const propertyNames = {
   tag: "TAGS",
   /** Messages with the same value are delivered in order. */
   messageGroup: "__SHARDINGKEY",
+  /** Of a gRPC producer: its host, and the W3C trace context of the send. */
+  bornHost: "__BORNHOST",
+  traceContext: "TRACE_CONTEXT",
   delayLevel: "DELAY",
   deliverAtMs: "TIMER_DELIVER_MS",
   delayS: "TIMER_DELAY_SEC",

@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
+import { decompressLz4 } from "../base/lz4.ts";
 import { bigintOfWords, highWordOf, lowWordOf } from "../ledger/protocol/words.ts";
-import { decompressLz4 } from "./lz4-block.ts";
 
 /**
  * The records of a stream, and the ledger entries that carry them:

@@ -1,11 +1,15 @@
 import { LogError } from "../../core/base/errors.ts";
 import { requests, responseCodes } from "../../core/broker/codes.ts";
+import type { StoredMessage } from "../../core/broker/message.ts";
 import { decodeMessages } from "../../core/broker/message.ts";
 import type { RemotingCommand } from "../../core/broker/remoting.ts";
 import { isReceipt } from "../../core/broker/request-rules.ts";
+import { asFault } from "../../core/io/faults.ts";
+import type { TaskHealth } from "../../core/io/task-health.ts";
 import type { FromCaller } from "./access/grpc-access.ts";
 import type { BrokerRoutes } from "./broker-routes.ts";
 import { routeNamed } from "./broker-routes.ts";
+import { loadDecoders } from "./compression.ts";
 import type { Named, Status } from "./grpc-status.ts";
 import { codes, faultOf, leaderTimeouts, ok, refusal, runConcurrently, statusOf } from "./grpc-status.ts";
 import type { BodyLimits, Time } from "./message-format.ts";
@@ -54,10 +58,13 @@ const [byTag, bySql] = [1, 2];
 
 /** Delivers messages to gRPC consumers and handles their acknowledgements. */
 export class GrpcMessages {
-  readonly renewals: Renewals = new Renewals();
+  readonly renewals: Renewals;
+  private readonly tasks: TaskHealth | undefined;
   private readonly routes: BrokerRoutes;
 
-  constructor(routes: BrokerRoutes) {
+  constructor(routes: BrokerRoutes, tasks?: TaskHealth) {
+    this.tasks = tasks;
+    this.renewals = new Renewals(tasks);
     this.routes = routes;
   }
 
@@ -69,7 +76,7 @@ export class GrpcMessages {
     const invisibleMs = (isRenewed ? 0 : msOf(request.invisibleDuration)) || renewalPeriodMs;
     const pollMs = Math.min(pollMsMax, msOf(longPollingTimeout));
     const { type = byTag, expression = "*" } = filterExpression ?? {};
-    if (type > bySql)
+    if (type < 0 || type > bySql)
       return [{ status: refusal(codes.unsupported, "messages are filtered by tags or by SQL92") }];
     const attempt =
       isRenewed && attemptId ? this.renewals.begin(client, attemptId, performance.now()) : undefined;
@@ -94,25 +101,36 @@ export class GrpcMessages {
     if (answer.code === responseCodes.pullNotFound)
       return [{ status: refusal(codes.noMessage, "there is no message") }];
     if (answer.code !== responseCodes.success) return [{ status: statusOf(answer) }];
-    return this.parts(answer, request, { client, invisibleMs, limits: bodyLimitsOf(language), attempt });
+    const messages = decodeMessages(answer.body);
+    await loadDecoders(messages);
+    return this.parts(answer, messages, request, {
+      client,
+      invisibleMs,
+      limits: bodyLimitsOf(language),
+      attempt,
+    });
   }
 
   /** Yields one message at a time, because a body may grow when it is decompressed. */
   private *parts(
     answer: RemotingCommand,
+    messages: readonly StoredMessage[],
     { group, messageQueue: { topic, broker }, autoRenew, caller }: ReceiveRequest,
     { client, invisibleMs, limits, attempt }: Receiver,
   ): Generator<object> {
     const receipts = (answer.fields["receipts"] ?? "").split(" ");
     yield { status: ok };
-    for (const [at, stored] of decodeMessages(answer.body).entries()) {
+    for (const [at, stored] of messages.entries()) {
       const delivery = { receipt: receipts[at] ?? "", group: broker?.name ?? "", invisibleMs };
       const message = deliveredMessage(stored, delivery, limits);
       const receipt = { group, topic, caller, receiptHandle: receiptHandleOf(delivery) };
       if (message === undefined) {
         // The message can never be delivered and would block its queue. If dead-lettering fails, the next
         // delivery retries it.
-        this.sendToDeadLetter(receipt).catch(() => undefined);
+        this.sendToDeadLetter(receipt).catch((error: unknown) => {
+          const fault = asFault(error);
+          this.tasks?.count("dead-lettering", fault);
+        });
         continue;
       }
       if (autoRenew === true) this.hold(receipt, client, attempt);

@@ -58,6 +58,7 @@ export class GrpcProxyServer {
       logContained(logger),
       this.monitor.isStarved,
       this.acl?.control,
+      this.monitor.tasks,
     );
     this.proxy.serveReport(() =>
       this.monitor.report("broker-proxy", { nameServers, unreachable: this.leaderProbes.unreachable }),

@@ -3,6 +3,7 @@ import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { Server } from "@grpc/grpc-js";
 import type { AccessControl } from "../../core/broker/access/acl.ts";
 import { permissions } from "../../core/broker/codes.ts";
+import type { TaskHealth } from "../../core/io/task-health.ts";
 import type { Permission } from "../../core/io/wire.ts";
 import { hostsOf } from "../grpc/grpc-acceptor.ts";
 import { GrpcListener } from "../grpc/grpc-listener.ts";
@@ -76,6 +77,7 @@ export class GrpcProxy {
     contained: Contained = logContained(),
     isStarved?: () => boolean,
     access?: AccessControl,
+    tasks?: TaskHealth,
   ) {
     const policy = { minVersion: "TLSv1.2", certificate: tls?.clientAuth ? "require" : "ignore" } as const;
     this.listener = new GrpcListener(this.server, {
@@ -87,8 +89,8 @@ export class GrpcProxy {
     this.calls = new GrpcCalls((peer, needs) => this.refusal(peer, needs), contained, access);
     this.tls = tls;
     this.routes = new BrokerRoutes(nameServers, tls);
-    this.messages = new GrpcMessages(this.routes);
-    this.transactions = new GrpcTransactions(this.routes, contained);
+    this.messages = new GrpcMessages(this.routes, tasks);
+    this.transactions = new GrpcTransactions(this.routes, contained, tasks);
     this.sends = new GrpcSends(this.routes, this.transactions);
   }
 

@@ -4,6 +4,7 @@ import type { Fields, RemotingCommand } from "../../core/broker/remoting.ts";
 import type { FromCaller } from "./access/grpc-access.ts";
 import type { BrokerRoutes } from "./broker-routes.ts";
 import { routeNamed } from "./broker-routes.ts";
+import { loadDecoders } from "./compression.ts";
 import type { Named } from "./grpc-status.ts";
 import { codes, leaderTimeouts, ok, refusal, statusOf } from "./grpc-status.ts";
 import type { BodyLimits, Time } from "./message-format.ts";
@@ -67,6 +68,9 @@ export class GrpcPulls {
 
   async pull(request: PullRequest, _client: string, language: string): Promise<Iterable<object>> {
     const { offset, batchSize, filterExpression, longPollingTimeout } = request;
+    const type = filterExpression?.type ?? 0;
+    if (type < 0 || type > bySql)
+      return [{ status: refusal(codes.unsupported, "messages are filtered by tags or by SQL92") }];
     const pollMs = Math.min(pollMsMax, msOf(longPollingTimeout));
     const fields = {
       queueOffset: String(offset),
@@ -74,13 +78,11 @@ export class GrpcPulls {
       sysFlag: String(pollMs > 0 ? filters | suspends : filters),
       suspendTimeoutMillis: String(pollMs),
       subscription: filterExpression?.expression ?? "*",
-      expressionType: filterExpression?.type === bySql ? "SQL92" : "TAG",
+      expressionType: type === bySql ? "SQL92" : "TAG",
     };
-    return parts(
-      await this.send(requests.pullMessage, request, fields, pollMs),
-      request,
-      bodyLimitsOf(language),
-    );
+    const response = await this.send(requests.pullMessage, request, fields, pollMs);
+    if (response.code === responseCodes.success) await loadDecoders(decodeMessages(response.body));
+    return parts(response, request, bodyLimitsOf(language));
   }
 
   async updateOffset(request: QueueRequest & { readonly offset: number }): Promise<object> {
@@ -126,7 +128,7 @@ function* parts(
       // The consumer decides whether to skip it.
       const tooLarge = refusal(
         codes.tooLarge,
-        `the message at offset ${queueOffset} is too large for this client`,
+        `the message at offset ${queueOffset} is too large for this client, or cannot be decompressed`,
       );
       return yield hasStatus ? { nextOffset: queueOffset } : { status: tooLarge };
     }

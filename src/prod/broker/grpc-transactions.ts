@@ -1,12 +1,15 @@
+import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { LogError } from "../../core/base/errors.ts";
 import { requests, responseCodes, sysFlags, topicNameRule } from "../../core/broker/codes.ts";
 import { proxyProducerGroup } from "../../core/broker/half-messages.ts";
 import { decodeMessages } from "../../core/broker/message.ts";
+import type { TaskHealth } from "../../core/io/task-health.ts";
 import type { Contained } from "../wire/contained-log.ts";
 import type { FromCaller } from "./access/grpc-access.ts";
 import type { BrokerRoutes } from "./broker-routes.ts";
 import { routeNamed } from "./broker-routes.ts";
+import { loadDecoders } from "./compression.ts";
 import type { Named } from "./grpc-status.ts";
 import { codes, leaderTimeouts, ok, refusal, statusOf } from "./grpc-status.ts";
 import type { BodyLimits } from "./message-format.ts";
@@ -30,13 +33,24 @@ export interface Session extends FromCaller {
   write(command: object): void;
 }
 
+/** A client as a producer of one topic. */
+interface Producer {
+  readonly session: Session;
+  readonly id: string;
+  /** It has sent a transactional message, and so can check one. */
+  readonly isTransactional: boolean;
+  /** The broker groups that are being polled for it. */
+  readonly polled: Set<string>;
+}
+
 /** The id holds all that is needed to end a transaction, so any proxy can do it. */
 export const transactionIdOf = (brokerGroup: string, commitLogOffset: number): string =>
   `${brokerGroup}:${commitLogOffset}`;
 
 const pollMs = 10_000;
 const retryMs = 1_000;
-/** Each topic has one long poll per broker group. */
+/** A topic has at most this many long polls per broker group for each kind of producer. Further producers take turns. */
+const polledProducersMax = 4;
 const topicsMax = 10_000;
 const sessionTopicsMax = 1_024;
 
@@ -46,12 +60,14 @@ export class GrpcTransactions {
   private readonly contained: Contained;
   private readonly sessions = new Map<string, Session>();
   private readonly topicsOf = new Map<Session, Set<string>>();
-  /** By topic: its producers, and whether each has sent a transactional message, and so can check one. */
-  private readonly producers = new Map<string, Map<Session, boolean>>();
+  /** By topic, in the order of their turns. */
+  private readonly producers = new Map<string, Map<Session, Producer>>();
+  private readonly tasks: TaskHealth | undefined;
 
-  constructor(routes: BrokerRoutes, contained: Contained) {
+  constructor(routes: BrokerRoutes, contained: Contained, tasks?: TaskHealth) {
     this.routes = routes;
     this.contained = contained;
+    this.tasks = tasks;
   }
 
   async end({ topic, messageId, transactionId, resolution, caller }: EndRequest): Promise<object> {
@@ -84,14 +100,18 @@ export class GrpcTransactions {
     if (session !== undefined) this.add(session, topic, true);
   }
 
-  private add(session: Session, topic: string, hasBegun: boolean): void {
+  private add(session: Session, topic: string, isTransactional: boolean): void {
     const [own, known] = [this.topicsOf.get(session), this.producers.get(topic)];
     if (own === undefined || !topicNameRule.test(topic)) return;
     if (!own.has(topic) && own.size >= sessionTopicsMax) return;
     if (known === undefined && this.producers.size >= topicsMax) return;
-    const producers = known ?? new Map<Session, boolean>();
+    const producers = known ?? new Map<Session, Producer>();
     own.add(topic);
-    this.producers.set(topic, producers.set(session, hasBegun || producers.get(session) === true));
+    const previous = producers.get(session);
+    if (previous !== undefined && (previous.isTransactional || !isTransactional)) return;
+    producers.set(session, { session, id: randomUUID(), isTransactional, polled: new Set() });
+    this.producers.set(topic, producers);
+    for (const group of previous?.polled ?? []) this.startPolls(topic, group, producers);
     if (known === undefined) void this.watch(topic, producers);
   }
 
@@ -109,24 +129,48 @@ export class GrpcTransactions {
     for (const session of this.topicsOf.keys()) this.closed(session);
   }
 
-  /** Keeps one poll open to each broker group of a topic, as long as the topic has a producer. */
-  private async watch(topic: string, producers: ReadonlyMap<Session, boolean>): Promise<void> {
-    const polled = new Set<string>();
-    const keepPolling = async (group: string): Promise<void> => {
-      polled.add(group);
-      while (await this.attempt(() => this.poll(topic, group, producers)));
-      polled.delete(group);
-    };
+  /** Keeps polls open to each broker group of a topic, as long as the topic has a producer. */
+  private async watch(topic: string, producers: Map<Session, Producer>): Promise<void> {
     for (; producers.size > 0; await pause(retryMs, undefined, { ref: false }))
       for (const { name } of (await this.attempt(() => this.routes.routes(topic))) ?? [])
-        if (!polled.has(name)) void keepPolling(name);
+        this.startPolls(topic, name, producers);
+  }
+
+  private startPolls(topic: string, group: string, producers: Map<Session, Producer>): void {
+    for (const isTransactional of [true, false]) {
+      const all = [...producers.values()].filter((producer) => producer.isTransactional === isTransactional);
+      const idle = all.filter(({ polled }) => !polled.has(group));
+      const able = idle.filter(({ session }) => session.isReady() && session.mayPublish(topic));
+      for (const producer of able.slice(0, polledProducersMax - (all.length - idle.length)))
+        void this.takeTurn(topic, group, producer, producers);
+    }
+  }
+
+  /** Polls for a producer for at least `pollMs`, and then moves it to the end of the line. */
+  private async takeTurn(
+    topic: string,
+    group: string,
+    producer: Producer,
+    producers: Map<Session, Producer>,
+  ): Promise<void> {
+    const { session, polled } = producer;
+    const isCurrent = (): boolean => producers.get(session) === producer;
+    const endsAt = performance.now() + pollMs;
+    let isAnswered: boolean | undefined;
+    polled.add(group);
+    do isAnswered = await this.attempt(() => this.poll(topic, group, producer));
+    while (isAnswered && isCurrent() && session.isReady() && performance.now() < endsAt);
+    polled.delete(group);
+    if (isCurrent() && producers.delete(session)) producers.set(session, producer);
+    if (isAnswered) this.startPolls(topic, group, producers);
   }
 
   private async attempt<T>(run: () => Promise<T>): Promise<T | undefined> {
     try {
       return await run();
     } catch (error) {
-      if (!(error instanceof LogError)) this.contained(error, "a poll for the checks of transactions");
+      if (error instanceof LogError) this.tasks?.count("transaction-check", error);
+      else this.contained(error, "a poll for the checks of transactions");
       return undefined;
     }
   }
@@ -135,27 +179,23 @@ export class GrpcTransactions {
   private async poll(
     topic: string,
     group: string,
-    producers: ReadonlyMap<Session, boolean>,
+    { session, id, isTransactional }: Producer,
   ): Promise<boolean> {
-    const ready = [...producers].filter(([one]) => one.isReady());
-    const preferred = ready.some(([, hasBegun]) => hasBegun)
-      ? ready.filter(([, hasBegun]) => hasBegun)
-      : ready;
-    const [session] = preferred[Math.floor(Math.random() * preferred.length)] ?? [];
-    if (session?.mayPublish(topic) !== true) return false;
     const { code, body } = await this.routes.sendToLeader(
       topic,
       routeNamed(group),
       {
         code: requests.pollTransactionChecks,
-        fields: { topic, pollTime: String(pollMs) },
+        fields: { topic, pollTime: String(pollMs), producerId: id, transactional: String(isTransactional) },
         caller: session.caller,
       },
       { ...leaderTimeouts, responseMsMax: pollMs + leaderTimeouts.responseMsMax },
     );
     if (code !== responseCodes.success) return code === responseCodes.pullNotFound;
+    const halves = decodeMessages(body);
+    await loadDecoders(halves);
     // The broker repeats a check that is not answered.
-    for (const half of producers.has(session) ? decodeMessages(body) : []) {
+    for (const half of this.topicsOf.has(session) ? halves : []) {
       const message = deliveredMessage(half, { group }, session.limits);
       const transactionId = transactionIdOf(group, half.commitLogOffset);
       if (message !== undefined)

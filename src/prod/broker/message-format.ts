@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
-import type { Zlib } from "node:zlib";
-import { crc32, inflateSync } from "node:zlib";
+import { crc32, gzipSync } from "node:zlib";
 import { mebibyte } from "../../core/base/units.ts";
 import { propertyNames, sysFlags } from "../../core/broker/codes.ts";
 import { proxyProducerGroup } from "../../core/broker/half-messages.ts";
 import type { StoredMessage } from "../../core/broker/message.ts";
 import { joinProperties, propertiesOf } from "../../core/broker/message.ts";
+import { decompress } from "./compression.ts";
 
 export interface Time {
   readonly seconds: number | string;
@@ -26,6 +26,8 @@ export interface ClientMessage {
     readonly deliveryTimestamp?: Time | null;
     readonly bornTimestamp?: Time | null;
     readonly orphanedTransactionRecoveryDuration?: Time | null;
+    readonly bornHost?: string;
+    readonly traceContext?: string;
     readonly queueId?: number;
   };
   readonly body: Uint8Array;
@@ -62,6 +64,8 @@ export function storedProperties({ userProperties, systemProperties }: ClientMes
   set(propertyNames.tag, tag);
   set(propertyNames.keys, keys.join(" "));
   set(propertyNames.messageGroup, messageGroup);
+  set(propertyNames.bornHost, systemProperties.bornHost);
+  set(propertyNames.traceContext, systemProperties.traceContext);
   if (deliveryTimestamp) set(propertyNames.deliverAtMs, String(msOf(deliveryTimestamp)));
   // Only the message type starts a transaction.
   all.delete(propertyNames.transaction);
@@ -102,34 +106,6 @@ export function bodyLimitsOf(language: string): BodyLimits {
     : { sentBytesMax: deliveredBytesMax, gzipAbove: deliveredBytesMax, plainBytesMax: deliveredBytesMax };
 }
 
-/**
- * Decompresses a body that a remoting client compressed. LZ4 and Zstandard bodies are returned unchanged.
- * @returns undefined if the result exceeds `bytesMax`. `zlib` is the compressed stream, without trailing
- * bytes.
- */
-function bodyUpTo(
-  { sysFlag, body }: StoredMessage,
-  bytesMax: number,
-): { readonly plain: Uint8Array; readonly zlib?: Uint8Array } | undefined {
-  const kind = (sysFlag & sysFlags.compression) >>> 8;
-  if ((sysFlag & sysFlags.compressed) === 0 || (kind !== 0 && kind !== 3))
-    return body.length > bytesMax ? undefined : { plain: body };
-  try {
-    // Node's type declarations do not cover the `info` option.
-    const { buffer, engine } = inflateSync(body, { maxOutputLength: bytesMax, info: true }) as unknown as {
-      buffer: Uint8Array;
-      engine: Zlib;
-    };
-    return { plain: buffer, zlib: body.subarray(0, engine.bytesWritten) };
-  } catch (error) {
-    return error instanceof RangeError ? undefined : { plain: body };
-  }
-}
-
-/** For tools: a body that is too large to decompress is returned unchanged. */
-export const plainBody = (message: StoredMessage): Uint8Array =>
-  bodyUpTo(message, 64 * mebibyte)?.plain ?? message.body;
-
 /** zlib (RFC 1950) and gzip (RFC 1952) wrap the same deflate stream, so nothing is compressed again. */
 function gzipOf(zlib: Uint8Array, plain: Uint8Array): Uint8Array {
   const trailer = Buffer.alloc(8);
@@ -143,11 +119,14 @@ function sentBody(
   message: StoredMessage,
   limits: BodyLimits,
 ): { readonly body: Uint8Array; readonly bodyEncoding: number } | undefined {
-  const { plain, zlib } = bodyUpTo(message, limits.plainBytesMax) ?? {};
+  const { plain, zlib } = decompress(message, limits.plainBytesMax) ?? {};
   if (plain === undefined) return undefined;
   const sent =
-    zlib !== undefined && plain.length > limits.gzipAbove
-      ? { body: gzipOf(zlib, plain), bodyEncoding: encodings.gzip }
+    plain !== message.body && plain.length > limits.gzipAbove
+      ? {
+          body: zlib === undefined ? gzipSync(plain, { level: 1 }) : gzipOf(zlib, plain),
+          bodyEncoding: encodings.gzip,
+        }
       : { body: plain, bodyEncoding: encodings.plain };
   return sent.body.length > limits.sentBytesMax ? undefined : sent;
 }
@@ -163,7 +142,7 @@ export interface DeliveryInfo {
 
 export const receiptHandleOf = ({ group, receipt }: DeliveryInfo): string => `${group} ${receipt}`;
 
-/** @returns undefined for a message that is too large for the client. */
+/** Call `loadDecoders` first. @returns undefined if the body is too large for the client, or cannot be decompressed. */
 export function deliveredMessage(
   message: StoredMessage,
   delivery: DeliveryInfo | Pick<DeliveryInfo, "group">,
@@ -191,6 +170,9 @@ export function deliveredMessage(
       messageGroup: order,
       ...(deliverAt === undefined ? {} : { deliveryTimestamp: timeOf(Number(deliverAt)) }),
       bornTimestamp: timeOf(message.bornAt),
+      bornHost: properties.get(propertyNames.bornHost) ?? message.bornHost.ip,
+      traceContext: properties.get(propertyNames.traceContext),
+      storeHost: `${message.storeHost.ip}:${message.storeHost.port}`,
       storeTimestamp: timeOf(message.storedAt),
       queueId: message.queue,
       queueOffset: message.queueOffset,

@@ -1,3 +1,6 @@
+import { asFault } from "../../core/io/faults.ts";
+import type { TaskHealth } from "../../core/io/task-health.ts";
+
 /** A message that a push consumer is processing. */
 export interface InvisibleMessage {
   /** The consumer's client id. */
@@ -43,6 +46,16 @@ export class Renewals {
   private readonly clients = new Map<string, { open: number; disconnectedAt: number }>();
   /** By client and attempt id. */
   private readonly attempts = new Map<string, Attempt>();
+  private readonly tasks: TaskHealth | undefined;
+
+  constructor(tasks?: TaskHealth) {
+    this.tasks = tasks;
+  }
+
+  private failed(error: unknown): void {
+    const fault = asFault(error);
+    this.tasks?.count("message-renewal", fault);
+  }
 
   /**
    * Registers a receive call. A client reuses the attempt id of a call that failed. The messages in a lost
@@ -96,7 +109,7 @@ export class Renewals {
   private release(one: InvisibleMessage): void {
     this.held.delete(one.receipt);
     // If this fails, the message is redelivered when its invisibility period expires.
-    one.hold(redeliveryMs).catch(() => undefined);
+    one.hold(redeliveryMs).catch((error: unknown) => this.failed(error));
   }
 
   /** Renews the messages that are about to expire. */
@@ -118,8 +131,9 @@ export class Renewals {
     try {
       if (await one.hold(renewalPeriodMs)) one.until = now + renewalPeriodMs;
       else this.held.delete(one.receipt);
-    } catch {
+    } catch (error) {
       // The next check retries. If that is too late, the broker redelivers the message.
+      this.failed(error);
     } finally {
       one.inFlight = undefined;
     }

@@ -242,6 +242,7 @@ message SystemProperties {
   Time invisible_duration = 15;
   optional int32 delivery_attempt = 16;
   optional string message_group = 17;
+  optional string trace_context = 18;
   Time orphaned_transaction_recovery_duration = 19;
 }
 

@@ -1,7 +1,7 @@
 import { propertyNames } from "../../../core/broker/codes.ts";
 import { decodeMessages, propertyOf } from "../../../core/broker/message.ts";
 import type { Cell, Page } from "../../../page/console/api.ts";
-import { plainBody } from "../../../prod/broker/message-format.ts";
+import { plainBody } from "../../../prod/broker/compression.ts";
 import { CommandFault } from "../../client/fault.ts";
 import type { TopicRow } from "../../mq/topics.ts";
 import { sumOf } from "../../mq/topics.ts";
@@ -117,7 +117,7 @@ export async function queuePage(visit: Visit): Promise<Page> {
         `${message.queueOffset}`,
         timeCell(message.storedAt),
         ...labels.map((one) => named(one.slice(0, 100))),
-        dataCell(plainBody(message)),
+        dataCell(await plainBody(message)),
       ]);
     }
   }
