@@ -81,7 +81,10 @@ export class Collector {
           group.servers.flatMap((server) => this.askKnown(group, server) ?? []),
         ),
         ...last.nameServers.map(({ name }) => prober.ask("name-server", name)),
-        ...last.brokerProxies.map(({ name }) => prober.ask("grpc", name)),
+        // A proxy that has restarted is found again through a name server.
+        ...last.brokerProxies.map(async ({ name, report }) =>
+          onlyFrom(await prober.ask("grpc", name), ({ instance }) => instance === report?.instance),
+        ),
         // Their answers are needed later. Asking now lets the time limits of paused servers overlap.
         ...last.bookieClusters
           .flatMap(({ servers }) => servers.flatMap(({ addresses }) => addresses))
