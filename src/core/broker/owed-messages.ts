@@ -4,7 +4,9 @@ import type { BrokerContext } from "./context.ts";
 import type { ScheduleKey } from "./delayed-messages.ts";
 import type { Receipt } from "./deliveries.ts";
 import type { Carried } from "./entries.ts";
+import { isIncomplete } from "./index/message-index.ts";
 import type { Scheduled } from "./index/run-builder.ts";
+import type { Queue } from "./queues.ts";
 import { hasMessageBefore, retains } from "./queues.ts";
 
 /** A message that waits, and the commit log offset of the entry that holds it. */
@@ -104,9 +106,25 @@ export class OwedMessages {
     return page;
   }
 
+  /** @returns undefined for a message that has left the log, but not yet its queue. Its records cannot be rebuilt. */
+  private *idAt(queue: Queue, offset: number): Task<number | undefined> {
+    const { state, index } = this.context;
+    const hasGap = (): boolean =>
+      state.index
+        .gaps({ from: state.expired, to: this.before - 1 })
+        .some(({ from, to }) => this.isRetained(from) || this.isRetained(to));
+    const hadGap = hasGap();
+    try {
+      return (yield* index.entries(queue, offset, 1))[0]?.commitLogOffset;
+    } catch (error) {
+      if (!isIncomplete(error) || hadGap || hasGap()) throw error;
+      return undefined;
+    }
+  }
+
   /** Like a released message, one that is visible again gets one more retention period. */
   private *popped(message: Omit<Receipt, "attempt">): Task<readonly Owed[]> {
-    const { state, index, clock } = this.context;
+    const { state, clock } = this.context;
     const { group, topic, offset } = message;
     const delivery = state.deliveries.find(message);
     if (delivery === undefined) return [];
@@ -115,7 +133,7 @@ export class OwedMessages {
     if (isVisible && (copy?.lapsedAt === until || state.format < 3)) return [];
     const queue = state.queue(topic, message.queue);
     const mayBeOld = copy === undefined && retains(queue, offset) && hasMessageBefore(queue, this.before);
-    const id = mayBeOld ? (yield* index.entries(queue, offset, 1))[0]?.commitLogOffset : copy?.id;
+    const id = mayBeOld ? yield* this.idAt(queue, offset) : copy?.id;
     if (id === undefined) return [];
     return [
       {

@@ -1,6 +1,7 @@
 import type { Task } from "../base/task.ts";
 import { wait } from "../base/task.ts";
 import { millisecond } from "../base/units.ts";
+import type { Watch } from "../io/metadata.ts";
 import { EntryStream } from "../ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import { LedgerFault } from "../ledger/fault.ts";
@@ -71,6 +72,8 @@ export class StreamReader {
   private isFinished = false;
   /** The end-of-stream marker has been read. Records before it in its entry are still delivered. */
   private isAtMarker = false;
+  /** The zxid that created the stream in which the reader has its position. */
+  private createdIn: bigint | undefined;
 
   constructor(
     ports: StreamPorts,
@@ -140,7 +143,7 @@ export class StreamReader {
     const code = error instanceof LedgerFault ? error.code : undefined;
     const hasNoLedger = code === "no-such-ledger";
     if ((!hasNoLedger && code !== "no-such-entry") || current === undefined || this.closed) return false;
-    const { all } = yield* this.ports.store.read(this.stream);
+    const all = yield* this.listSegments();
     const known = all.find(({ ledgerId }) => ledgerId === current.ledgerId);
     const isRetained = known !== undefined && known.truncation !== "truncated";
     if (isRetained && (known.completed !== undefined || !hasNoLedger)) return false;
@@ -228,8 +231,7 @@ export class StreamReader {
 
   /** Fixes the segments and the last entry that a reader without `follow` delivers. */
   private *findBound(begin: ReadFrom): Task<void> {
-    const { store } = this.ports;
-    this.segments = (yield* store.read(this.stream)).all;
+    this.segments = yield* this.listSegments();
     if (begin === "end") this.isFinished = true;
     const last = this.segments.at(-1);
     if (last === undefined || last.completed !== undefined || this.isFinished) return;
@@ -261,12 +263,23 @@ export class StreamReader {
     }
   }
 
+  /** A position in a deleted stream would skip records of its successor. */
+  private *listSegments(watch?: Watch): Task<readonly Segment[]> {
+    const { all, segments } = yield* this.ports.store.read(this.stream, watch);
+    this.createdIn ??= segments.createdIn;
+    if (segments.createdIn === this.createdIn) return all;
+    throw new StreamFault(
+      "no-such-stream",
+      `stream ${this.stream} was deleted and created again: read the new one from its start`,
+    );
+  }
+
   /** Rereads the list only after a change, because there may be thousands of segments. */
   private *readSegments(): Task<readonly Segment[]> {
     if (this.isWatching) return this.segments;
     this.isWatching = true;
     try {
-      const { all } = yield* this.ports.store.read(this.stream, () => {
+      const all = yield* this.listSegments(() => {
         this.isWatching = false;
         this.wake?.();
       });

@@ -107,17 +107,25 @@ export function* removeExpired(ports: StreamPorts, stream: string, retention: Re
   const { store, clock } = ports;
   const names = yield* store.completedNames(stream);
   let failure: Fault | undefined;
+  const pending: Segment[] = [];
   for (const name of names.slice(0, -1)) {
-    const segment = yield* store.segment(stream, name);
-    if (segment !== undefined && !isExpired(segment, retention, clock.wall())) break;
-    if (segment === undefined) continue;
-    yield* markTruncated(ports, stream, segment);
-    try {
-      yield* removeLedger(ports, stream, segment);
-    } catch (error) {
-      failure = asFault(error);
+    const next = yield* store.segment(stream, name);
+    if (next === undefined) continue;
+    pending.push(next);
+    if (!isExpired(next, retention, clock.wall())) {
+      // A completion time in the future is wrong. The segment is older than its successor, and expires with it.
+      if ((next.completed?.at ?? 0) * millisecond > clock.wall()) continue;
+      break;
     }
-    if (failure === undefined) yield* forgetSegment(ports, stream, segment);
+    for (const segment of pending.splice(0)) {
+      yield* markTruncated(ports, stream, segment);
+      try {
+        yield* removeLedger(ports, stream, segment);
+      } catch (error) {
+        failure = asFault(error);
+      }
+      if (failure === undefined) yield* forgetSegment(ports, stream, segment);
+    }
   }
   if (failure !== undefined) throw failure;
 }

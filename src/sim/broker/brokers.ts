@@ -16,6 +16,7 @@ import { sendEdgeCases, sendLargest } from "./workload/boundaries.ts";
 import type { Clients } from "./workload/client.ts";
 import { BrokerClient } from "./workload/client.ts";
 import { administerGroups } from "./workload/group-administrator.ts";
+import { Lifecycles } from "./workload/lifecycles.ts";
 import { producerIds } from "./workload/names.ts";
 import { actAsOtherBrokers } from "./workload/other-brokers.ts";
 import { PopConsumer } from "./workload/pop-consumer.ts";
@@ -91,6 +92,7 @@ class BrokerGroups implements SimService {
     // A second process under the first one's identity.
     new PullConsumer(client(), "consumer-0", "pull-b").start();
     new Administrator(client()).start();
+    new Lifecycles(client()).start();
     administerGroups(client());
     sendEdgeCases(client());
     this.audit.start();

@@ -4,6 +4,7 @@ import type { Micros } from "../../core/base/units.ts";
 import { kibibyte, millisecond, second } from "../../core/base/units.ts";
 import { Client } from "../../core/client/client.ts";
 import { clientConfig } from "../../core/client/client-config.ts";
+import type { Clock } from "../../core/io/clock.ts";
 import type { Retention } from "../../core/node/snapshot/retention.ts";
 import { segmentNumber } from "../../core/storage/format/segment.ts";
 import { isSnapshotName } from "../../core/storage/snapshot-files.ts";
@@ -22,6 +23,7 @@ const retentions: readonly Retention[] = [
   { ...common, ageMax: 4 * second, bytesMax: 128 * kibibyte },
   common,
 ];
+const wrongClockAt: Micros = 20 * second;
 const appendEveryMax: Micros = 60 * millisecond;
 const bodyBytesMax = 2 * kibibyte;
 const trimEveryMax: Micros = 5 * second;
@@ -58,7 +60,8 @@ class RetentionService implements SimService {
     this.roles = {
       node: {
         groups: [group],
-        createNode: (spec, ports) => coreNode({ ...spec, retention }, ports, counter),
+        createNode: (spec, ports) =>
+          coreNode({ ...spec, retention }, { ...ports, clock: this.brieflyWrong(ports.clock) }, counter),
       },
     };
     const { clock, network, random, name } = world.client();
@@ -151,6 +154,19 @@ class RetentionService implements SimService {
         this.later(trimEveryMax, () => this.trim());
       },
     );
+  }
+
+  /** For one second, the wall clock is far behind and runs backwards. Nothing may expire early because of that. */
+  private brieflyWrong(clock: Clock): Clock {
+    return {
+      monotonic: () => clock.monotonic(),
+      wall: () => {
+        const elapsed = this.world.now() - wrongClockAt;
+        return clock.wall() - (elapsed >= 0 && elapsed < second ? 10 * second + 2 * elapsed : 0);
+      },
+      at: (deadline, fire) => clock.at(deadline, fire),
+      soon: (fire) => clock.soon(fire),
+    };
   }
 
   private fail(checker: string, message: string): void {

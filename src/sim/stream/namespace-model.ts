@@ -148,7 +148,13 @@ export class NamespaceModel {
       return expect("allocation", "");
     }
     const isNew = sequence > model.lastCompleted;
-    updateSegment(model, node, this.isExpired(node));
+    // A segment is older than those after it, whatever its own completion time.
+    const later = model.segments.slice(sequence, model.lastCompleted).map((segment) => segment.node);
+    updateSegment(
+      model,
+      node,
+      [node, ...later].some((segment) => this.isExpired(segment)),
+    );
     if (!isNew) return;
     expect("maxtxid", node.summary.split("/")[1]);
     expect("ledgers", sequence);

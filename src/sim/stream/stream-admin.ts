@@ -1,14 +1,16 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { Task } from "../../core/base/task.ts";
 import { wait } from "../../core/base/task.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { millisecond, second } from "../../core/base/units.ts";
+import type { Clock } from "../../core/io/clock.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import type { Binding } from "../../core/stream/binding.ts";
 import { createNamespace, findBinding } from "../../core/stream/binding.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { createNextLedger } from "../../core/stream/next-ledger.ts";
-import { deleteStream, truncateStream } from "../../core/stream/stream-removal.ts";
+import { StreamReader } from "../../core/stream/stream-reader.ts";
+import { deleteStream, removeExpired, truncateStream } from "../../core/stream/stream-removal.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import { StreamWriter } from "../../core/stream/stream-writer.ts";
 import { takeOver } from "../../core/stream/takeover.ts";
@@ -34,6 +36,7 @@ const binding: Binding = {
 const tenant = "tenant";
 /** A stream that has no model, for accidents. */
 const scratch = "restored";
+const day = 86_400 * second;
 
 /** Binds the namespace, and creates the one inside it. */
 export function* prepareNamespace(metadata: Metadata): Task<void> {
@@ -63,7 +66,14 @@ export class StreamAdmin {
     const { name } = process.pick(plans.filter(({ isTransient }) => isTransient));
     const toggle = (): Task<void> => (this.exists(name) ? this.delete(name) : this.create(name));
     const refusals = (): Task<void> => this.checkRefusals();
-    yield* process.pick([toggle, toggle, toggle, refusals, () => this.restoreStaleStream()])();
+    yield* process.pick([
+      toggle,
+      toggle,
+      toggle,
+      refusals,
+      () => this.restoreStaleStream(),
+      () => this.replaceStream(),
+    ])();
     if (process.draw(2) === 0) yield* this.list();
     this.activity = undefined;
   }
@@ -169,6 +179,52 @@ export class StreamAdmin {
       findBinding(metadata, `${namespace}/audit/x`),
     );
     this.expect("*", "the inherited binding", bound, { binding, path: namespace });
+  }
+
+  /** Writes a segment of one record with each clock error, in days. */
+  private *writeSegments(errors: readonly number[]): Task<void> {
+    const { clock: own, store, ledgers, run } = this.process;
+    const config = { ...run.settings.config, retention: { span: undefined, truncatedOnly: false } };
+    for (const error of errors) {
+      const clock: Clock = {
+        monotonic: () => own.monotonic(),
+        wall: () => own.wall() + error * day,
+        at: (deadline, fire) => own.at(deadline, fire),
+        soon: (fire) => own.soon(fire),
+      };
+      const writer = yield* wait<StreamWriter>((done) =>
+        StreamWriter.open({ clock, store, ledgers }, scratch, config, done),
+      );
+      try {
+        yield* wait((done) => writer.append(bytesOf("r"), 1n, done));
+      } finally {
+        yield* wait((done) => writer.close(done));
+      }
+    }
+  }
+
+  /** Two accidents: a segment is completed while the clock is ahead, and a stream is replaced under a reader. */
+  private *replaceStream(): Task<void> {
+    const { process } = this;
+    const create = () => this.retried(scratch, "creates", () => process.store.create(scratch));
+    yield* create();
+    if ((yield* attempt(scratch, this.writeSegments([2, -2, 0]))) instanceof StreamFault)
+      return yield* this.delete(scratch);
+    const reader = new StreamReader(process, scratch, { dlsn: startOf(1) }, { follow: false });
+    const first = yield* attempt(scratch, reader.next());
+    const fault = yield* attempt(
+      scratch,
+      removeExpired(process, scratch, { span: day, truncatedOnly: false }),
+    );
+    const left = fault ?? (yield* attempt(scratch, process.store.completedNames(scratch)));
+    if (Array.isArray(left))
+      this.expect(scratch, "the number of its segments after retention", left.length, 1);
+    yield* this.delete(scratch);
+    yield* create();
+    if (!(first instanceof StreamFault) && (yield* attempt(scratch, reader.next())) === undefined)
+      this.expect(scratch, "the result of its predecessor's reader", "the end", "no-such-stream");
+    reader.close();
+    yield* this.delete(scratch);
   }
 
   /**

@@ -142,6 +142,36 @@ describe("removal from streams", function () {
     expect(last, "removed records count").to.equal(16);
   });
 
+  it("removes a segment that was completed while the clock was ahead together with the next one", () => {
+    const retention = { span: 72 * second, truncatedOnly: false };
+    const kept = new Kept(retention);
+    const ports = kept.rig.ports();
+    const clock = Object.create(ports.clock, { wall: { value: () => ports.clock.wall() + 86_400 * second } });
+    kept.writer = kept.rig.ask((done) => StreamWriter.open({ ...ports, clock }, "s", smallSegments, done));
+    kept.write(1);
+    kept.rig.ask((done) => kept.writer.close(done));
+    kept.open(retention);
+    kept.write(12);
+    expect(kept.segments()).to.deep.equal([1, 2, 3, 4]);
+    kept.rig.pass(100 * second);
+    kept.write(4);
+    expect(kept.segments()).to.deep.equal([4, 5]);
+  });
+
+  it("fails a reader whose stream was deleted and created again, instead of skipping the new records", () => {
+    const kept = new Kept(forEver);
+    kept.write(5);
+    const reader = new StreamReader(kept.rig.ports(), "s", { dlsn: kept.places[3] });
+    expect(kept.rig.run(reader.next())).to.have.length(1);
+    kept.rig.run(deleteStream(kept.ports, "s"));
+    kept.rig.run(kept.ports.store.create("s"));
+    kept.open(forEver);
+    kept.write(12);
+    expect(() => kept.rig.run(reader.next()))
+      .to.throw(/deleted and created again/)
+      .with.property("code", "no-such-stream");
+  });
+
   it("keeps old segments if only the application truncates", () => {
     const kept = new Kept({ span: 72 * second, truncatedOnly: true });
     kept.write(8);

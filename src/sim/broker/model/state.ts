@@ -224,8 +224,9 @@ export class StateModel {
   commit(offsets: readonly ConsumerOffset[]): void {
     for (const one of offsets) {
       const key = `${one.group}/${one.topic}/${one.queue}`;
+      if (!this.topics.has(one.topic)) continue;
       if (this.resets.get(key)?.offset === one.offset) this.resets.delete(key);
-      if (!this.topics.has(one.topic) || this.resets.has(key)) continue;
+      if (this.resets.has(key)) continue;
       this.offsets.set(key, one);
       const [subscription, queue] = [
         this.subscription(one.group, one.topic),

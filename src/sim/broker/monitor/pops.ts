@@ -1,6 +1,7 @@
 import { millisecond } from "../../../core/base/units.ts";
 import type { Delivery, Receipt, Scan, Take } from "../../../core/broker/deliveries.ts";
 import { aboutSubscription } from "../../../core/broker/objects.ts";
+import { mayRead, rightsByAccount } from "../model/access.ts";
 import type { Command } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import type { Fields, Frame } from "../model/frames.ts";
@@ -22,6 +23,8 @@ interface Pop {
   readonly filter: MessageFilter;
   /** Whether its poll time lasts, and its broker has not stepped down. */
   isPolling(): boolean;
+  /** Whether its account may not read a message. */
+  isDenied(message: Message): boolean;
   /** The responses to the failed appends that may have been made for it. */
   readonly failures: Expected[];
   /** Whether an append may have been made for it. */
@@ -101,7 +104,7 @@ export class PopModel {
     };
   }
 
-  expect({ maxMsgNums, invisibleTime, pollTime, exp, expType }: Fields): Expectation {
+  expect({ maxMsgNums, invisibleTime, pollTime, exp, expType, AccessKey = "" }: Fields): Expectation {
     const { context, group, topic } = this;
     const filter = filterFor(exp, expType);
     if (!context.state().topics.has(topic)) return noTopic;
@@ -113,7 +116,9 @@ export class PopModel {
     const deadline = context.monotonic() + Math.min(60_000, Number(pollTime) || 0) * millisecond;
     const stepDowns = context.stepDowns();
     const isPolling = (): boolean => context.monotonic() < deadline && context.stepDowns() === stepDowns;
+    const rights = rightsByAccount.get(AccessKey);
     const pop: Pop = {
+      isDenied: (message) => rights !== undefined && !mayRead(rights, message),
       countMax,
       invisibleMs: Number(invisibleTime),
       filter,
@@ -133,6 +138,9 @@ export class PopModel {
         if (response.code !== 19)
           return mismatchAll(response, [
             ...pop.failures,
+            ...([...this.grants.values()].some(({ message }) => message && pop.isDenied(message))
+              ? [forbidden]
+              : []),
             ...(context.stepDowns() > stepDowns ? [notServing] : []),
           ]);
         if (context.monotonic() < deadline) return "no message is reported before the poll time has ended";
@@ -186,6 +194,7 @@ export class PopModel {
         return `the receipt ${receipt} was not granted, or was delivered before`;
       if (invisibleMs !== pop.invisibleMs)
         return `${receipt} is invisible for ${invisibleMs} ms instead of ${pop.invisibleMs}`;
+      if (pop.isDenied(message)) return `${receipt} came from a topic that the account may not read`;
       if (!selects(pop.filter, message)) return `${receipt} does not match the filter`;
       if (
         Number(receipt.split(":")[2]) > this.attemptsMax &&
@@ -204,6 +213,7 @@ export class PopModel {
       return (
         grant?.batch === batch &&
         grant.message !== undefined &&
+        !pop.isDenied(grant.message) &&
         !log.hasFailedSince(grant.failures, grant.message.commitLogOffset)
       );
     });

@@ -32,6 +32,7 @@ function forge(dice: Dice, { fields: given, body }: Request): Fields {
 export function signedFields(dice: Dice, request: Request): Fields {
   const { fields, body } = request;
   const as = (AccessKey: string): Fields => sign({ ...fields, AccessKey }, body, secretOf(AccessKey));
+  if (fields["AccessKey"] !== undefined && fields["invalid"] === undefined) return as(fields["AccessKey"]);
   // Few messages are sent back, and those requests have a check of their own.
   const oneIn = request.code === requests.sendMessageBack ? 2 : 6;
   if (fields["invalid"] !== undefined || !dice.oneIn(oneIn)) return as(adminAccount);
