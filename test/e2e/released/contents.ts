@@ -11,6 +11,8 @@ export const znodes = {
   deleted: "/app/deleted",
   /** Only this user may read it. */
   secret: { path: "/app/secret", data: "classified", user: "ann:password" },
+  /** From 5c70247. Only this SASL user may read it, and everyone may read its ACL. */
+  sasl: { path: "/app/sasl", user: "bob" },
 };
 
 export const ledgerPassword = "secret";
@@ -40,6 +42,13 @@ export const topic = "orders";
 export const queues = [numbered("queue-0", 12), numbered("queue-1", 7)];
 /** Committed offsets by consumer group and queue. */
 export const positions = { billing: [5, 7], shipping: [12, 1] };
+
+/**
+ * From 5c70247. Each stage has a delayed message, a retry and a transaction in each state, whose bodies and ids
+ * start with its name. The first stage is in the broker's snapshot and index files, the second only in its log.
+ */
+export const stages = ["checkpointed", "logged"];
+export const transactionStates = ["committed", "rolled-back", "discarded", "undecided"];
 
 /** Commands before the program's snapshot, enough to fill several small segments, and commands after it. */
 export const commands = { before: 300, after: 10, counters: 7 };

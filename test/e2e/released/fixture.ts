@@ -1,7 +1,32 @@
 import * as path from "node:path";
 import { projectRoot } from "../../support/sources.ts";
+import type { Servers } from "../support/servers.ts";
 
-export const fixtureFile = path.join(projectRoot, "test/golden/released-54a7d8e/directories.json.gz");
+export const releases = ["54a7d8e", "5c70247"];
+/** Whether a release has transactions, access keys and SASL. */
+export const isExtended = (release: string): boolean => release !== "54a7d8e";
+
+export const fixtureFileOf = (release: string): string =>
+  path.join(projectRoot, `test/golden/released-${release}/directories.json.gz`);
+
+export const adminKeys = { accessKey: "operator", secretKey: "operator-secret" };
+/** This account may read every topic but `payments`. */
+export const readerKeys = { accessKey: "reader", secretKey: "reader-secret" };
+
+/** The settings that enable access control, if the release has it. */
+export function accessSettings(servers: Servers, release: string): { metadata: string[]; broker: string[] } {
+  if (!isExtended(release)) return { metadata: [], broker: [] };
+  const users =
+    'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="password"; };';
+  const accounts = [
+    { ...adminKeys, admin: true },
+    { ...readerKeys, defaultTopicPerm: "SUB", defaultGroupPerm: "SUB", topicPerms: ["payments=DENY"] },
+  ];
+  return {
+    metadata: [`java.security.auth.login.config=${servers.conf("users", [users])}`],
+    broker: ["aclEnable=true", `aclFile=${servers.conf("accounts", [JSON.stringify({ accounts })])}`],
+  };
+}
 
 /** Fixed, because the data contains them: in the bookie's id, the namespace's binding and the groups' members. */
 export const ports = {

@@ -1,7 +1,7 @@
 /**
  * Writes the fixture of `released-data.test.ts` with the servers and libraries of a released, built checkout:
  *
- *     node --conditions=quorumlog-source --import=tsx test/e2e/released/generate.ts CHECKOUT
+ *     node --conditions=quorumlog-source --import=tsx test/e2e/released/generate.ts CHECKOUT RELEASE
  */
 import * as fs from "node:fs";
 import * as os from "node:os";
@@ -10,20 +10,23 @@ import { setTimeout as pause } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import zookeeper from "node-zookeeper-client";
 import { requests } from "#core/broker/codes";
+import { commitLogOffsetOf, joinProperties } from "#core/broker/message";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { Servers } from "../support/servers.ts";
 import { call, connected } from "../support/zookeeper.ts";
 import { pack } from "./archive.ts";
 import * as contents from "./contents.ts";
-import { fixtureFile, ports } from "./fixture.ts";
+import { accessSettings, adminKeys, fixtureFileOf, isExtended, ports } from "./fixture.ts";
 
-if (process.argv[2] === undefined) throw new Error("Usage: generate.ts CHECKOUT");
+const release = process.argv[3];
+if (release === undefined) throw new Error("Usage: generate.ts CHECKOUT RELEASE");
 const checkout = path.resolve(process.argv[2]);
 const released = (file: string) => import(pathToFileURL(path.join(checkout, "dist/prod", file)).href);
 const { LedgerClient, LogClient, StreamClient } = await released("index.js");
 const { loadConfig, makeLogger, Program, QuorumServer } = await released("server-exports.js");
 const root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-released-"));
 const servers = new Servers(checkout, root, ports);
+const access = accessSettings(servers, release);
 
 async function writeZnodes(): Promise<void> {
   const { plain, versioned, sequential, deleted, secret } = contents.znodes;
@@ -41,6 +44,15 @@ async function writeZnodes(): Promise<void> {
   await call((done) =>
     client.create(secret.path, Buffer.from(secret.data), zookeeper.ACL.CREATOR_ALL_ACL, done),
   );
+  if (isExtended(release)) {
+    const { ACL, Id, Permission } = zookeeper;
+    const { sasl } = contents.znodes;
+    const acl = [
+      new ACL(Permission.ALL, new Id("sasl", sasl.user)),
+      new ACL(Permission.ADMIN, Id.ANYONE_ID_UNSAFE),
+    ];
+    await call((done) => client.create(sasl.path, Buffer.from(secret.data), acl, done));
+  }
   client.close();
 }
 
@@ -88,10 +100,46 @@ async function writeLedgersAndStreams(): Promise<void> {
   await pause(15_000);
 }
 
+async function writeWaiting(client: RemotingClient, stage: string): Promise<void> {
+  const send = async (topic: string, body: string, more: Record<string, string> = {}) => {
+    const properties = joinProperties(Object.entries({ UNIQ_KEY: body, ...more }));
+    const { fields } = await servers.askBroker(
+      client,
+      requests.sendMessage,
+      { topic, defaultTopic: "TBW102", queueId: 0, properties },
+      body,
+    );
+    return commitLogOffsetOf(fields["msgId"]);
+  };
+  await send("reminders", stage, { TIMER_DELAY_SEC: "3600" });
+  const offset = await send("failures", stage);
+  await servers.askBroker(client, requests.sendMessageBack, { group: "billing", offset, delayLevel: 17 });
+  for (const state of contents.transactionStates) {
+    const msgId = `${stage}-${state}`;
+    const commitLogOffset = await send("payments", msgId, {
+      TRAN_MSG: "true",
+      PGROUP: "payers",
+      CHECK_IMMUNITY_TIME_IN_SECONDS: state === "discarded" ? "0" : "3600",
+    });
+    const commitOrRollback = { committed: 8, "rolled-back": 12 }[state] ?? 0;
+    const transaction = { producerGroup: "payers", msgId, commitLogOffset };
+    await servers.askBroker(client, requests.endTransaction, { ...transaction, commitOrRollback });
+    // What the producer remembers.
+    await send("outbox", JSON.stringify(transaction));
+  }
+  // The broker discards the transaction that it may check at once.
+  await pause(4_000);
+}
+
 async function writeMessages(): Promise<void> {
   const { topic, queues, positions } = contents;
-  await servers.broker();
-  const client = new RemotingClient();
+  // The broker's clock is in the past, so that its delayed messages are due whenever the test runs.
+  const clock = servers.conf("clock", [
+    `const { now } = Date; Date.now = () => now() - ${Date.now() - Date.UTC(2025, 0)};`,
+  ]);
+  const checks = isExtended(release) ? ["transactionCheckMax=1", "transactionCheckInterval=1000"] : [];
+  await servers.broker([...access.broker, ...checks], { NODE_OPTIONS: `--require ${clock}` });
+  const client = new RemotingClient(undefined, adminKeys);
   const sizes = { readQueueNums: queues.length, writeQueueNums: queues.length };
   await servers.askBroker(client, requests.createTopic, { topic, ...sizes, perm: 6 });
   for (const [queueId, bodies] of queues.entries())
@@ -110,8 +158,21 @@ async function writeMessages(): Promise<void> {
         queueId,
         commitOffset,
       });
+  if (isExtended(release)) {
+    await writeWaiting(client, contents.stages[0]);
+    // This much causes a snapshot. Zeros take no space in the fixture.
+    for (let count = 0; count < 24; count++)
+      await servers.askBroker(
+        client,
+        requests.sendMessage,
+        { topic: "bulk", defaultTopic: "TBW102" },
+        "\0".repeat(3_000_000),
+      );
+    await pause(5_000);
+    await writeWaiting(client, contents.stages[1]);
+  }
   await client.close();
-  await servers.stop("broker", "SIGTERM");
+  await servers.stop("broker", isExtended(release) ? "SIGKILL" : "SIGTERM");
 }
 
 async function writeProgram(): Promise<void> {
@@ -132,13 +193,14 @@ async function writeProgram(): Promise<void> {
 }
 
 try {
-  await servers.metadata();
+  await servers.metadata(access.metadata);
   await writeZnodes();
   await writeLedgersAndStreams();
   await servers.stop("metadata", "SIGTERM");
   await writeMessages();
   await writeProgram();
-  fs.writeFileSync(fixtureFile, pack(root, ["metadata", "bookie", "broker", "program"]));
+  fs.mkdirSync(path.dirname(fixtureFileOf(release)), { recursive: true });
+  fs.writeFileSync(fixtureFileOf(release), pack(root, ["metadata", "bookie", "broker", "program"]));
 } finally {
   await servers.killAll();
   fs.rmSync(root, { recursive: true, force: true });

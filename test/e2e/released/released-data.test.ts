@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "chai";
 import type { Stat } from "node-zookeeper-client";
 import zookeeper from "node-zookeeper-client";
@@ -14,7 +15,15 @@ import { Servers } from "../support/servers.ts";
 import { call, connected } from "../support/zookeeper.ts";
 import { filesContaining, unpack } from "./archive.ts";
 import * as contents from "./contents.ts";
-import { fixtureFile, ports } from "./fixture.ts";
+import {
+  accessSettings,
+  adminKeys,
+  fixtureFileOf,
+  isExtended,
+  ports,
+  readerKeys,
+  releases,
+} from "./fixture.ts";
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
 const codeOf = (failing: Promise<unknown>): Promise<unknown> =>
@@ -23,9 +32,14 @@ const codeOf = (failing: Promise<unknown>): Promise<unknown> =>
     (error) => error.code,
   );
 
-describe("e2e: directories written by release 54a7d8e", function () {
-  this.timeout(90_000);
-  const packed = fs.readFileSync(fixtureFile);
+for (const release of releases)
+  describe(`e2e: directories written by release ${release}`, function () {
+    this.timeout(90_000);
+    testRelease(release);
+  });
+
+function testRelease(release: string): void {
+  const packed = fs.readFileSync(fixtureFileOf(release));
   let root = "";
   let servers: Servers;
   const closing: (() => unknown)[] = [];
@@ -34,8 +48,9 @@ describe("e2e: directories written by release 54a7d8e", function () {
     root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-released-"));
     unpack(packed, root);
     servers = new Servers(projectRoot, root, ports);
-    await servers.metadata();
-    await Promise.all([servers.bookie(), servers.proxy(), servers.broker()]);
+    const access = accessSettings(servers, release);
+    await servers.metadata(access.metadata);
+    await Promise.all([servers.bookie(), servers.proxy(), servers.broker(access.broker)]);
   });
   afterEach(async () => {
     for (const close of closing.splice(0)) await close();
@@ -107,7 +122,7 @@ describe("e2e: directories written by release 54a7d8e", function () {
 
   it("have every message, and the position of each consumer group", async () => {
     const { topic, queues, positions } = contents;
-    const client = new RemotingClient();
+    const client = new RemotingClient(undefined, adminKeys);
     closing.push(() => client.close());
     for (const [queueId, bodies] of queues.entries()) {
       const pull = { consumerGroup: "reader", topic, queueId, queueOffset: 0, maxMsgNums: 32, sysFlag: 4 };
@@ -145,4 +160,69 @@ describe("e2e: directories written by release 54a7d8e", function () {
     expect(program.executed, "commands replayed after the snapshot").to.equal(after);
     expect(await server.propose({ name: "c0", add: 1 })).to.equal(sums[0] + 1);
   });
-});
+
+  if (!isExtended(release)) return;
+  const { stages } = contents;
+  const inState = (state: string): string[] => stages.map((stage) => `${stage}-${state}`);
+
+  function connect(keys = adminKeys): RemotingClient {
+    const client = new RemotingClient(undefined, keys);
+    closing.push(() => client.close());
+    return client;
+  }
+
+  /** The bodies in a topic's first queue, once it has a message for each stage. */
+  async function bodiesIn(topic: string, client = connect()): Promise<string[]> {
+    const queue = { topic, queueId: 0 };
+    while (
+      Number((await servers.askBroker(client, requests.getMaxOffset, queue)).fields["offset"]) < stages.length
+    )
+      await pause(100);
+    const pull = { ...queue, consumerGroup: "reader", queueOffset: 0, sysFlag: 4, subscription: "*" };
+    return decodeMessages((await servers.askBroker(client, requests.pullMessage, pull)).body).map(
+      ({ body }) => text(body),
+    );
+  }
+
+  it("hold transactions in the broker's snapshot, and others only in its log", () => {
+    const isInSnapshot = (id: string) =>
+      filesContaining(packed, id).some((file) => file.includes("snapshot"));
+    expect(inState("undecided").map(isInSnapshot)).to.deep.equal([true, false]);
+  });
+
+  it("have a znode's SASL ACL", async () => {
+    const { sasl } = contents.znodes;
+    const client = await connected(servers.zkServers);
+    closing.push(() => client.close());
+    const [{ id }] = await call((done) => client.getACL(sasl.path, done));
+    expect(id).to.include({ scheme: "sasl", id: sasl.user });
+    expect(await codeOf(call((done) => client.getData(sasl.path, done)))).to.equal(
+      zookeeper.Exception.NO_AUTH,
+    );
+  });
+
+  it("release their delayed messages and retries, in order", async () => {
+    for (const topic of ["reminders", "%RETRY%billing"])
+      expect(await bodiesIn(topic), topic).to.deep.equal(stages);
+  });
+
+  it("have the decision of each transaction, and let producers commit the undecided ones", async () => {
+    const client = connect();
+    expect(await bodiesIn("payments")).to.deep.equal(inState("committed"));
+    for (const saved of await bodiesIn("outbox")) {
+      const commit = servers.askBroker(client, requests.endTransaction, {
+        ...JSON.parse(saved),
+        commitOrRollback: 8,
+      });
+      if (/committed|undecided/.test(saved)) await commit;
+      else expect(await commit.catch(String)).to.match(/604 the transaction has already been/);
+    }
+    expect(await bodiesIn("payments")).to.deep.equal([...inState("committed"), ...inState("undecided")]);
+  });
+
+  it("show discarded transactions only to accounts that may read their topic", async () => {
+    const topic = "TRANS_CHECK_MAX_TIME_TOPIC";
+    expect(await bodiesIn(topic)).to.deep.equal(inState("discarded"));
+    expect(await bodiesIn(topic, connect(readerKeys)).catch(String)).to.match(/SUB on the topic payments/);
+  });
+}

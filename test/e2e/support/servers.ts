@@ -36,15 +36,16 @@ export class Servers {
     this.root = root;
   }
 
-  private conf(name: string, lines: readonly string[]): string {
+  /** Writes a configuration file. @returns its path. */
+  conf(name: string, lines: readonly string[]): string {
     const file = path.join(this.root, `${name}.conf`);
     fs.writeFileSync(file, `${lines.join("\n")}\n`);
     return file;
   }
 
-  metadata(): Promise<void> {
+  metadata(settings: readonly string[] = []): Promise<void> {
     const lines = [`dataDir=${this.root}/metadata`, `clientPort=${this.ports.metadata}`, "tickTime=1000"];
-    return this.start("metadata", "dlog", ["zookeeper", this.conf("metadata", lines)]);
+    return this.start("metadata", "dlog", ["zookeeper", this.conf("metadata", [...lines, ...settings])]);
   }
 
   bookieConf(collectIntervalMs = 3_600_000): string {
@@ -77,8 +78,9 @@ export class Servers {
     });
   }
 
-  async broker(): Promise<void> {
+  async broker(settings: readonly string[] = [], environment = {}): Promise<void> {
     const file = this.conf("broker", [
+      ...settings,
       ...[
         `storePathRootDir=${this.root}/broker`,
         `listenPort=${this.ports.broker}`,
@@ -91,7 +93,7 @@ export class Servers {
       ],
     ]);
     await this.start("name server", "mq", ["mqnamesrv", "-p", String(this.ports.nameServer)]);
-    await this.start("broker", "mq", ["mqbroker", "-c", file]);
+    await this.start("broker", "mq", ["mqbroker", "-c", file], environment);
   }
 
   /** For `loadConfig`. */
