@@ -54,7 +54,9 @@ export function brokerRole({ world, setup, history, imported, accidents, brokers
     createNode: (spec, ports) => {
       const last = brokers.get(spec.node)?.replica;
       accidents.beforeStart(spec.node, last);
-      const clock = fastClock(ports.clock, setup.speed, world);
+      const fast = fastClock(ports.clock, setup.speed, world);
+      const isClockWrong = (): boolean => world.now() % (3 * second) >= 2.75 * second;
+      const clock = { ...fast, wall: () => fast.wall() + (isClockWrong() ? setup.clockError : 0) };
       const shared = {
         address: servicePort(spec.address, brokerPort),
         delayMsMax: setup.delayMsMax,

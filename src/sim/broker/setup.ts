@@ -1,5 +1,5 @@
 import type { Micros } from "../../core/base/units.ts";
-import { kibibyte, millisecond } from "../../core/base/units.ts";
+import { kibibyte, millisecond, second } from "../../core/base/units.ts";
 import type { Capacity } from "../../core/broker/capacity.ts";
 import { defaultCapacity } from "../../core/broker/capacity.ts";
 import type { MessagingSettings } from "../../core/broker/messaging-settings.ts";
@@ -29,6 +29,8 @@ export interface Setup {
   readonly upgradeAt: Micros;
   /** Until this time it does not reach format 3. */
   readonly carriesFrom: Micros;
+  /** By how much the brokers' wall clocks are wrong, for a moment every few seconds. */
+  readonly clockError: Micros;
   /** Whether the brokers require signatures. */
   readonly hasAcl: boolean;
   /** From this time, every file system exceeds its limit for a second. */
@@ -79,7 +81,8 @@ export function drawSetup(dice: Dice): Setup {
     },
     hasAcl: dice.oneIn(3),
     diskLimitAt: dice.oneIn(4) ? dice.below(8_000) * millisecond : undefined,
-    carriesFrom: dice.oneIn(4) ? dice.below(8_000) * millisecond : 0,
+    carriesFrom: dice.oneIn(2) ? (2_000 + dice.below(3_000)) * millisecond : 0,
+    clockError: dice.pick([0, 2, 2, -2]) * speed * second,
   };
 }
 

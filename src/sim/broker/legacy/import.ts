@@ -61,7 +61,7 @@ export function importMaster(
   const state = new BrokerState(master.end, setup.capacity);
   state.importLegacy(result);
   // Its first file expires, and later the rest.
-  const [firstExpiry, middle] = [(2 + dice.below(5)) * second, dice.pick(offsets)];
+  const [firstExpiry, middle] = [(1 + dice.below(5)) * second, dice.pick(offsets)];
   const retainedFrom = (): number =>
     world.now() < firstExpiry ? 0 : world.now() < 2 * firstExpiry ? middle : master.end;
   return {

@@ -125,7 +125,7 @@ export class LegacyMaster {
   }
 
   private delayByTimer(): void {
-    const due = this.now + this.dice.below(10_000);
+    const due = this.now + this.dice.below(this.dice.pick([10_000, 200_000]));
     const properties = {
       REAL_TOPIC: "orders",
       REAL_QID: "3",
