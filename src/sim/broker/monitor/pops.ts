@@ -236,7 +236,9 @@ export class PopModel {
     if (receipt === undefined) return "no request calls for the entry";
     const text = receiptText(receipt);
     const grant = this.grants.get(text);
-    if (grant === undefined) return this.claimSurplus(receipts);
+    // A grant from before a reset may remain, if its message could not be read.
+    const isClaim = this.surplus.has(text) && (receipt.until ?? 0) > this.context.nowMs();
+    if (grant === undefined || isClaim) return this.claimSurplus(receipts);
     this.endGrant(text);
     const { message, invisibleMs, batch } = grant;
     if (receipt.until === undefined) {
