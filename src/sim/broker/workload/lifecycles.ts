@@ -96,6 +96,7 @@ export class Lifecycles {
     if (client.dice.oneIn(3))
       yield* client.send({ code: requests.updateConsumerOffset, fields: { ...queue, commitOffset: 1 } });
     yield* client.send(pull);
+    yield* client.send({ ...pull, fields: { ...pull.fields, queueId: 3, queueOffset: 50 } });
     if (failed !== undefined)
       yield* client.send({ code: requests.sendMessageBack, fields: { group, offset: failed.offset } });
   }
