@@ -174,7 +174,7 @@ export class ClientMachine {
   }
 
   private onHandshake(link: Link, handshake: ClientResponse, turn: Turn): void {
-    const error = handshakeError(link, handshake, this.config.group, this.router.cluster);
+    const error = handshakeError(link, handshake, this.config.group, this.router);
     if (error === undefined && handshake.type === "server-hello") {
       link.onHandshake(handshake, turn.now);
       this.router.onHandshake(handshake);
@@ -226,7 +226,7 @@ function handshakeError(
   link: Link,
   handshake: ClientResponse,
   group: GroupId,
-  cluster: string,
+  router: Router,
 ): LogError | undefined {
   if (handshake.type === "fault") return errorOf(handshake);
   if (handshake.type !== "server-hello") {
@@ -240,11 +240,17 @@ function handshakeError(
     return new LogError("wrong-version", `${node} chose version ${version}`);
   }
   if (link.peer.node !== "" && node !== link.peer.node) {
-    return new LogError("unknown-node", `the node at ${link.peer.address} is ${node}, not ${link.peer.node}`);
+    // Nodes that restart may have each other's addresses for a while. An unknown one means a wrong configuration.
+    const retry = router.linkOf(node) === undefined ? "never" : "later";
+    return new LogError(
+      "unknown-node",
+      `the node at ${link.peer.address} is ${node}, not ${link.peer.node}`,
+      { retry },
+    );
   }
   if (handshake.group !== group)
     return new LogError("unknown-group", `${node} serves group ${handshake.group}`);
-  return clusterMismatch(node, handshake.cluster, cluster);
+  return clusterMismatch(node, handshake.cluster, router.cluster);
 }
 
 function clusterMismatch(node: string, actual: string, wanted: string): LogError | undefined {

@@ -69,6 +69,8 @@ export class BookieProbe {
     if (cluster.areFaultsOver) return;
     this.after(draws.below(700 * millisecond), () => this.connect());
     const bookie = draws.of(cluster.bookieIds);
+    // The probe verifies no identity, and its wrong keys are harmless only at the bookie that they are chosen for.
+    if (cluster.world.world.network.isReassigned(bookie)) return;
     const usedKeys = draws.oneIn(3) ? new Set<string>() : undefined;
     let isOpen = true;
     const burst = (left: number): void => {

@@ -28,16 +28,12 @@ export function foreignBookie(cluster: LedgerCluster, port: number): StartForeig
       const identity = draws.oneIn(2) ? { bookieId, instanceId: "another cluster" } : undefined;
       connection.send(encodeResponse({ type: "bookie-info", txnId: request.txnId, status: "EOK", identity }));
     };
-    const accept = (connection: WireConnection): AcceptedEvents | undefined =>
-      // The probe stands for Apache's clients, which verify nothing.
-      connection.remote.host === cluster.probeHost
-        ? undefined
-        : {
-            frame: (frame) => respond(connection, frame),
-            drained: () => undefined,
-            ended: () => connection.close(),
-            closed: () => undefined,
-          };
+    const accept = (connection: WireConnection): AcceptedEvents => ({
+      frame: (frame) => respond(connection, frame),
+      drained: () => undefined,
+      ended: () => connection.close(),
+      closed: () => undefined,
+    });
     host.wire.listen(
       { address: `${ip}:${port}`, protocol: bookieProtocol, connectionsMax: 100 },
       accept,

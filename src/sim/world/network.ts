@@ -138,6 +138,11 @@ export class NetworkWorld implements EventTarget {
     else this.takers.set(machine, { host: taker, ends: [] });
   }
 
+  isReassigned(address: Address): boolean {
+    const owner = this.machines.get(address);
+    return owner !== undefined && this.takers.has(owner);
+  }
+
   hasListener(host: SimProcess): boolean {
     return [...this.listeners].some(
       ([address, listener]) => listener.host === host && this.isListening(address),

@@ -265,6 +265,21 @@ describe("client handshakes", () => {
     }
   });
 
+  it("keeps trying while its nodes have each other's addresses", () => {
+    const h = new Harness([notLeader, soleLeader()]);
+    const nodes = [h.node(0), h.node(1)];
+    const assign = (order: typeof nodes): void => {
+      for (const [n, node] of order.entries()) h.network.peers.set(addressOf(`n${n}`), node);
+    };
+    assign(nodes.toReversed());
+    const entry = get(h, 1);
+    h.run(second);
+    expect(nodes.flatMap(({ requests }) => requests)).to.deep.equal([]);
+    assign(nodes);
+    h.run(3 * second);
+    expect(codeOf(entry)).to.equal("ok");
+  });
+
   it("rejects a node that answers with another id", () => {
     const h = new Harness([soleLeader()]);
     h.network.peers.set(addressOf("n0"), new Harness([notLeader, soleLeader()]).node(1));
