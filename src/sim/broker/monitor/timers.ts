@@ -81,10 +81,13 @@ export class TimerModel {
   private checkPostponement({ message, sweep, due }: Postponement): string | undefined {
     const { log } = this.context;
     if (!log.failedAt.has(message)) return `message ${message} is postponed, but could be read`;
-    if (
-      due === undefined &&
-      (this.context.state().copies.get(message) ?? message) >= this.context.state().expired
-    )
+    const state = this.context.state();
+    const copy = state.copies.get(message) ?? -1;
+    const copied = this.context.history.messages.get(copy);
+    // The copy of a deleted topic's message is not renewed, and leaves the log before the queues are trimmed.
+    const isAbandoned =
+      copied !== undefined && state.isOrphan(message, copied) && copy < this.context.logStart();
+    if (due === undefined && Math.max(message, copy) >= state.expired && !isAbandoned)
       return `message ${message} is dropped, but has not expired`;
     return this.checkOrder(message, sweep);
   }
