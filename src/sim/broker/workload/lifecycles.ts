@@ -14,6 +14,8 @@ const [topic, group] = ["order", "pull-a"];
 export class Lifecycles {
   private readonly client: BrokerClient;
   private count = 0;
+  /** The ids of its delayed messages. */
+  private readonly delayed: number[] = [];
 
   constructor(client: BrokerClient) {
     this.client = client;
@@ -47,8 +49,9 @@ export class Lifecycles {
       CHECK_IMMUNITY_TIME_IN_SECONDS: "30",
     });
     yield* meanwhile;
-    if (delayed !== undefined)
-      yield* client.send({ code: requests.viewMessageById, fields: { offset: delayed.offset } });
+    if (delayed !== undefined) this.delayed.push(delayed.offset);
+    for (const offset of this.delayed.slice(-6))
+      client.fork(client.send({ code: requests.viewMessageById, fields: { offset } }));
     if (half === undefined) return;
     const fields = {
       producerGroup: "patient",
