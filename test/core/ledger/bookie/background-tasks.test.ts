@@ -4,6 +4,7 @@ import { AssertionError } from "#core/base/assert";
 import { second } from "#core/base/units";
 import { asFault } from "#core/io/faults";
 import { MetadataFault } from "#core/io/metadata";
+import { decommission } from "#core/ledger/admin/decommission";
 import { decodeCookie } from "#core/ledger/metadata/cookie";
 import { decodeLedgerMetadata, encodeLedgerMetadata } from "#core/ledger/metadata/metadata-codec";
 import { decodeBookieService, encodeBookieService } from "#core/ledger/metadata/registration";
@@ -103,5 +104,34 @@ describe("a bookie's background tasks", () => {
     });
     fc.assert(property, { numRuns: 3_000 });
     expect(refused).to.be.above(1_000);
+  });
+});
+
+describe("a ledger with a protected znode", () => {
+  it("does not keep a new bookie from serving other ledgers", () => {
+    const cluster = new NodeCluster(1);
+    const path = cluster.store.pathOf(cluster.written(1, single));
+    const added = cluster.addBookie();
+    const allow = failAt(cluster, added.metadata, "get", path);
+    cluster.pass(5 * second);
+    const ledgerId = cluster.written(1, { ensembleSize: 2, writeQuorumSize: 2, ackQuorumSize: 2 });
+    expect(added.entryIds(ledgerId)).to.have.length(1);
+    expect(added.node.notReady.join()).to.contain(`access to ${path} was denied`);
+    allow();
+    cluster.until(() => cluster.isAllWell);
+  });
+
+  it("is the only one that a decommission leaves on the bookie", () => {
+    const cluster = new NodeCluster(1);
+    const [denied, other] = [cluster.written(1, single), cluster.written(1, single)];
+    const spare = cluster.addBookie();
+    cluster.until(() => cluster.isAllWell);
+    failAt(cluster, cluster.session, "get", cluster.store.pathOf(denied));
+    const { remaining } = cluster.run(
+      decommission(cluster.context, cluster.bookies[0].id, { patience: second }),
+    );
+    expect([...remaining.keys()]).to.deep.equal([denied]);
+    expect(remaining.get(denied)).to.contain("was denied");
+    expect(cluster.stored(other).fragments[0].bookies).to.deep.equal([spare.id]);
   });
 });
