@@ -47,6 +47,13 @@ export function filterOf(expression = "", type = ""): Filter | RemotingResponse 
   return tags.length === 0 ? invalid("it names no tag") : { hashes: tags.map(hashOf), tags };
 }
 
+/** Whether `after` may select a message whose tag `before` rejects. */
+export function addsTags(before: Filter, after: Filter): boolean {
+  if (before.hashes === undefined) return false;
+  const known = new Set(before.tags);
+  return after.hashes === undefined || after.tags.some((tag) => !known.has(tag));
+}
+
 const sqlDisabled = refuse(
   responseCodes.systemError,
   `this broker does not filter by ${sqlType}; set enablePropertyFilter=true`,

@@ -10,7 +10,7 @@ import { responseCodes } from "./codes.ts";
 import type { BrokerContext } from "./context.ts";
 import { noTopic, notLeader } from "./context.ts";
 import type { Filter } from "./filter.ts";
-import { filterOfPull } from "./filter.ts";
+import { addsTags, filterOfPull } from "./filter.ts";
 import { FilterScan } from "./filter-scan.ts";
 import { orElse } from "./index/message-index.ts";
 import { checkPulled } from "./invariants.ts";
@@ -142,11 +142,16 @@ export class Pulls {
     return pullFields(this.context.state.queue(topic, queue), next);
   }
 
-  /** The subscription may have changed while the pull waited, and the old one would skip wanted messages. */
+  /**
+   * The subscription may have changed while the pull waited, and the old one would skip wanted messages. Clients
+   * filter a response again, by the tags that they had when they sent the pull, so new tags need a new pull.
+   */
   private resume(pull: Pull): void {
     const filter = pull.currentFilter();
-    if ("tags" in filter) this.deliver({ ...pull, filter });
-    else pull.reply(filter);
+    if (!("tags" in filter)) pull.reply(filter);
+    else if (addsTags(pull.filter, filter))
+      pull.reply({ code: responseCodes.pullAgain, fields: this.offsetFields(pull, pull.offset) });
+    else this.deliver({ ...pull, filter });
   }
 
   private deliver(pull: Pull): void {

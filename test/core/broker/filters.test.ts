@@ -78,16 +78,33 @@ describe("a subscription in a heartbeat", () => {
 
   it("applies to a pull that is already waiting, unless that has its own expression", () => {
     const broker = brokerWith(1);
-    subscribe(broker, { subString: "A", subVersion: 1 });
-    const waiting = [{ sysFlag: "2" }, { sysFlag: "6", subscription: "A" }].map((more) =>
+    subscribe(broker, { subString: "A || B", subVersion: 1 });
+    const waiting = [{ sysFlag: "2" }, { sysFlag: "6", subscription: "A || B" }].map((more) =>
       broker.peer.post(requests.pullMessage, { ...pull, queueOffset: "1", ...more }),
     );
-    subscribe(broker, { subString: "A || B", subVersion: 2 });
+    subscribe(broker, { subString: "A", subVersion: 2 });
     broker.send("t", "b", { TAGS: "B" });
     broker.clock.pass(1_000);
     const received = waiting.map((id) => decodeMessages(broker.peer.answers.get(id).body).map(textOf));
-    expect(received).to.deep.equal([["b"], []]);
+    expect(received).to.deep.equal([[], ["b"]]);
   });
+
+  for (const wider of [
+    { subString: "A || B" },
+    { subString: "*" },
+    { subString: "TAGS = 'B'", expressionType: "SQL92" },
+  ])
+    it(`that changes from A to ${wider.subString} restarts a waiting pull, whose client would discard other tags`, () => {
+      const broker = brokerWith(1);
+      subscribe(broker, { subString: "A", subVersion: 1 });
+      const waiting = broker.peer.post(requests.pullMessage, { ...pull, queueOffset: "1", sysFlag: "2" });
+      subscribe(broker, { ...wider, subVersion: 2 });
+      broker.send("t", "b", { TAGS: "B" });
+      broker.clock.pass(1_000);
+      const { code, fields } = broker.peer.answers.get(waiting);
+      expect([code, fields.nextBeginOffset]).to.deep.equal([responseCodes.pullAgain, "1"]);
+      expect(broker.pull("t", 0, { ...pull, queueOffset: "1" }).map(textOf)).to.deep.equal(["b"]);
+    });
 
   it("decides the type of the filter", () => {
     const broker = brokerWith(5);

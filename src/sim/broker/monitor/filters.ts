@@ -36,6 +36,13 @@ export function pullFilter(
   return filter === undefined ? invalidFilter : { filter };
 }
 
+/** Whether a client that checks tags by the filter of its request could discard what the current one selects. */
+export function wouldDiscard(requested: MessageFilter, current: MessageFilter): boolean {
+  return (
+    Array.isArray(requested) && !(Array.isArray(current) && current.every((tag) => requested.includes(tag)))
+  );
+}
+
 export interface Pull {
   readonly offset: number;
   readonly countMax: number;

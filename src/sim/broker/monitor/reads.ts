@@ -10,7 +10,7 @@ import type { Queue } from "../model/state.ts";
 import { retained } from "../model/state.ts";
 import type { MonitorContext } from "./context.ts";
 import { afterConfirmation } from "./context.ts";
-import { pulledUpTo, pullFilter } from "./filters.ts";
+import { pulledUpTo, pullFilter, wouldDiscard } from "./filters.ts";
 import type { Expectation, Link, Pending } from "./link.ts";
 import { destinationOf } from "./timers.ts";
 
@@ -101,6 +101,8 @@ export function expectPull(context: MonitorContext, fields: Fields, link: Link):
     if (waits && response.code === 19 && context.monotonic() >= deadline && (isLate || !hasArrived))
       return mismatch(response, { code: 19, fields: fieldsOf(offset) });
     if (!hasArrived) return `code ${response.code} came too early`;
+    if (wouldDiscard(selected.filter, filter))
+      return mismatch(response, { code: 20, fields: fieldsOf(offset) });
     // The index may have the first messages, and lack later ones.
     const least = waits || context.hasIndexGap() ? offset + 1 : end;
     const { skippedMax } = context.history.capacity;
