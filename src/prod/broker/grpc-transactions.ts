@@ -37,7 +37,7 @@ export interface Session extends FromCaller {
 interface Producer {
   readonly session: Session;
   readonly id: string;
-  /** It has sent a transactional message, and so can check one. */
+  /** It has sent or decided a transactional message, and so can check one. */
   readonly isTransactional: boolean;
   /** The broker groups that are being polled for it. */
   readonly polled: Set<string>;
@@ -70,7 +70,10 @@ export class GrpcTransactions {
     this.tasks = tasks;
   }
 
-  async end({ topic, messageId, transactionId, resolution, caller }: EndRequest): Promise<object> {
+  async end(
+    { topic, messageId, transactionId, resolution, caller }: EndRequest,
+    client: string,
+  ): Promise<object> {
     const [, group, commitLogOffset] = /^(.+):(\d{1,15})$/.exec(transactionId) ?? [];
     if (commitLogOffset === undefined)
       return { status: refusal(codes.invalidTransaction, "the transaction id was not issued by a proxy") };
@@ -84,7 +87,10 @@ export class GrpcTransactions {
     const answer = await this.routes.sendToLeader(topic.name, routeNamed(group), request, leaderTimeouts);
     if (answer.code === responseCodes.notFound || answer.code === responseCodes.illegalOperation)
       return { status: refusal(codes.invalidTransaction, answer.remark ?? "") };
-    return { status: answer.code === responseCodes.success ? ok : statusOf(answer) };
+    if (answer.code !== responseCodes.success) return { status: statusOf(answer) };
+    // After a restart, an answer to a check may be the only sign that a producer has a checker.
+    this.began(client, topic.name);
+    return { status: ok };
   }
 
   /** A producer has announced its topics. */
