@@ -4,6 +4,7 @@ import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { emptyLogEnd, encodeEntries } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
+import { TaskHealth } from "#core/io/task-health";
 import type { TraceEvent } from "#core/io/trace";
 import { Metrics } from "#prod/metrics/metrics";
 import { HttpServer } from "#prod/service/http";
@@ -83,6 +84,9 @@ describe("health and metrics over HTTP", () => {
     const authority = new Authority();
     metrics = metricsOf(authority.material(authority.node("n0")));
     for (const event of events) metrics.emit(event);
+    const tasks = new TaskHealth();
+    tasks.record("snapshot", undefined);
+    metrics.start(tasks);
     metrics.turnedAway.add("garbage", 2);
     for (const seconds of [0.002, 9]) {
       metrics.disk.syncing();
