@@ -4,7 +4,10 @@ import type { Scenario } from "#sim/scenario";
 import { streamsWithProgress } from "#sim/stream/streams";
 import { bookieScenario } from "./support/service-scenario.ts";
 
-/** Lasts until the bookie counts as lost, and streams have rolled and changed their owners without it. */
+/**
+ * Lasts until the bookie counts as lost, and streams have rolled and changed their owners without it. In half of the
+ * runs a second bookie restarts meanwhile, and writers must take that one back.
+ */
 function bookieOutage(world: FaultControls): void {
   const kind = "bookie-outage";
   world.after(2 * second, () => {
@@ -12,6 +15,14 @@ function bookieOutage(world: FaultControls): void {
     const chosen = world.decide({ kind, key: kind }, () => bookies[world.draw(kind, 0) % bookies.length]);
     const node = bookies.find((one) => one === chosen);
     if (node !== undefined) world.crash(node, { how: "kill", downFor: 16 * second });
+    world.after(4 * second, () => {
+      const other = bookies.find((bookie) => bookie !== node && world.isUp(bookie));
+      const restarted = world.decide({ kind, key: `${kind}#restart` }, () =>
+        world.draw(kind, 1) % 2 === 0 ? other : undefined,
+      );
+      if (other !== undefined && restarted === other)
+        world.crash(other, { how: "kill", downFor: 500 * millisecond });
+    });
   });
 }
 

@@ -359,9 +359,9 @@ export class EnsembleWriter {
         const [bookie] = yield* bookies.pick(1, new Set(without), taken);
         if (bookie !== undefined) found.set(index, bookie);
       } catch (error) {
-        // No bookie is available, or the metadata is unreachable.
-        if (error instanceof LedgerFault || error instanceof MetadataFault) return found;
-        throw error;
+        if (error instanceof MetadataFault) return found;
+        // No bookie is available for this position, but that of a later one may have returned.
+        if (!(error instanceof LedgerFault)) throw error;
       }
     }
     return found;
