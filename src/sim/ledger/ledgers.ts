@@ -25,6 +25,7 @@ import { LedgerCluster } from "./ledger-cluster.ts";
 import type { LedgerModel } from "./ledger-model.ts";
 import { LedgerRegistry } from "./ledger-registry.ts";
 import { drawBookieLimits, drawClientLimits } from "./limits.ts";
+import { LostRegistrations } from "./lost-registrations.ts";
 import { MetadataAccidents } from "./metadata-accidents.ts";
 import { ProtectedLedgers } from "./protected-ledgers.ts";
 import { ReadErrors } from "./read-errors.ts";
@@ -133,6 +134,7 @@ class LedgerService implements SimService {
       corruption,
       crashes,
       new ReadErrors(cluster, registry),
+      new LostRegistrations(this.workload),
       new FailedCopies(this.workload),
       new LateAcknowledgements(this.workload),
       ...(hasDiskAccidents ? [new CheckpointCrashes(cluster)] : []),

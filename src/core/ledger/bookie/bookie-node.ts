@@ -122,7 +122,12 @@ export class BookieNode {
     this.extraDirectories = new ExtraDirectories(ports, config);
     const { id, root, service } = config;
     this.limbo = new Limbo(ports.disk, config.ledgerDirectory);
-    this.registrar = new Registrar(ports.metadata, ports, { id, root, service });
+    this.registrar = new Registrar(ports.metadata, ports, {
+      id,
+      root,
+      service,
+      checkMetadata: (done) => this.guard?.confirm(done),
+    });
   }
 
   /** Undefined until the bookie starts serving. */

@@ -216,6 +216,8 @@ function cookieFor(identity: BookieIdentity, instanceId: string | undefined): Ui
 }
 
 function* instanceOf(metadata: Metadata, root: string): Task<string> {
+  // The server may be a follower that has not applied the format yet.
+  yield* wait<void>((done) => metadata.sync(root, done));
   try {
     return yield* readInstanceId(metadata, root);
   } catch (fault) {

@@ -1,7 +1,8 @@
 import type { Done, Task } from "../../base/task.ts";
+import { wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { second } from "../../base/units.ts";
-import type { Metadata } from "../../io/metadata.ts";
+import type { Metadata, ZnodeStat } from "../../io/metadata.ts";
 import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
 import type { TaskPorts } from "../../io/periodic-task.ts";
 import { PeriodicTask } from "../../io/periodic-task.ts";
@@ -17,6 +18,8 @@ export interface Registration {
   readonly id: BookieId;
   readonly root: string;
   readonly service: BookieService;
+  /** Checks the metadata again, which updates the wanted availability. */
+  checkMetadata(done: Done<boolean>): void;
 }
 
 /** `none` removes the registration. */
@@ -34,6 +37,8 @@ export class Registrar {
   private wanted: () => Availability | undefined = () => undefined;
   /** The registration in the current session, or undefined after a change that failed halfway. */
   private registered: Availability | undefined = "none";
+  private readonly watchedPaths = new Set<string>();
+  private isChecking = false;
   private first: Done<void> | undefined;
 
   constructor(metadata: Metadata, ports: TaskPorts, registration: Registration) {
@@ -61,7 +66,7 @@ export class Registrar {
 
   /** Call when the wanted availability may have changed, and after each reconnect. */
   update(): void {
-    if (!this.task.isRunning) this.task.run();
+    this.task.run();
   }
 
   private *round(): Task<void> {
@@ -78,11 +83,39 @@ export class Registrar {
       this.first = undefined;
       first?.(undefined, undefined);
     }
+    yield* this.watch();
+  }
+
+  /** Others may delete the znode: an operator, or a delayed request of this bookie's previous process. */
+  private *watch(): Task<void> {
+    const { registered, registration, watchedPaths } = this;
+    if (registered === undefined || registered === "none" || this.wanted() === undefined) return;
+    const path = `${registration.root}/${this.paths[registered]}`;
+    const fired = (): void => {
+      watchedPaths.delete(path);
+      this.task.runWithin(retryDelay);
+    };
+    const watch = watchedPaths.has(path) ? undefined : fired;
+    const stat = yield* wait<ZnodeStat | undefined>((done) => this.metadata.exists(path, done, watch));
+    if (watch !== undefined) watchedPaths.add(path);
+    if (stat !== undefined || this.isChecking || this.registered === undefined) return;
+    this.isChecking = true;
+    // The whole cluster may have been deleted, and formatted again.
+    registration.checkMetadata(() => {
+      this.isChecking = false;
+      this.registered = undefined;
+      this.update();
+    });
+  }
+
+  private get paths(): { readonly writable: string; readonly readonly: string } {
+    const { id } = this.registration;
+    return { writable: `available/${id}`, readonly: `available/readonly/${id}` };
   }
 
   private *register(wanted: Availability): Task<void> {
-    const { id, root } = this.registration;
-    const paths = { writable: `available/${id}`, readonly: `available/readonly/${id}` };
+    const { root } = this.registration;
+    const { paths } = this;
     // Create before deleting. Clients may briefly see the bookie twice, but never miss it.
     if (wanted !== "none") yield* this.createEphemeral(paths[wanted]);
     for (const other of ["writable", "readonly"] as const)

@@ -44,6 +44,23 @@ describe("a bookie's background tasks", () => {
     expect([node.entries.ledgers.size, tasks.failing]).to.deep.equal([0, []]);
   });
 
+  it("register again after the registration is deleted, but not in another cluster", () => {
+    const cluster = new NodeCluster(1);
+    const path = `${root}/available/${cluster.bookies[0].id}`;
+    let registrations = 0;
+    cluster.ensemble.observe((changed) => {
+      if (changed === path && cluster.ensemble.view(path) !== undefined) registrations += 1;
+    });
+    const unregister = () => {
+      cluster.call((done) => cluster.session.remove(path, -1, done));
+      cluster.pass(2 * second);
+      return registrations;
+    };
+    expect([unregister(), unregister()]).to.deep.equal([1, 2]);
+    cluster.call((done) => cluster.session.set(`${root}/INSTANCEID`, Uint8Array.of(120), -1, done));
+    expect(unregister()).to.equal(2);
+  });
+
   it("repair the ledgers after a protected parent znode, and do not report that all is well", () => {
     const cluster = new NodeCluster(3);
     cluster.written(1, { ledgerId: 5n });
