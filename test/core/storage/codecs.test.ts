@@ -132,9 +132,9 @@ describe("storage codecs", () => {
   });
 
   it("of a later version are rejected with wrong-version, not treated as corrupt", () => {
-    const later = encodeIdentity({ ...identity, formatVersion: 5 });
+    const later = encodeIdentity({ ...identity, formatVersion: 6 });
     expect(() => decodeIdentity(later))
-      .to.throw(LogError, "version 5")
+      .to.throw(LogError, "version 6")
       .with.property("code", "wrong-version");
     const bytes = encodeBatchHeader(
       {
