@@ -22,6 +22,8 @@ export class DelayedDelivery {
   private readonly context: BrokerContext;
   /** No message is due before this time, in milliseconds since the Unix epoch. */
   private earliest = 0;
+  /** In format 1: when a release was last postponed, by the wall clock. */
+  private postponedAt = 0;
 
   constructor(context: BrokerContext) {
     this.context = context;
@@ -45,8 +47,13 @@ export class DelayedDelivery {
 
   /** Releases one batch of the messages that are due. @returns whether a batch was committed. */
   *release(): Task<boolean> {
-    if (this.nextDue > this.now) return false;
     const { formatOne } = this.context.state;
+    if (this.now < this.postponedAt) {
+      // The clock has been set back, so the postponed messages would wait too long.
+      formatOne?.schedule.load(formatOne.schedule.save());
+      this.postponedAt = 0;
+    }
+    if (this.nextDue > this.now) return false;
     return yield* formatOne === undefined ? this.sweep() : this.releaseFromMemory(formatOne.schedule);
   }
 
@@ -95,6 +102,7 @@ export class DelayedDelivery {
     // `putBack` ignores the messages that were released.
     for (const [at, commitLogOffset] of due.entries()) {
       const result = results[at];
+      if (typeof result === "number") this.postponedAt = now;
       schedule.putBack(commitLogOffset, typeof result === "number" ? result : 0);
     }
     return isCommitted;
