@@ -27,3 +27,20 @@ describe("a writer that has lost two of three bookies", () => {
       expect(result).to.equal(1);
     });
 });
+
+describe("a writer that reconnects to its bookie", () => {
+  it("acknowledges nothing once the ledger has been deleted", () => {
+    const cluster = new NodeCluster(1);
+    const writer = cluster.create({ ensembleSize: 1, writeQuorumSize: 1, ackQuorumSize: 1 });
+    cluster.bookies[0].kill();
+    let result: unknown;
+    writer.append(new Uint8Array(1), (error, entryId) => {
+      result = error?.code ?? entryId;
+    });
+    cluster.pass(second);
+    cluster.run(cluster.store.remove(writer.ledgerId));
+    cluster.bookies[0].start();
+    cluster.until(() => result !== undefined);
+    expect(result).to.equal("no-such-ledger");
+  });
+});

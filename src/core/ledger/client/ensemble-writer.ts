@@ -40,6 +40,12 @@ export interface EnsembleWriterOptions {
   readonly deferredSync: boolean;
   /** Publishes a new ensemble before any entry depends on it. An error fails the writer. */
   readonly publish: (fragment: Fragment) => Task<void>;
+  /**
+   * Called instead of `publish` before failed bookies are used again. They may have garbage-collected the ledger and
+   * its fence meanwhile, and would acknowledge entries that no reader finds.
+   * @returns false if that is unknown. @throws LedgerFault if the ledger was deleted.
+   */
+  readonly confirmExists?: () => Task<boolean>;
   /** Called when a bookie has stored an entry that readers are waiting for. */
   readonly onTailed?: (bookie: BookieId, entryId: number) => void;
   /** Called when the number of pending entries drops, and when the writer ends. */
@@ -302,10 +308,12 @@ export class EnsembleWriter {
       const found = yield* this.replacementsFor(failed);
       if (this.failure !== undefined || found.size === 0) return;
       const bookies = this.slots.map(({ bookie }, index) => found.get(index) ?? bookie);
+      const isChanged = bookies.some((bookie, index) => bookie !== this.slots[index]?.bookie);
+      const { confirmExists } = this.options;
+      if (!isChanged && confirmExists !== undefined && !(yield* confirmExists())) return;
       // Stop acknowledging now, so that the new ensemble stores every later entry.
       this.isChanging = true;
-      if (bookies.some((bookie, index) => bookie !== this.slots[index]?.bookie))
-        yield* this.options.publish({ firstEntryId: this.last + 1, bookies });
+      if (isChanged) yield* this.options.publish({ firstEntryId: this.last + 1, bookies });
       if (this.failure !== undefined) return;
       this.slots = this.slots.map((slot, index) => {
         const bookie = found.get(index);

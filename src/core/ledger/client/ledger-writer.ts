@@ -1,5 +1,6 @@
 import type { Done, Task } from "../../base/task.ts";
 import { runTask, wait } from "../../base/task.ts";
+import { asFault } from "../../io/faults.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
 import { handOverEvent, ledgerEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
@@ -70,6 +71,7 @@ export class LedgerWriter {
       recovery: false,
       deferredSync: options.deferredSync,
       publish: (fragment) => this.publishEnsemble(fragment),
+      confirmExists: () => this.confirmExists(),
       onTailed: (bookie, entryId) => this.announcer.awaited(bookie, entryId),
       onCapacity: () => {
         if (this.entries.fault !== undefined) context.writers.delete(this);
@@ -208,6 +210,16 @@ export class LedgerWriter {
         ensemble: fragment.bookies.join(" "),
       }),
     );
+  }
+
+  private *confirmExists(): Task<boolean> {
+    try {
+      yield* this.context.store.read(this.ledgerId);
+      return true;
+    } catch (error) {
+      if (asFault(error).code === "no-node") throw ledgerFaultOf(this.ledgerId, error);
+      return false;
+    }
   }
 
   /** Keeps the newer version: an ensemble change may still be in flight when the ledger is closed. */
