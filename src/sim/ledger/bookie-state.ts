@@ -6,6 +6,8 @@ export interface Version {
   /** The model's tick at which the bookie showed that it has this version; Infinity if it has not. */
   knownAt: number;
   isDurable: boolean;
+  /** A salvage keeps entries, but does not rebuild the last add confirmed from them. */
+  readonly isSalvaged?: boolean;
 }
 
 /** What a bookie's responses have proven about a ledger. */
@@ -103,7 +105,7 @@ export class LedgerBounds {
     version.knownAt = Math.min(version.knownAt, tick);
     version.isDurable = isDurable;
     const { entryId, lac } = headerOf(version.body);
-    this.learn({ lastEntryId: entryId, lac }, isDurable);
+    this.learn({ lastEntryId: entryId, lac: version.isSalvaged === true ? -1 : lac }, isDurable);
   }
 
   isDurable(entryId: number): boolean {
@@ -123,7 +125,7 @@ export class LedgerBounds {
       const isDurable = versions.length === 1 && before.isDurable(entryId) && survives(entryId);
       this.entries.set(
         entryId,
-        versions.map(({ body }) => ({ body, knownAt: isDurable ? 0 : never, isDurable })),
+        versions.map(({ body }) => ({ body, knownAt: isDurable ? 0 : never, isDurable, isSalvaged: true })),
       );
       if (isDurable && !this.isCollected) this.learn({ lastEntryId: entryId }, true);
     }
