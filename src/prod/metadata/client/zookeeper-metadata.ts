@@ -82,6 +82,7 @@ export class ZookeeperMetadata implements Metadata {
    * then.
    */
   private heardAt: Micros;
+  private connectedAt: Micros = 0;
   private probe: Timer | undefined;
 
   constructor(options: ZookeeperMetadataOptions, clock: Clock, turns: Turns) {
@@ -145,6 +146,7 @@ export class ZookeeperMetadata implements Metadata {
 
   private onConnected(): void {
     this.connected = true;
+    this.connectedAt = this.clock.monotonic();
     // Only a response from now on renews the lease. Until then the session may have expired.
     this.ping();
     this.notify("connected");
@@ -200,7 +202,8 @@ export class ZookeeperMetadata implements Metadata {
     const now = this.clock.monotonic();
     this.probe = this.clock.at(now + this.sessionTimeout / 6, () => {
       if (this.closed) return;
-      const silence = this.clock.monotonic() - this.heardAt;
+      // The time before this connection opened does not count against its server.
+      const silence = this.clock.monotonic() - Math.max(this.heardAt, this.connectedAt);
       if (this.connected && silence > (this.sessionTimeout * 2) / 3) this.current.reconnect();
       else if (this.connected && (silence > this.sessionTimeout / 6 || this.identity !== undefined))
         this.ping();

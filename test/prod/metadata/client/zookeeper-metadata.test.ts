@@ -58,6 +58,15 @@ describe("metadata over node-zookeeper-client, with workarounds for its bugs", f
     expect(silent.greeted.length).to.be.at.least(1);
   });
 
+  it("gives a new connection two thirds of the session timeout for its first response", async () => {
+    const server = await fake();
+    server.onRequest = () => undefined;
+    const openedAt = performance.now();
+    const { client } = open(server);
+    await new Promise((resolve) => client.onSession((state) => state === "suspended" && resolve(state)));
+    expect(performance.now() - openedAt).to.be.at.least((sessionTimeoutMs * 2) / 3);
+  });
+
   it("leaves a server that stops responding, and keeps its session on the next one", async () => {
     const [first, second] = [await fake(), await fake()];
     const { client, states } = open(first, second);
