@@ -1,7 +1,6 @@
-import { UsageError } from "#cli/command/usage-error";
+import { UsageError } from "#prod/base/usage-error";
 import { coldSystemOf, systemNames, systemOf } from "./append/systems.ts";
-import type { Options } from "./compare/command.ts";
-import { command, inSession, printReport } from "./compare/command.ts";
+import { command, inSession, type Options, printReport } from "./compare/command.ts";
 import type { System } from "./compare/system.ts";
 import { natsUsage } from "./peers/nats.ts";
 import { quorumlogOf, quorumlogWithRetention, quorumlogWithTls } from "./peers/quorumlog.ts";

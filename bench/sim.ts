@@ -1,8 +1,6 @@
-import type { AsyncMeasurement, Row } from "./sim/measurement.ts";
-import { countProcessorTime } from "./sim/measurement.ts";
+import { type AsyncMeasurement, countProcessorTime, type Row } from "./sim/measurement.ts";
 import { memory } from "./sim/memory.ts";
-import type { SimBenchOptions } from "./sim/options.ts";
-import { parseOptions, usage } from "./sim/options.ts";
+import { parseOptions, type SimBenchOptions, usage } from "./sim/options.ts";
 import { peers } from "./sim/peers.ts";
 import { Remote } from "./sim/remote.ts";
 import { jsonOf, loadNow, loadQuietMax, machineSince, textOf } from "./sim/report.ts";

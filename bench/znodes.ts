@@ -5,8 +5,14 @@ import * as path from "node:path";
 import { parseArgs, promisify } from "node:util";
 import { mebibyte } from "#core/base/units";
 import { createsPerMulti, LargeTree } from "./metadata/large-tree.ts";
-import type { MetadataSystem, RunningSystem } from "./metadata/systems.ts";
-import { apacheRelease, apacheVersion, quorumlog, startSystem } from "./metadata/systems.ts";
+import {
+  apacheRelease,
+  apacheVersion,
+  type MetadataSystem,
+  quorumlog,
+  type RunningSystem,
+  startSystem,
+} from "./metadata/systems.ts";
 import type { ProbeReport } from "./metadata/turn-probe.ts";
 import { cpuSecondsOf, memoryOf } from "./support/process-stats.ts";
 import { retry } from "./support/processes.ts";

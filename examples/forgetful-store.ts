@@ -1,8 +1,7 @@
 // The key-value store with a bug: it counts revisions in a private field, which snapshots do not include.
 // Some seeds find it:
 //   npm run sim -- --scenario dist/examples/forgetful-store.js --seeds 1..20
-import type { Scenario } from "quorumlog/sim";
-import { simulateProgram } from "quorumlog/sim";
+import { type Scenario, simulateProgram } from "quorumlog/sim";
 import { plan } from "./key-value-rehearsal.ts";
 import { KeyValueStore } from "./key-value-store.ts";
 

@@ -1,7 +1,6 @@
 // The key-value store in the simulator, with crashes, pauses and partitions:
 //   npm run sim -- --scenario dist/examples/key-value-rehearsal.js --seeds 1..20
-import type { ProgramPlan, Scenario } from "quorumlog/sim";
-import { simulateProgram } from "quorumlog/sim";
+import { type ProgramPlan, type Scenario, simulateProgram } from "quorumlog/sim";
 import { KeyValueStore } from "./key-value-store.ts";
 
 export const plan: ProgramPlan<KeyValueStore> = {

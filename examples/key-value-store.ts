@@ -1,6 +1,5 @@
 // A replicated key-value store. key-value-node.ts runs it on three nodes, key-value-rehearsal.ts in the simulator.
-import type { StateMap } from "quorumlog/server";
-import { Program, Refusal } from "quorumlog/server";
+import { Program, Refusal, type StateMap } from "quorumlog/server";
 
 export type Command =
   /** With `revision`, sets the value only if it has that revision. 0 means that the key must not exist. */

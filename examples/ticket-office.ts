@@ -1,18 +1,21 @@
 // A custom service in the simulator: three nodes issue tickets, each higher than all earlier ones.
 //   npm run sim -- --scenario dist/examples/ticket-office.js --seeds 1..20
-import type {
-  ClientHost,
-  Connection,
-  ConnectionEvents,
-  Disk,
-  DiskFile,
-  NodePorts,
-  Scenario,
-  SimNode,
-  WorkloadPort,
-  WorkloadWorld,
+import {
+  type ClientHost,
+  type Connection,
+  type ConnectionEvents,
+  type Disk,
+  DiskFault,
+  type DiskFile,
+  millisecond,
+  type NodePorts,
+  noWorkload,
+  type Scenario,
+  type SimNode,
+  second,
+  type WorkloadPort,
+  type WorkloadWorld,
 } from "quorumlog/sim";
-import { DiskFault, millisecond, noWorkload, second } from "quorumlog/sim";
 
 /** The size of a promise on disk. It never spans two sectors, so a crash leaves all of it or nothing. */
 const lineBytes = 16;

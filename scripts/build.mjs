@@ -22,7 +22,13 @@ const lockPollMs = 50;
 const fileClockMs = 20;
 
 /** Each source folder's output directory under dist. */
-const outputs = { "src/": "", "scenarios/": "scenarios/", "bench/": "bench/", "examples/": "examples/" };
+const outputs = {
+  "src/": "",
+  "scenarios/": "scenarios/",
+  "bench/": "bench/",
+  "examples/": "examples/",
+  "test/soak/": "soak/",
+};
 const rootInputs = [
   "package.json",
   "package-lock.json",
@@ -49,7 +55,7 @@ function inputs() {
     for (const item of fs.readdirSync(full, { withFileTypes: true })) {
       const name = `${folder}${item.name}`;
       if (item.isDirectory()) walk(`${name}/`);
-      else if (/\.(ts|proto|json)$/.test(name)) add(name);
+      else if (/\.(ts|proto|json)$/.test(name) && !name.endsWith(".test.ts")) add(name);
     }
   };
   for (const name of rootInputs) add(name);

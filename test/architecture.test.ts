@@ -1,11 +1,11 @@
 import { expect } from "chai";
-import type { Source } from "./support/source-rules.ts";
 import {
   asyncViolations,
   chanceViolations,
   discardedErrorViolations,
   guestViolations,
   importViolations,
+  type Source,
   syntaxViolations,
 } from "./support/source-rules.ts";
 import { sourcesUnder } from "./support/sources.ts";
@@ -49,6 +49,8 @@ const rules: readonly Rule[] = [
       { path: "src/prod/a.ts", bad: 'import "../sim/b.ts";', good: 'import "node:fs"; import "pino";' },
       { path: "src/cli/a.ts", bad: 'import "../../scenarios/b.ts";', good: 'import "#scenarios/b";' },
       { path: "src/cli/a.ts", bad: 'import "#core/base/b";', good: 'import "../core/base/b.ts";' },
+      { path: "src/prod/tls/a.ts", bad: 'import "../client/b.ts";', good: 'import "../base/b.ts";' },
+      { path: "src/simulate/a.ts", bad: 'import "../cli/b.ts";', good: 'import "../explain/b.ts";' },
       { path: "scenarios/a.ts", bad: 'import "#prod/b";', good: 'import "#sim/b"; import "#core/base/b";' },
       { path: "scenarios/a.ts", bad: 'import "../src/core/base/b.ts";' },
     ],

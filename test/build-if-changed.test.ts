@@ -24,7 +24,15 @@ describe("a command in a working copy", () => {
   };
 
   it("checks what to build only after something has changed", () => {
-    for (const folder of ["src/core", "scenarios", "bench", "examples", "scripts", "dist/.build"])
+    for (const folder of [
+      "src/core",
+      "scenarios",
+      "bench",
+      "test/soak",
+      "examples",
+      "scripts",
+      "dist/.build",
+    ])
       fs.mkdirSync(place(folder), { recursive: true });
     for (const file of ["package.json", "package-lock.json", "tsconfig.json", "tsconfig.base.json"])
       fs.writeFileSync(place(file), "{}");

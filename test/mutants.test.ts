@@ -1,10 +1,9 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
-import { typeFaults } from "#cli/mutants/type-check";
+import { applyMutant, type Mutant, matches, parseMutant } from "#mutants/mutant";
+import { typeFaults } from "#mutants/type-check";
 import { scenarios } from "#scenarios/index";
-import type { Mutant } from "#sim/mutant/mutant";
-import { applyMutant, matches, parseMutant } from "#sim/mutant/mutant";
 import { projectRoot } from "./support/sources.ts";
 
 const folder = path.join(projectRoot, "test/mutants");

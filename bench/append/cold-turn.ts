@@ -1,7 +1,6 @@
 /** A process that starts a system, runs one turn at once, and sends the result to its parent. */
 import * as fs from "node:fs";
-import type { ColdRequest, ColdResponse } from "./systems.ts";
-import { systemOf } from "./systems.ts";
+import { type ColdRequest, type ColdResponse, systemOf } from "./systems.ts";
 
 async function run({ choice, directory: parent, load, seconds }: ColdRequest): Promise<ColdResponse> {
   const directory = fs.mkdtempSync(`${parent}/`);

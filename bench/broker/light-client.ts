@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import * as net from "node:net";
 import { ByteWriter } from "#core/base/bytes";
-import { requests } from "#core/broker/codes";
+import { requests } from "#core/broker/protocol/codes";
 import { splitAddress } from "#prod/base/address";
 
 /** Request ids have ten digits, so that they can be written into a prepared frame. */

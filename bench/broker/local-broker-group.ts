@@ -1,6 +1,6 @@
 import type { ChildProcess } from "node:child_process";
 import * as path from "node:path";
-import { requests } from "#core/broker/codes";
+import { requests } from "#core/broker/protocol/codes";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { writeConfig } from "../support/config-file.ts";
 import { freePortRange, freePorts } from "../support/free-ports.ts";

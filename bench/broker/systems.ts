@@ -3,8 +3,7 @@ import type { Load, System, Turn } from "../compare/system.ts";
 import { ApacheRocketMq, benchTopic } from "../peers/rocketmq.ts";
 import { missingJava } from "../support/java.ts";
 import { ownVersion } from "../support/project.ts";
-import type { Prepared } from "./light-client.ts";
-import { LightClient, prepareSend, queueCount } from "./light-client.ts";
+import { LightClient, type Prepared, prepareSend, queueCount } from "./light-client.ts";
 import { LocalBrokerGroup } from "./local-broker-group.ts";
 
 interface Brokers {

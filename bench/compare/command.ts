@@ -3,10 +3,9 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { parseArgs } from "node:util";
 import { ProgressLine } from "#cli/command/progress-line";
-import { UsageError } from "#cli/command/usage-error";
+import { UsageError } from "#prod/base/usage-error";
 import { textOf } from "./report.ts";
-import type { Method, Report } from "./session.ts";
-import { Session } from "./session.ts";
+import { type Method, type Report, Session } from "./session.ts";
 
 const exitFailed = 1;
 const exitUsage = 64;

@@ -1,7 +1,6 @@
 import { median } from "../support/figures.ts";
 import { table } from "../support/table.ts";
-import type { Cell } from "./cell.ts";
-import { isSameLoad } from "./cell.ts";
+import { type Cell, isSameLoad } from "./cell.ts";
 import type { Report } from "./session.ts";
 
 /** Three significant digits, but all digits of an integer part. */

@@ -2,14 +2,11 @@ import { execFile } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import type { DiskProbe } from "../support/disk-probe.ts";
-import { probeDisk } from "../support/disk-probe.ts";
+import { type DiskProbe, probeDisk } from "../support/disk-probe.ts";
 import { round } from "../support/figures.ts";
-import type { Cell } from "./cell.ts";
-import { describeLoad, totalsOf } from "./cell.ts";
+import { type Cell, describeLoad, totalsOf } from "./cell.ts";
 import type { Load, Running, System, Turn } from "./system.ts";
-import type { WarmUp } from "./warm-up.ts";
-import { warmUp } from "./warm-up.ts";
+import { type WarmUp, warmUp } from "./warm-up.ts";
 
 export interface Method {
   /** The duration of one turn. */

@@ -5,8 +5,7 @@ import { operations } from "#core/metadata/codes";
 import { adler32 } from "#core/metadata/import/adler32";
 import { buffer, long, ustring } from "#core/metadata/jute";
 import { parentOf } from "#core/metadata/path";
-import type { Acl } from "#core/metadata/records";
-import { aclVector, paths } from "#core/metadata/records";
+import { type Acl, aclVector, paths } from "#core/metadata/records";
 import type { Znode } from "#core/metadata/znode";
 
 const kinds = ["persistent", "persistent", "ephemeral", "container", "ttl"] as const;

@@ -1,12 +1,10 @@
-import { UsageError } from "#cli/command/usage-error";
+import { UsageError } from "#prod/base/usage-error";
 import type { Options } from "../compare/command.ts";
 import { drive } from "../compare/drive.ts";
 import type { System } from "../compare/system.ts";
 import { ownVersion } from "../support/project.ts";
-import type { BenchOperation } from "./operations.ts";
-import { LoadClient } from "./operations.ts";
-import type { MetadataSystem } from "./systems.ts";
-import { apacheRelease, apacheVersion, quorumlog, startSystem } from "./systems.ts";
+import { type BenchOperation, LoadClient } from "./operations.ts";
+import { apacheRelease, apacheVersion, type MetadataSystem, quorumlog, startSystem } from "./systems.ts";
 
 export const zookeeperUsage: string = `  --zookeeper X.Y.Z  the release of Apache ZooKeeper (${apacheVersion})`;
 

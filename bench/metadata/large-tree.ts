@@ -3,8 +3,7 @@ import { openAcl } from "#core/metadata/acl";
 import { operations } from "#core/metadata/codes";
 import { createRequest, multiEnd, multiHeader, pathWatch, setDataRequest } from "#core/metadata/records";
 import { retry } from "../support/processes.ts";
-import type { Reply } from "./plain-client.ts";
-import { PlainClient } from "./plain-client.ts";
+import { PlainClient, type Reply } from "./plain-client.ts";
 
 export const createsPerMulti = 500;
 const multisInFlight = 4;

@@ -1,8 +1,15 @@
 import * as net from "node:net";
 import { ByteReader, ByteWriter } from "#core/base/bytes";
 import { reservedXids } from "#core/metadata/codes";
-import type { ConnectResponse, ReplyHeader, WatcherEvent } from "#core/metadata/records";
-import { connectRequest, connectResponse, replyHeader, watcherEvent } from "#core/metadata/records";
+import {
+  type ConnectResponse,
+  connectRequest,
+  connectResponse,
+  type ReplyHeader,
+  replyHeader,
+  type WatcherEvent,
+  watcherEvent,
+} from "#core/metadata/records";
 
 export interface Reply extends ReplyHeader {
   /** What follows the header. */

@@ -1,5 +1,5 @@
 import * as path from "node:path";
-import { requests } from "#core/broker/codes";
+import { requests } from "#core/broker/protocol/codes";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { registeredBrokers } from "../broker/local-broker-group.ts";
 import { writeConfig } from "../support/config-file.ts";

@@ -5,8 +5,7 @@ import { decodeMessage, encodeMessage } from "#core/raft/codec";
 import type { Message } from "#core/raft/message";
 import { EventHeap } from "#sim/world/event-heap";
 import { frameDigest, TraceHash } from "#sim/world/trace-hash";
-import type { Measurement, Row } from "./measurement.ts";
-import { BestTime, timed } from "./measurement.ts";
+import { BestTime, type Measurement, type Row, timed } from "./measurement.ts";
 import { decodeSmall, encodeSmall } from "./small-message.ts";
 
 /** As many pending events as in the ping-pong: five nodes, with eight messages in flight per pair. */

@@ -1,6 +1,5 @@
 import type { RunOptions, Scenario } from "#sim/scenario";
-import type { Measurement, Row } from "./measurement.ts";
-import { atLeast, shareOf } from "./measurement.ts";
+import { atLeast, type Measurement, type Row, shareOf } from "./measurement.ts";
 import { Seeds } from "./seeds.ts";
 
 const eventsPerAckMax = 25;

@@ -1,8 +1,7 @@
 import { second } from "#core/base/units";
 import type { Scenario, WorkloadPort } from "#sim/scenario";
 import { noWorkload } from "#sim/workload/loads";
-import type { Measurement, Row } from "./measurement.ts";
-import { atLeast } from "./measurement.ts";
+import { atLeast, type Measurement, type Row } from "./measurement.ts";
 import { Seeds } from "./seeds.ts";
 
 const simulatedPerWallMin = 3_000;

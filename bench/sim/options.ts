@@ -3,8 +3,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { scenarios } from "#scenarios/index";
 import type { Scenario } from "#sim/scenario";
-import type { Letter } from "./measurement.ts";
-import { letters } from "./measurement.ts";
+import { type Letter, letters } from "./measurement.ts";
 
 export const usage = `Usage: npm run bench -- sim [options]
 

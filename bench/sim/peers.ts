@@ -3,8 +3,14 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { isInstalled } from "../support/processes.ts";
-import type { AsyncMeasurement, Letter, Row } from "./measurement.ts";
-import { BestTime, countsProcessorTime, shareOf } from "./measurement.ts";
+import {
+  type AsyncMeasurement,
+  BestTime,
+  countsProcessorTime,
+  type Letter,
+  type Row,
+  shareOf,
+} from "./measurement.ts";
 import { pingPongInFlight, pingPongNodes } from "./ping-pong.ts";
 import { raftBatch, raftNodes } from "./raft-core.ts";
 

@@ -1,12 +1,10 @@
 import { ByteWriter } from "#core/base/bytes";
 import { millisecond } from "#core/base/units";
 import type { Connection, ConnectionEvents } from "#core/io/network";
-import type { FaultSettings } from "#sim/settings";
-import { calmSettings } from "#sim/settings";
+import { calmSettings, type FaultSettings } from "#sim/settings";
 import type { SimProcess } from "#sim/world/process";
 import { World } from "#sim/world/world";
-import type { Measurement, Row } from "./measurement.ts";
-import { atLeast, BestTime, shareOf, timed } from "./measurement.ts";
+import { atLeast, BestTime, type Measurement, type Row, shareOf, timed } from "./measurement.ts";
 import { decodeSmall, encodeSmall } from "./small-message.ts";
 
 export const pingPongNodes = 5;

@@ -1,7 +1,6 @@
 import type { GroupId, NodeId } from "#core/base/brand";
 import { ByteReader, ByteWriter } from "#core/base/bytes";
-import type { EntryContent } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type EntryContent, emptyLogEnd } from "#core/base/entry";
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
 import type { Trace } from "#core/io/trace";
 import { decodeMessage, encodeMessage } from "#core/raft/codec";
@@ -9,8 +8,7 @@ import { commitNoticeDelayMax } from "#core/raft/commit-notice";
 import type { RaftConfig } from "#core/raft/config";
 import type { Effect, RaftEvent } from "#core/raft/event";
 import { Raft } from "#core/raft/raft";
-import type { Measurement, Row } from "./measurement.ts";
-import { BestTime, shareOf, timed } from "./measurement.ts";
+import { BestTime, type Measurement, type Row, shareOf, timed } from "./measurement.ts";
 
 export const raftNodes = 3;
 export const raftBatch = 64;

@@ -1,6 +1,5 @@
 import type { GroupId } from "#core/base/brand";
-import type { ByteWriter } from "#core/base/bytes";
-import { ByteReader } from "#core/base/bytes";
+import { ByteReader, type ByteWriter } from "#core/base/bytes";
 import { beginFrame, readFrameHeader } from "#core/node/peers/peer-frame";
 import { decodeMessage, encodeMessage } from "#core/raft/codec";
 import type { AppendEntries } from "#core/raft/message";

@@ -1,8 +1,7 @@
 import { swarm } from "#scenarios/swarm";
 import type { RunOptions } from "#sim/scenario";
 import { quantile } from "../support/figures.ts";
-import type { Measurement, Row } from "./measurement.ts";
-import { shareOf } from "./measurement.ts";
+import { type Measurement, type Row, shareOf } from "./measurement.ts";
 import { Seeds } from "./seeds.ts";
 
 /** (f) How many seeds of `swarm` one core gets through, and how long a seed takes. */

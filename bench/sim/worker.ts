@@ -1,5 +1,4 @@
-import type { Letter } from "./measurement.ts";
-import { countProcessorTime } from "./measurement.ts";
+import { countProcessorTime, type Letter } from "./measurement.ts";
 import { parseOptions } from "./options.ts";
 import type { WorkerRequest, WorkerResponse } from "./remote.ts";
 import { measurementOf } from "./work.ts";

@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
-import { simulate } from "#cli/simulate/simulate";
+import { simulate } from "#simulate/simulate";
 import { freePort } from "../support/free-ports.ts";
 import { cpuSecondsOfTree } from "../support/process-stats.ts";
 import { isListening, retry, spawnOwned, stopOwned } from "../support/processes.ts";

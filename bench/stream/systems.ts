@@ -1,8 +1,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { StreamClient } from "#prod/stream/stream-client";
-import type { LoadTarget } from "../compare/drive.ts";
-import { drive } from "../compare/drive.ts";
+import { drive, type LoadTarget } from "../compare/drive.ts";
 import type { Load, System } from "../compare/system.ts";
 import { ApacheBookKeeper } from "../peers/bookkeeper.ts";
 import { missingJava } from "../support/java.ts";

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { UsageError } from "#cli/command/usage-error";
+import { UsageError } from "#prod/base/usage-error";
 import type { LogClient, LogClientOptions } from "#prod/index";
 
 const repository = fileURLToPath(new URL("../../..", import.meta.url));

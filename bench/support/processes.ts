@@ -1,5 +1,4 @@
-import type { ChildProcess, StdioOptions } from "node:child_process";
-import { spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, type StdioOptions, spawn, spawnSync } from "node:child_process";
 import * as net from "node:net";
 
 /** Whether a program is installed. */

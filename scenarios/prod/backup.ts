@@ -1,7 +1,6 @@
-import type { SimulateOptions } from "#cli/simulate/simulate";
+import type { SimulateOptions } from "#simulate/simulate";
 import type { BackupResult } from "./support/backup-client.ts";
-import type { Append } from "./support/history.ts";
-import { checkAppends } from "./support/history.ts";
+import { type Append, checkAppends } from "./support/history.ts";
 import { checkNoInternalError } from "./support/logs.ts";
 
 const sizes = "--segment-bytes 262144 --reserve-bytes 131072 --uncommitted-bytes-max 65536";

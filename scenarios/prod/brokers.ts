@@ -1,6 +1,6 @@
 import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
-import type { HostOptions, SimulateOptions } from "#cli/simulate/options";
+import type { HostOptions, SimulateOptions } from "#simulate/options";
 import { checkHistory } from "./brokers/check.ts";
 import { brokers, cluster, nameServers, portOf } from "./brokers/cluster.ts";
 import type { History } from "./brokers/history.ts";

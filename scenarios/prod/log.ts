@@ -1,4 +1,4 @@
-import type { SimulateOptions } from "#cli/simulate/simulate";
+import type { SimulateOptions } from "#simulate/simulate";
 import { checkAppends, checkSame } from "./support/history.ts";
 import type { LogResult } from "./support/log-client.ts";
 import { checkNoInternalError } from "./support/logs.ts";

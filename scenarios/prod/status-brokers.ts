@@ -1,6 +1,5 @@
 import { clientEnvironment, simulation as cluster } from "./brokers.ts";
-import type { StatusSimulation } from "./status/options.ts";
-import { statusOptions } from "./status/options.ts";
+import { type StatusSimulation, statusOptions } from "./status/options.ts";
 
 /** `quorumlog status` and writers, on name servers, brokers and the gRPC proxy. */
 export const simulation: StatusSimulation = {

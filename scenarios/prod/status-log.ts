@@ -1,6 +1,5 @@
 import { simulation as cluster } from "./log.ts";
-import type { StatusSimulation } from "./status/options.ts";
-import { statusOptions } from "./status/options.ts";
+import { type StatusSimulation, statusOptions } from "./status/options.ts";
 
 /** `quorumlog status` and writers, on log nodes. */
 export const simulation: StatusSimulation = {

@@ -1,5 +1,4 @@
-import type { StatusSimulation } from "./status/options.ts";
-import { statusOptions } from "./status/options.ts";
+import { type StatusSimulation, statusOptions } from "./status/options.ts";
 import { simulation as cluster } from "./streams.ts";
 
 /** `quorumlog status` and writers, on metadata servers, bookies and write proxies. */

@@ -1,4 +1,4 @@
-import type { HostOptions, SimulateOptions } from "#cli/simulate/simulate";
+import type { HostOptions, SimulateOptions } from "#simulate/simulate";
 import { checkAppends, checkSame } from "./support/history.ts";
 import { checkNoInternalError } from "./support/logs.ts";
 import { command } from "./support/programs.ts";

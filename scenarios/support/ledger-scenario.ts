@@ -1,6 +1,5 @@
 import { second } from "#core/base/units";
-import type { LedgerFaults } from "#sim/ledger/ledgers";
-import { ledgers } from "#sim/ledger/ledgers";
+import { type LedgerFaults, ledgers } from "#sim/ledger/ledgers";
 import type { Scenario } from "#sim/scenario";
 import type { FaultRanges } from "#sim/settings";
 import { bookieScenario, mildFaults } from "./service-scenario.ts";

@@ -1,9 +1,8 @@
 #!/usr/bin/env node
 import * as path from "node:path";
-import type { DaemonService } from "./command/daemon.ts";
-import { daemonTable } from "./command/daemon.ts";
+import { root } from "../prod/base/invocation.ts";
+import { type DaemonService, daemonTable } from "./command/daemon.ts";
 import { home } from "./command/home.ts";
-import { root } from "./command/invocation.ts";
 import { runMain } from "./command/main.ts";
 
 const services: readonly DaemonService[] = [

@@ -1,6 +1,5 @@
 import { nearest } from "../prod/base/suggest.ts";
-import type { Command, CommandTable } from "./command/table.ts";
-import { dispatch } from "./command/table.ts";
+import { type Command, type CommandTable, dispatch } from "./command/table.ts";
 
 const [run, use, operate, test] = ["Run servers", "Read and write", "Operate", "Test"];
 
@@ -68,8 +67,8 @@ const commands: readonly Command[] = [
     name: "console",
     section: operate,
     summary: "serve a read-only web page with the state and the data of a cluster",
-    load: async () => (await import("./console/console.ts")).consoleCommand,
-    syntax: async () => (await import("./console/console.ts")).consoleProgram(),
+    load: async () => (await import("./status/console.ts")).consoleCommand,
+    syntax: async () => (await import("./status/console.ts")).consoleProgram(),
     outlivesOutput: true,
   },
   {

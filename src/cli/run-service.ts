@@ -1,7 +1,6 @@
 import { LogError } from "../core/base/errors.ts";
 import { exitCodeOf } from "../prod/base/exit-codes.ts";
-import type { ServicePlan } from "../prod/service/run.ts";
-import { runUntilStopped } from "../prod/service/run.ts";
+import { runUntilStopped, type ServicePlan } from "../prod/service/run.ts";
 
 /**
  * Runs a service in the foreground.

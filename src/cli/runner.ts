@@ -2,8 +2,7 @@
 import { runMain } from "./command/main.ts";
 import { runAndReport } from "./command/report.ts";
 import { showUsage } from "./command/show-usage.ts";
-import type { Command, CommandTable, Run } from "./command/table.ts";
-import { dispatch } from "./command/table.ts";
+import { type Command, type CommandTable, dispatch, type Run } from "./command/table.ts";
 
 function program(name: string, synopsis: string, about: string, load: () => Promise<Run>): Command {
   const usage = `Usage: runner run ${name} ${synopsis}\n`;

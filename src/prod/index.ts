@@ -19,6 +19,7 @@ export type {
   TailOptions,
   TlsOptions,
 } from "./client/client-options.ts";
+export type { ClusterOptions, ClusterTls } from "./client/cluster-options.ts";
 export { LogClient } from "./client/log-client.ts";
 export { LedgerClient } from "./ledger/ledger-client.ts";
 export type {
@@ -40,4 +41,3 @@ export type {
   StreamPosition,
   StreamRecord,
 } from "./stream/stream-options.ts";
-export type { ClusterOptions, ClusterTls } from "./tls/cluster-options.ts";

@@ -1,15 +1,12 @@
-import type { GroupId, NodeId } from "../core/base/brand.ts";
-import { nodeId } from "../core/base/brand.ts";
+import { type GroupId, type NodeId, nodeId } from "../core/base/brand.ts";
 import type { Topology } from "./checker/checker.ts";
 import type { FaultBudget } from "./fault-budget.ts";
 import { DiskCorruption } from "./log/disk-corruption.ts";
 import { DuplicateProcesses } from "./log/duplicate-processes.ts";
 import { Operator } from "./log/operator.ts";
 import { sessionLimitOffset } from "./log/session-limit-offset.ts";
-import type { Program } from "./machines.ts";
-import { Machines } from "./machines.ts";
-import type { StartForeign } from "./reused-addresses.ts";
-import { ReusedAddresses } from "./reused-addresses.ts";
+import { Machines, type Program } from "./machines.ts";
+import { ReusedAddresses, type StartForeign } from "./reused-addresses.ts";
 import type { CreateNode, MachineAddress } from "./scenario.ts";
 import type { FaultSettings } from "./settings.ts";
 import type { World } from "./world/world.ts";

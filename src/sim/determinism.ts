@@ -1,8 +1,7 @@
 import type { SimRun } from "./run.ts";
 import type { RunResult } from "./scenario.ts";
 import { eventKinds } from "./world/scheduler.ts";
-import type { HashObserver } from "./world/trace-hash.ts";
-import { hashText } from "./world/trace-hash.ts";
+import { type HashObserver, hashText } from "./world/trace-hash.ts";
 
 /** Records every input of one run's hash. */
 class HashLog implements HashObserver {

@@ -1,8 +1,6 @@
-import type { NemesisPlan } from "./nemesis/plan.ts";
-import { drawIntervals } from "./nemesis/plan.ts";
+import { drawIntervals, type NemesisPlan } from "./nemesis/plan.ts";
 import type { Scenario, WorkloadOptions } from "./scenario.ts";
-import type { FaultSettings } from "./settings.ts";
-import { drawSettings } from "./settings.ts";
+import { drawSettings, type FaultSettings } from "./settings.ts";
 import type { SeededRandom } from "./world/random.ts";
 
 /** If a scenario has `services`, every fourth seed runs one of them. */

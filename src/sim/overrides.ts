@@ -1,6 +1,5 @@
 import { faultAliases } from "./nemesis/catalogue.ts";
-import type { FaultSettings, KnobPath } from "./settings.ts";
-import { knobPaths, parseKnob } from "./settings.ts";
+import { type FaultSettings, type KnobPath, knobPaths, parseKnob } from "./settings.ts";
 
 const aliases = new Map(
   Object.entries(faultAliases).map(([alias, name]) => [`nemesis.${alias}`, `nemesis.${name}`]),

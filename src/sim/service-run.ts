@@ -1,14 +1,11 @@
-import type { GroupId, NodeId } from "../core/base/brand.ts";
-import { nodeId } from "../core/base/brand.ts";
+import { type GroupId, type NodeId, nodeId } from "../core/base/brand.ts";
 import type { Micros } from "../core/base/units.ts";
 import type { EndOfRun, Report } from "./checker/checker.ts";
 import { ActiveFaults } from "./checker/model/active-faults.ts";
 import type { Cluster } from "./cluster.ts";
-import type { DiskBudget } from "./fault-budget.ts";
-import { FaultBudget } from "./fault-budget.ts";
+import { type DiskBudget, FaultBudget } from "./fault-budget.ts";
 import type { MachineAddress, MachineCounts, Scenario } from "./scenario.ts";
-import type { FinalChecks, Role, ServiceWorld, SimService } from "./service.ts";
-import { quiesceWithin } from "./service.ts";
+import { type FinalChecks, quiesceWithin, type Role, type ServiceWorld, type SimService } from "./service.ts";
 import type { FaultSettings } from "./settings.ts";
 import { drawRoles } from "./topology.ts";
 import { workloadWorld } from "./workload/world.ts";

@@ -1,7 +1,5 @@
-import type { Micros } from "../core/base/units.ts";
-import { mebibyte, millisecond, second } from "../core/base/units.ts";
-import type { Disturbance } from "./nemesis/catalogue.ts";
-import { faultDescriptions, faultNames } from "./nemesis/catalogue.ts";
+import { type Micros, mebibyte, millisecond, second } from "../core/base/units.ts";
+import { type Disturbance, faultDescriptions, faultNames } from "./nemesis/catalogue.ts";
 import type { SeededRandom } from "./world/random.ts";
 import type { WorldKnob } from "./world/settings.ts";
 

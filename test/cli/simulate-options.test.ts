@@ -3,9 +3,9 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect } from "chai";
-import { parseOptions } from "#cli/simulate/config";
-import { mountsFor } from "#cli/simulate/mounts";
-import { selfTestFailure, untestedVersion } from "#cli/simulate/node-version";
+import { parseOptions } from "#simulate/config";
+import { mountsFor } from "#simulate/mounts";
+import { selfTestFailure, untestedVersion } from "#simulate/node-version";
 import { createProject } from "../support/simulate-project.ts";
 import { projectRoot } from "../support/sources.ts";
 

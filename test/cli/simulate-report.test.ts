@@ -1,9 +1,9 @@
 import { expect } from "chai";
-import { excerpt } from "#cli/simulate/excerpt";
-import { faultGroups } from "#cli/simulate/fault-groups";
-import { signatureOf } from "#cli/simulate/shrinking";
-import { stepsOf } from "#cli/simulate/steps";
 import type { TimelineEvent } from "#guest/protocol";
+import { excerpt } from "#simulate/excerpt";
+import { faultGroups } from "#simulate/fault-groups";
+import { signatureOf } from "#simulate/shrinking";
+import { stepsOf } from "#simulate/steps";
 
 const put = (n: number): TimelineEvent => {
   const at = n * 1e4;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { expect } from "chai";
-import { SimulationError, simulate } from "#cli/simulate/simulate";
+import { SimulationError, simulate } from "#simulate/simulate";
 import { createProject } from "../support/simulate-project.ts";
 
 describe("simulate @slow", function () {

@@ -3,8 +3,8 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { LedgerClient } from "quorumlog";
-import { StreamServers } from "#bench/soak/nodes/stream-servers";
 import { retry, stopOwned } from "#bench/support/processes";
+import { StreamServers } from "#soak/nodes/stream-servers";
 import { freePort } from "../support/free-ports.ts";
 
 const pulsar = { ensembleSize: 2, writeQuorumSize: 2, ackQuorumSize: 2 };

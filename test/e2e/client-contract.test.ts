@@ -8,8 +8,7 @@ import { clientContract } from "../prod/client-contract.suite.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
 import { Cluster } from "./support/cluster.ts";
-import type { Ports } from "./support/servers.ts";
-import { portNames, Servers } from "./support/servers.ts";
+import { type Ports, portNames, Servers } from "./support/servers.ts";
 
 async function texts(records: AsyncIterable<{ readonly data: Uint8Array }>): Promise<string[]> {
   const all: string[] = [];

@@ -3,11 +3,9 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { hasExited } from "#cli/command/pid-file";
-import type { Overview } from "#cli/status/diagnose/overview";
-import type { Ready } from "./support/dev.ts";
-import { Background, freeRange } from "./support/dev.ts";
-import type { Run } from "./support/run.ts";
-import { jsonOf, quorumlog } from "./support/run.ts";
+import type { Overview } from "#inspect/diagnose/overview";
+import { Background, freeRange, type Ready } from "./support/dev.ts";
+import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 
 describe("e2e: quorumlog dev and the client commands", function () {
   this.timeout(180_000);

@@ -5,8 +5,7 @@ import { expect } from "chai";
 import { freePorts } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
 import { word } from "./support/ensemble.ts";
-import type { Run } from "./support/run.ts";
-import { run } from "./support/run.ts";
+import { type Run, run } from "./support/run.ts";
 
 describe("e2e: bin/dlog-daemon.sh", function () {
   this.timeout(60_000);

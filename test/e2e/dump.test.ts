@@ -1,9 +1,7 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
-import type { NodeProcess } from "./support/cluster.ts";
-import { Cluster, sleep } from "./support/cluster.ts";
-import type { Run } from "./support/run.ts";
-import { quorumlog } from "./support/run.ts";
+import { Cluster, type NodeProcess, sleep } from "./support/cluster.ts";
+import { quorumlog, type Run } from "./support/run.ts";
 
 describe("e2e: quorumlog dump", function () {
   this.timeout(40_000);

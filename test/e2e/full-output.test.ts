@@ -4,8 +4,7 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { skipLoudly } from "../support/skip.ts";
 import { Cluster, program } from "./support/cluster.ts";
-import type { Run } from "./support/run.ts";
-import { quorumlog, run } from "./support/run.ts";
+import { quorumlog, type Run, run } from "./support/run.ts";
 
 /** Every write fails as on a full disk. */
 const full = "/dev/full";

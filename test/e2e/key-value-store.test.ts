@@ -4,8 +4,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { projectRoot } from "../support/sources.ts";
-import type { Run } from "./support/run.ts";
-import { quorumlog } from "./support/run.ts";
+import { quorumlog, type Run } from "./support/run.ts";
 
 describe("the example of a replicated program", function () {
   this.timeout(120_000);

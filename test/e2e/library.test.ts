@@ -1,8 +1,7 @@
 import * as path from "node:path";
 import { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
-import type { Client, ServiceError } from "@grpc/grpc-js";
-import { credentials, loadPackageDefinition } from "@grpc/grpc-js";
+import { type Client, credentials, loadPackageDefinition, type ServiceError } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 import { expect } from "chai";
 import { entryBodyBytesMax } from "#core/base/entry";

@@ -5,8 +5,7 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { entryBodyBytesMax } from "#core/base/entry";
 import { Cluster, program, sleep } from "./support/cluster.ts";
-import type { Run } from "./support/run.ts";
-import { jsonOf, quorumlog } from "./support/run.ts";
+import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 
 interface Status {
   readonly group: string;

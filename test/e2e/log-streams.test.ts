@@ -3,8 +3,7 @@ import { once } from "node:events";
 import { expect } from "chai";
 import { entryBodyBytesMax } from "#core/base/entry";
 import { Cluster, program, sleep } from "./support/cluster.ts";
-import type { Run } from "./support/run.ts";
-import { jsonOf, quorumlog } from "./support/run.ts";
+import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 
 interface Loaded {
   readonly entries: number;

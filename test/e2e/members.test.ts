@@ -2,8 +2,7 @@ import * as fs from "node:fs";
 import { expect } from "chai";
 import type { LogClient } from "#prod/client/log-client";
 import { OneNode } from "../prod/support/one-node.ts";
-import type { NodeProcess } from "./support/cluster.ts";
-import { Cluster, eventually } from "./support/cluster.ts";
+import { Cluster, eventually, type NodeProcess } from "./support/cluster.ts";
 import { jsonOf, quorumlog } from "./support/run.ts";
 
 interface Members {

@@ -3,8 +3,7 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { LogClient } from "#prod/client/log-client";
 import { eventually } from "./support/cluster.ts";
-import type { ServerProcess } from "./support/ensemble.ts";
-import { Ensemble } from "./support/ensemble.ts";
+import { Ensemble, type ServerProcess } from "./support/ensemble.ts";
 import { quorumlog } from "./support/run.ts";
 import { call, connected } from "./support/zookeeper.ts";
 

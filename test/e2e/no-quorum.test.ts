@@ -1,8 +1,7 @@
 import { expect } from "chai";
 import { LogError } from "#core/base/errors";
 import { Cluster } from "./support/cluster.ts";
-import type { Run } from "./support/run.ts";
-import { jsonOf, quorumlog } from "./support/run.ts";
+import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 
 describe("e2e: one node of three", function () {
   this.timeout(40_000);

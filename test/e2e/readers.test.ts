@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { expect } from "chai";
-import { RawClient } from "#bench/soak/nodes/raw-client";
+import { RawClient } from "#soak/nodes/raw-client";
 import { Cluster, eventually } from "./support/cluster.ts";
 import { Load } from "./support/load.ts";
 

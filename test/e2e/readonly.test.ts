@@ -1,11 +1,9 @@
 import { expect } from "chai";
 import { LogError } from "#core/base/errors";
 import type { LogClient } from "#prod/client/log-client";
-import type { NodeProcess } from "./support/cluster.ts";
-import { Cluster, eventually } from "./support/cluster.ts";
+import { Cluster, eventually, type NodeProcess } from "./support/cluster.ts";
 import { Load } from "./support/load.ts";
-import type { Run } from "./support/run.ts";
-import { jsonOf, quorumlog } from "./support/run.ts";
+import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 
 interface Row {
   readonly id: string;

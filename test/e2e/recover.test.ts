@@ -2,10 +2,8 @@ import * as fs from "node:fs";
 import { expect } from "chai";
 import type { LogError } from "#core/base/errors";
 import { LogClient } from "#prod/client/log-client";
-import type { NodeProcess } from "./support/cluster.ts";
-import { Cluster, eventually, sleep } from "./support/cluster.ts";
-import type { Run } from "./support/run.ts";
-import { quorumlog } from "./support/run.ts";
+import { Cluster, eventually, type NodeProcess, sleep } from "./support/cluster.ts";
+import { quorumlog, type Run } from "./support/run.ts";
 
 interface Line {
   readonly index: number;

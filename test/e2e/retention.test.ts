@@ -1,7 +1,6 @@
 import { expect } from "chai";
 import type { LogError } from "#core/base/errors";
-import type { NodeProcess } from "./support/cluster.ts";
-import { Cluster } from "./support/cluster.ts";
+import { Cluster, type NodeProcess } from "./support/cluster.ts";
 import { quorumlog } from "./support/run.ts";
 
 const entryBytes = 16_384;

@@ -1,15 +1,13 @@
-import type { ChildProcess } from "node:child_process";
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { requests } from "#core/broker/codes";
+import { requests } from "#core/broker/protocol/codes";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { freePort, freePorts } from "../support/free-ports.ts";
-import type { ServerKind } from "../support/metrics-manual.ts";
-import { metricsOfManual, metricsOfPage } from "../support/metrics-manual.ts";
+import { metricsOfManual, metricsOfPage, type ServerKind } from "../support/metrics-manual.ts";
 import { projectRoot } from "../support/sources.ts";
 import { eventually } from "./support/cluster.ts";
 import { run } from "./support/run.ts";

@@ -1,5 +1,4 @@
-import type { ChildProcess } from "node:child_process";
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as net from "node:net";
 import * as os from "node:os";
@@ -8,8 +7,7 @@ import { expect } from "chai";
 import { isFree } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
 import { eventually, program } from "./support/cluster.ts";
-import type { Run } from "./support/run.ts";
-import { quorumlog, run } from "./support/run.ts";
+import { quorumlog, type Run, run } from "./support/run.ts";
 import { freeBase } from "./support/terminal.ts";
 
 function isAlive(pid: number): boolean {

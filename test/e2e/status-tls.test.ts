@@ -1,5 +1,4 @@
-import type { ChildProcess } from "node:child_process";
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { get } from "node:https";
@@ -8,8 +7,8 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { writeConfig } from "#bench/support/config-file";
 import { retry, stopOwned } from "#bench/support/processes";
-import type { Overview } from "#cli/status/diagnose/overview";
-import { readLogin } from "#prod/config/jaas";
+import type { Overview } from "#inspect/diagnose/overview";
+import { readLogin } from "#prod/tls/jaas";
 import { freePorts } from "../support/free-ports.ts";
 import { program } from "./support/cluster.ts";
 import { Background } from "./support/dev.ts";

@@ -1,11 +1,9 @@
-import type { ChildProcess } from "node:child_process";
-import { execFile, spawn } from "node:child_process";
+import { type ChildProcess, execFile, spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { promisify } from "node:util";
 import { expect } from "chai";
-import type { Dlsn } from "quorumlog";
-import { StreamClient } from "quorumlog";
+import { type Dlsn, StreamClient } from "quorumlog";
 import { freePort } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
 import { programsOf } from "./support/documents.ts";

@@ -1,7 +1,6 @@
 import { expect } from "chai";
 import { projectRoot } from "../support/sources.ts";
-import type { Run } from "./support/run.ts";
-import { quorumlog } from "./support/run.ts";
+import { quorumlog, type Run } from "./support/run.ts";
 
 describe("the example of a service in the simulator", function () {
   this.timeout(150_000);

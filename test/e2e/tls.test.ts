@@ -3,10 +3,8 @@ import * as path from "node:path";
 import { expect } from "chai";
 import type { LogError } from "#core/base/errors";
 import type { LogClient } from "#prod/client/log-client";
-import type { NodeProcess } from "./support/cluster.ts";
-import { Cluster, eventually, program } from "./support/cluster.ts";
-import type { Run } from "./support/run.ts";
-import { jsonOf, quorumlog, run } from "./support/run.ts";
+import { Cluster, eventually, type NodeProcess, program } from "./support/cluster.ts";
+import { jsonOf, quorumlog, type Run, run } from "./support/run.ts";
 
 interface Made {
   readonly credentials: readonly { readonly name: string; readonly key: string; readonly made: boolean }[];

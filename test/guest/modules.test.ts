@@ -2,8 +2,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import type { Files } from "./modules/graphs.ts";
-import { graphProgram } from "./modules/graphs.ts";
+import { type Files, graphProgram } from "./modules/graphs.ts";
 import { programs, typeScript } from "./modules/programs.ts";
 import { bothOutputs, passed, printed, returnedBy, run } from "./support/run.ts";
 

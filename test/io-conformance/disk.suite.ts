@@ -1,8 +1,6 @@
 import { expect } from "chai";
-import type { DiskFile, DiskLock } from "#core/io/disk";
-import { DiskFault } from "#core/io/disk";
-import type { IoWorld, MakeIoWorld } from "./world.ts";
-import { completes, fails } from "./world.ts";
+import { DiskFault, type DiskFile, type DiskLock } from "#core/io/disk";
+import { completes, fails, type IoWorld, type MakeIoWorld } from "./world.ts";
 
 const bytes = (...values: number[]): Uint8Array => Uint8Array.from(values);
 

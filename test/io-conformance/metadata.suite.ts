@@ -1,9 +1,13 @@
 import { expect } from "chai";
 import type { Done } from "#core/base/task";
-import type { Metadata, NodeKind, WatchEvent } from "#core/io/metadata";
-import { anyVersion, metadataBytesMax } from "#core/io/metadata";
-import type { MakeMetadataWorld, MetadataWorld } from "./metadata-world.ts";
-import { answered, refused } from "./metadata-world.ts";
+import {
+  anyVersion,
+  type Metadata,
+  metadataBytesMax,
+  type NodeKind,
+  type WatchEvent,
+} from "#core/io/metadata";
+import { answered, type MakeMetadataWorld, type MetadataWorld, refused } from "./metadata-world.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const text = (data: Uint8Array): string => new TextDecoder().decode(data);

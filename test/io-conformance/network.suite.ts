@@ -1,6 +1,12 @@
 import { expect } from "chai";
-import type { CloseReason, Connection, ConnectionEvents, Listener, Service } from "#core/io/network";
-import { frameBytesMax } from "#core/io/network";
+import {
+  type CloseReason,
+  type Connection,
+  type ConnectionEvents,
+  frameBytesMax,
+  type Listener,
+  type Service,
+} from "#core/io/network";
 import type { IoHost, IoWorld, MakeIoWorld } from "./world.ts";
 
 /** One end of a connection that records its events. */

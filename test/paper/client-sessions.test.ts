@@ -3,13 +3,11 @@ import type { Entry } from "#core/base/entry";
 import { second } from "#core/base/units";
 import { Admission } from "#core/commitlog/admission";
 import { CommitLog } from "#core/commitlog/commit-log";
-import type { CommitLogLimits } from "#core/commitlog/limits";
-import { defaultCommitLogLimits } from "#core/commitlog/limits";
+import { type CommitLogLimits, defaultCommitLogLimits } from "#core/commitlog/limits";
 import type { FakeNetwork } from "../core/client/fake-world.ts";
 import { codeOf, Harness, notLeader } from "../core/client/harness.ts";
 import { ModelCluster } from "../core/client/model-cluster.ts";
-import type { Script } from "../core/client/scripted-node.ts";
-import { addressOf, fault, hintTo, refuse, soleLeader } from "../core/client/scripted-node.ts";
+import { addressOf, fault, hintTo, refuse, type Script, soleLeader } from "../core/client/scripted-node.ts";
 import { bytes, data, LogBuilder, noOp, opening } from "../core/commitlog/log-builder.ts";
 
 const limits: CommitLogLimits = {

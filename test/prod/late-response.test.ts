@@ -1,8 +1,7 @@
 import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { ByteWriter } from "#core/base/bytes";
-import type { ClientRequest, ClientResponse } from "#core/commitlog/protocol";
-import { noLeader, respondToHello } from "#core/commitlog/protocol";
+import { type ClientRequest, type ClientResponse, noLeader, respondToHello } from "#core/commitlog/protocol";
 import { decodeRequest } from "#core/commitlog/request-codec";
 import { encodeResponse } from "#core/commitlog/response-codec";
 import { Turns } from "#prod/base/turn";

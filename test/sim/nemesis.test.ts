@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import type { NodeId } from "#core/base/brand";
-import { nodeId } from "#core/base/brand";
+import { type NodeId, nodeId } from "#core/base/brand";
 import { FaultBudget } from "#sim/fault-budget";
 import { clockJump } from "#sim/nemesis/clock-jump";
 import { clog } from "#sim/nemesis/clog";
@@ -8,8 +7,7 @@ import { crashNode } from "#sim/nemesis/crash-node";
 import type { FaultControls } from "#sim/nemesis/fault-controls";
 import { firstEntriesLag } from "#sim/nemesis/first-entries-lag";
 import { laneLag } from "#sim/nemesis/lane-lag";
-import type { PartitionKind } from "#sim/nemesis/partition";
-import { partition } from "#sim/nemesis/partition";
+import { type PartitionKind, partition } from "#sim/nemesis/partition";
 import { pause } from "#sim/nemesis/pause";
 import { powerLoss } from "#sim/nemesis/power-loss";
 import { slowDisk } from "#sim/nemesis/slow-disk";

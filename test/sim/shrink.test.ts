@@ -2,8 +2,7 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { second } from "#core/base/units";
 import { calmSettings } from "#sim/settings";
-import type { Attempt, Candidate, Failure } from "#sim/shrink/shrink";
-import { shrink } from "#sim/shrink/shrink";
+import { type Attempt, type Candidate, type Failure, shrink } from "#sim/shrink/shrink";
 import type { Decision } from "#sim/world/decisions";
 
 const strike = (n: number): Decision => ({ kind: "crash-node", key: `crash-node#${n}`, value: "n1 kill" });

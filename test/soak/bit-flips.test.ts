@@ -1,9 +1,8 @@
 import { expect } from "chai";
-import { shortSettings } from "#bench/soak/bit-flips";
-import { classify } from "#bench/soak/flips/classify";
-import { ChangeTally, changed, everyFlip, everyTruncation } from "#bench/soak/flips/every-change";
-import type { Region } from "#bench/soak/flips/flip-log";
-import { makeFlipLog, regions } from "#bench/soak/flips/flip-log";
+import { shortSettings } from "#soak/bit-flips";
+import { classify } from "#soak/flips/classify";
+import { ChangeTally, changed, everyFlip, everyTruncation } from "#soak/flips/every-change";
+import { makeFlipLog, type Region, regions } from "#soak/flips/flip-log";
 
 describe("bit flips, the short form of the soak @slow", () => {
   const last = makeFlipLog(false);

@@ -1,10 +1,10 @@
 import { expect } from "chai";
-import { CrashTally, crashScript } from "#bench/soak/crash/enumerate";
-import type { CrashScript } from "#bench/soak/crash/scripts";
-import { shortScripts, shortSettings } from "#bench/soak/crash-states";
-import { MemoryDisk } from "#bench/storage/memory-disk";
 import type { Done } from "#core/base/task";
 import type { DiskFile } from "#core/io/disk";
+import { CrashTally, crashScript } from "#soak/crash/enumerate";
+import type { CrashScript } from "#soak/crash/scripts";
+import { shortScripts, shortSettings } from "#soak/crash-states";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 /** Reports a file as synced without syncing it. */
 class LazyDisk extends MemoryDisk {

@@ -1,13 +1,12 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
 import fc from "fast-check";
-import { inputsShort, toSoakFailure } from "#bench/soak/fuzz";
-import type { Decoder } from "#bench/soak/fuzz/decoder";
-import { allDecoders, scratchFolder } from "#bench/soak/fuzz/decoders";
-import type { FuzzTally } from "#bench/soak/fuzz/feed";
-import { feed, newTally } from "#bench/soak/fuzz/feed";
-import { Inputs } from "#bench/soak/fuzz/inputs";
 import { LogError } from "#core/base/errors";
+import { inputsShort, toSoakFailure } from "#soak/fuzz";
+import type { Decoder } from "#soak/fuzz/decoder";
+import { allDecoders, scratchFolder } from "#soak/fuzz/decoders";
+import { type FuzzTally, feed, newTally } from "#soak/fuzz/feed";
+import { Inputs } from "#soak/fuzz/inputs";
 
 const seed = 1;
 

@@ -1,9 +1,8 @@
 import { spawnSync } from "node:child_process";
 import * as path from "node:path";
 import { expect } from "chai";
-import { runSoak } from "#bench/soak/support/runner";
-import type { Soak, SoakContext, SoakResult } from "#bench/soak/support/soak";
-import { integerOption } from "#bench/soak/support/soak";
+import { runSoak } from "#soak/support/runner";
+import { integerOption, type Soak, type SoakContext, type SoakResult } from "#soak/support/soak";
 import { projectRoot } from "../support/sources.ts";
 
 const result: SoakResult = {
@@ -172,7 +171,7 @@ describe("the soak runner @slow", () => {
 
 describe("npm run soak @slow", () => {
   const run = (...args: readonly string[]): { code: number | null; stdout: string; stderr: string } => {
-    const program = path.join(projectRoot, "dist/bench/soak.js");
+    const program = path.join(projectRoot, "dist/soak/main.js");
     const { status, stdout, stderr } = spawnSync(process.execPath, [program, ...args], { encoding: "utf8" });
     return { code: status, stdout, stderr };
   };

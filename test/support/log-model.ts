@@ -1,11 +1,10 @@
 import { expect } from "chai";
-import { endOfAll, makeEntries, recordOf, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Choose } from "#bench/storage/memory-inode";
-import type { Entry, LogEnd } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd, type LogEnd } from "#core/base/entry";
 import { DiskFault } from "#core/io/disk";
 import type { StoreOptions } from "#core/storage/log-store";
+import { endOfAll, makeEntries, recordOf, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
+import type { Choose } from "#soak/storage/memory-inode";
 
 /** One operation that a test performs on a log. */
 export type LogStep =

@@ -1,6 +1,13 @@
 import type { GroupId, NodeId } from "#core/base/brand";
-import type { Entry, EntryContent, LogEnd, TermRun } from "#core/base/entry";
-import { emptyLogEnd, encodeEntries, endOf } from "#core/base/entry";
+import {
+  type Entry,
+  type EntryContent,
+  emptyLogEnd,
+  encodeEntries,
+  endOf,
+  type LogEnd,
+  type TermRun,
+} from "#core/base/entry";
 import type { Trace, TraceEvent } from "#core/io/trace";
 import type { RaftConfig } from "#core/raft/config";
 import type { Effect, HardState, RaftEvent, RaftStart } from "#core/raft/event";

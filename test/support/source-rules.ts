@@ -1,5 +1,4 @@
-import type { ParserOptions } from "@babel/parser";
-import { parse } from "@babel/parser";
+import { type ParserOptions, parse } from "@babel/parser";
 
 /** One source file: its path from the project's root, with forward slashes, and its text. */
 export interface Source {
@@ -11,6 +10,63 @@ interface Node {
   readonly type: string;
   readonly loc: { readonly start: { readonly line: number }; readonly end: { readonly line: number } };
   readonly [field: string]: unknown;
+}
+
+/** The folders of `src/prod`, from the bottom up. Each may import only itself and those before it. */
+const prodLayers = [
+  "base",
+  "proto",
+  "ports",
+  "tls",
+  "wire",
+  "metrics",
+  "report",
+  "client",
+  "config",
+  "copy",
+  "grpc",
+  "service",
+  "log",
+  "metadata",
+  "ledger",
+  "stream",
+  "broker",
+];
+/** The same for `src/cli`. */
+const cliLayers = [
+  "command",
+  "config",
+  "sim",
+  "mutants",
+  "log",
+  "import",
+  "recover",
+  "runner",
+  "mq",
+  "client",
+  "status",
+  "dev",
+  "dlog",
+  "start",
+];
+const libraries = [
+  "core",
+  "sim",
+  "prod",
+  "guest",
+  "page",
+  "explain",
+  "simulate",
+  "inspect",
+  "console",
+  "mutants",
+].map((name) => `src/${name}/`);
+
+function layered(parent: string, layers: readonly string[], below: readonly string[]) {
+  const folders = layers.map((name) => `${parent}${name}/`);
+  return Object.fromEntries(
+    folders.map((folder, level) => [folder, [...folders.slice(0, level + 1), ...below]]),
+  );
 }
 
 /** What a folder may import: prefixes of module paths from the root, and packages by name. The longest entry wins. */
@@ -35,6 +91,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/core/wire/",
     "src/core/commitlog/",
   ],
+  "src/core/name-server/": ["src/core/name-server/", "src/core/broker/", "src/core/base/", "src/core/io/"],
   "src/core/metadata/": [
     "src/core/metadata/",
     "src/core/storage/format/",
@@ -72,14 +129,37 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "package:seedrandom",
   ],
   "src/prod/": ["src/prod/", "src/core/", "package:"],
+  ...layered("src/prod/", prodLayers, ["src/core/", "package:"]),
   "src/guest/": ["src/guest/", "src/sim/", "src/core/", "package:"],
+  "src/explain/": ["src/explain/", "src/core/", "src/sim/", "src/prod/", "package:"],
+  "src/simulate/": [
+    "src/simulate/",
+    "src/core/",
+    "src/sim/",
+    "src/prod/",
+    "src/guest/",
+    "src/explain/",
+    "package:",
+  ],
+  "src/inspect/": ["src/inspect/", "src/core/", "src/prod/", "package:"],
+  "src/console/": ["src/console/", "src/core/", "src/prod/", "src/page/", "src/inspect/", "package:"],
+  "src/mutants/": ["src/mutants/", "src/core/", "src/sim/", "src/prod/", "package:"],
+  ...layered("src/cli/", cliLayers, [...libraries, "src/cli/run-service.ts", "scenarios/", "package:"]),
   "src/cli/": ["src/", "scenarios/", "package:"],
   // It runs in a browser.
   "src/page/": [],
   "src/page/console/": ["src/page/console/", "package:uplot"],
   "scenarios/": ["scenarios/", "src/core/", "src/sim/"],
   // Ordinary Node.js programs, which `quorumlog/simulate` runs.
-  "scenarios/prod/": ["scenarios/prod/", "src/core/", "src/prod/", "src/cli/", "package:"],
+  "scenarios/prod/": [
+    "scenarios/prod/",
+    "src/core/",
+    "src/prod/",
+    "src/simulate/",
+    "src/inspect/",
+    "src/cli/",
+    "package:",
+  ],
 };
 
 const syncOnly = [
@@ -92,6 +172,7 @@ const syncOnly = [
   "src/core/metadata/",
   "src/core/ledger/",
   "src/core/broker/",
+  "src/core/name-server/",
 ];
 const pure = ["src/core/", "src/sim/", "scenarios/"];
 const parserOptions: ParserOptions = { sourceType: "module", plugins: ["typescript"], errorRecovery: true };
@@ -147,7 +228,7 @@ function under(source: Source, folders: readonly string[]): boolean {
 /** `src/core/raft/x.ts` for a module of ours, `package:name` or `package:node:name` for any other. */
 function resolveSpecifier(from: string, specifier: string): string {
   if (specifier.startsWith(".")) return new URL(specifier, `file:///${from}`).pathname.slice(1);
-  const own = /^#(core|sim|prod|guest|cli|scenarios|bench)\/(.*)$/.exec(specifier);
+  const own = /^#([a-z]+)\/(.*)$/.exec(specifier);
   if (own === null) return `package:${specifier}`;
   const [, name = "", rest = ""] = own;
   return name === "scenarios" || name === "bench" ? `${name}/${rest}` : `src/${name}/${rest}`;

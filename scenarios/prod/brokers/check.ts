@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import type { Delivery, History, Send } from "./history.ts";
-import { unconsumed } from "./history.ts";
+import { type Delivery, type History, type Send, unconsumed } from "./history.ts";
 
 /** @throws AssertionError if the history breaks a guarantee of docs/BROKERS.md. */
 export function checkHistory(history: History): void {

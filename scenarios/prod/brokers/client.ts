@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Simulation } from "#cli/simulate/simulate";
+import type { Simulation } from "#simulate/simulate";
 import { brokers, nameServers } from "./cluster.ts";
 import { startProducer, startPushConsumer, startSimpleConsumer } from "./grpc.ts";
-import type { Group, History, Send } from "./history.ts";
-import { unconsumed } from "./history.ts";
+import { type Group, type History, type Send, unconsumed } from "./history.ts";
 import { Remoting } from "./remoting.ts";
 
 type Message = Pick<Send, "messageGroup" | "dueAt" | "decision">;

@@ -1,7 +1,7 @@
 import { Admin } from "#cli/mq/admin-client";
 import { sendRequest } from "#cli/mq/messages";
-import { requests, responseCodes } from "#core/broker/codes";
-import { decodeMessages } from "#core/broker/message";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
+import { decodeMessages } from "#core/broker/protocol/message";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { cluster, nameServers, portOf, queues, topic } from "./cluster.ts";
 import type { History, Send } from "./history.ts";

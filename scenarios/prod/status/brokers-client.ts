@@ -1,13 +1,12 @@
 /** The client of `prod-status-brokers`. */
 import { sendRequest } from "#cli/mq/messages";
-import { permissions, requests, responseCodes } from "#core/broker/codes";
+import { permissions, requests, responseCodes } from "#core/broker/protocol/codes";
 import { queryRoutes } from "#prod/broker/name-servers";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { brokers, nameServers, portOf, topic } from "../brokers/cluster.ts";
 import { startProducer } from "../brokers/grpc.ts";
 import { Remoting } from "../brokers/remoting.ts";
-import type { Episode, Sim } from "./episodes.ts";
-import { Episodes } from "./episodes.ts";
+import { type Episode, Episodes, type Sim } from "./episodes.ts";
 import { anyOf, combine, groupVictims, hostFaults } from "./faults.ts";
 
 const addresses = nameServers.map((host) => `${host}:${portOf.nameServer}`);

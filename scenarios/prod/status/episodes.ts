@@ -2,13 +2,13 @@
  * Compares `quorumlog status` with what writers experience. Each episode injects a lasting fault, compares the
  * two, stops what status calls safe to stop, and repairs everything.
  */
-import type { Simulation } from "#cli/simulate/simulate";
-import { Collector } from "#cli/status/collect/collector";
-import type { Protocol } from "#cli/status/collect/prober";
-import type { Overview } from "#cli/status/diagnose/overview";
-import { overviewOf } from "#cli/status/diagnose/overview";
-import { collectFor, verdictOf } from "#cli/status/verdict";
-import { plainAccess } from "#prod/tls/cluster-access";
+
+import { Collector } from "#inspect/collect/collector";
+import type { Protocol } from "#inspect/collect/prober";
+import { type Overview, overviewOf } from "#inspect/diagnose/overview";
+import { collectFor, verdictOf } from "#inspect/verdict";
+import { plainAccess } from "#prod/client/cluster-access";
+import type { Simulation } from "#simulate/simulate";
 import { Writers } from "./writers.ts";
 
 export interface Plan {

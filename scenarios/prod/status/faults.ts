@@ -1,6 +1,5 @@
-import type { Overview } from "#cli/status/diagnose/overview";
-import type { Fault, Sim } from "./episodes.ts";
-import { failoverMsMax, settleMs, shuffled } from "./episodes.ts";
+import type { Overview } from "#inspect/diagnose/overview";
+import { type Fault, failoverMsMax, type Sim, settleMs, shuffled } from "./episodes.ts";
 
 /** Injects a fault into one host. @returns a function that repairs it. */
 export type HostFault = (host: string) => Promise<() => unknown>;

@@ -1,7 +1,6 @@
 /** The client of `prod-status-log`. */
 import { LogClient } from "#prod/client/log-client";
-import type { Episode, Sim } from "./episodes.ts";
-import { Episodes } from "./episodes.ts";
+import { type Episode, Episodes, type Sim } from "./episodes.ts";
 import { anyOf, combine, groupVictims, hostFaults } from "./faults.ts";
 
 const hosts = ["n0", "n1", "n2"];

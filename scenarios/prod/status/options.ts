@@ -1,4 +1,4 @@
-import type { SimulateOptions } from "#cli/simulate/simulate";
+import type { SimulateOptions } from "#simulate/simulate";
 import { checkNoInternalError } from "../support/logs.ts";
 import type { Episode, Plan } from "./episodes.ts";
 

@@ -4,8 +4,7 @@ import { parseNamespaceUri } from "#core/stream/namespace-uri";
 import { withMetadata } from "#prod/ledger/cluster-tools";
 import { LedgerClient } from "#prod/ledger/ledger-client";
 import { StreamClient } from "#prod/stream/stream-client";
-import type { Episode, Sim } from "./episodes.ts";
-import { Episodes } from "./episodes.ts";
+import { type Episode, Episodes, type Sim } from "./episodes.ts";
 import { anyOf, combine, groupVictims, hostFaults } from "./faults.ts";
 
 const metadataServers = ["zk1", "zk2", "zk3"];

@@ -1,8 +1,8 @@
 /** The client of `prod-log`. */
-import type { Simulation } from "#cli/simulate/simulate";
+
 import { LogClient } from "#prod/client/log-client";
-import type { Append, Stored } from "./history.ts";
-import { History, ignoreFault, stored } from "./history.ts";
+import type { Simulation } from "#simulate/simulate";
+import { type Append, History, ignoreFault, type Stored, stored } from "./history.ts";
 
 export interface LogResult {
   readonly appends: readonly Append[];

@@ -1,17 +1,15 @@
 /** The client of `prod-streams`. */
 
 import { ensureFormatted, ensureNamespace } from "#cli/client/provision";
-import type { Simulation } from "#cli/simulate/simulate";
 import { LogError } from "#core/base/errors";
-import type { Metadata } from "#core/io/metadata";
-import { MetadataFault } from "#core/io/metadata";
+import { type Metadata, MetadataFault } from "#core/io/metadata";
 import { parseNamespaceUri } from "#core/stream/namespace-uri";
 import { withMetadata } from "#prod/ledger/cluster-tools";
 import { LedgerClient } from "#prod/ledger/ledger-client";
 import { StreamClient } from "#prod/stream/stream-client";
 import { formatDlsn } from "#prod/stream/stream-input";
-import type { Append, Stored } from "./history.ts";
-import { History, ignoreFault, stored } from "./history.ts";
+import type { Simulation } from "#simulate/simulate";
+import { type Append, History, ignoreFault, type Stored, stored } from "./history.ts";
 
 export interface Cluster {
   readonly zkServers: string;

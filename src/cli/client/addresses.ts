@@ -1,7 +1,7 @@
 import { InvalidArgumentError, Option } from "commander";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
+import { defaultLedgersRoot, defaultMetadata, defaultNamespace } from "../../prod/base/defaults.ts";
 import { matching } from "../command/commander.ts";
-import { defaultLedgersRoot, defaultMetadata, defaultNamespace } from "./defaults.ts";
 
 function isAddress(text: string): boolean {
   const port = Number(/^(?:\[[\da-f:.]+\]|[^\s,;:/[\]]+):(\d{1,5})$/i.exec(text)?.[1]);

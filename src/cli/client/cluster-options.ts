@@ -1,11 +1,8 @@
-import type { Command } from "commander";
-import { Option } from "commander";
-import { readAccess } from "../../prod/tls/cluster-access.ts";
-import type { ClusterOptions } from "../../prod/tls/cluster-options.ts";
-import { clusterTlsValues } from "../../prod/tls/cluster-options.ts";
-import { accessVariables, environmentOptions, setCommandAccess } from "../../prod/tls/command-access.ts";
-import type { TlsRequest } from "./options.ts";
-import { withTlsOptions } from "./options.ts";
+import { type Command, Option } from "commander";
+import { readAccess } from "../../prod/client/cluster-access.ts";
+import { type ClusterOptions, clusterTlsValues } from "../../prod/client/cluster-options.ts";
+import { accessVariables, environmentOptions, setCommandAccess } from "../../prod/client/command-access.ts";
+import { type TlsRequest, withTlsOptions } from "../command/client-options.ts";
 
 const flags = {
   clusterTls: "--cluster-tls",

@@ -3,29 +3,32 @@ import type { Task } from "../../core/base/task.ts";
 import { mebibyte } from "../../core/base/units.ts";
 import type { LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerIdMax } from "../../core/ledger/metadata/ledger-path.ts";
+import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
+import { zkTimeoutMs } from "../../prod/base/defaults.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { optionsOf } from "../../prod/client/cluster-access.ts";
+import { commandAccess } from "../../prod/client/command-access.ts";
 import { awaited, withMetadata } from "../../prod/ledger/cluster-tools.ts";
 import { LedgerClient } from "../../prod/ledger/ledger-client.ts";
 import type { CreateLedgerOptions } from "../../prod/ledger/ledger-options.ts";
 import { LedgerTools } from "../../prod/ledger/ledger-tools.ts";
-import { optionsOf } from "../../prod/tls/cluster-access.ts";
-import { commandAccess } from "../../prod/tls/command-access.ts";
-import type { Finish } from "../command/commander.ts";
-import { runActions, wholeNumber } from "../command/commander.ts";
-import { metadataJson } from "../dlog/bk-ledgers.ts";
+import {
+  type AppendSource,
+  type SourceValues,
+  sourceOf,
+  withClientOptions,
+  withSourceOptions,
+} from "../command/client-options.ts";
+import { type Finish, runActions, wholeNumber } from "../command/commander.ts";
 import { dataFields, write } from "../log/log-output.ts";
 import { metadataOption, rootOption } from "./addresses.ts";
 import { appendLines, readItem } from "./append-each.ts";
 import { withClusterOptions } from "./cluster-options.ts";
-import { CommandFault, commandFaultOf } from "./fault.ts";
-import type { AppendSource, SourceValues } from "./options.ts";
-import { sourceOf, withClientOptions, withSourceOptions } from "./options.ts";
+import { metadataJson } from "./ledger-json.ts";
 import { dataText } from "./output.ts";
-import type { ProtectValues } from "./protect.ts";
-import { protect, withProtectOptions } from "./protect.ts";
-import { ensureFormatted, isFormatted, notFormatted, zkTimeoutMs } from "./provision.ts";
-import type { ClientRun } from "./run.ts";
-import { exitCodesHelp, runClient } from "./run.ts";
+import { type ProtectValues, protect, withProtectOptions } from "./protect.ts";
+import { ensureFormatted, isFormatted, notFormatted } from "./provision.ts";
+import { type ClientRun, exitCodesHelp, runClient } from "./run.ts";
 
 interface Values {
   readonly metadata: string;

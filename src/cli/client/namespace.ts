@@ -1,19 +1,17 @@
 import { Argument, Command, Option } from "commander";
 import { findBinding } from "../../core/stream/binding.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
+import { CommandFault } from "../../prod/base/command-fault.ts";
+import { zkTimeoutMs } from "../../prod/base/defaults.ts";
 import { promisedTask } from "../../prod/base/promised.ts";
 import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
-import type { Finish } from "../command/commander.ts";
-import { runActions } from "../command/commander.ts";
+import { withClientOptions } from "../command/client-options.ts";
+import { type Finish, runActions } from "../command/commander.ts";
 import { namespaceOption, namespaceUri, rootOption, serverList } from "./addresses.ts";
 import { withClusterOptions } from "./cluster-options.ts";
-import { CommandFault } from "./fault.ts";
-import { withClientOptions } from "./options.ts";
-import type { ProtectValues } from "./protect.ts";
-import { protect, withProtectOptions } from "./protect.ts";
-import { ensureNamespace, isFormatted, notFormatted, zkTimeoutMs } from "./provision.ts";
-import type { ClientRun } from "./run.ts";
-import { exitCodesHelp, runClient } from "./run.ts";
+import { type ProtectValues, protect, withProtectOptions } from "./protect.ts";
+import { ensureNamespace, isFormatted, notFormatted } from "./provision.ts";
+import { type ClientRun, exitCodesHelp, runClient } from "./run.ts";
 
 interface Values extends ProtectValues {
   readonly namespace: string;

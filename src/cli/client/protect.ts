@@ -1,13 +1,11 @@
-import type { Command } from "commander";
-import { Option } from "commander";
+import { type Command, Option } from "commander";
 import { isMetadataFault } from "../../core/io/metadata.ts";
+import { CommandFault } from "../../prod/base/command-fault.ts";
+import { zkTimeoutMs } from "../../prod/base/defaults.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
+import { commandAccess } from "../../prod/client/command-access.ts";
 import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
-import type { ProtectCounts } from "../../prod/metadata/client/protect-tree.ts";
-import { protectTree } from "../../prod/metadata/client/protect-tree.ts";
-import { commandAccess } from "../../prod/tls/command-access.ts";
-import { UsageError } from "../command/usage-error.ts";
-import { CommandFault } from "./fault.ts";
-import { zkTimeoutMs } from "./provision.ts";
+import { type ProtectCounts, protectTree } from "../../prod/metadata/client/protect-tree.ts";
 import type { ClientRun } from "./run.ts";
 
 export interface ProtectValues {

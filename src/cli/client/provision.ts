@@ -1,15 +1,12 @@
 import { randomUUID } from "node:crypto";
-import type { Metadata, Znode } from "../../core/io/metadata.ts";
-import { anyVersion, isMetadataFault } from "../../core/io/metadata.ts";
+import { anyVersion, isMetadataFault, type Metadata, type Znode } from "../../core/io/metadata.ts";
 import { formatCluster } from "../../core/ledger/metadata/cluster.ts";
-import type { Binding } from "../../core/stream/binding.ts";
-import { createNamespace, encodeBinding, findBinding } from "../../core/stream/binding.ts";
+import { type Binding, createNamespace, encodeBinding, findBinding } from "../../core/stream/binding.ts";
 import type { NamespaceUri } from "../../core/stream/namespace-uri.ts";
+import { CommandFault } from "../../prod/base/command-fault.ts";
 import { promised, promisedTask } from "../../prod/base/promised.ts";
-import { CommandFault } from "./fault.ts";
 
 /** The session timeout of commands that use the metadata directly. */
-export const zkTimeoutMs = 10_000;
 
 async function exists(metadata: Metadata, path: string): Promise<boolean> {
   return (await promised((done) => metadata.exists(path, done))) !== undefined;

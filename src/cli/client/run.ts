@@ -3,16 +3,16 @@ import * as net from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Command } from "commander";
 import { splitAddress } from "../../prod/base/address.ts";
+import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
+import { type ClientValues, type TlsRequest, tlsOf } from "../command/client-options.ts";
 import { confirm } from "../command/confirm.ts";
+import { faultExitCode, faultReport } from "../command/fault.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
-import { UsageError } from "../command/usage-error.ts";
 import { exitIfOutputStalls, write } from "../log/log-output.ts";
 import { applyClusterOptions } from "./cluster-options.ts";
-import { CommandFault, commandFaultOf, faultExitCode, faultReport } from "./fault.ts";
-import type { ClientValues, TlsRequest } from "./options.ts";
-import { tlsOf } from "./options.ts";
 
 const probeIntervalMs = 200;
 /** How long a failed command lets its connections close before it exits anyway. */

@@ -1,26 +1,28 @@
 import { Command, InvalidArgumentError, Option } from "commander";
-import type { Dlsn } from "../../core/stream/dlsn.ts";
-import { compareDlsn } from "../../core/stream/dlsn.ts";
+import { compareDlsn, type Dlsn } from "../../core/stream/dlsn.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { recordBytesMax } from "../../core/stream/record.ts";
 import { checkNewName } from "../../core/stream/stream-name.ts";
+import { CommandFault } from "../../prod/base/command-fault.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { optionsOf } from "../../prod/client/cluster-access.ts";
+import { commandAccess } from "../../prod/client/command-access.ts";
 import { formatDlsn, parseDlsn } from "../../prod/index.ts";
 import { StreamClient } from "../../prod/stream/stream-client.ts";
-import { optionsOf } from "../../prod/tls/cluster-access.ts";
-import { commandAccess } from "../../prod/tls/command-access.ts";
-import type { Finish } from "../command/commander.ts";
-import { runActions, wholeNumber } from "../command/commander.ts";
+import {
+  type AppendSource,
+  type SourceValues,
+  sourceOf,
+  withClientOptions,
+  withSourceOptions,
+} from "../command/client-options.ts";
+import { type Finish, runActions, wholeNumber } from "../command/commander.ts";
 import { dataFields } from "../log/log-output.ts";
 import { namespaceOption } from "./addresses.ts";
 import { appendLines, readItem } from "./append-each.ts";
 import { withClusterOptions } from "./cluster-options.ts";
-import { CommandFault } from "./fault.ts";
-import type { AppendSource, SourceValues } from "./options.ts";
-import { sourceOf, withClientOptions, withSourceOptions } from "./options.ts";
 import { dataText } from "./output.ts";
-import type { ClientRun } from "./run.ts";
-import { exitCodesHelp, runClient } from "./run.ts";
+import { type ClientRun, exitCodesHelp, runClient } from "./run.ts";
 
 type Start = "start" | "last" | "end" | Dlsn;
 

@@ -1,15 +1,19 @@
 import { setTimeout as pause } from "node:timers/promises";
-import { requests, responseCodes } from "../../core/broker/codes.ts";
-import { looseJson } from "../../core/broker/loose-json.ts";
-import type { Fields, RemotingCommand } from "../../core/broker/remoting.ts";
+import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
+import { looseJson } from "../../core/broker/protocol/loose-json.ts";
+import type { Fields, RemotingCommand } from "../../core/broker/protocol/remoting.ts";
+import { CommandFault } from "../../prod/base/command-fault.ts";
 import { clientKeys } from "../../prod/broker/access/client-keys.ts";
+import {
+  type Cluster,
+  type OffsetTable,
+  type Route,
+  rowsOf,
+  type TopicRow,
+} from "../../prod/broker/admin-responses.ts";
 import { RemotingClient } from "../../prod/broker/remoting-client.ts";
-import type { Cluster, Route } from "../mq/admin-client.ts";
-import type { OffsetTable, TopicRow } from "../mq/topics.ts";
-import { rowsOf } from "../mq/topics.ts";
-import { CommandFault } from "./fault.ts";
+import { readClientTls } from "../command/client-tls.ts";
 import type { ClientRun } from "./run.ts";
-import { readClientTls } from "./tls.ts";
 
 /** A queue of a topic, with its offsets and the leader of its broker group. */
 export interface TopicQueue extends TopicRow {

@@ -1,8 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
-import { requests, responseCodes } from "../../core/broker/codes.ts";
-import type { StoredMessage } from "../../core/broker/message.ts";
-import { decodeMessages } from "../../core/broker/message.ts";
-import { CommandFault } from "./fault.ts";
+import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
+import { decodeMessages, type StoredMessage } from "../../core/broker/protocol/message.ts";
+import { CommandFault } from "../../prod/base/command-fault.ts";
 import type { TopicClient, TopicQueue } from "./topic-client.ts";
 
 export interface TopicMessage {

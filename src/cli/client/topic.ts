@@ -1,25 +1,28 @@
 import { Argument, Command, Option } from "commander";
 import { kibibyte } from "../../core/base/units.ts";
-import { defaultTopic, propertyNames, requests, topicNameRule } from "../../core/broker/codes.ts";
 import { queueIdMax, queuesMax } from "../../core/broker/limits.ts";
-import { propertyOf } from "../../core/broker/message.ts";
+import { defaultTopic, propertyNames, requests, topicNameRule } from "../../core/broker/protocol/codes.ts";
+import { propertyOf } from "../../core/broker/protocol/message.ts";
+import { CommandFault } from "../../prod/base/command-fault.ts";
+import { defaultNameServer } from "../../prod/base/defaults.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { plainBody } from "../../prod/broker/compression.ts";
-import type { Finish } from "../command/commander.ts";
-import { matching, runActions, wholeNumber } from "../command/commander.ts";
+import {
+  type AppendSource,
+  type SourceValues,
+  sourceOf,
+  withClientOptions,
+  withSourceOptions,
+  withTlsOptions,
+} from "../command/client-options.ts";
+import { type Finish, matching, runActions, wholeNumber } from "../command/commander.ts";
 import { dataFields } from "../log/log-output.ts";
 import { sendRequest, uniqueIdOf } from "../mq/messages.ts";
 import { serverList } from "./addresses.ts";
 import { appendLines, readItem } from "./append-each.ts";
-import { defaultNameServer } from "./defaults.ts";
-import { CommandFault } from "./fault.ts";
-import type { AppendSource, SourceValues } from "./options.ts";
-import { sourceOf, withClientOptions, withSourceOptions, withTlsOptions } from "./options.ts";
 import { dataText, tableText } from "./output.ts";
-import type { ClientRun } from "./run.ts";
-import { exitCodesHelp, runClient } from "./run.ts";
-import type { Leader } from "./topic-client.ts";
-import { TopicClient } from "./topic-client.ts";
+import { type ClientRun, exitCodesHelp, runClient } from "./run.ts";
+import { type Leader, TopicClient } from "./topic-client.ts";
 import { TopicReader } from "./topic-reader.ts";
 
 interface CreateValues {

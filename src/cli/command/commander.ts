@@ -1,5 +1,4 @@
-import type { Command } from "commander";
-import { CommanderError, InvalidArgumentError } from "commander";
+import { type Command, CommanderError, InvalidArgumentError } from "commander";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 
 const timeoutMsMax = 24 * 3_600_000;

@@ -1,5 +1,4 @@
-import type { Command as Syntax } from "commander";
-import { Argument, Command } from "commander";
+import { Argument, Command, type Command as Syntax } from "commander";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { runCommander } from "./commander.ts";
 import type { CommandTable } from "./table.ts";

@@ -1,9 +1,8 @@
 import { exitCodes } from "../../prod/base/exit-codes.ts";
-import type { DashArguments, DashOption } from "./options.ts";
-import { describeDashOptions, readDashOptions } from "./options.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
+import { type DashArguments, type DashOption, describeDashOptions, readDashOptions } from "./options.ts";
 import { runAndReport } from "./report.ts";
 import type { Command } from "./table.ts";
-import { UsageError } from "./usage-error.ts";
 
 /** A command with options in the style of Apache's tools. */
 export interface DashCommand {

@@ -2,8 +2,7 @@ import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { dropUnset } from "../../prod/config/environment.ts";
 import { onRotateSignal } from "../../prod/service/rotate-signals.ts";
 import { ensureFullWrites, exitOnOutputError, OutputError, outputErrorOf } from "./output-fault.ts";
-import type { CommandTable } from "./table.ts";
-import { dispatch } from "./table.ts";
+import { type CommandTable, dispatch } from "./table.ts";
 
 /** Runs a table of commands as this process: handles closed pipes and internal errors, and sets the exit code. */
 export async function runMain(table: CommandTable): Promise<void> {

@@ -4,8 +4,8 @@ import { denialOf } from "../../core/ledger/denial.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { exitOnOutputError, outputErrorOf } from "./output-fault.ts";
-import { UsageError } from "./usage-error.ts";
 
 /** Prints a message to standard error. Data goes to standard output. */
 export const printError = (text: string): void => void process.stderr.write(`${text}\n`);

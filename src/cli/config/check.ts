@@ -3,6 +3,7 @@ import { LogError } from "../../core/base/errors.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { whyUnreadable } from "../../prod/base/read-file.ts";
+import { type Role, roles } from "../../prod/base/roles.ts";
 import { brokerSettingKeys, loadBrokerSettings } from "../../prod/broker/broker-config.ts";
 import {
   grpcProxyKeys,
@@ -16,10 +17,7 @@ import { loadConfig } from "../../prod/log/config.ts";
 import { configKeys } from "../../prod/log/config-keys.ts";
 import { loadZookeeperConfig, metadataKeys } from "../../prod/metadata/zookeeper-config.ts";
 import { loadProxySettings, proxyKeys } from "../../prod/stream/proxy-config.ts";
-import type { Finish } from "../command/commander.ts";
-import { runActions } from "../command/commander.ts";
-import type { Role } from "./roles.ts";
-import { roles } from "./roles.ts";
+import { type Finish, runActions } from "../command/commander.ts";
 
 interface Reader {
   /** The keys that the server honours. */

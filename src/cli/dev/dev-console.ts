@@ -1,6 +1,6 @@
-import { plainAccess } from "../../prod/tls/cluster-access.ts";
-import { defaultConsolePort } from "../client/defaults.ts";
-import type { Seed } from "../status/collect/collector.ts";
+import type { Seed } from "../../inspect/collect/collector.ts";
+import { defaultConsolePort } from "../../prod/base/defaults.ts";
+import { plainAccess } from "../../prod/client/cluster-access.ts";
 import type { DevPorts, StackName } from "./ports.ts";
 import { local } from "./stacks.ts";
 
@@ -14,7 +14,7 @@ export async function startConsole(
   stacks: readonly StackName[],
   hasUsualPorts: boolean,
 ): Promise<string> {
-  const { ConsoleServer } = await import("../console/console-server.ts");
+  const { ConsoleServer } = await import("../../console/console-server.ts");
   const seed = (protocol: Seed["protocol"], port: number): Seed => ({
     address: local(port),
     protocol,

@@ -1,18 +1,25 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { Argument, Command } from "commander";
+import { CommandFault } from "../../prod/base/command-fault.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { CommandFault, faultExitCode, faultReport } from "../client/fault.ts";
+import { commandFrom, quoted } from "../../prod/base/invocation.ts";
 import { tableText } from "../client/output.ts";
 import { runCommander, wholeNumber } from "../command/commander.ts";
-import { commandFrom, quoted } from "../command/invocation.ts";
+import { faultExitCode, faultReport } from "../command/fault.ts";
 import { startConsole } from "./dev-console.ts";
 import type { LocalServices, RunningService } from "./local-services.ts";
-import type { DevPorts, StackName } from "./ports.ts";
-import { devPorts, isFree, portCount, portsOf, stackNames } from "./ports.ts";
+import { type DevPorts, devPorts, isFree, portCount, portsOf, type StackName, stackNames } from "./ports.ts";
 import { runLocal } from "./run-local.ts";
-import type { StartServices } from "./stacks.ts";
-import { local, namespaceAt, peerList, startBrokers, startLog, startStreams } from "./stacks.ts";
+import {
+  local,
+  namespaceAt,
+  peerList,
+  type StartServices,
+  startBrokers,
+  startLog,
+  startStreams,
+} from "./stacks.ts";
 
 interface Values {
   readonly data?: string;

@@ -1,13 +1,11 @@
-import type { ChildProcess } from "node:child_process";
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
+import { program } from "../../prod/base/invocation.ts";
+import type { Role } from "../../prod/base/roles.ts";
 import { logFileVariable } from "../../prod/service/log-file.ts";
-import type { ServerMessage } from "../../prod/service/server-message.ts";
-import { boundVariable } from "../../prod/service/server-message.ts";
-import { program } from "../command/invocation.ts";
-import type { Role } from "../config/roles.ts";
+import { boundVariable, type ServerMessage } from "../../prod/service/server-message.ts";
 
 export interface LocalService {
   readonly role: Role;

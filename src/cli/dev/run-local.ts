@@ -1,13 +1,13 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
+import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { hostMessage } from "../../prod/base/host-error.ts";
-import { CommandFault, commandFaultOf, faultExitCode } from "../client/fault.ts";
+import { commandFrom, quoted } from "../../prod/base/invocation.ts";
+import { faultExitCode } from "../command/fault.ts";
 import { Interrupt } from "../command/interrupt.ts";
-import { commandFrom, quoted } from "../command/invocation.ts";
-import type { RunningService } from "./local-services.ts";
-import { LocalServices } from "./local-services.ts";
+import { LocalServices, type RunningService } from "./local-services.ts";
 
 export interface LocalCluster {
   /** The command, for messages. */

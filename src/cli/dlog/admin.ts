@@ -1,17 +1,21 @@
-import type { Metadata } from "../../core/io/metadata.ts";
-import { anyVersion } from "../../core/io/metadata.ts";
-import type { Binding, Bound } from "../../core/stream/binding.ts";
-import { bindingText, createNamespace, encodeBinding, findBinding } from "../../core/stream/binding.ts";
-import type { NamespaceUri } from "../../core/stream/namespace-uri.ts";
-import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
+import { anyVersion, type Metadata } from "../../core/io/metadata.ts";
+import {
+  type Binding,
+  type Bound,
+  bindingText,
+  createNamespace,
+  encodeBinding,
+  findBinding,
+} from "../../core/stream/binding.ts";
+import { type NamespaceUri, parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { promised, promisedTask } from "../../prod/base/promised.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
 import { confirm } from "../command/confirm.ts";
 import { dashCommands } from "../command/dash-command.ts";
 import type { DashArguments, DashOption } from "../command/options.ts";
 import { printError } from "../command/report.ts";
 import { dispatch } from "../command/table.ts";
-import { UsageError } from "../command/usage-error.ts";
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 const zkTimeoutMs = 10_000;

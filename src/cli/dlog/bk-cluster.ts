@@ -2,6 +2,7 @@ import { LogError } from "../../core/base/errors.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { bookieIds, readBookie } from "../../core/ledger/metadata/registration.ts";
 import { promised, promisedTask } from "../../prod/base/promised.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import type { BookieSettings } from "../../prod/ledger/bookie-config.ts";
 import {
   formatBookie,
@@ -13,7 +14,6 @@ import {
 import { confirm } from "../command/confirm.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
-import { UsageError } from "../command/usage-error.ts";
 import type { BkCommand } from "./bk-command.ts";
 
 type Options = DashArguments["options"];

@@ -1,10 +1,9 @@
-import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
-import { isBookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
+import { type BookieId, isBookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerIdMax } from "../../core/ledger/metadata/ledger-path.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import type { BookieSettings } from "../../prod/ledger/bookie-config.ts";
 import type { DashCommand } from "../command/dash-command.ts";
 import type { DashArguments } from "../command/options.ts";
-import { UsageError } from "../command/usage-error.ts";
 
 /** The format of ledger ids, on the command line and in output. */
 export type LedgerIdFormat = "long" | "hex" | "uuid";

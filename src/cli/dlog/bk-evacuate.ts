@@ -3,8 +3,12 @@ import { anyVersion } from "../../core/io/metadata.ts";
 import { requireAccess } from "../../core/ledger/admin/access.ts";
 import { enrolledBookies } from "../../core/ledger/admin/cookies.ts";
 import { decommission, readOnlyWithin } from "../../core/ledger/admin/decommission.ts";
-import type { Dependents, EvacuationOptions, Progress } from "../../core/ledger/admin/evacuation.ts";
-import { Evacuation } from "../../core/ledger/admin/evacuation.ts";
+import {
+  type Dependents,
+  Evacuation,
+  type EvacuationOptions,
+  type Progress,
+} from "../../core/ledger/admin/evacuation.ts";
 import { EvacuationRecord } from "../../core/ledger/admin/evacuation-record.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
@@ -12,14 +16,20 @@ import { decommissioningPath, isSwitchSet, setSwitch } from "../../core/ledger/m
 import { unlessMissing } from "../../core/ledger/metadata/unless-missing.ts";
 import { isResponsive } from "../../core/ledger/repair/copies.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { LedgerTools } from "../../prod/ledger/ledger-tools.ts";
 import { confirm } from "../command/confirm.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
-import { UsageError } from "../command/usage-error.ts";
 import { table, write } from "../log/log-output.ts";
-import type { BkCommand, BkShell } from "./bk-command.ts";
-import { bookieIdOf, integerOption, ledgerIdOf, ledgerIdText } from "./bk-command.ts";
+import {
+  type BkCommand,
+  type BkShell,
+  bookieIdOf,
+  integerOption,
+  ledgerIdOf,
+  ledgerIdText,
+} from "./bk-command.ts";
 import { withProgress } from "./bk-long-work.ts";
 
 const shownLedgersMax = 20;

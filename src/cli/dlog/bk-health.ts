@@ -11,8 +11,7 @@ import { LedgerTools } from "../../prod/ledger/ledger-tools.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
 import { table, write } from "../log/log-output.ts";
-import type { BkCommand, BkShell } from "./bk-command.ts";
-import { integerOption } from "./bk-command.ts";
+import { type BkCommand, type BkShell, integerOption } from "./bk-command.ts";
 
 interface BookieInfo {
   readonly bookie: BookieId;

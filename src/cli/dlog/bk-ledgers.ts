@@ -3,20 +3,19 @@ import type { Task } from "../../core/base/task.ts";
 import type { LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { decodeLedgerMetadata, encodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { awaited } from "../../prod/ledger/cluster-tools.ts";
 import { LedgerTools } from "../../prod/ledger/ledger-tools.ts";
+import { base64, metadataJson } from "../client/ledger-json.ts";
 import { confirm } from "../command/confirm.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
-import { UsageError } from "../command/usage-error.ts";
 import { dataFields, write } from "../log/log-output.ts";
-import type { BkCommand, BkShell } from "./bk-command.ts";
-import { integerOption, ledgerIdOf, ledgerIdText } from "./bk-command.ts";
+import { type BkCommand, type BkShell, integerOption, ledgerIdOf, ledgerIdText } from "./bk-command.ts";
 import { simpletest } from "./bk-simpletest.ts";
 
 const ledger = { short: "l", long: "ledgerid", value: "id", about: "the ledger; required" };
 const json = { short: "json", long: "json", about: "one JSON object per line" };
-const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
 
 /** In BookKeeper's format. */
 function metadataText(metadata: LedgerMetadata): string {
@@ -34,27 +33,6 @@ function metadataText(metadata: LedgerMetadata): string {
     `customMetadata={${[...customMetadata].map(([key, value]) => `${escapeControls(key)}=base64:${base64(value)}`).join(", ")}}`,
   ];
   return `LedgerMetadata{${fields.join(", ")}}`;
-}
-
-export function metadataJson(metadata: LedgerMetadata): object {
-  const {
-    creationToken: _,
-    password,
-    customMetadata,
-    fragments,
-    state,
-    length,
-    lastEntryId,
-    ...rest
-  } = metadata;
-  return {
-    ...rest,
-    state,
-    ...(state === "CLOSED" ? { length, lastEntryId } : {}),
-    ...(password === undefined ? {} : { password: base64(password) }),
-    ensembles: fragments,
-    customMetadata: Object.fromEntries([...customMetadata].map(([key, value]) => [key, base64(value)])),
-  };
 }
 
 async function listledgers({ settings, idFormat }: BkShell, { options }: DashArguments): Promise<boolean> {

@@ -8,14 +8,13 @@ import { autoRecoveryDisabledPath, isSwitchSet, setSwitch } from "../../core/led
 import { keysOf, noPassword } from "../../core/ledger/repair/ledger-repair.ts";
 import { findForRepair } from "../../core/ledger/repair/unreadable.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { LedgerTools } from "../../prod/ledger/ledger-tools.ts";
 import { confirm } from "../command/confirm.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
-import { UsageError } from "../command/usage-error.ts";
 import { table, write } from "../log/log-output.ts";
-import type { BkCommand, BkShell } from "./bk-command.ts";
-import { bookieIdOf, ledgerIdOf, ledgerIdText } from "./bk-command.ts";
+import { type BkCommand, type BkShell, bookieIdOf, ledgerIdOf, ledgerIdText } from "./bk-command.ts";
 import { withProgress } from "./bk-long-work.ts";
 
 const json = { short: "json", long: "json", about: "one JSON object per line" };

@@ -2,16 +2,19 @@ import { setTimeout as pause } from "node:timers/promises";
 import { LogError } from "../../core/base/errors.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
-import type { Census, OrphanPolicy, RestoreReport } from "../../core/ledger/metadata/restore.ts";
-import { RestoreRecords } from "../../core/ledger/metadata/restore.ts";
+import {
+  type Census,
+  type OrphanPolicy,
+  RestoreRecords,
+  type RestoreReport,
+} from "../../core/ledger/metadata/restore.ts";
 import { promisedTask } from "../../prod/base/promised.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { restoreCookie, withMetadata } from "../../prod/ledger/cluster-tools.ts";
 import { confirm } from "../command/confirm.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
-import { UsageError } from "../command/usage-error.ts";
-import type { BkCommand, BkShell } from "./bk-command.ts";
-import { ledgerIdText } from "./bk-command.ts";
+import { type BkCommand, type BkShell, ledgerIdText } from "./bk-command.ts";
 
 const pollMs = 250;
 const noticeMs = 3_000;

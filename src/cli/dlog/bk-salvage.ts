@@ -2,8 +2,7 @@ import type { SalvageReport } from "../../core/ledger/bookie/salvage/salvage.ts"
 import { salvageBookie } from "../../prod/ledger/salvage-bookie.ts";
 import { ProgressLine } from "../command/progress-line.ts";
 import { printError } from "../command/report.ts";
-import type { BkCommand } from "./bk-command.ts";
-import { ledgerIdText } from "./bk-command.ts";
+import { type BkCommand, ledgerIdText } from "./bk-command.ts";
 
 const shownIdsMax = 20;
 

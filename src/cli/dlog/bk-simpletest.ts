@@ -1,12 +1,11 @@
+import { UsageError } from "../../prod/base/usage-error.ts";
+import { optionsOf } from "../../prod/client/cluster-access.ts";
+import { commandAccess } from "../../prod/client/command-access.ts";
 import { LedgerClient } from "../../prod/ledger/ledger-client.ts";
-import { optionsOf } from "../../prod/tls/cluster-access.ts";
-import { commandAccess } from "../../prod/tls/command-access.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
-import { UsageError } from "../command/usage-error.ts";
 import { write } from "../log/log-output.ts";
-import type { BkCommand, BkShell } from "./bk-command.ts";
-import { integerOption, ledgerIdText } from "./bk-command.ts";
+import { type BkCommand, type BkShell, integerOption, ledgerIdText } from "./bk-command.ts";
 
 /** Entries that are appended together. */
 const batch = 100;

@@ -1,10 +1,9 @@
+import { UsageError } from "../../prod/base/usage-error.ts";
+import { setCommandAccess } from "../../prod/client/command-access.ts";
 import { loadBookieSettings } from "../../prod/ledger/bookie-config.ts";
-import { setCommandAccess } from "../../prod/tls/command-access.ts";
 import { dashCommands } from "../command/dash-command.ts";
-import type { DashOption } from "../command/options.ts";
-import { describeDashOptions, readDashOptions } from "../command/options.ts";
+import { type DashOption, describeDashOptions, readDashOptions } from "../command/options.ts";
 import { dispatch } from "../command/table.ts";
-import { UsageError } from "../command/usage-error.ts";
 import { clusterCommands } from "./bk-cluster.ts";
 import type { BkCommand, BkShell } from "./bk-command.ts";
 import { evacuationCommands } from "./bk-evacuate.ts";

@@ -1,9 +1,9 @@
 import * as path from "node:path";
-import { defaultLedgersRoot, defaultNamespacePath } from "../client/defaults.ts";
+import { defaultLedgersRoot, defaultNamespacePath } from "../../prod/base/defaults.ts";
+import { commandFrom, quoted, root } from "../../prod/base/invocation.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { parseDash } from "../command/dash-command.ts";
-import { commandFrom, quoted, root } from "../command/invocation.ts";
 import type { DashArguments } from "../command/options.ts";
-import { UsageError } from "../command/usage-error.ts";
 import type { LocalServices } from "../dev/local-services.ts";
 import { runLocal } from "../dev/run-local.ts";
 import { local, namespaceAt, startStreams } from "../dev/stacks.ts";

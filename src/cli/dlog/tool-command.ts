@@ -5,10 +5,10 @@ import { isStreamName } from "../../core/stream/stream-name.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import { promisedTask } from "../../prod/base/promised.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { StreamCluster } from "../../prod/stream/stream-cluster.ts";
 import type { DashCommand } from "../command/dash-command.ts";
 import type { DashArguments, DashOption } from "../command/options.ts";
-import { UsageError } from "../command/usage-error.ts";
 
 const zkTimeoutMs = 10_000;
 const connectMsMax = 10_000;

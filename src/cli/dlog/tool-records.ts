@@ -1,16 +1,27 @@
 import type { Task } from "../../core/base/task.ts";
-import type { Dlsn } from "../../core/stream/dlsn.ts";
-import { compareDlsn, dlsnText, firstDlsn } from "../../core/stream/dlsn.ts";
-import type { ScanFrom, ScannedRecord } from "../../core/stream/stream-scan.ts";
-import { countRecords, scanStream } from "../../core/stream/stream-scan.ts";
+import { compareDlsn, type Dlsn, dlsnText, firstDlsn } from "../../core/stream/dlsn.ts";
+import {
+  countRecords,
+  type ScanFrom,
+  type ScannedRecord,
+  scanStream,
+} from "../../core/stream/stream-scan.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { awaited } from "../../prod/ledger/cluster-tools.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
-import { UsageError } from "../command/usage-error.ts";
 import { dataFields, write } from "../log/log-output.ts";
-import type { ToolCommand } from "./tool-command.ts";
-import { ignoredForce, json, numberOf, parseDlsn, stream, uri, withStream } from "./tool-command.ts";
+import {
+  ignoredForce,
+  json,
+  numberOf,
+  parseDlsn,
+  stream,
+  type ToolCommand,
+  uri,
+  withStream,
+} from "./tool-command.ts";
 
 const limitDefault = 100;
 const afterLast: Dlsn = { segment: Number.MAX_SAFE_INTEGER, entryId: 0, slot: 0 };

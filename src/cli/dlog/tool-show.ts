@@ -1,18 +1,15 @@
 import type { Task } from "../../core/base/task.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
-import type { Dlsn } from "../../core/stream/dlsn.ts";
-import { dlsnText, firstDlsn } from "../../core/stream/dlsn.ts";
+import { type Dlsn, dlsnText, firstDlsn } from "../../core/stream/dlsn.ts";
 import type { Segment } from "../../core/stream/segment.ts";
-import type { StreamPorts } from "../../core/stream/stream-ports.ts";
-import { openLedger } from "../../core/stream/stream-ports.ts";
+import { openLedger, type StreamPorts } from "../../core/stream/stream-ports.ts";
 import type { ReadRecord } from "../../core/stream/stream-reader.ts";
 import { activeSegments, countRecords, lastRecordOf, scanStream } from "../../core/stream/stream-scan.ts";
 import { endOfStreamTxid } from "../../core/stream/takeover.ts";
 import type { DashArguments } from "../command/options.ts";
 import { printError } from "../command/report.ts";
 import { write } from "../log/log-output.ts";
-import type { ToolCommand } from "./tool-command.ts";
-import { ignoredForce, json, numberOf, stream, uri, withStream } from "./tool-command.ts";
+import { ignoredForce, json, numberOf, stream, type ToolCommand, uri, withStream } from "./tool-command.ts";
 
 const afterLast: Dlsn = { segment: Number.MAX_SAFE_INTEGER, entryId: 0, slot: 0 };
 /** As DistributedLog numbers them. */

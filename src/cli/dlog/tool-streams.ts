@@ -2,12 +2,20 @@ import { compareDlsn, dlsnText, firstDlsn } from "../../core/stream/dlsn.ts";
 import { deleteStream, truncateStream } from "../../core/stream/stream-removal.ts";
 import { countRecords } from "../../core/stream/stream-scan.ts";
 import { promisedTask } from "../../prod/base/promised.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { confirm } from "../command/confirm.ts";
 import { printError } from "../command/report.ts";
-import { UsageError } from "../command/usage-error.ts";
 import { write } from "../log/log-output.ts";
-import type { ToolCommand } from "./tool-command.ts";
-import { force, ignoredForce, parseDlsn, stream, uri, withStore, withStream } from "./tool-command.ts";
+import {
+  force,
+  ignoredForce,
+  parseDlsn,
+  stream,
+  type ToolCommand,
+  uri,
+  withStore,
+  withStream,
+} from "./tool-command.ts";
 
 const streamsMax = 100_000;
 /** The number of streams created in parallel. */

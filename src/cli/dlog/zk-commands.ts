@@ -1,8 +1,7 @@
 import type { Stat } from "node-zookeeper-client";
 import { errors } from "../../core/metadata/codes.ts";
 import type { Watcher, ZkError, ZkSession } from "./zk-session.ts";
-import type { Arguments } from "./zk-words.ts";
-import { argumentsOf } from "./zk-words.ts";
+import { type Arguments, argumentsOf } from "./zk-words.ts";
 
 /** A command failed. The message is for the user. */
 export class CommandError extends Error {

@@ -1,9 +1,8 @@
 import * as readline from "node:readline";
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { commandAccess } from "../../prod/tls/command-access.ts";
-import type { Shell } from "./zk-commands.ts";
-import { CommandError, commandNames, helpText, runCommand } from "./zk-commands.ts";
+import { commandAccess } from "../../prod/client/command-access.ts";
+import { CommandError, commandNames, helpText, runCommand, type Shell } from "./zk-commands.ts";
 import { ZkSession } from "./zk-session.ts";
 import { wordsOf } from "./zk-words.ts";
 

@@ -1,8 +1,7 @@
-import type { Readable } from "node:stream";
-import { addAbortSignal } from "node:stream";
+import { addAbortSignal, type Readable } from "node:stream";
 import { LogError } from "../../core/base/errors.ts";
+import { InputError } from "../../prod/base/command-fault.ts";
 import type { LogClient } from "../../prod/index.ts";
-import { InputError } from "./entry-source.ts";
 
 export interface AppendedMany {
   readonly entries: number;

@@ -1,9 +1,8 @@
 import { Command } from "commander";
 import { LogError } from "../../core/base/errors.ts";
-import type { StoredMessage } from "../../core/broker/message.ts";
+import type { StoredMessage } from "../../core/broker/protocol/message.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import type { Comparison } from "../../prod/broker/compare-commit-logs.ts";
-import { compareCommitLogs } from "../../prod/broker/compare-commit-logs.ts";
+import { type Comparison, compareCommitLogs } from "../../prod/broker/import/compare-commit-logs.ts";
 import { runCommander } from "../command/commander.ts";
 
 const closing = `

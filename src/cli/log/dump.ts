@@ -1,8 +1,7 @@
 import { Command, Option } from "commander";
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import type { Backup } from "../../prod/copy/backup.ts";
-import { makeBackup } from "../../prod/copy/backup.ts";
+import { type Backup, makeBackup } from "../../prod/copy/backup.ts";
 import { readClientEntries } from "../../prod/copy/open-to-read.ts";
 import { onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
 import { runCommander } from "../command/commander.ts";

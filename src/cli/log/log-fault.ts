@@ -1,4 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
+import type { InputError } from "../../prod/base/command-fault.ts";
 import { defaultGroup } from "../../prod/base/defaults.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
@@ -6,9 +7,7 @@ import { parseNodes } from "../../prod/base/peer-list.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
 import { batchEntriesMax } from "../../prod/client/append-all.ts";
 import { errorJson } from "../command/error-json.ts";
-import type { InputError } from "./entry-source.ts";
-import type { LogRequest } from "./log-options.ts";
-import { isStream } from "./log-options.ts";
+import { isStream, type LogRequest } from "./log-options.ts";
 import { recoveryHint } from "./log-output.ts";
 
 /** What failed, why, and what to do: a line each. */

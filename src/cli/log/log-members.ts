@@ -4,7 +4,7 @@ import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { parseNodes } from "../../prod/base/peer-list.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
 import type { LogClient, MemberStatus } from "../../prod/index.ts";
-import { readClientTls } from "../client/tls.ts";
+import { readClientTls } from "../command/client-tls.ts";
 import type { LogRequest } from "./log-options.ts";
 import { table, write } from "./log-output.ts";
 
@@ -36,8 +36,8 @@ export async function members(
 /** Without a leader, prints the members in the longest log among the nodes that respond. The command still fails. */
 async function printLastKnown({ peers, group, json, tls }: MembersRequest): Promise<void> {
   const [{ Prober }, { plainAccess }] = await Promise.all([
-    import("../status/collect/prober.ts"),
-    import("../../prod/tls/cluster-access.ts"),
+    import("../../inspect/collect/prober.ts"),
+    import("../../prod/client/cluster-access.ts"),
   ]);
   const access = { ...plainAccess, tls: tls && readClientTls(tls) };
   const prober = new Prober({ access, keys: undefined }, reportMsMax);

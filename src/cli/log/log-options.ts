@@ -1,12 +1,20 @@
 import { Argument, Command, InvalidArgumentError, Option } from "commander";
-import type { NodeId } from "../../core/base/brand.ts";
-import { nodeId } from "../../core/base/brand.ts";
+import { type NodeId, nodeId } from "../../core/base/brand.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
 import { defaultGroup, defaultPeers } from "../../prod/base/defaults.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { nodeListAllowed, parseNodes, parsePeers } from "../../prod/base/peer-list.ts";
-import type { AppendSource, ClientValues, SourceValues, TlsRequest } from "../client/options.ts";
-import { sourceOf, tlsOf, withClientOptions, withSourceOptions, withTlsOptions } from "../client/options.ts";
+import {
+  type AppendSource,
+  type ClientValues,
+  type SourceValues,
+  sourceOf,
+  type TlsRequest,
+  tlsOf,
+  withClientOptions,
+  withSourceOptions,
+  withTlsOptions,
+} from "../command/client-options.ts";
 import { runCommander, wholeNumber } from "../command/commander.ts";
 import type { TailRequest } from "./log-tail.ts";
 

@@ -1,27 +1,28 @@
 import type { Readable } from "node:stream";
 import { LogError } from "../../core/base/errors.ts";
+import { InputError } from "../../prod/base/command-fault.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { parseNodes } from "../../prod/base/peer-list.ts";
 import { LogClient } from "../../prod/client/log-client.ts";
 import type { CallOptions, NodeStatus } from "../../prod/index.ts";
 import { exitBySignal, onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
-import type { AppendSource } from "../client/options.ts";
-import { readClientTls } from "../client/tls.ts";
+import type { AppendSource } from "../command/client-options.ts";
+import { readClientTls } from "../command/client-tls.ts";
+import { inputOf, linesOf, readSource } from "../command/entry-source.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { appendMany } from "./append-many.ts";
-import { InputError, inputOf, linesOf, readSource } from "./entry-source.ts";
 import { faultExitCode, faultText, inputFaultText } from "./log-fault.ts";
 import { printedEntries } from "./log-load.ts";
 import { members } from "./log-members.ts";
-import type { LogRequest } from "./log-options.ts";
-import { isStream, parseLog } from "./log-options.ts";
-import type { StatusReport, StatusRow } from "./log-output.ts";
+import { isStream, type LogRequest, parseLog } from "./log-options.ts";
 import {
   dataFields,
   entryJson,
   exitIfOutputStalls,
   isHealthy,
+  type StatusReport,
+  type StatusRow,
   statusAdvice,
   statusTable,
   unreachableRow,

@@ -1,39 +1,17 @@
 import { LogError } from "../../core/base/errors.ts";
-import { requests, responseCodes } from "../../core/broker/codes.ts";
-import { looseJson } from "../../core/broker/loose-json.ts";
-import type { Fields } from "../../core/broker/remoting.ts";
+import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
+import { looseJson } from "../../core/broker/protocol/loose-json.ts";
+import type { Fields } from "../../core/broker/protocol/remoting.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { clientKeys } from "../../prod/broker/access/client-keys.ts";
+import type { Cluster, Route } from "../../prod/broker/admin-responses.ts";
 import { RemotingClient } from "../../prod/broker/remoting-client.ts";
 import { settingsOf } from "../../prod/client/tls-options.ts";
 import { readTls } from "../../prod/tls/tls-files.ts";
 import type { WireTls } from "../../prod/wire/wire-tcp.ts";
 import type { DashArguments, DashOption } from "../command/options.ts";
-import { UsageError } from "../command/usage-error.ts";
 
 export type Options = DashArguments["options"];
-
-export interface Route {
-  readonly brokerDatas: readonly {
-    readonly brokerName: string;
-    readonly cluster: string;
-    readonly brokerAddrs: { readonly [id: string]: string };
-  }[];
-  readonly queueDatas: readonly {
-    readonly brokerName: string;
-    readonly readQueueNums: number;
-    readonly writeQueueNums: number;
-  }[];
-}
-
-export interface Cluster {
-  readonly brokerAddrTable: {
-    readonly [name: string]: {
-      readonly cluster: string;
-      readonly brokerName: string;
-      readonly brokerAddrs: { readonly [id: string]: string };
-    };
-  };
-}
 
 export interface AdminCommand {
   readonly about: string;

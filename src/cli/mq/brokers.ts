@@ -1,9 +1,16 @@
-import { requests } from "../../core/broker/codes.ts";
-import { fromJson } from "../../core/broker/entries.ts";
-import type { Fields } from "../../core/broker/remoting.ts";
-import { UsageError } from "../command/usage-error.ts";
-import type { Admin, AdminCommands, Options } from "./admin-client.ts";
-import { columns, namesrv, option, print } from "./admin-client.ts";
+import { requests } from "../../core/broker/protocol/codes.ts";
+import type { Fields } from "../../core/broker/protocol/remoting.ts";
+import { fromJson } from "../../core/broker/state/entries.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
+import {
+  type Admin,
+  type AdminCommands,
+  columns,
+  namesrv,
+  type Options,
+  option,
+  print,
+} from "./admin-client.ts";
 
 async function tableOf(admin: Admin, address: string): Promise<Fields> {
   const { body } = await admin.request(address, requests.getBrokerRuntimeInfo);

@@ -2,14 +2,12 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
+import { root } from "../../prod/base/invocation.ts";
 import { loadBrokerSettings } from "../../prod/broker/broker-config.ts";
-import type { DaemonSetup } from "../command/daemon.ts";
-import { runDaemonAction } from "../command/daemon.ts";
+import { type DaemonSetup, runDaemonAction } from "../command/daemon.ts";
 import { confFile, home } from "../command/home.ts";
-import { root } from "../command/invocation.ts";
 import { showUsage } from "../command/show-usage.ts";
-import type { Command } from "../command/table.ts";
-import { dispatch } from "../command/table.ts";
+import { type Command, dispatch } from "../command/table.ts";
 
 const files = ["n0", "n1", "n2"].map((id) => confFile(`dledger/broker-${id}.conf`));
 const portVariable = "MQ_PORT";

@@ -1,11 +1,21 @@
 import { LogError } from "../../core/base/errors.ts";
-import { requests } from "../../core/broker/codes.ts";
-import { toJson } from "../../core/broker/entries.ts";
-import type { Fields } from "../../core/broker/remoting.ts";
+import { requests } from "../../core/broker/protocol/codes.ts";
+import type { Fields } from "../../core/broker/protocol/remoting.ts";
+import { toJson } from "../../core/broker/state/entries.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { required } from "../command/dash-command.ts";
-import { UsageError } from "../command/usage-error.ts";
-import type { Admin, AdminCommands, Options } from "./admin-client.ts";
-import { namesrv, option, print, printTable, targetOptions, timeOf, topicOption } from "./admin-client.ts";
+import {
+  type Admin,
+  type AdminCommands,
+  namesrv,
+  type Options,
+  option,
+  print,
+  printTable,
+  targetOptions,
+  timeOf,
+  topicOption,
+} from "./admin-client.ts";
 
 interface Connections {
   readonly connectionSet: readonly {

@@ -1,7 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { LogError } from "../../core/base/errors.ts";
-import { defaultTopic, propertyNames, requests, responseCodes } from "../../core/broker/codes.ts";
-import type { StoredMessage } from "../../core/broker/message.ts";
+import { defaultTopic, propertyNames, requests, responseCodes } from "../../core/broker/protocol/codes.ts";
 import {
   commitLogOffsetOf,
   decodeMessages,
@@ -9,13 +8,24 @@ import {
   messageId,
   propertiesOf,
   propertyOf,
-} from "../../core/broker/message.ts";
-import type { Fields } from "../../core/broker/remoting.ts";
+  type StoredMessage,
+} from "../../core/broker/protocol/message.ts";
+import type { Fields } from "../../core/broker/protocol/remoting.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { plainBody } from "../../prod/broker/compression.ts";
 import { required } from "../command/dash-command.ts";
-import { UsageError } from "../command/usage-error.ts";
-import type { Admin, AdminCommands, Options } from "./admin-client.ts";
-import { columns, namesrv, option, print, timeOf, timeText, topicOption } from "./admin-client.ts";
+import {
+  type Admin,
+  type AdminCommands,
+  columns,
+  namesrv,
+  type Options,
+  option,
+  print,
+  timeOf,
+  timeText,
+  topicOption,
+} from "./admin-client.ts";
 
 export interface OutgoingMessage {
   readonly topic: string;

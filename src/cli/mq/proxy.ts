@@ -1,7 +1,7 @@
-import { GrpcProxyServer } from "../../prod/broker/grpc-proxy-server.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { loadGrpcProxySettings } from "../../prod/broker/port-config.ts";
+import { GrpcProxyServer } from "../../prod/broker/proxy/grpc-proxy-server.ts";
 import { parseDash, portOption } from "../command/dash-command.ts";
-import { UsageError } from "../command/usage-error.ts";
 import { runService } from "../run-service.ts";
 
 const syntax = {

@@ -1,8 +1,15 @@
-import { requests } from "../../core/broker/codes.ts";
-import { parseConfig } from "../../core/broker/config-requests.ts";
+import { parseConfig } from "../../core/broker/admin/config-requests.ts";
+import { requests } from "../../core/broker/protocol/codes.ts";
 import { required } from "../command/dash-command.ts";
-import type { Admin, AdminCommand, AdminCommands } from "./admin-client.ts";
-import { namesrv, option, print, targetOptions } from "./admin-client.ts";
+import {
+  type Admin,
+  type AdminCommand,
+  type AdminCommands,
+  namesrv,
+  option,
+  print,
+  targetOptions,
+} from "./admin-client.ts";
 
 async function printConfigs(admin: Admin, addresses: readonly string[], code: number): Promise<void> {
   for (const address of addresses) {

@@ -2,11 +2,10 @@ import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { root } from "../command/invocation.ts";
+import { root } from "../../prod/base/invocation.ts";
 import { runAndReport } from "../command/report.ts";
 import { showUsage } from "../command/show-usage.ts";
-import type { Command } from "../command/table.ts";
-import { dispatch } from "../command/table.ts";
+import { type Command, dispatch } from "../command/table.ts";
 
 const programs: { readonly [name: string]: string } = {
   broker: "mqbroker",

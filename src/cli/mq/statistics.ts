@@ -1,10 +1,17 @@
-import { requests, responseCodes } from "../../core/broker/codes.ts";
-import { fromJson } from "../../core/broker/entries.ts";
+import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
+import { fromJson } from "../../core/broker/state/entries.ts";
+import { type ConsumeStats, rowsOf, sumOf } from "../../prod/broker/admin-responses.ts";
 import { required } from "../command/dash-command.ts";
-import type { Admin, AdminCommands, Options } from "./admin-client.ts";
-import { namesrv, option, print, printTable, timeText } from "./admin-client.ts";
-import type { ConsumeStats } from "./topics.ts";
-import { rowsOf, sumOf } from "./topics.ts";
+import {
+  type Admin,
+  type AdminCommands,
+  namesrv,
+  type Options,
+  option,
+  print,
+  printTable,
+  timeText,
+} from "./admin-client.ts";
 
 /** Messages per second in the last minute, and messages in the last day, over all groups of a topic. */
 async function traffic(admin: Admin, topic: string, statsName: string, statsKey: string) {

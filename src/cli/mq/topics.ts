@@ -1,48 +1,24 @@
-import { requests, responseCodes } from "../../core/broker/codes.ts";
-import { required } from "../command/dash-command.ts";
-import type { Admin, AdminCommands, Options } from "./admin-client.ts";
+import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
 import {
+  type ConsumeStats,
+  type OffsetTable,
+  rowsOf,
+  sumOf,
+  type TopicRow,
+} from "../../prod/broker/admin-responses.ts";
+import { required } from "../command/dash-command.ts";
+import {
+  type Admin,
+  type AdminCommands,
   clusterOption,
   namesrv,
+  type Options,
   option,
   print,
   targetOptions,
   timeText,
   topicOption,
 } from "./admin-client.ts";
-
-/** Keyed by queue. The key is itself JSON. */
-export interface OffsetTable<Row> {
-  readonly offsetTable: { readonly [queue: string]: Row };
-}
-export interface TopicRow {
-  readonly minOffset: number;
-  readonly maxOffset: number;
-  readonly lastUpdateTimestamp: number;
-}
-interface ConsumeRow {
-  readonly brokerOffset: number;
-  readonly consumerOffset: number;
-  readonly pullOffset: number;
-  readonly lastTimestamp: number;
-}
-export type ConsumeStats = OffsetTable<ConsumeRow> & { readonly consumeTps: number };
-export interface Queue {
-  readonly brokerName: string;
-  readonly queueId: number;
-  readonly topic: string;
-}
-
-export const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, one) => sum + one, 0);
-
-export function rowsOf<Row>(tables: readonly OffsetTable<Row>[]): readonly (Queue & Row)[] {
-  const rows = tables.flatMap(({ offsetTable }) =>
-    Object.entries(offsetTable).map(([key, row]) => ({ ...(JSON.parse(key) as Queue), ...row })),
-  );
-  const order = ({ topic, brokerName, queueId }: Queue): string =>
-    `${topic} ${brokerName} ${String(queueId).padStart(5)}`;
-  return rows.sort((a, b) => (order(a) < order(b) ? -1 : 1));
-}
 
 async function updateTopic(admin: Admin, options: Options): Promise<void> {
   const topic = required(options, "t");

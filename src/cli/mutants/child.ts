@@ -1,11 +1,11 @@
 import { scenarios } from "#scenarios/index";
+import { limitRuns } from "../../mutants/cpu-limit.ts";
+import type { Request } from "../../mutants/runner.ts";
+import { switchboard } from "../../mutants/switchboard.ts";
+import type { TrialOutcome, TrialRun } from "../../mutants/trial.ts";
 import { tuneHeapGrowth } from "../../prod/service/heap-growth.ts";
-import type { TrialOutcome, TrialRun } from "../../sim/mutant/trial.ts";
 import { runSeed } from "../../sim/run-seed.ts";
 import { tuneCompiler } from "../sim/engine.ts";
-import { limitRuns } from "../sim/processor-limit.ts";
-import type { Request } from "./runner.ts";
-import { switchboard } from "./switchboard.ts";
 
 /** A run that uses more CPU time than this has hung: a normal one takes a few seconds. */
 const runSecondsMax = 60;

@@ -1,5 +1,4 @@
-import type { MutantsReport } from "../../sim/mutant/result.ts";
-import { columns, rowOf, shrunkColumns, shrunkMedian } from "../../sim/mutant/result.ts";
+import { columns, type MutantsReport, rowOf, shrunkColumns, shrunkMedian } from "../../mutants/result.ts";
 
 /** The report as a Markdown table, which reads well on a terminal too, and a line of counts. */
 export function tableOf(report: MutantsReport): string {

@@ -1,6 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
-import type { RecoverableLog } from "../../prod/copy/new-group.ts";
-import { isMoreUpToDate } from "../../prod/copy/new-group.ts";
+import { isMoreUpToDate, type RecoverableLog } from "../../prod/copy/new-group.ts";
 import { table } from "../log/log-output.ts";
 
 /** A directory that was inspected. */

@@ -2,26 +2,24 @@ import { Command } from "commander";
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
-import type { RecoverableLog } from "../../prod/copy/new-group.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import {
   finishInterrupted,
   makeNewGroup,
   ownerOf,
+  type RecoverableLog,
   recoverableLogOf,
   spaceForCopy,
 } from "../../prod/copy/new-group.ts";
-import type { ReadableLog } from "../../prod/copy/open-to-read.ts";
-import { openToRead } from "../../prod/copy/open-to-read.ts";
+import { openToRead, type ReadableLog } from "../../prod/copy/open-to-read.ts";
 import { metadataGroup, serverNamedIn } from "../../prod/metadata/data-directory.ts";
 import { runCommander } from "../command/commander.ts";
 import { confirm } from "../command/confirm.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
-import { UsageError } from "../command/usage-error.ts";
 import { idOf, indexOf } from "../log/log-options.ts";
 import { write } from "../log/log-output.ts";
 import { candidatesTable, longerThan } from "./compare.ts";
-import type { Plan } from "./plan.ts";
-import { outcomeText, planText } from "./plan.ts";
+import { outcomeText, type Plan, planText } from "./plan.ts";
 
 const closing = `
 Use this when a group has permanently lost the majority of its nodes, or to restore a backup (\`quorumlog dump --out\`).

@@ -1,10 +1,10 @@
 import { dlsnText } from "../../core/stream/dlsn.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
+import { optionsOf } from "../../prod/client/cluster-access.ts";
+import { commandAccess } from "../../prod/client/command-access.ts";
 import { StreamClient } from "../../prod/stream/stream-client.ts";
-import { optionsOf } from "../../prod/tls/cluster-access.ts";
-import { commandAccess } from "../../prod/tls/command-access.ts";
 import { Interrupt } from "../command/interrupt.ts";
-import { UsageError } from "../command/usage-error.ts";
 
 /** Prints the records of several streams as they arrive, starting with each stream's last record. */
 export async function multiReader([namespace, names, ...more]: readonly string[]): Promise<number> {

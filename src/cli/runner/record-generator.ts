@@ -5,14 +5,14 @@ import { ProxyClient } from "../../core/stream/proxy-client.ts";
 import { ProxyMembers } from "../../core/stream/proxy-members.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { Turns } from "../../prod/base/turn.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
+import { commandAccess } from "../../prod/client/command-access.ts";
 import { waitForMetadata } from "../../prod/metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../../prod/metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../../prod/ports/clock.ts";
 import { GrpcProxies } from "../../prod/stream/grpc-proxies.ts";
-import { commandAccess } from "../../prod/tls/command-access.ts";
 import { contextOf } from "../../prod/tls/tls-files.ts";
 import { Interrupt } from "../command/interrupt.ts";
-import { UsageError } from "../command/usage-error.ts";
 
 const rateMax = 1_000_000;
 const stepMs = 5;

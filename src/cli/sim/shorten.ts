@@ -1,19 +1,17 @@
 import type { Micros } from "../../core/base/units.ts";
+import { Messages } from "../../explain/page/messages.ts";
+import type { ShortRun } from "../../explain/page/page.ts";
+import { count, wrapped } from "../../explain/story/lines.ts";
+import { Story } from "../../explain/story/story.ts";
+import { quoted, simulatorFrom } from "../../prod/base/invocation.ts";
 import type { SimRun } from "../../sim/run.ts";
 import type { RunResult } from "../../sim/scenario.ts";
 import type { Candidate } from "../../sim/shrink/shrink.ts";
 import type { Interrupt } from "../command/interrupt.ts";
-import { quoted, simulatorFrom } from "../command/invocation.ts";
-import { Messages } from "./page/messages.ts";
-import type { ShortRun } from "./page/page.ts";
-import type { Smallest } from "./shrinking.ts";
-import { shrinkRun } from "./shrinking.ts";
-import type { ShrunkFiles } from "./shrunk-files.ts";
-import { writeShrunk } from "./shrunk-files.ts";
+import { type Smallest, shrinkRun } from "./shrinking.ts";
+import { type ShrunkFiles, writeShrunk } from "./shrunk-files.ts";
 import type { SimArguments } from "./sim-args.ts";
 import { simulateSeed } from "./sim-seed.ts";
-import { count, wrapped } from "./story/lines.ts";
-import { Story } from "./story/story.ts";
 
 /** The result of shrinking a failed run, as text and for `--json`. */
 export interface Shortened {

@@ -1,15 +1,14 @@
 import { second } from "../../core/base/units.ts";
+import { propertyOf } from "../../explain/story/properties.ts";
 import { scenarioOf } from "../../sim/effective.ts";
 import type { SimRun } from "../../sim/run.ts";
 import type { RunResult, RunViolation } from "../../sim/scenario.ts";
-import type { Candidate } from "../../sim/shrink/shrink.ts";
-import { laterMax, shrink } from "../../sim/shrink/shrink.ts";
+import { type Candidate, laterMax, shrink } from "../../sim/shrink/shrink.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { ProgressLine } from "../command/progress-line.ts";
 import type { SimArguments } from "./sim-args.ts";
 import { simulateSeed } from "./sim-seed.ts";
 import type { Simulation } from "./simulation.ts";
-import { propertyOf } from "./story/properties.ts";
 
 /** Events between two checks for an interrupt. Less than a simulated second. */
 const sliceEvents = 500;

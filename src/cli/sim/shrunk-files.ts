@@ -1,14 +1,11 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
+import { failuresDirectory, formatDecisionFile } from "../../explain/decision-file.ts";
+import { propertyOf } from "../../explain/story/properties.ts";
+import { program } from "../../prod/base/invocation.ts";
 import type { RunResult } from "../../sim/scenario.ts";
-import { program } from "../command/invocation.ts";
-import { formatDecisionFile } from "./decision-file.ts";
 import type { SimPlan } from "./sim-args.ts";
 import { isModule } from "./simulation.ts";
-import { propertyOf } from "./story/properties.ts";
-
-/** Where failing runs are saved, relative to the working directory. */
-export const failuresDirectory = "failures";
 
 export interface ShrunkFiles {
   /** For `--replay`. */

@@ -2,16 +2,13 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import type { Micros } from "../../core/base/units.ts";
+import { type DecisionFile, parseDecisionFile } from "../../explain/decision-file.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { parseOverrides, SettingError } from "../../sim/overrides.ts";
-import type { RunOptions } from "../../sim/scenario.ts";
-import { nodeCounts } from "../../sim/scenario.ts";
+import { nodeCounts, type RunOptions } from "../../sim/scenario.ts";
 import { knobPaths, parseMicros } from "../../sim/settings.ts";
-import { UsageError } from "../command/usage-error.ts";
-import type { DecisionFile } from "./decision-file.ts";
-import { parseDecisionFile } from "./decision-file.ts";
-import type { Simulation } from "./simulation.ts";
-import { findSimulation, isModule, moduleOf } from "./simulation.ts";
+import { findSimulation, isModule, moduleOf, type Simulation } from "./simulation.ts";
 
 /** The options of `quorumlog sim` as commander parses them. */
 export interface RawSimOptions {

@@ -1,12 +1,11 @@
 import { performance } from "node:perf_hooks";
 import { Worker } from "node:worker_threads";
 import type { SingleBar } from "cli-progress";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { tuneHeapGrowth } from "../../prod/service/heap-growth.ts";
 import type { RunResult } from "../../sim/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
-import { UsageError } from "../command/usage-error.ts";
-import type { SimArguments } from "./sim-args.ts";
-import { runOptionsOf } from "./sim-args.ts";
+import { runOptionsOf, type SimArguments } from "./sim-args.ts";
 import { simulateSeed } from "./sim-seed.ts";
 import { Summary } from "./sim-summary.ts";
 import { summaryReport } from "./summary-report.ts";

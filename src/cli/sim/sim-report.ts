@@ -1,13 +1,13 @@
+import { count, wrapped } from "../../explain/story/lines.ts";
+import type { Story } from "../../explain/story/story.ts";
+import { quoted, simulatorFrom } from "../../prod/base/invocation.ts";
 import { scenarioOf } from "../../sim/effective.ts";
 import type { History } from "../../sim/history/history.ts";
 import type { RunResult, Scenario, Verdict } from "../../sim/scenario.ts";
 import { formatMicros } from "../../sim/settings.ts";
-import { quoted, simulatorFrom } from "../command/invocation.ts";
 import { colours } from "./colours.ts";
 import type { SimArguments, SimPlan } from "./sim-args.ts";
 import { settingsLines } from "./sim-settings.ts";
-import { count, wrapped } from "./story/lines.ts";
-import type { Story } from "./story/story.ts";
 
 /** The exit code of each verdict. With many runs, the most serious verdict wins. */
 export const verdictExitCodes: { readonly [verdict in Verdict]: number } = {

@@ -1,5 +1,4 @@
-import type { Disturbance } from "../../sim/nemesis/catalogue.ts";
-import { faultNames, isApplicable } from "../../sim/nemesis/catalogue.ts";
+import { type Disturbance, faultNames, isApplicable } from "../../sim/nemesis/catalogue.ts";
 import type { RunResult } from "../../sim/scenario.ts";
 import { formatKnob, isNemesisKnob, knobPaths, knobs } from "../../sim/settings.ts";
 import { colours } from "./colours.ts";

@@ -1,6 +1,10 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { performance } from "node:perf_hooks";
+import { formatDecisionFile } from "../../explain/decision-file.ts";
+import type { PageOptions } from "../../explain/page/page.ts";
+import { Story } from "../../explain/story/story.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { scenarioOf } from "../../sim/effective.ts";
 import type { SimRun } from "../../sim/run.ts";
 import type { RunOptions, RunResult } from "../../sim/scenario.ts";
@@ -8,16 +12,11 @@ import { traceEnd, traceHeader, traceLine } from "../../sim/trace-json.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { writeFully } from "../command/output-fault.ts";
 import { ProgressLine } from "../command/progress-line.ts";
-import { UsageError } from "../command/usage-error.ts";
-import { formatDecisionFile } from "./decision-file.ts";
-import type { PageOptions } from "./page/page.ts";
 import { progressOf } from "./run-progress.ts";
-import type { SimArguments } from "./sim-args.ts";
-import { runOptionsOf } from "./sim-args.ts";
+import { runOptionsOf, type SimArguments } from "./sim-args.ts";
 import { jsonOf, replayCommand, report, verdictExitCodes } from "./sim-report.ts";
 import { simulateSeed } from "./sim-seed.ts";
 import { isModule } from "./simulation.ts";
-import { Story } from "./story/story.ts";
 
 /** A trace file, written in blocks. */
 class TraceFile {
@@ -62,7 +61,7 @@ async function writePage(
   { result, run, story }: Ended,
   others: Pick<PageOptions, "short" | "seeds">,
 ): Promise<void> {
-  const { page } = await import("./page/page.ts");
+  const { page } = await import("../../explain/page/page.ts");
   const { seed, nodes } = result;
   const file = openForWriting("--report", args.page ?? "");
   const text = page({

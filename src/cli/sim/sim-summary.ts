@@ -1,7 +1,5 @@
-import type { Situation } from "../../sim/log/situations.ts";
-import { situations } from "../../sim/log/situations.ts";
-import type { Disturbance } from "../../sim/nemesis/catalogue.ts";
-import { faultDescriptions } from "../../sim/nemesis/catalogue.ts";
+import { type Situation, situations } from "../../sim/log/situations.ts";
+import { type Disturbance, faultDescriptions } from "../../sim/nemesis/catalogue.ts";
 import type { RunResult, RunViolation, Scenario, Verdict } from "../../sim/scenario.ts";
 import { Counts } from "./sim-counts.ts";
 import { Medians } from "./sim-medians.ts";

@@ -1,6 +1,5 @@
 import { parentPort, workerData } from "node:worker_threads";
-import type { SimPlan } from "./sim-args.ts";
-import { runOptionsOf } from "./sim-args.ts";
+import { runOptionsOf, type SimPlan } from "./sim-args.ts";
 import { simulateSeed } from "./sim-seed.ts";
 import { findSimulation } from "./simulation.ts";
 

@@ -1,10 +1,15 @@
 import { Command, CommanderError } from "commander";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { nodeCounts } from "../../sim/scenario.ts";
 import { Interrupt } from "../command/interrupt.ts";
-import { UsageError } from "../command/usage-error.ts";
 import { tuneCompiler } from "./engine.ts";
-import type { RawSimOptions } from "./sim-args.ts";
-import { defaultScenario, defaultShrinkRuns, parseSimArguments, scenarioName } from "./sim-args.ts";
+import {
+  defaultScenario,
+  defaultShrinkRuns,
+  parseSimArguments,
+  type RawSimOptions,
+  scenarioName,
+} from "./sim-args.ts";
 import { findSimulateOptions } from "./simulation.ts";
 
 const exitUsage = 2;
@@ -82,13 +87,13 @@ async function simulate(options: RawSimOptions): Promise<number> {
     const scenario = scenarioName(options);
     const exported = await findSimulateOptions(scenario);
     if (exported !== undefined) {
-      const { simulateModule } = await import("../simulate/command.ts");
+      const { simulateModule } = await import("./simulate-command.ts");
       return (
         (await simulateModule({ scenario, options: exported }, options, interrupt)) ?? interrupt.exitCode
       );
     }
     if (options.coverage !== undefined) {
-      const { measureCoverage } = await import("./coverage/coverage.ts");
+      const { measureCoverage } = await import("./coverage.ts");
       return (await measureCoverage(options, interrupt)) ?? interrupt.exitCode;
     }
     const args = await parseSimArguments(options);

@@ -2,13 +2,12 @@ import * as fs from "node:fs";
 import { createRequire } from "node:module";
 import * as path from "node:path";
 import { pathToFileURL } from "node:url";
+import { quoted, root } from "../../prod/base/invocation.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
 import { faultNames } from "../../sim/nemesis/catalogue.ts";
-import type { CreateWorkload, RunOptions, Scenario } from "../../sim/scenario.ts";
-import { nodeCounts } from "../../sim/scenario.ts";
+import { type CreateWorkload, nodeCounts, type RunOptions, type Scenario } from "../../sim/scenario.ts";
 import { knobPaths } from "../../sim/settings.ts";
-import { quoted, root } from "../command/invocation.ts";
-import { UsageError } from "../command/usage-error.ts";
 import { prodScenarios } from "./prod-scenarios.ts";
 
 /** Custom nodes, custom clients, or both. */

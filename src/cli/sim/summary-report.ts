@@ -1,12 +1,11 @@
+import { happened } from "../../explain/story/failure.ts";
+import { focusOf } from "../../explain/story/focus.ts";
+import { count, wrapped } from "../../explain/story/lines.ts";
+import { propertyOf } from "../../explain/story/properties.ts";
 import type { SimArguments } from "./sim-args.ts";
 import { rate, replayCommand, verdictText } from "./sim-report.ts";
 import { faultsText } from "./sim-settings.ts";
-import type { Failed, Summary } from "./sim-summary.ts";
-import { coverageSeedsMin } from "./sim-summary.ts";
-import { happened } from "./story/failure.ts";
-import { focusOf } from "./story/focus.ts";
-import { count, wrapped } from "./story/lines.ts";
-import { propertyOf } from "./story/properties.ts";
+import { coverageSeedsMin, type Failed, type Summary } from "./sim-summary.ts";
 
 /** The most additional seeds that are listed for the same property. */
 const otherSeedsMax = 12;

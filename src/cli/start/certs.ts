@@ -6,12 +6,14 @@ import { isHost, joinAddress, splitAddress } from "../../prod/base/address.ts";
 import { defaultPeers } from "../../prod/base/defaults.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { checkedPeers, parsePeers, peerListAllowed } from "../../prod/base/peer-list.ts";
-import type { ClientCredential, Credential } from "../../prod/tls/credentials.ts";
-import { clientNameFault, makeCredentials } from "../../prod/tls/credentials.ts";
-import type { LoginFiles } from "../../prod/tls/login-files.ts";
-import { makeLoginFiles } from "../../prod/tls/login-files.ts";
-import type { Action } from "../../prod/tls/tls-identity.ts";
-import { actions } from "../../prod/tls/tls-identity.ts";
+import {
+  type ClientCredential,
+  type Credential,
+  clientNameFault,
+  makeCredentials,
+} from "../../prod/tls/credentials.ts";
+import { type LoginFiles, makeLoginFiles } from "../../prod/tls/login-files.ts";
+import { type Action, actions } from "../../prod/tls/tls-identity.ts";
 import { runCommander } from "../command/commander.ts";
 import { errorJson } from "../command/error-json.ts";
 import { table } from "../log/log-output.ts";

@@ -1,9 +1,8 @@
 import { Command, Option } from "commander";
+import { defaultNamespace } from "../../prod/base/defaults.ts";
+import type { Role } from "../../prod/base/roles.ts";
 import { namespaceUri, serverList } from "../client/addresses.ts";
-import { defaultNamespace } from "../client/defaults.ts";
-import type { Finish } from "../command/commander.ts";
-import { runActions, wholeNumber } from "../command/commander.ts";
-import type { Role } from "../config/roles.ts";
+import { type Finish, runActions, wholeNumber } from "../command/commander.ts";
 import { defaultBasePort, nodeFlagsOf, withNodeOptions } from "./start-options.ts";
 
 interface Values {

@@ -3,19 +3,16 @@ import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { hostMessage, isOutOfSpace } from "../../prod/base/host-error.ts";
+import { commandFrom, program, quoted } from "../../prod/base/invocation.ts";
 import { configKeys } from "../../prod/log/config-keys.ts";
-import type { DirectorySetting } from "../../prod/ports/directory.ts";
-import { directoryFault, makeDirectories } from "../../prod/ports/directory.ts";
+import { type DirectorySetting, directoryFault, makeDirectories } from "../../prod/ports/directory.ts";
 import { onRotateSignal } from "../../prod/service/rotate-signals.ts";
 import { onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
 import { isPem } from "../../prod/tls/tls-files.ts";
-import { commandFrom, program, quoted } from "../command/invocation.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { table } from "../log/log-output.ts";
-import type { NodePlan, Running, Started } from "./start-node.ts";
-import { codeOfFailure, startNode } from "./start-node.ts";
-import type { StartRequest } from "./start-options.ts";
-import { defaultBasePort, httpOffset } from "./start-options.ts";
+import { codeOfFailure, type NodePlan, type Running, type Started, startNode } from "./start-node.ts";
+import { defaultBasePort, httpOffset, type StartRequest } from "./start-options.ts";
 
 /** How long three nodes may take to elect a leader before the table is printed without one. */
 const leaderMsMax = 10_000;

@@ -1,5 +1,4 @@
-import type { ChildProcess } from "node:child_process";
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { logFileVariable } from "../../prod/service/log-file.ts";

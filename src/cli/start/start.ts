@@ -1,8 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodeOf } from "../../prod/base/exit-codes.ts";
 import { notifyParent } from "../../prod/service/server-message.ts";
-import type { StartRequest } from "./start-options.ts";
-import { parseStart } from "./start-options.ts";
+import { parseStart, type StartRequest } from "./start-options.ts";
 
 /** `quorumlog start`: three nodes, or one. @returns the exit code once they have stopped. */
 export async function startCommand(args: readonly string[]): Promise<number> {

@@ -1,8 +1,8 @@
 import pc from "picocolors";
+import type { Overview, ServerRow } from "../../inspect/diagnose/overview.ts";
+import { bytesText, counted, listed } from "../../inspect/diagnose/wording.ts";
+import type { Verdict } from "../../inspect/verdict.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
-import type { Overview, ServerRow } from "./diagnose/overview.ts";
-import { bytesText, counted, listed } from "./diagnose/wording.ts";
-import type { Verdict } from "./verdict.ts";
 
 export type Colours = ReturnType<typeof pc.createColors>;
 

@@ -1,19 +1,16 @@
-import type { Command } from "commander";
-import { Argument, InvalidArgumentError, Option } from "commander";
+import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
-import { defaultPeers } from "../../prod/base/defaults.ts";
+import type { Seed, Sources } from "../../inspect/collect/collector.ts";
+import type { Protocol } from "../../inspect/collect/prober.ts";
+import { canonical } from "../../inspect/snapshot.ts";
+import { defaultNameServer, defaultPeers } from "../../prod/base/defaults.ts";
 import { nodeListAllowed, parseNodes } from "../../prod/base/peer-list.ts";
 import { clientKeys } from "../../prod/broker/access/client-keys.ts";
-import { commandAccess } from "../../prod/tls/command-access.ts";
+import { commandAccess } from "../../prod/client/command-access.ts";
 import { metadataOption, namespaceOption, rootOption, serverList } from "../client/addresses.ts";
 import { applyClusterOptions, withClusterOptions } from "../client/cluster-options.ts";
-import { defaultNameServer } from "../client/defaults.ts";
-import type { ClientValues } from "../client/options.ts";
-import { tlsOf } from "../client/options.ts";
+import { type ClientValues, tlsOf } from "../command/client-options.ts";
 import { durationMs } from "../command/commander.ts";
-import type { Seed, Sources } from "./collect/collector.ts";
-import type { Protocol } from "./collect/prober.ts";
-import { canonical } from "./snapshot.ts";
 
 interface Values extends ClientValues {
   readonly peers: string;

@@ -1,20 +1,18 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { Command, InvalidArgumentError } from "commander";
+import { Collector, type Sources } from "../../inspect/collect/collector.ts";
+import { overviewOf } from "../../inspect/diagnose/overview.ts";
+import { type Snapshot, serversOf } from "../../inspect/snapshot.ts";
+import { collectFor, verdictOf } from "../../inspect/verdict.ts";
+import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { CommandFault, commandFaultOf, faultExitCode, faultReport } from "../client/fault.ts";
-import type { Finish } from "../command/commander.ts";
-import { durationMs, runActions } from "../command/commander.ts";
+import { durationMs, type Finish, runActions } from "../command/commander.ts";
+import { faultExitCode, faultReport } from "../command/fault.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { write } from "../log/log-output.ts";
-import type { Sources } from "./collect/collector.ts";
-import { Collector } from "./collect/collector.ts";
-import { overviewOf } from "./diagnose/overview.ts";
 import { coloursFor, overviewText, verdictText } from "./render.ts";
-import type { Snapshot } from "./snapshot.ts";
-import { serversOf } from "./snapshot.ts";
 import { sourcesOf, withSourceOptions } from "./sources.ts";
-import { collectFor, verdictOf } from "./verdict.ts";
 
 interface Values {
   readonly safeToStop?: readonly string[];

@@ -1,6 +1,5 @@
 import { assert } from "./assert.ts";
-import type { Task } from "./task.ts";
-import { runTask } from "./task.ts";
+import { runTask, type Task } from "./task.ts";
 
 /** Work that holds a slot until it calls `release`, exactly once. */
 type Work = (release: () => void) => void;

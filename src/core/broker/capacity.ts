@@ -1,6 +1,4 @@
 import { kibibyte, mebibyte } from "../base/units.ts";
-import { inFlightMax, skippedMax } from "./deliveries.ts";
-import { delayedMax, staleHeapEntriesMax } from "./format-1/schedule.ts";
 import {
   groupsMax,
   positionsMax,
@@ -10,6 +8,8 @@ import {
   transactionsMax,
   youngQueueMax,
 } from "./limits.ts";
+import { inFlightMax, skippedMax } from "./state/deliveries.ts";
+import { delayedMax, staleHeapEntriesMax } from "./state/format-1/schedule.ts";
 
 /** The limits that the simulator scales down. All brokers of a group must use the same values. */
 export interface Capacity {

@@ -1,19 +1,18 @@
 import type { Events } from "../io/events.ts";
 import type { TaskPorts } from "../io/periodic-task.ts";
-import type { BrokerState } from "./broker-state.ts";
-import type { Clients } from "./clients.ts";
-import { responseCodes } from "./codes.ts";
-import type { ConsumerSettings } from "./consumer-settings.ts";
+import type { Statistics } from "./admin/statistics.ts";
+import type { Clients } from "./consume/clients.ts";
+import type { Groups } from "./consume/consumer-groups.ts";
+import type { ConsumerSettings } from "./consume/consumer-settings.ts";
 import type { DiskGuard } from "./disk-guard.ts";
-import type { GroupLog } from "./group-log.ts";
-import type { Groups } from "./groups.ts";
 import type { MessageIndex } from "./index/message-index.ts";
-import type { Host } from "./message.ts";
 import type { MessagingSettings } from "./messaging-settings.ts";
 import type { OperationSettings } from "./operation-settings.ts";
-import type { RemotingResponse } from "./remoting-server.ts";
-import { refuse } from "./remoting-server.ts";
-import type { Statistics } from "./statistics.ts";
+import { responseCodes } from "./protocol/codes.ts";
+import type { Host } from "./protocol/message.ts";
+import { type RemotingResponse, refuse } from "./protocol/remoting-server.ts";
+import type { GroupLog } from "./raft-log.ts";
+import type { BrokerState } from "./state/broker-state.ts";
 
 /** The response of a broker that is not the leader. The client then asks a name server for the leader. */
 export const notLeader: RemotingResponse = refuse(

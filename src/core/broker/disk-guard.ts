@@ -1,10 +1,8 @@
-import type { Micros } from "../base/units.ts";
-import { second } from "../base/units.ts";
+import { type Micros, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
-import { responseCodes } from "./codes.ts";
-import type { BrokerGroup } from "./group-log.ts";
-import type { RemotingResponse } from "./remoting-server.ts";
-import { refuse } from "./remoting-server.ts";
+import { responseCodes } from "./protocol/codes.ts";
+import { type RemotingResponse, refuse } from "./protocol/remoting-server.ts";
+import type { BrokerGroup } from "./raft-log.ts";
 
 /** Disk use that hovers around the limit must not move the leadership back and forth. */
 const handOverInterval: Micros = 600 * second;

@@ -1,16 +1,15 @@
 import type { Task } from "../base/task.ts";
-import type { Micros } from "../base/units.ts";
-import { millisecond, second } from "../base/units.ts";
+import { type Micros, millisecond, second } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
 import { carryingFormatVersion, indexedBrokerFormatVersion } from "../storage/format/format.ts";
-import { Carrier } from "./carrier.ts";
 import type { BrokerContext } from "./context.ts";
-import { DelayedDelivery } from "./delayed-delivery.ts";
-import { upgradeEntry, upgradeToThreeEntry } from "./entries.ts";
-import { expireMessages } from "./expiry.ts";
 import { isIncomplete } from "./index/message-index.ts";
 import type { IndexRebuilder } from "./index/rebuilder.ts";
+import { DelayedDelivery } from "./produce/delayed-delivery.ts";
+import { Carrier } from "./retention/carrier.ts";
+import { expireMessages } from "./retention/expiry.ts";
+import { upgradeEntry, upgradeToThreeEntry } from "./state/entries.ts";
 
 /** Bounds on the interval between rounds. Within them, the earliest due time decides. */
 const intervalMin: Micros = 20 * millisecond;

@@ -1,5 +1,5 @@
-import { permissions } from "./codes.ts";
-import type { Fields } from "./remoting.ts";
+import { permissions } from "./protocol/codes.ts";
+import type { Fields } from "./protocol/remoting.ts";
 
 /** What an operator has configured for a whole broker. */
 export interface OperationSettings {

@@ -1,13 +1,12 @@
 import { LogError } from "../base/errors.ts";
-import type { Micros } from "../base/units.ts";
-import { second } from "../base/units.ts";
+import { type Micros, second } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Address } from "../io/network.ts";
 import type { OutboundWire, WireNetwork } from "../io/wire.ts";
-import { groupIdFields } from "./addressee.ts";
-import { requests, responseCodes } from "./codes.ts";
-import type { Topic } from "./entries.ts";
-import { decodeCommand, encodeCommand, remotingProtocol } from "./remoting.ts";
+import { groupIdFields } from "./protocol/addressee.ts";
+import { requests, responseCodes } from "./protocol/codes.ts";
+import { decodeCommand, encodeCommand, remotingProtocol } from "./protocol/remoting.ts";
+import type { Topic } from "./state/entries.ts";
 
 export interface BrokerIdentity {
   readonly cluster: string;

@@ -6,18 +6,16 @@ import type { TaskHealth } from "../io/task-health.ts";
 import type { WireNetwork } from "../io/wire.ts";
 import type { AccessControl } from "./access/acl.ts";
 import { Broker } from "./broker.ts";
-import { BrokerState } from "./broker-state.ts";
 import type { Capacity } from "./capacity.ts";
-import { defaultTopic, permissions } from "./codes.ts";
-import type { ConsumerSettings } from "./consumer-settings.ts";
-import type { Topic } from "./entries.ts";
-import type { BrokerGroup, LegacyLog } from "./group-log.ts";
+import type { ConsumerSettings } from "./consume/consumer-settings.ts";
 import type { MessagingSettings } from "./messaging-settings.ts";
-import type { OperationSettings } from "./operation-settings.ts";
-import { defaultOperationSettings } from "./operation-settings.ts";
+import { defaultOperationSettings, type OperationSettings } from "./operation-settings.ts";
+import { defaultTopic, permissions } from "./protocol/codes.ts";
+import { type Fields, remotingProtocol } from "./protocol/remoting.ts";
+import type { BrokerGroup, LegacyLog } from "./raft-log.ts";
 import { Registration } from "./registration.ts";
-import type { Fields } from "./remoting.ts";
-import { remotingProtocol } from "./remoting.ts";
+import { BrokerState } from "./state/broker-state.ts";
+import type { Topic } from "./state/entries.ts";
 
 export interface BrokerServiceOptions {
   readonly self: NodeId;

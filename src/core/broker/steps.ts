@@ -1,11 +1,9 @@
-import type { Task } from "../base/task.ts";
-import { runTask, wait } from "../base/task.ts";
+import { runTask, type Task, wait } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
-import { responseCodes } from "./codes.ts";
 import { isIncomplete } from "./index/message-index.ts";
-import type { RemotingResponse, Reply } from "./remoting-server.ts";
-import { refuse } from "./remoting-server.ts";
+import { responseCodes } from "./protocol/codes.ts";
+import { type RemotingResponse, type Reply, refuse } from "./protocol/remoting-server.ts";
 
 /** Continues a task after a time, once the event loop has handled I/O. */
 export const pause = (clock: Clock, time: Micros): Task<void> =>

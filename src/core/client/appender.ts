@@ -1,11 +1,9 @@
 import { LogError } from "../base/errors.ts";
 import { NumberMap } from "../base/number-map.ts";
 import type { Micros } from "../base/units.ts";
-import type { ClientResponse, Fault, ServerLimits } from "../commitlog/protocol.ts";
-import { errorOf } from "../commitlog/protocol.ts";
+import { type ClientResponse, errorOf, type Fault, type ServerLimits } from "../commitlog/protocol.ts";
 import { AppendFrame, assignedIndexesOf, resultOf } from "./append-frame.ts";
-import type { AppendCall } from "./append-queue.ts";
-import { AppendQueue } from "./append-queue.ts";
+import { type AppendCall, AppendQueue } from "./append-queue.ts";
 import { Backoff } from "./backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
 import type { Turn } from "./client-event.ts";

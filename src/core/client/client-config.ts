@@ -1,8 +1,7 @@
 import type { GroupId, NodeId } from "../base/brand.ts";
 import { entryBodyBytesMax } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
-import type { Micros } from "../base/units.ts";
-import { kibibyte, mebibyte, millisecond, second } from "../base/units.ts";
+import { kibibyte, type Micros, mebibyte, millisecond, second } from "../base/units.ts";
 import type { Address } from "../io/network.ts";
 
 /** A node that the client may connect to. */

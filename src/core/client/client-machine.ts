@@ -2,13 +2,17 @@ import { unreachable } from "../base/assert.ts";
 import type { GroupId } from "../base/brand.ts";
 import { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
-import type { ClientResponse } from "../commitlog/protocol.ts";
-import { clientVersionMax, clientVersionMin, errorOf, isOtherCluster } from "../commitlog/protocol.ts";
+import {
+  type ClientResponse,
+  clientVersionMax,
+  clientVersionMin,
+  errorOf,
+  isOtherCluster,
+} from "../commitlog/protocol.ts";
 import type { CloseReason } from "../io/network.ts";
 import { Appender } from "./appender.ts";
 import type { ClientRandom } from "./backoff.ts";
-import type { ClientConfig, ClientPeer } from "./client-config.ts";
-import { checkClientConfig } from "./client-config.ts";
+import { type ClientConfig, type ClientPeer, checkClientConfig } from "./client-config.ts";
 import type { ClientEffect, ClientEvent, Turn } from "./client-event.ts";
 import type { Link } from "./link.ts";
 import { Reader } from "./reader.ts";

@@ -3,8 +3,7 @@ import type { NodeId } from "../base/brand.ts";
 import type { LogError } from "../base/errors.ts";
 import { NumberMap } from "../base/number-map.ts";
 import type { Done } from "../base/task.ts";
-import type { Micros } from "../base/units.ts";
-import { second } from "../base/units.ts";
+import { type Micros, second } from "../base/units.ts";
 import { unknownOutcome } from "../commitlog/outcomes.ts";
 import type { ChangeMembers, LogEntry, MemberStatus, NodeStatus } from "../commitlog/protocol.ts";
 import type { Clock, Timer } from "../io/clock.ts";
@@ -19,8 +18,7 @@ import type {
   Target,
 } from "./client-event.ts";
 import { ClientMachine } from "./client-machine.ts";
-import type { SocketPorts } from "./sockets.ts";
-import { Sockets } from "./sockets.ts";
+import { type SocketPorts, Sockets } from "./sockets.ts";
 
 export interface ClientPorts extends SocketPorts {
   readonly clock: Clock;

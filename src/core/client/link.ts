@@ -1,10 +1,16 @@
 import type { NodeId } from "../base/brand.ts";
 import type { LogError } from "../base/errors.ts";
 import { NumberMap } from "../base/number-map.ts";
-import type { Micros } from "../base/units.ts";
-import { kibibyte, second } from "../base/units.ts";
-import type { ClientRequest, ClientResponse, ServerHello, ServerLimits } from "../commitlog/protocol.ts";
-import { clientVersionMax, clientVersionMin, clientVersionWithoutDiscovery } from "../commitlog/protocol.ts";
+import { kibibyte, type Micros, second } from "../base/units.ts";
+import {
+  type ClientRequest,
+  type ClientResponse,
+  clientVersionMax,
+  clientVersionMin,
+  clientVersionWithoutDiscovery,
+  type ServerHello,
+  type ServerLimits,
+} from "../commitlog/protocol.ts";
 import type { Address } from "../io/network.ts";
 import type { Backoff } from "./backoff.ts";
 import type { ClientConfig, ClientPeer } from "./client-config.ts";

@@ -5,8 +5,7 @@ import type { LeaderHint, ServerHello } from "../commitlog/protocol.ts";
 import { Backoff } from "./backoff.ts";
 import type { ClientConfig, ClientPeer } from "./client-config.ts";
 import type { Target, Turn } from "./client-event.ts";
-import type { SharedLinkState } from "./link.ts";
-import { Link } from "./link.ts";
+import { Link, type SharedLinkState } from "./link.ts";
 
 /** Nodes that hints may add to those of the configuration. */
 const learnedPeersMax = 16;

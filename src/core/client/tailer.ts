@@ -1,8 +1,6 @@
 import { LogError } from "../base/errors.ts";
-import type { Micros } from "../base/units.ts";
-import { kibibyte } from "../base/units.ts";
-import type { ClientResponse, Entries } from "../commitlog/protocol.ts";
-import { errorOf } from "../commitlog/protocol.ts";
+import { kibibyte, type Micros } from "../base/units.ts";
+import { type ClientResponse, type Entries, errorOf } from "../commitlog/protocol.ts";
 import { Backoff } from "./backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
 import type { TailPlan, Turn } from "./client-event.ts";

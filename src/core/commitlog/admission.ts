@@ -1,6 +1,11 @@
 import { assert } from "../base/assert.ts";
-import type { Entry, EntryContent } from "../base/entry.ts";
-import { bodyOf, recordHeaderBytes, recordOverheadBytes } from "../base/entry.ts";
+import {
+  bodyOf,
+  type Entry,
+  type EntryContent,
+  recordHeaderBytes,
+  recordOverheadBytes,
+} from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import { applyAppend, applyOpening } from "./commit-log.ts";
 import type { CommitLogLimits } from "./limits.ts";

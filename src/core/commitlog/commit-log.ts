@@ -1,6 +1,5 @@
 import { assert } from "../base/assert.ts";
-import type { Entry, LogEnd } from "../base/entry.ts";
-import { bodyOf, emptyLogEnd, endOf, sequenceOf, sessionOf } from "../base/entry.ts";
+import { bodyOf, type Entry, emptyLogEnd, endOf, type LogEnd, sequenceOf, sessionOf } from "../base/entry.ts";
 import type { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
 import type { MembersAt } from "../raft/members.ts";
@@ -8,8 +7,7 @@ import type { Application, Restorer } from "./application.ts";
 import { changeOf } from "./group-entry.ts";
 import { HostedProgram } from "./hosted-program.ts";
 import type { SessionLimits } from "./limits.ts";
-import type { GroupState } from "./log-snapshot.ts";
-import { SnapshotReader, writeSnapshot } from "./log-snapshot.ts";
+import { type GroupState, SnapshotReader, writeSnapshot } from "./log-snapshot.ts";
 import { sessionsMaxOf } from "./session-entry.ts";
 import { SessionKey } from "./session-key.ts";
 import { SessionTable } from "./session-table.ts";

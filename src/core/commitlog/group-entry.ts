@@ -1,10 +1,8 @@
 import { ByteReader, ByteWriter, getU32 } from "../base/bytes.ts";
-import type { Entry, EntryContent, LogEnd } from "../base/entry.ts";
-import { bodyOf } from "../base/entry.ts";
+import { bodyOf, type Entry, type EntryContent, type LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
-import type { Member } from "../raft/members.ts";
-import { changeMagic, membersTag, readMembers, writeMembers } from "../raft/members.ts";
+import { changeMagic, type Member, membersTag, readMembers, writeMembers } from "../raft/members.ts";
 
 /**
  * The changes that a leader makes through configuration entries:

@@ -1,10 +1,7 @@
-import type { Entry } from "../base/entry.ts";
-import { bodyOf } from "../base/entry.ts";
+import { bodyOf, type Entry } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
-import type { Application } from "./application.ts";
-import { snapshotChunkBytesMax } from "./application.ts";
-import type { OutcomeLimits } from "./limits.ts";
-import { defaultOutcomeLimits } from "./limits.ts";
+import { type Application, snapshotChunkBytesMax } from "./application.ts";
+import { defaultOutcomeLimits, type OutcomeLimits } from "./limits.ts";
 import type { ProgramSnapshot } from "./log-snapshot.ts";
 import { Outcomes } from "./outcomes.ts";
 

@@ -1,9 +1,7 @@
 import type { ByteReader } from "../base/bytes.ts";
-import type { LogEnd } from "../base/entry.ts";
-import { entryBodyBytesMax } from "../base/entry.ts";
+import { entryBodyBytesMax, type LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
-import type { MembersAt } from "../raft/members.ts";
-import { readMembers, writeMembers } from "../raft/members.ts";
+import { type MembersAt, readMembers, writeMembers } from "../raft/members.ts";
 import { snapshotChunkBytesMax } from "./application.ts";
 import { readLogEnd, writeLogEnd } from "./group-entry.ts";
 import { frameItemsMax } from "./limits.ts";

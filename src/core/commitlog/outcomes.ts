@@ -1,8 +1,7 @@
 import { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import { noOutcome } from "./application.ts";
-import type { OutcomeLimits } from "./limits.ts";
-import { defaultOutcomeLimits, outcomeBytesMax } from "./limits.ts";
+import { defaultOutcomeLimits, type OutcomeLimits, outcomeBytesMax } from "./limits.ts";
 import { corruptSnapshot, decodeFields } from "./snapshot-chunk.ts";
 
 /** The error to return if one of these outcomes is unknown; undefined if all are known. */

@@ -1,7 +1,5 @@
-import type { GroupId, NodeId } from "../base/brand.ts";
-import { groupId, nodeId } from "../base/brand.ts";
-import type { ByteWriter } from "../base/bytes.ts";
-import { ByteReader } from "../base/bytes.ts";
+import { type GroupId, groupId, type NodeId, nodeId } from "../base/brand.ts";
+import { ByteReader, type ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import { frameItemsMax } from "./limits.ts";
 

@@ -1,6 +1,5 @@
 import type { GroupId, NodeId } from "../base/brand.ts";
-import type { FaultCode, Retry } from "../base/errors.ts";
-import { LogError } from "../base/errors.ts";
+import { type FaultCode, LogError, type Retry } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
 import type { Address } from "../io/network.ts";
 import type { Intake, Role, Standing } from "../io/trace.ts";

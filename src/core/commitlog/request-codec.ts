@@ -1,6 +1,5 @@
 import { unreachable } from "../base/assert.ts";
-import type { ByteReader, ByteWriter } from "../base/bytes.ts";
-import { putU32 } from "../base/bytes.ts";
+import { type ByteReader, type ByteWriter, putU32 } from "../base/bytes.ts";
 import type { MembersChange } from "../raft/members.ts";
 import type { Append, ClientHello, ClientRequest } from "./protocol.ts";
 import {

@@ -1,22 +1,21 @@
 import { unreachable } from "../base/assert.ts";
 import type { NodeId } from "../base/brand.ts";
 import type { ByteReader, ByteWriter } from "../base/bytes.ts";
-import type { FaultCode, Retry } from "../base/errors.ts";
-import { faultCodeOf, faultCodes } from "../base/errors.ts";
+import { type FaultCode, faultCodeOf, faultCodes, type Retry } from "../base/errors.ts";
 import type { Intake, Role, Standing } from "../io/trace.ts";
-import type {
-  Appended,
-  ClientResponse,
-  Entries,
-  Fault,
-  IndexRun,
-  LogEntry,
-  MemberStatus,
-  NodeAddress,
-  NodeStatus,
-  ServerHello,
+import {
+  type Appended,
+  type ClientResponse,
+  clientVersionMax,
+  type Entries,
+  type Fault,
+  type IndexRun,
+  type LogEntry,
+  type MemberStatus,
+  type NodeAddress,
+  type NodeStatus,
+  type ServerHello,
 } from "./protocol.ts";
-import { clientVersionMax } from "./protocol.ts";
 import {
   addressBytesMax,
   groupOf,

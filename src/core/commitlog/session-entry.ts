@@ -1,6 +1,5 @@
 import { getU32 } from "../base/bytes.ts";
-import type { Entry } from "../base/entry.ts";
-import { bodyOf } from "../base/entry.ts";
+import { bodyOf, type Entry } from "../base/entry.ts";
 import { sessionsCeiling } from "./limits.ts";
 
 const bodyBytes = 4;

@@ -1,7 +1,6 @@
 import { assert } from "../base/assert.ts";
 import { LogError } from "../base/errors.ts";
-import type { SessionLimits } from "./limits.ts";
-import { sessionsCeiling } from "./limits.ts";
+import { type SessionLimits, sessionsCeiling } from "./limits.ts";
 
 /** How an append's sequence relates to its session's earlier appends. */
 export type SequenceStatus =

@@ -1,6 +1,5 @@
 import { assert } from "../base/assert.ts";
-import type { Cell } from "./ordered-cells.ts";
-import { OrderedCells } from "./ordered-cells.ts";
+import { type Cell, OrderedCells } from "./ordered-cells.ts";
 
 interface Snapshot<V> {
   readonly number: number;

@@ -1,9 +1,7 @@
-import type { Task } from "../base/task.ts";
-import { runTask, wait } from "../base/task.ts";
+import { runTask, type Task, wait } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import type { Clock, Timer } from "./clock.ts";
-import type { Fault } from "./faults.ts";
-import { asFault, rethrowBug } from "./faults.ts";
+import { asFault, type Fault, rethrowBug } from "./faults.ts";
 import type { TaskHealth } from "./task-health.ts";
 
 export interface TaskPorts {

@@ -1,5 +1,4 @@
-import type { Fault } from "./faults.ts";
-import { isShutdown } from "./faults.ts";
+import { type Fault, isShutdown } from "./faults.ts";
 
 /** A task counts as failing after this many failed rounds in a row. */
 export const failingAfterRounds = 3;

@@ -1,5 +1,4 @@
-import type { Retry } from "../base/errors.ts";
-import { QuorumlogError } from "../base/errors.ts";
+import { QuorumlogError, type Retry } from "../base/errors.ts";
 
 /** The error codes of a ledger client. */
 export type LedgerFaultCode =

@@ -1,14 +1,12 @@
 import { ByteReader } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import type { WireConnection } from "../io/wire.ts";
-import type { Identity, ProvidedScheme } from "./acl.ts";
-import { digestIdentity, isProvided, isUser, providerOf } from "./acl.ts";
+import { digestIdentity, type Identity, isProvided, isUser, type ProvidedScheme, providerOf } from "./acl.ts";
 import { errors } from "./codes.ts";
 import { challengeOf, nonceBytes, verify } from "./digest-md5.ts";
 import type { MetadataLimits } from "./limits.ts";
 import type { Acl, AuthPacket } from "./records.ts";
-import type { Write } from "./write.ts";
-import { readWrite } from "./write.ts";
+import { readWrite, type Write } from "./write.ts";
 
 const encoder = new TextEncoder();
 /** Size of an ACL entry, without its scheme and id. */

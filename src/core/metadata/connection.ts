@@ -6,22 +6,19 @@ import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
 import { contain } from "../wire/containment.ts";
 import type { Identity } from "./acl.ts";
 import { Authenticator, expandsBeyond } from "./authentication.ts";
-import type { ErrorCode, EventType } from "./codes.ts";
-import { errors, operations, reservedXids, syncConnected } from "./codes.ts";
+import { type ErrorCode, type EventType, errors, operations, reservedXids, syncConnected } from "./codes.ts";
 import { runFourLetterWord } from "./four-letter-words.ts";
 import { checkInFlight } from "./invariants.ts";
 import { buffer, ustring } from "./jute.ts";
 import { permissionOf } from "./permissions.ts";
 import { setsHardQuota } from "./quota.ts";
 import { executeRead, isRead } from "./reads.ts";
-import type { ConnectRequest } from "./records.ts";
-import { authPacket, connectRequest, connectResponse, watcherEvent } from "./records.ts";
+import { authPacket, type ConnectRequest, connectRequest, connectResponse, watcherEvent } from "./records.ts";
 import type { RefusalKind } from "./refusal.ts";
 import { ResponseQueue } from "./response-queue.ts";
 import type { MetadataServer } from "./server.ts";
 import type { Watcher } from "./watches.ts";
-import type { Outcome, Write } from "./write.ts";
-import { isWrite, putOutcome } from "./write.ts";
+import { isWrite, type Outcome, putOutcome, type Write } from "./write.ts";
 
 /** A request in flight. Its response is ready once `settle` is set. */
 export interface Call {

@@ -1,5 +1,4 @@
-import type { ByteReader, ByteWriter } from "../base/bytes.ts";
-import { allocateSlice, SlabAllocator } from "../base/bytes.ts";
+import { allocateSlice, type ByteReader, type ByteWriter, SlabAllocator } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import { borrowingUtf8 } from "../base/utf8.ts";
 

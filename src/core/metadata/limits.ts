@@ -1,6 +1,5 @@
 import { entryBodyBytesMax } from "../base/entry.ts";
-import type { Micros } from "../base/units.ts";
-import { kibibyte, mebibyte, second } from "../base/units.ts";
+import { kibibyte, type Micros, mebibyte, second } from "../base/units.ts";
 
 /**
  * How much log a metadata server retains before its snapshot. A server that lags by less catches up from the

@@ -1,5 +1,4 @@
-import type { ByteReader } from "../base/bytes.ts";
-import { ByteWriter, getU16, ByteReader as Reader } from "../base/bytes.ts";
+import { type ByteReader, ByteWriter, getU16, ByteReader as Reader } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import type { Identity } from "./acl.ts";
 import { buffer, long, ustring } from "./jute.ts";

@@ -1,6 +1,5 @@
 import type { Permission } from "../io/wire.ts";
-import type { OperationName } from "./codes.ts";
-import { operations } from "./codes.ts";
+import { type OperationName, operations } from "./codes.ts";
 
 /**
  * The permission that each operation requires of the client's certificate on a TLS port. Znode ACLs apply as

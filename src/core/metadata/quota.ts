@@ -1,7 +1,6 @@
 import { ByteReader } from "../base/bytes.ts";
 import { operations } from "./codes.ts";
-import type { Write } from "./write.ts";
-import { readWrite } from "./write.ts";
+import { readWrite, type Write } from "./write.ts";
 
 const quotaRoot = "/zookeeper/quota/";
 /** A request begins with its xid and type; in every write but a multi the length of its path follows. */

@@ -1,12 +1,8 @@
 import type { ByteReader, ByteWriter } from "../base/bytes.ts";
-import type { Identity } from "./acl.ts";
-import { permits, withoutDigests } from "./acl.ts";
-import type { ErrorCode, EventType } from "./codes.ts";
-import { errors, eventTypes, operations, permissions } from "./codes.ts";
-import type { EnsembleConfig } from "./ensemble-config.ts";
-import { configPath } from "./ensemble-config.ts";
+import { type Identity, permits, withoutDigests } from "./acl.ts";
+import { type ErrorCode, type EventType, errors, eventTypes, operations, permissions } from "./codes.ts";
+import { configPath, type EnsembleConfig } from "./ensemble-config.ts";
 import { buffer, ustring } from "./jute.ts";
-import type { SetWatches } from "./records.ts";
 import {
   aclVector,
   clientInfos,
@@ -15,13 +11,12 @@ import {
   paths,
   pathType,
   pathWatch,
+  type SetWatches,
   setWatches,
 } from "./records.ts";
 import type { Tree } from "./tree.ts";
-import type { Watcher, Watches, WatchKind } from "./watches.ts";
-import { watchModes } from "./watches.ts";
-import type { ZnodeView } from "./znode.ts";
-import { putStat } from "./znode.ts";
+import { type Watcher, type Watches, type WatchKind, watchModes } from "./watches.ts";
+import { putStat, type ZnodeView } from "./znode.ts";
 
 /** The context of a read: this server's current state. */
 export interface ReadContext {

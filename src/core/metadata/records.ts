@@ -1,5 +1,4 @@
-import type { Field } from "./jute.ts";
-import { boolean, buffer, bufferView, int, long, record, ustring, vector } from "./jute.ts";
+import { boolean, buffer, bufferView, type Field, int, long, record, ustring, vector } from "./jute.ts";
 
 /** The records of ZooKeeper's client protocol. Fields have their jute names and are in wire order. */
 

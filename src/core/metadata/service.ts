@@ -1,17 +1,13 @@
 import type { GroupId, NodeId } from "../base/brand.ts";
 import type { ClientPorts } from "../client/client.ts";
-import type { ClientPeer } from "../client/client-config.ts";
-import { clientConfig } from "../client/client-config.ts";
+import { type ClientPeer, clientConfig } from "../client/client-config.ts";
 import type { Roster } from "../commitlog/roster.ts";
 import type { Address, Listener } from "../io/network.ts";
 import type { WireNetwork } from "../io/wire.ts";
 import { zookeeperProtocol } from "./codes.ts";
-import type { ServerLine } from "./ensemble-config.ts";
-import { EnsembleConfig } from "./ensemble-config.ts";
-import type { LocalGroup } from "./group-log.ts";
-import { GroupLog } from "./group-log.ts";
-import type { MetadataLog, MetadataServerOptions } from "./server.ts";
-import { MetadataServer } from "./server.ts";
+import { EnsembleConfig, type ServerLine } from "./ensemble-config.ts";
+import { GroupLog, type LocalGroup } from "./group-log.ts";
+import { type MetadataLog, MetadataServer, type MetadataServerOptions } from "./server.ts";
 import { MetadataState } from "./state.ts";
 
 export interface MetadataServiceOptions

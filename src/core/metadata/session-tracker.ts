@@ -1,15 +1,12 @@
-import type { Micros } from "../base/units.ts";
-import { mebibyte, millisecond } from "../base/units.ts";
+import { type Micros, mebibyte, millisecond } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
 import type { ClientConnection } from "./connection.ts";
 import { sessionEvent } from "./events.ts";
 import type { MetadataLimits } from "./limits.ts";
-import type { AliveEntry, Silence, Tag } from "./log-entry.ts";
-import { encodeEntry } from "./log-entry.ts";
+import { type AliveEntry, encodeEntry, type Silence, type Tag } from "./log-entry.ts";
 import type { MetadataLog } from "./server.ts";
-import type { MetadataState } from "./state.ts";
-import { isDue } from "./state.ts";
+import { isDue, type MetadataState } from "./state.ts";
 
 /** Maximum sessions or paths per entry, to keep entries small. */
 const entryItemsMax = 10_000;

@@ -1,11 +1,9 @@
 import { ByteReader, ByteWriter, concatBytes, getU32, putU32 } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import { snapshotChunkBytesMax } from "../commitlog/application.ts";
-import type { Field } from "./jute.ts";
-import { buffer, long, record } from "./jute.ts";
+import { buffer, type Field, long, record } from "./jute.ts";
 import type { Session } from "./session.ts";
-import type { TreeCapture } from "./tree.ts";
-import { Tree } from "./tree.ts";
+import { Tree, type TreeCapture } from "./tree.ts";
 
 /**
  * A snapshot is a sequence of length-prefixed parts: the header, the sessions, then the znodes in any order.

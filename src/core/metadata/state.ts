@@ -2,19 +2,23 @@ import { unreachable } from "../base/assert.ts";
 import { sameBytes } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import { kibibyte } from "../base/units.ts";
-import type { Application, Command, Restorer } from "../commitlog/application.ts";
-import { noOutcome } from "../commitlog/application.ts";
+import { type Application, type Command, noOutcome, type Restorer } from "../commitlog/application.ts";
 import { errors, operations } from "./codes.ts";
 import { checkSessionEnded, checkZxid } from "./invariants.ts";
-import type { ConnectEntry, ExpireEntry, MetadataEntry, RequestEntry, SweepEntry } from "./log-entry.ts";
-import { decodeEntry, hasUnknownVersion } from "./log-entry.ts";
+import {
+  type ConnectEntry,
+  decodeEntry,
+  type ExpireEntry,
+  hasUnknownVersion,
+  type MetadataEntry,
+  type RequestEntry,
+  type SweepEntry,
+} from "./log-entry.ts";
 import type { Session } from "./session.ts";
 import { SnapshotDecoder, snapshotChunks } from "./snapshot.ts";
-import type { Change } from "./transaction.ts";
-import { Transaction } from "./transaction.ts";
+import { type Change, Transaction } from "./transaction.ts";
 import { Tree } from "./tree.ts";
-import type { Outcome, Write } from "./write.ts";
-import { done, readWrite } from "./write.ts";
+import { done, type Outcome, readWrite, type Write } from "./write.ts";
 import type { ZnodeView } from "./znode.ts";
 
 export type Connected = "opened" | "resumed" | "expired" | "taken" | "ahead";

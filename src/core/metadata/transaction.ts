@@ -1,9 +1,7 @@
 import { unreachable } from "../base/assert.ts";
 import { isPath } from "../io/znode-path.ts";
-import type { Identity } from "./acl.ts";
-import { permits, storedAcl } from "./acl.ts";
-import type { ErrorCode } from "./codes.ts";
-import { createFlags, errors, permissions } from "./codes.ts";
+import { type Identity, permits, storedAcl } from "./acl.ts";
+import { createFlags, type ErrorCode, errors, permissions } from "./codes.ts";
 import { checkCreated, checkRemovable, checkRolledBack } from "./invariants.ts";
 import { parentOf, sequentialPath } from "./path.ts";
 import type {
@@ -14,10 +12,8 @@ import type {
   SetAclRequest,
   SetDataRequest,
 } from "./records.ts";
-import type { Tree } from "./tree.ts";
-import { reservedPaths } from "./tree.ts";
-import type { Outcome, Write } from "./write.ts";
-import { done } from "./write.ts";
+import { reservedPaths, type Tree } from "./tree.ts";
+import { done, type Outcome, type Write } from "./write.ts";
 import type { Znode } from "./znode.ts";
 
 /** A change that watches are notified of. */

@@ -1,14 +1,12 @@
 import { assert } from "../base/assert.ts";
-import type { ByteReader } from "../base/bytes.ts";
-import { ByteWriter } from "../base/bytes.ts";
+import { type ByteReader, ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import { openAcl } from "./acl.ts";
 import { permissions } from "./codes.ts";
 import type { Acl } from "./records.ts";
 import { Children } from "./tree/children.ts";
 import { Hierarchy } from "./tree/hierarchy.ts";
-import type { Span } from "./tree/path-bytes.ts";
-import { decodePath, encodePath, isAbsolute, parentSpan, pathLength } from "./tree/path-bytes.ts";
+import { decodePath, encodePath, isAbsolute, parentSpan, pathLength, type Span } from "./tree/path-bytes.ts";
 import { noSlot, PathTable } from "./tree/path-table.ts";
 import { Rows } from "./tree/rows.ts";
 import { SharedAcls } from "./tree/shared-acls.ts";

@@ -1,7 +1,5 @@
-import type { Identity } from "./acl.ts";
-import { permits } from "./acl.ts";
-import type { EventType } from "./codes.ts";
-import { eventTypes, permissions } from "./codes.ts";
+import { type Identity, permits } from "./acl.ts";
+import { type EventType, eventTypes, permissions } from "./codes.ts";
 import { parentOf } from "./path.ts";
 import type { Change } from "./transaction.ts";
 

@@ -1,26 +1,22 @@
 import type { ByteReader, ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
-import type { ErrorCode } from "./codes.ts";
-import { createFlags, errors, operations } from "./codes.ts";
+import { createFlags, type ErrorCode, errors, operations } from "./codes.ts";
 import { ustring } from "./jute.ts";
-import type {
-  CreateRequest,
-  CreateTtlRequest,
-  PathVersion,
-  SetAclRequest,
-  SetDataRequest,
-} from "./records.ts";
 import {
+  type CreateRequest,
+  type CreateTtlRequest,
   createRequest,
   createTtlRequest,
   multiEnd,
   multiHeader,
+  type PathVersion,
   pathVersion,
+  type SetAclRequest,
+  type SetDataRequest,
   setAclRequest,
   setDataRequest,
 } from "./records.ts";
-import type { ZnodeView } from "./znode.ts";
-import { putStat } from "./znode.ts";
+import { putStat, type ZnodeView } from "./znode.ts";
 
 /** A request that changes the tree, or a failed attempt to. */
 export type Write =

@@ -5,21 +5,19 @@ import { LogError } from "../base/errors.ts";
 import { HighWaterMark } from "../base/high-water.ts";
 import type { Done } from "../base/task.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
-import type {
-  ClientHello,
-  ClientRequest,
-  ClientResponse,
-  MemberStatus,
-  NodeStatus,
-  Tail,
-} from "../commitlog/protocol.ts";
 import {
+  type ClientHello,
+  type ClientRequest,
+  type ClientResponse,
   clientVersionMin,
   faultOf,
   isOtherCluster,
+  type MemberStatus,
+  type NodeStatus,
   noLeader,
   respondToHello,
   runsOf,
+  type Tail,
   wrongCluster,
 } from "../commitlog/protocol.ts";
 import { decodeRequest } from "../commitlog/request-codec.ts";
@@ -31,8 +29,7 @@ import { contain } from "../wire/containment.ts";
 import type { NodeConfig } from "./config.ts";
 import type { Group } from "./group.ts";
 import type { NodePorts } from "./ports.ts";
-import type { ReadBudget } from "./read-throttle.ts";
-import { loadsWithin, ReadThrottle } from "./read-throttle.ts";
+import { loadsWithin, type ReadBudget, ReadThrottle } from "./read-throttle.ts";
 import type { TailRequest } from "./reads.ts";
 
 /** Creates a callback that responds with the result of `make`, or with the fault. */

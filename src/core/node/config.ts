@@ -1,19 +1,18 @@
 import type { GroupId, NodeId } from "../base/brand.ts";
 import { recordBytesMax } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
-import type { Micros } from "../base/units.ts";
-import { mebibyte, millisecond, second } from "../base/units.ts";
+import { type Micros, mebibyte, millisecond, second } from "../base/units.ts";
 import type { Application } from "../commitlog/application.ts";
-import type { CommitLogLimits } from "../commitlog/limits.ts";
-import { commandsMax, defaultCommitLogLimits, sessionsCeiling } from "../commitlog/limits.ts";
-import type { Address } from "../io/network.ts";
-import { frameBytesMax } from "../io/network.ts";
-import type { RaftLimits } from "../raft/config.ts";
-import { defaultRaftLimits } from "../raft/config.ts";
-import type { StoreLimits } from "../storage/options.ts";
-import { defaultStoreLimits } from "../storage/options.ts";
-import type { Retention } from "./snapshot/retention.ts";
-import { checkRetention } from "./snapshot/retention.ts";
+import {
+  type CommitLogLimits,
+  commandsMax,
+  defaultCommitLogLimits,
+  sessionsCeiling,
+} from "../commitlog/limits.ts";
+import { type Address, frameBytesMax } from "../io/network.ts";
+import { defaultRaftLimits, type RaftLimits } from "../raft/config.ts";
+import { defaultStoreLimits, type StoreLimits } from "../storage/options.ts";
+import { checkRetention, type Retention } from "./snapshot/retention.ts";
 
 /** A voter and its address. `dLegerPeers` is a list of these. */
 export interface PeerAddress {

@@ -12,8 +12,14 @@ import type { MemberStatus } from "../commitlog/protocol.ts";
 import type { Roster } from "../commitlog/roster.ts";
 import type { DiskFault } from "../io/disk.ts";
 import type { MembersChange } from "../raft/members.ts";
-import type { GroupConfig, NodeConfig, PeerAddress } from "./config.ts";
-import { commitLogLimits, repairBytesMax, sortedVoters } from "./config.ts";
+import {
+  commitLogLimits,
+  type GroupConfig,
+  type NodeConfig,
+  type PeerAddress,
+  repairBytesMax,
+  sortedVoters,
+} from "./config.ts";
 import { Health } from "./health.ts";
 import { logHistory } from "./log-history.ts";
 import { openGroup } from "./open-group.ts";
@@ -29,8 +35,7 @@ import type { CorruptIndexRange } from "./repair/repair.ts";
 import { Replayed } from "./replayed.ts";
 import { Replica } from "./replica.ts";
 import { rosterOf } from "./roster.ts";
-import type { GroupStatus } from "./status.ts";
-import { groupStatus, partsOf } from "./status.ts";
+import { type GroupStatus, groupStatus, partsOf } from "./status.ts";
 import { WriteGate } from "./write-gate.ts";
 
 /** Where a group keeps its program's `DerivedFiles`. */

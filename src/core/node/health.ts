@@ -7,8 +7,7 @@ import type { Standing } from "../io/trace.ts";
 import type { Recovered } from "../storage/recovery/open-store.ts";
 import type { NodePorts } from "./ports.ts";
 import { ReadRetryBudget } from "./repair/read-retry-budget.ts";
-import type { CorruptIndexRange, RepairOptions } from "./repair/repair.ts";
-import { Repair } from "./repair/repair.ts";
+import { type CorruptIndexRange, Repair, type RepairOptions } from "./repair/repair.ts";
 import type { Opening, StatusParts } from "./status.ts";
 
 export interface HealthOptions {

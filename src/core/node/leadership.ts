@@ -1,19 +1,16 @@
 import { assert } from "../base/assert.ts";
 import type { GroupId, NodeId } from "../base/brand.ts";
 import type { Entry, EntryContent } from "../base/entry.ts";
-import type { FaultCode } from "../base/errors.ts";
-import { LogError } from "../base/errors.ts";
+import { type FaultCode, LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
-import type { AppendBatch } from "../commitlog/admission.ts";
-import { Admission } from "../commitlog/admission.ts";
+import { Admission, type AppendBatch } from "../commitlog/admission.ts";
 import type { CommitLog } from "../commitlog/commit-log.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
 import { SessionKey, sessionSecretBytes } from "../commitlog/session-key.ts";
 import { secretBytes } from "../io/random.ts";
 import type { RaftView } from "../raft/view.ts";
 import type { NodePorts } from "./ports.ts";
-import type { Appended, ProposalLimits, Proposer } from "./proposals.ts";
-import { Proposals } from "./proposals.ts";
+import { type Appended, type ProposalLimits, Proposals, type Proposer } from "./proposals.ts";
 
 export interface LeadershipOptions {
   readonly node: NodeId;

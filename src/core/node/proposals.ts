@@ -1,8 +1,6 @@
 import { assert, required } from "../base/assert.ts";
-import type { Entry, EntryContent } from "../base/entry.ts";
-import { recordOverheadBytes } from "../base/entry.ts";
-import type { FaultCode } from "../base/errors.ts";
-import { LogError } from "../base/errors.ts";
+import { type Entry, type EntryContent, recordOverheadBytes } from "../base/entry.ts";
+import { type FaultCode, LogError } from "../base/errors.ts";
 import { HighWaterMark } from "../base/high-water.ts";
 import type { Done } from "../base/task.ts";
 import type { Admission, AppendBatch } from "../commitlog/admission.ts";

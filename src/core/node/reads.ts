@@ -1,7 +1,5 @@
-import type { Entry, LogEnd } from "../base/entry.ts";
-import { bodyOf } from "../base/entry.ts";
-import type { FaultCode } from "../base/errors.ts";
-import { LogError } from "../base/errors.ts";
+import { bodyOf, type Entry, type LogEnd } from "../base/entry.ts";
+import { type FaultCode, LogError } from "../base/errors.ts";
 import { HighWaterMark } from "../base/high-water.ts";
 import { NumberMap } from "../base/number-map.ts";
 import type { Done } from "../base/task.ts";
@@ -9,8 +7,7 @@ import type { Micros } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { ReadOutcomes } from "../storage/direct-reader.ts";
 import type { ReadLimit } from "../storage/log-reader.ts";
-import type { ReadGate } from "./read-throttle.ts";
-import { openGate } from "./read-throttle.ts";
+import { openGate, type ReadGate } from "./read-throttle.ts";
 
 /** A committed entry as clients see it. */
 export interface ReadEntry {

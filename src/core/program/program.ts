@@ -1,6 +1,5 @@
 import { concatBytes } from "../base/bytes.ts";
-import type { Application, Command as Entry } from "../commitlog/application.ts";
-import { snapshotChunkBytesMax } from "../commitlog/application.ts";
+import { type Application, type Command as Entry, snapshotChunkBytesMax } from "../commitlog/application.ts";
 import { whyNotStorable } from "./json-limits.ts";
 import { encodeOutcome, jsonOutcome, Refusal } from "./json-outcome.ts";
 import { StateMap } from "./state-map.ts";

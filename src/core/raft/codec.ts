@@ -1,7 +1,5 @@
-import type { ByteReader, ByteWriter } from "../base/bytes.ts";
-import { getU32, getU64, putU32, putU64, viewOf } from "../base/bytes.ts";
-import type { Entry } from "../base/entry.ts";
-import { decodeEntry, endOf, recordHeaderBytes, recordParts } from "../base/entry.ts";
+import { type ByteReader, type ByteWriter, getU32, getU64, putU32, putU64, viewOf } from "../base/bytes.ts";
+import { decodeEntry, type Entry, endOf, recordHeaderBytes, recordParts } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type {
   AppendEntries,

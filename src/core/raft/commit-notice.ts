@@ -1,5 +1,4 @@
-import type { Micros } from "../base/units.ts";
-import { millisecond } from "../base/units.ts";
+import { type Micros, millisecond } from "../base/units.ts";
 
 /** The longest that a follower's readers wait for a commit index that was delayed. */
 export const commitNoticeDelayMax: Micros = 5 * millisecond;

@@ -1,8 +1,7 @@
 import { quorumValue } from "../base/quorum.ts";
 import { assertCommitsOwnTerm } from "./invariants.ts";
 import type { Progress } from "./progress.ts";
-import type { RaftState } from "./state.ts";
-import { voterValues } from "./state.ts";
+import { type RaftState, voterValues } from "./state.ts";
 import { previousConfiguration } from "./voters.ts";
 
 function matchOf(progress: Progress): number {

@@ -1,6 +1,5 @@
 import type { NodeId } from "../base/brand.ts";
-import type { Micros } from "../base/units.ts";
-import { kibibyte, mebibyte, millisecond, second } from "../base/units.ts";
+import { kibibyte, type Micros, mebibyte, millisecond, second } from "../base/units.ts";
 
 /** Timeouts and queue limits of one Raft node. */
 export interface RaftLimits {

@@ -1,6 +1,5 @@
 import { majority } from "../base/quorum.ts";
-import type { RaftState } from "./state.ts";
-import { isActive } from "./state.ts";
+import { isActive, type RaftState } from "./state.ts";
 import { isVoter } from "./voters.ts";
 
 /**

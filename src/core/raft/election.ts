@@ -6,8 +6,14 @@ import type { Progress } from "./progress.ts";
 import { failReads } from "./read-index.ts";
 import { acceptVeto, awaitsVetoes, shouldVeto } from "./read-only.ts";
 import { startLeading } from "./replication.ts";
-import type { RaftState } from "./state.ts";
-import { emitRoleChange, resetVerification, send, traceOwnVote, voterValues } from "./state.ts";
+import {
+  emitRoleChange,
+  type RaftState,
+  resetVerification,
+  send,
+  traceOwnVote,
+  voterValues,
+} from "./state.ts";
 import { leaveTransfer, settleTransfer } from "./transfer.ts";
 import { counts, mayAskForVote, mayLead, mayVoteFor } from "./voters.ts";
 

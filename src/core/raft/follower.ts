@@ -1,13 +1,11 @@
 import type { NodeId } from "../base/brand.ts";
-import type { Entry, LogEnd } from "../base/entry.ts";
-import { endOf } from "../base/entry.ts";
+import { type Entry, endOf, type LogEnd } from "../base/entry.ts";
 import { commitAsFollower, commitUpTo, trimWindow } from "./commit.ts";
 import { becomeFollower, followLeader } from "./election.ts";
 import { assertDoesNotLead } from "./invariants.ts";
 import type { MembersAt } from "./members.ts";
 import type { AppendEntries, Heartbeat } from "./message.ts";
-import type { RaftState } from "./state.ts";
-import { saveHardState, send, traceMatch } from "./state.ts";
+import { type RaftState, saveHardState, send, traceMatch } from "./state.ts";
 import { noteMembers, restoreMembers, rollBackMembers } from "./voters.ts";
 
 /** The follower's side of Raft §5.3. */

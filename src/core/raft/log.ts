@@ -1,5 +1,4 @@
-import type { Entry, LogEnd, TermRun } from "../base/entry.ts";
-import { emptyLogEnd, endOf } from "../base/entry.ts";
+import { type Entry, emptyLogEnd, endOf, type LogEnd, type TermRun } from "../base/entry.ts";
 import {
   assertDurableWithinLog,
   assertEntryContinues,

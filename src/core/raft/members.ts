@@ -1,9 +1,6 @@
-import type { NodeId } from "../base/brand.ts";
-import { nodeId } from "../base/brand.ts";
-import type { ByteWriter } from "../base/bytes.ts";
-import { ByteReader, getU32 } from "../base/bytes.ts";
-import type { Entry } from "../base/entry.ts";
-import { bodyOf } from "../base/entry.ts";
+import { type NodeId, nodeId } from "../base/brand.ts";
+import { ByteReader, type ByteWriter, getU32 } from "../base/bytes.ts";
+import { bodyOf, type Entry } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type { Address } from "../io/network.ts";
 

@@ -20,8 +20,7 @@ import {
 } from "./election.ts";
 import type { Effect, Participation, RaftEvent, RaftStart } from "./event.ts";
 import { followerSynced, learnTerms, onAppendEntries, onHeartbeat, restored } from "./follower.ts";
-import type { PreviousStep } from "./invariants.ts";
-import { assertOneLeader, checkStep, initialPreviousStep } from "./invariants.ts";
+import { assertOneLeader, checkStep, initialPreviousStep, type PreviousStep } from "./invariants.ts";
 import type { Message } from "./message.ts";
 import { confirmReads, forwardTick, onReadIndexResult, read, readForPeer } from "./read-index.ts";
 import { setWriteMode } from "./read-only.ts";

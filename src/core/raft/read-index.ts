@@ -4,8 +4,7 @@ import { quorumValue } from "../base/quorum.ts";
 import type { ReadIndexResult } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { beginRound } from "./replication.ts";
-import type { RaftState } from "./state.ts";
-import { send, traceBacklog, voterValues } from "./state.ts";
+import { type RaftState, send, traceBacklog, voterValues } from "./state.ts";
 
 /** The spacing between the randomly chosen initial ids of forwarded reads. */
 const forwardIdSpacing = 2 ** 20;

@@ -1,12 +1,18 @@
-import type { Entry, EntryContent, LogEnd } from "../base/entry.ts";
-import { encodeEntries, endOf, entryBodyBytesMax, recordBytes } from "../base/entry.ts";
+import {
+  type Entry,
+  type EntryContent,
+  encodeEntries,
+  endOf,
+  entryBodyBytesMax,
+  type LogEnd,
+  recordBytes,
+} from "../base/entry.ts";
 import type { FaultCode } from "../base/errors.ts";
 import { trimWindow } from "./commit.ts";
 import { clearDiskLag, hasTooManyUnsynced, noteDiskLag, updateDiskLag } from "./disk-lag.ts";
 import { majorityHasSpace } from "./disk-space.ts";
 import type { Progress } from "./progress.ts";
-import type { RaftState } from "./state.ts";
-import { saveHardState, send, traceBacklog, traceMatch } from "./state.ts";
+import { type RaftState, saveHardState, send, traceBacklog, traceMatch } from "./state.ts";
 import { mayPropose, newProgress, noteMembers } from "./voters.ts";
 
 /** The leader's side of Raft §5.3; the follower's is in `follower.ts`. */

@@ -1,8 +1,7 @@
 import type { GroupId, NodeId } from "../base/brand.ts";
 import { SlabAllocator } from "../base/bytes.ts";
 import { HighWaterMark } from "../base/high-water.ts";
-import type { Micros } from "../base/units.ts";
-import { kibibyte } from "../base/units.ts";
+import { kibibyte, type Micros } from "../base/units.ts";
 import type { BacklogEvent, Intake, Role, Trace } from "../io/trace.ts";
 import type { RaftConfig, RaftRandom } from "./config.ts";
 import type { Effect, Participation, RaftStart } from "./event.ts";
@@ -10,8 +9,12 @@ import { RaftLog } from "./log.ts";
 import type { Member } from "./members.ts";
 import type { Message } from "./message.ts";
 import type { Progress } from "./progress.ts";
-import type { Configuration, PeerHandshake } from "./voters.ts";
-import { restoreConfigurations, staticConfiguration } from "./voters.ts";
+import {
+  type Configuration,
+  type PeerHandshake,
+  restoreConfigurations,
+  staticConfiguration,
+} from "./voters.ts";
 
 /** The size of the blocks that small records share. */
 const recordBlockBytes = 16 * kibibyte;

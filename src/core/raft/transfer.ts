@@ -2,8 +2,7 @@ import type { NodeId } from "../base/brand.ts";
 import type { FaultCode } from "../base/errors.ts";
 import type { Progress } from "./progress.ts";
 import { pump } from "./replication.ts";
-import type { RaftState, Transfer } from "./state.ts";
-import { isActive, send } from "./state.ts";
+import { isActive, type RaftState, send, type Transfer } from "./state.ts";
 import { counts, isVoter } from "./voters.ts";
 
 /** Leadership transfer. Source: dissertation §3.10. */

@@ -5,8 +5,7 @@ import { majorityHasSpace } from "./disk-space.ts";
 import type { Participation } from "./event.ts";
 import type { Member } from "./members.ts";
 import type { ProgressState } from "./progress.ts";
-import type { RaftState } from "./state.ts";
-import { isActive } from "./state.ts";
+import { isActive, type RaftState } from "./state.ts";
 import { bestTransferee } from "./transfer.ts";
 import { counts, isListed } from "./voters.ts";
 

@@ -1,8 +1,7 @@
 import { assert } from "../base/assert.ts";
 import type { NodeId } from "../base/brand.ts";
 import type { Entry, EntryContent } from "../base/entry.ts";
-import type { Member, MembersAt } from "./members.ts";
-import { membersIn, membersOf } from "./members.ts";
+import { type Member, type MembersAt, membersIn, membersOf } from "./members.ts";
 import { Progress } from "./progress.ts";
 import type { RaftState } from "./state.ts";
 

@@ -2,15 +2,12 @@ import { ByteReader, ByteWriter, getU32 } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
 import type { LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
-import type { Call, Done, Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
+import { type Call, type Done, type Task, wait } from "../base/task.ts";
 import { DiskFault, isFull, isMissing } from "../io/disk.ts";
 import { decodeOrCorrupt } from "./decode-or-corrupt.ts";
-import type { SegmentManifest } from "./format/manifest.ts";
-import { decodeManifest, encodeManifest } from "./format/manifest.ts";
+import { decodeManifest, encodeManifest, type SegmentManifest } from "./format/manifest.ts";
 import type { LogFiles } from "./log-files.ts";
-import type { StateHeader } from "./state-file.ts";
-import { chunkBytesMax, readState, readStateHeader, writeState } from "./state-file.ts";
+import { chunkBytesMax, readState, readStateHeader, type StateHeader, writeState } from "./state-file.ts";
 
 const checkpointName = "checkpoint";
 const temporaryName = "checkpoint.new";

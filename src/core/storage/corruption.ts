@@ -1,10 +1,13 @@
 import { assert } from "../base/assert.ts";
-import type { LogEnd } from "../base/entry.ts";
-import { emptyLogEnd } from "../base/entry.ts";
-import type { BatchHeader } from "./format/batch.ts";
-import { batchBytes } from "./format/batch.ts";
-import type { FilePosition } from "./format/format.ts";
-import { alignUp, batchHeaderBytes, frameAlignmentBytes, segmentHeaderBytes } from "./format/format.ts";
+import { emptyLogEnd, type LogEnd } from "../base/entry.ts";
+import { type BatchHeader, batchBytes } from "./format/batch.ts";
+import {
+  alignUp,
+  batchHeaderBytes,
+  type FilePosition,
+  frameAlignmentBytes,
+  segmentHeaderBytes,
+} from "./format/format.ts";
 import type { LogFiles } from "./log-files.ts";
 import type { Anchor } from "./scanner.ts";
 

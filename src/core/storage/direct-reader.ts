@@ -1,20 +1,27 @@
 import { getU64, viewOf } from "../base/bytes.ts";
-import type { Entry, LogEnd } from "../base/entry.ts";
-import { bodyLengthOf, decodeEntry, endOf, recordHeaderBytes } from "../base/entry.ts";
+import {
+  bodyLengthOf,
+  decodeEntry,
+  type Entry,
+  endOf,
+  type LogEnd,
+  recordHeaderBytes,
+} from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
+import { type Task, wait } from "../base/task.ts";
 import { DiskFault } from "../io/disk.ts";
 import { decodeBatchHeader } from "./format/batch.ts";
 import { batchHeaderBytes, positionOf } from "./format/format.ts";
-import type { RecordLocation, SegmentBounds } from "./format/offset-table.ts";
-import { entriesPerPage, locationIn } from "./format/offset-table.ts";
-import type { ReadLimit, ReadResult } from "./log-reader.ts";
-import { readEntries } from "./log-reader.ts";
+import {
+  entriesPerPage,
+  locationIn,
+  type RecordLocation,
+  type SegmentBounds,
+} from "./format/offset-table.ts";
+import { type ReadLimit, type ReadResult, readEntries } from "./log-reader.ts";
 import type { LogWriter } from "./log-writer.ts";
 import type { OffsetTables } from "./offset-tables.ts";
-import type { Chunk } from "./read-cache.ts";
-import { ReadCache } from "./read-cache.ts";
+import { type Chunk, ReadCache } from "./read-cache.ts";
 
 /** For each index, its entry or why it cannot be read. */
 export type ReadOutcomes = readonly (Entry | Error)[];

@@ -1,8 +1,6 @@
 import { LogError } from "../base/errors.ts";
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
-import type { DiskFile } from "../io/disk.ts";
-import { DiskFault } from "../io/disk.ts";
+import { type Task, wait } from "../base/task.ts";
+import { DiskFault, type DiskFile } from "../io/disk.ts";
 import type { SnapshotFile } from "./snapshot-files.ts";
 
 /** The staging area for a snapshot received from a peer. */

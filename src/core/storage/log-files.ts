@@ -1,15 +1,22 @@
 import { assert } from "../base/assert.ts";
-import type { LogEnd } from "../base/entry.ts";
-import { emptyLogEnd } from "../base/entry.ts";
-import type { Task } from "../base/task.ts";
-import { forEachConcurrently, wait } from "../base/task.ts";
+import { emptyLogEnd, type LogEnd } from "../base/entry.ts";
+import { forEachConcurrently, type Task, wait } from "../base/task.ts";
 import type { Disk, DiskFile } from "../io/disk.ts";
 import { directorySeed } from "./format/batch.ts";
-import type { FilePosition } from "./format/format.ts";
-import { segmentHeaderBytes, segmentNumberMax, untrimmedSegmentNumberMax } from "./format/format.ts";
+import {
+  type FilePosition,
+  segmentHeaderBytes,
+  segmentNumberMax,
+  untrimmedSegmentNumberMax,
+} from "./format/format.ts";
 import type { Identity } from "./format/identity.ts";
-import type { Segment } from "./format/segment.ts";
-import { encodeSegmentHeader, segmentName, unfinishedName, unfinishedNumber } from "./format/segment.ts";
+import {
+  encodeSegmentHeader,
+  type Segment,
+  segmentName,
+  unfinishedName,
+  unfinishedNumber,
+} from "./format/segment.ts";
 import { OpenFiles, openSegmentsDefault } from "./open-files.ts";
 
 /** Zeros are written in chunks of this size. */

@@ -1,18 +1,13 @@
-import type { Entry, LogEnd } from "../base/entry.ts";
-import { endOf } from "../base/entry.ts";
+import { type Entry, endOf, type LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type { Task } from "../base/task.ts";
 import { kibibyte } from "../base/units.ts";
-import type { CorruptRange, LocatedBatch } from "./corruption.ts";
-import { indexesOf } from "./corruption.ts";
-import type { FilePosition } from "./format/format.ts";
-import { positionOf, segmentHeaderBytes } from "./format/format.ts";
+import { type CorruptRange, indexesOf, type LocatedBatch } from "./corruption.ts";
+import { type FilePosition, positionOf, segmentHeaderBytes } from "./format/format.ts";
 import type { Truncation } from "./format/meta.ts";
 import type { LogFiles } from "./log-files.ts";
-import type { LogVisitor } from "./log-walk.ts";
-import { LogWalk } from "./log-walk.ts";
-import type { Anchor } from "./scanner.ts";
-import { Scanner } from "./scanner.ts";
+import { type LogVisitor, LogWalk } from "./log-walk.ts";
+import { type Anchor, Scanner } from "./scanner.ts";
 import type { SparseIndex } from "./sparse-index.ts";
 
 /** The size of the disk reads for a single entry, which usually lies within one index interval. */

@@ -1,15 +1,18 @@
 import type { Entry, LogEnd } from "../base/entry.ts";
 import type { Task } from "../base/task.ts";
-import type { BadRecord, CorruptRange, LocatedBatch } from "./corruption.ts";
-import { framesBetween, rangeOfBadBody, rangeOfBadRecord } from "./corruption.ts";
-import type { BatchHeader } from "./format/batch.ts";
-import { batchBytes } from "./format/batch.ts";
-import type { FilePosition } from "./format/format.ts";
-import { alignUp, batchHeaderBytes, positionOf } from "./format/format.ts";
+import {
+  type BadRecord,
+  type CorruptRange,
+  framesBetween,
+  type LocatedBatch,
+  rangeOfBadBody,
+  rangeOfBadRecord,
+} from "./corruption.ts";
+import { type BatchHeader, batchBytes } from "./format/batch.ts";
+import { alignUp, batchHeaderBytes, type FilePosition, positionOf } from "./format/format.ts";
 import type { Truncation } from "./format/meta.ts";
 import type { LogFiles } from "./log-files.ts";
-import type { Anchor, Leftovers, WalkResult } from "./scanner.ts";
-import { continues, follows, Scanner } from "./scanner.ts";
+import { type Anchor, continues, follows, type Leftovers, Scanner, type WalkResult } from "./scanner.ts";
 import { endAfterTruncation, payloadEndOf } from "./truncate.ts";
 
 /** Callbacks of a walk. Returning false ends the walk. */

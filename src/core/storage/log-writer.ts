@@ -1,17 +1,21 @@
 import { assert } from "../base/assert.ts";
-import type { Entry, LogEnd } from "../base/entry.ts";
-import { endOf, recordParts } from "../base/entry.ts";
+import { type Entry, endOf, type LogEnd, recordParts } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
+import { type Task, wait } from "../base/task.ts";
 import { isFull } from "../io/disk.ts";
 import type { Checkpoint } from "./checkpoint.ts";
-import type { CorruptRange, CorruptRanges } from "./corruption.ts";
-import { extendToSegmentEnd, mayNotFit, startOf, truncateRange } from "./corruption.ts";
+import {
+  type CorruptRange,
+  type CorruptRanges,
+  extendToSegmentEnd,
+  mayNotFit,
+  startOf,
+  truncateRange,
+} from "./corruption.ts";
 import { encodeBatchHeader } from "./format/batch.ts";
-import type { FilePosition } from "./format/format.ts";
 import {
   batchHeaderBytes,
+  type FilePosition,
   frameAlignmentBytes,
   frameBytes,
   positionOf,
@@ -20,21 +24,18 @@ import {
 import type { SyncMarker } from "./format/meta.ts";
 import type { Segment } from "./format/segment.ts";
 import type { LogFiles } from "./log-files.ts";
-import type { LogView } from "./log-reader.ts";
-import { locate } from "./log-reader.ts";
+import { type LogView, locate } from "./log-reader.ts";
 import type { MetaFile } from "./meta-file.ts";
 import { OffsetTables } from "./offset-tables.ts";
 import type { StoreOptions } from "./options.ts";
 import type { OpenedLog } from "./recovery/opened-log.ts";
-import type { RepairProgress, RepairRequest } from "./repair.ts";
-import { beginRepair, repairRange } from "./repair.ts";
+import { beginRepair, type RepairProgress, type RepairRequest, repairRange } from "./repair.ts";
 import { readWithRetries } from "./retrying-read.ts";
 import { continues } from "./scanner.ts";
 import type { SegmentPreallocator } from "./segment-preallocator.ts";
 import type { SparseIndex } from "./sparse-index.ts";
 import type { TruncateRequest } from "./store-types.ts";
-import type { TruncationPoint } from "./truncate.ts";
-import { saveTruncation, truncateLog, truncationWithin } from "./truncate.ts";
+import { saveTruncation, type TruncationPoint, truncateLog, truncationWithin } from "./truncate.ts";
 
 /**
  * A segment ends with zeros. Without them, recovery could not detect that a shortened file had lost records.

@@ -1,11 +1,20 @@
 import { LogError } from "../base/errors.ts";
-import type { Done, Task } from "../base/task.ts";
-import { runTask, wait } from "../base/task.ts";
+import { type Done, runTask, type Task, wait } from "../base/task.ts";
 import type { Disk, DiskFile } from "../io/disk.ts";
 import { toFilePosition } from "./format/format.ts";
 import { replaceFile } from "./format/identity.ts";
-import type { Meta, MetaRecord, RepairWrite, SyncMarker, Truncation } from "./format/meta.ts";
-import { decodeSlot, emptyMeta, encodeSlot, noTruncation, slotBytes } from "./format/meta.ts";
+import {
+  decodeSlot,
+  emptyMeta,
+  encodeSlot,
+  type Meta,
+  type MetaRecord,
+  noTruncation,
+  type RepairWrite,
+  type SyncMarker,
+  slotBytes,
+  type Truncation,
+} from "./format/meta.ts";
 
 export const metaName = "meta";
 const temporaryName = "meta.tmp";

@@ -2,11 +2,9 @@ import type { Entry, LogEnd } from "../base/entry.ts";
 import type { Task } from "../base/task.ts";
 import type { CorruptRanges } from "./corruption.ts";
 import type { FilePosition } from "./format/format.ts";
-import type { SegmentBounds } from "./format/offset-table.ts";
-import { OffsetTable, pageOf } from "./format/offset-table.ts";
+import { OffsetTable, pageOf, type SegmentBounds } from "./format/offset-table.ts";
 import type { LogFiles } from "./log-files.ts";
-import type { LogView } from "./log-reader.ts";
-import { walkFrom } from "./log-reader.ts";
+import { type LogView, walkFrom } from "./log-reader.ts";
 import { TableFiles } from "./table-files.ts";
 
 /** What the tables need from the log's writer. */

@@ -1,6 +1,5 @@
 import type { Done } from "../base/task.ts";
-import type { Disk, DiskFile } from "../io/disk.ts";
-import { isFull } from "../io/disk.ts";
+import { type Disk, type DiskFile, isFull } from "../io/disk.ts";
 
 /** How many segments a log keeps open, besides those being read or written. */
 export const openSegmentsDefault = 64;

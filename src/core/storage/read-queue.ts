@@ -1,12 +1,9 @@
 import { assert } from "../base/assert.ts";
 import { LogError } from "../base/errors.ts";
-import type { Done, Task } from "../base/task.ts";
-import { runTask } from "../base/task.ts";
+import { type Done, runTask, type Task } from "../base/task.ts";
 import { DiskFault } from "../io/disk.ts";
-import type { ReadOutcomes } from "./direct-reader.ts";
-import { DirectReader } from "./direct-reader.ts";
-import type { ReadLimit, ReadResult } from "./log-reader.ts";
-import { readEntries } from "./log-reader.ts";
+import { DirectReader, type ReadOutcomes } from "./direct-reader.ts";
+import { type ReadLimit, type ReadResult, readEntries } from "./log-reader.ts";
 import type { LogWriter } from "./log-writer.ts";
 import type { StoreOptions } from "./options.ts";
 

@@ -1,10 +1,7 @@
 import { assert } from "../base/assert.ts";
-import type { Entry, LogEnd } from "../base/entry.ts";
-import { decodeEntry, endOf, recordParts } from "../base/entry.ts";
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
-import type { CorruptRange, CorruptRanges, Extent } from "./corruption.ts";
-import { indexesOf, newBatchFrom } from "./corruption.ts";
+import { decodeEntry, type Entry, endOf, type LogEnd, recordParts } from "../base/entry.ts";
+import { type Task, wait } from "../base/task.ts";
+import { type CorruptRange, type CorruptRanges, type Extent, indexesOf, newBatchFrom } from "./corruption.ts";
 import { encodeBatchHeader } from "./format/batch.ts";
 import {
   alignUp,

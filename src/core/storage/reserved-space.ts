@@ -1,5 +1,4 @@
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
+import { type Task, wait } from "../base/task.ts";
 import { mebibyte } from "../base/units.ts";
 import { segmentHeaderBytes } from "./format/format.ts";
 import type { LogWriter } from "./log-writer.ts";

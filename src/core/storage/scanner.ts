@@ -1,20 +1,25 @@
 import { getU32, getU64, viewOf } from "../base/bytes.ts";
-import type { Entry, LogEnd, RecordError } from "../base/entry.ts";
-import { decodeEntry, endOf, recordBytesMax, recordHeaderBytes } from "../base/entry.ts";
+import {
+  decodeEntry,
+  type Entry,
+  endOf,
+  type LogEnd,
+  type RecordError,
+  recordBytesMax,
+  recordHeaderBytes,
+} from "../base/entry.ts";
 import type { Task } from "../base/task.ts";
-import type { BatchHeader } from "./format/batch.ts";
-import { batchMagic, decodeBatchHeader } from "./format/batch.ts";
-import type { FilePosition } from "./format/format.ts";
+import { type BatchHeader, batchMagic, decodeBatchHeader } from "./format/batch.ts";
 import {
   alignUp,
   batchHeaderBytes,
+  type FilePosition,
   frameAlignmentBytes,
   positionOf,
   segmentHeaderBytes,
 } from "./format/format.ts";
 import type { Truncation } from "./format/meta.ts";
-import type { Segment, SegmentStart } from "./format/segment.ts";
-import { decodeSegmentHeader } from "./format/segment.ts";
+import { decodeSegmentHeader, type Segment, type SegmentStart } from "./format/segment.ts";
 import type { LogFiles } from "./log-files.ts";
 import { Window } from "./window.ts";
 

@@ -1,10 +1,8 @@
 import { assert } from "../base/assert.ts";
 import { LogError } from "../base/errors.ts";
-import type { Done, Task } from "../base/task.ts";
-import { runTask, wait } from "../base/task.ts";
+import { type Done, runTask, type Task, wait } from "../base/task.ts";
 import { DiskFault, isFull } from "../io/disk.ts";
-import type { Segment } from "./format/segment.ts";
-import { segmentName, unfinishedName } from "./format/segment.ts";
+import { type Segment, segmentName, unfinishedName } from "./format/segment.ts";
 import type { LogFiles } from "./log-files.ts";
 import type { OpenedLog } from "./recovery/opened-log.ts";
 

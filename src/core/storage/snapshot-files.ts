@@ -1,11 +1,8 @@
 import type { LogEnd } from "../base/entry.ts";
-import type { Call, Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
-import type { Disk, DiskFile } from "../io/disk.ts";
-import { isMissing } from "../io/disk.ts";
+import { type Call, type Task, wait } from "../base/task.ts";
+import { type Disk, type DiskFile, isMissing } from "../io/disk.ts";
 import { IncomingSnapshot } from "./incoming-snapshot.ts";
-import type { StateHeader } from "./state-file.ts";
-import { createEmpty, readState, readStateHeader, writeState } from "./state-file.ts";
+import { createEmpty, readState, readStateHeader, type StateHeader, writeState } from "./state-file.ts";
 
 /** A complete snapshot on disk, under its final name. */
 export interface SnapshotFile extends StateHeader {

@@ -1,5 +1,4 @@
-import type { FilePosition } from "./format/format.ts";
-import { toFilePosition } from "./format/format.ts";
+import { type FilePosition, toFilePosition } from "./format/format.ts";
 
 /**
  * The maximum number of indexed batches. Beyond it every other one is dropped, so memory does not grow with

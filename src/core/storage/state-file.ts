@@ -2,12 +2,9 @@ import { ByteReader, ByteWriter, getU32, putU32 } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
 import type { LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
-import type { Call, Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
-import type { Micros } from "../base/units.ts";
-import { mebibyte } from "../base/units.ts";
-import type { Disk, DiskFile } from "../io/disk.ts";
-import { isFull } from "../io/disk.ts";
+import { type Call, type Task, wait } from "../base/task.ts";
+import { type Micros, mebibyte } from "../base/units.ts";
+import { type Disk, type DiskFile, isFull } from "../io/disk.ts";
 import { decodeOrCorrupt } from "./decode-or-corrupt.ts";
 import { continues } from "./scanner.ts";
 

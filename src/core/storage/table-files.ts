@@ -1,9 +1,14 @@
-import type { Call, Task } from "../base/task.ts";
-import { runTask, wait } from "../base/task.ts";
-import type { DiskFile } from "../io/disk.ts";
-import { DiskFault } from "../io/disk.ts";
-import type { OffsetTable, SegmentBounds } from "./format/offset-table.ts";
-import { isValidPage, pageBytes, sealPage, tableName, tableSeed } from "./format/offset-table.ts";
+import { type Call, runTask, type Task, wait } from "../base/task.ts";
+import { DiskFault, type DiskFile } from "../io/disk.ts";
+import {
+  isValidPage,
+  type OffsetTable,
+  pageBytes,
+  type SegmentBounds,
+  sealPage,
+  tableName,
+  tableSeed,
+} from "./format/offset-table.ts";
 import type { LogFiles } from "./log-files.ts";
 
 /** Pages per write. Their checksums are computed in one turn of the event loop. */

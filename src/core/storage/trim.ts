@@ -1,6 +1,5 @@
 import type { LogEnd } from "../base/entry.ts";
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
+import { type Task, wait } from "../base/task.ts";
 import { positionOf, segmentHeaderBytes } from "./format/format.ts";
 import type { SyncMarker } from "./format/meta.ts";
 import type { LogFiles, LogStart } from "./log-files.ts";

@@ -1,11 +1,8 @@
 import type { LogEnd } from "../base/entry.ts";
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
+import { type Task, wait } from "../base/task.ts";
 import type { LocatedBatch } from "./corruption.ts";
-import type { BatchHeader } from "./format/batch.ts";
-import { encodeBatchHeader } from "./format/batch.ts";
-import type { FilePosition } from "./format/format.ts";
-import { alignUp, batchHeaderBytes, positionOf } from "./format/format.ts";
+import { type BatchHeader, encodeBatchHeader } from "./format/batch.ts";
+import { alignUp, batchHeaderBytes, type FilePosition, positionOf } from "./format/format.ts";
 import type { Truncation } from "./format/meta.ts";
 import type { Segment } from "./format/segment.ts";
 import type { LogFiles } from "./log-files.ts";

@@ -1,5 +1,4 @@
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
+import { type Task, wait } from "../base/task.ts";
 import type { Segment } from "./format/segment.ts";
 
 /** A speculative read. */

@@ -1,10 +1,8 @@
 import type { Task } from "../base/task.ts";
-import type { Micros } from "../base/units.ts";
-import { second } from "../base/units.ts";
+import { type Micros, second } from "../base/units.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
 import { otherOwnerOf } from "./next-ledger.ts";
-import type { StreamPorts } from "./stream-ports.ts";
-import { openLedger } from "./stream-ports.ts";
+import { openLedger, type StreamPorts } from "./stream-ports.ts";
 
 const checkInterval: Micros = second;
 

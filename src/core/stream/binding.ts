@@ -1,8 +1,6 @@
 import { LogError } from "../base/errors.ts";
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
-import type { Metadata, Znode, ZnodeStat } from "../io/metadata.ts";
-import { isMetadataFault } from "../io/metadata.ts";
+import { type Task, wait } from "../base/task.ts";
+import { isMetadataFault, type Metadata, type Znode, type ZnodeStat } from "../io/metadata.ts";
 
 /**
  * A namespace's binding: the BookKeeper cluster that stores its streams, and the metadata servers for writers

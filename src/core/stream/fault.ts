@@ -1,5 +1,4 @@
-import type { Retry } from "../base/errors.ts";
-import { LogError, QuorumlogError } from "../base/errors.ts";
+import { LogError, QuorumlogError, type Retry } from "../base/errors.ts";
 import { MetadataFault } from "../io/metadata.ts";
 import { denialOf } from "../ledger/denial.ts";
 import { LedgerFault } from "../ledger/fault.ts";

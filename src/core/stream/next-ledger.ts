@@ -1,9 +1,7 @@
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
+import { type Task, wait } from "../base/task.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
 import { LedgerFault } from "../ledger/fault.ts";
-import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
-import { createLedger } from "./stream-ports.ts";
+import { createLedger, type StreamConfig, type StreamPorts } from "./stream-ports.ts";
 import type { StreamCounters, StreamSegments } from "./stream-store.ts";
 
 type SegmentCounter = StreamCounters["segments"];

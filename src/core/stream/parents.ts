@@ -1,7 +1,5 @@
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
-import type { Metadata } from "../io/metadata.ts";
-import { MetadataFault } from "../io/metadata.ts";
+import { type Task, wait } from "../base/task.ts";
+import { type Metadata, MetadataFault } from "../io/metadata.ts";
 
 /**
  * Creates the missing ancestors of a znode. A namespace that inherits its binding may not have a znode yet.

@@ -1,14 +1,18 @@
 import { crc32 } from "../base/crc32.ts";
 import { NumberMap } from "../base/number-map.ts";
 import type { Done } from "../base/task.ts";
-import type { Micros } from "../base/units.ts";
-import { mebibyte, millisecond, second } from "../base/units.ts";
+import { type Micros, mebibyte, millisecond, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
 import { checkPending } from "./invariants.ts";
-import type { ProxyLink, ProxyNetwork, ProxyOutcome } from "./proxy-protocol.ts";
-import { isRejected, writeFault } from "./proxy-protocol.ts";
+import {
+  isRejected,
+  type ProxyLink,
+  type ProxyNetwork,
+  type ProxyOutcome,
+  writeFault,
+} from "./proxy-protocol.ts";
 
 interface Write {
   readonly id: number;

@@ -1,10 +1,7 @@
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
-import type { Micros } from "../base/units.ts";
-import { second } from "../base/units.ts";
+import { type Task, wait } from "../base/task.ts";
+import { type Micros, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
-import type { Metadata, Znode } from "../io/metadata.ts";
-import { isMetadataFault } from "../io/metadata.ts";
+import { isMetadataFault, type Metadata, type Znode } from "../io/metadata.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
 import { createParents } from "./parents.ts";
 

@@ -1,6 +1,5 @@
 import type { StreamFault } from "./fault.ts";
-import type { ProxyOutcome, ProxyWrite } from "./proxy-protocol.ts";
-import { isRejected } from "./proxy-protocol.ts";
+import { isRejected, type ProxyOutcome, type ProxyWrite } from "./proxy-protocol.ts";
 import type { WriteProxy } from "./write-proxy.ts";
 
 /**

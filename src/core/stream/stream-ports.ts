@@ -1,8 +1,6 @@
 import type { ConcurrencyLimit } from "../base/concurrency-limit.ts";
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
-import type { Micros } from "../base/units.ts";
-import { mebibyte, second } from "../base/units.ts";
+import { type Task, wait } from "../base/task.ts";
+import { type Micros, mebibyte, second } from "../base/units.ts";
 import type { Events } from "../io/events.ts";
 import type { TaskPorts } from "../io/periodic-task.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";

@@ -1,5 +1,4 @@
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
+import { type Task, wait } from "../base/task.ts";
 import { millisecond } from "../base/units.ts";
 import type { Watch } from "../io/metadata.ts";
 import { EntryStream } from "../ledger/client/entry-stream.ts";
@@ -7,13 +6,11 @@ import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { Entry } from "../ledger/protocol/entry.ts";
 import { AbandonedSegment } from "./abandoned-segment.ts";
-import type { Dlsn } from "./dlsn.ts";
-import { compareDlsn, firstDlsn } from "./dlsn.ts";
+import { compareDlsn, type Dlsn, firstDlsn } from "./dlsn.ts";
 import { clientFaultOf, StreamFault } from "./fault.ts";
 import { decodeRecords } from "./record.ts";
 import type { Segment } from "./segment.ts";
-import type { StreamPorts } from "./stream-ports.ts";
-import { openLedger } from "./stream-ports.ts";
+import { openLedger, type StreamPorts } from "./stream-ports.ts";
 
 /** A record as delivered to readers. */
 export interface ReadRecord {

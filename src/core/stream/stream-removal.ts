@@ -1,9 +1,6 @@
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
-import type { Micros } from "../base/units.ts";
-import { millisecond } from "../base/units.ts";
-import type { Fault } from "../io/faults.ts";
-import { asFault } from "../io/faults.ts";
+import { type Task, wait } from "../base/task.ts";
+import { type Micros, millisecond } from "../base/units.ts";
+import { asFault, type Fault } from "../io/faults.ts";
 import { isMetadataFault } from "../io/metadata.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { Dlsn } from "./dlsn.ts";
@@ -11,8 +8,7 @@ import { StreamFault } from "./fault.ts";
 import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
 import type { Segment } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
-import type { Retention, StreamPorts } from "./stream-ports.ts";
-import { openLedger } from "./stream-ports.ts";
+import { openLedger, type Retention, type StreamPorts } from "./stream-ports.ts";
 
 /** A writer that takes a stream over during its deletion can add new segments, so deletion is retried. */
 const removalRoundsMax = 10;

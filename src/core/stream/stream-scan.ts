@@ -1,15 +1,11 @@
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
+import { type Task, wait } from "../base/task.ts";
 import { EntryStream } from "../ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import type { Entry } from "../ledger/protocol/entry.ts";
-import type { Dlsn } from "./dlsn.ts";
-import { compareDlsn } from "./dlsn.ts";
-import type { StreamRecord } from "./record.ts";
-import { decodeRecords } from "./record.ts";
+import { compareDlsn, type Dlsn } from "./dlsn.ts";
+import { decodeRecords, type StreamRecord } from "./record.ts";
 import type { Segment } from "./segment.ts";
-import type { StreamPorts } from "./stream-ports.ts";
-import { openLedger } from "./stream-ports.ts";
+import { openLedger, type StreamPorts } from "./stream-ports.ts";
 import type { ReadRecord } from "./stream-reader.ts";
 
 /** A segment that is not truncated, or only partially. */

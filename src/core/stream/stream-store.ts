@@ -1,16 +1,24 @@
-import type { Call, Task } from "../base/task.ts";
-import { runTask, wait } from "../base/task.ts";
-import type { Metadata, MetadataOperation, MetadataResult, Watch, Znode, ZnodeStat } from "../io/metadata.ts";
-import { anyVersion, isMetadataFault, MetadataFault } from "../io/metadata.ts";
+import { type Call, runTask, type Task, wait } from "../base/task.ts";
+import {
+  anyVersion,
+  isMetadataFault,
+  type Metadata,
+  MetadataFault,
+  type MetadataOperation,
+  type MetadataResult,
+  type Watch,
+  type Znode,
+  type ZnodeStat,
+} from "../io/metadata.ts";
 import { StreamFault } from "./fault.ts";
 import { createParents } from "./parents.ts";
-import type { Segment } from "./segment.ts";
 import {
   decodeSegment,
   encodeSegment,
   hidesMore,
   isCompletedName,
   isSegmentName,
+  type Segment,
   segmentName,
 } from "./segment.ts";
 import { checkNewName, partition } from "./stream-name.ts";

@@ -1,7 +1,5 @@
-import type { Done, Task } from "../base/task.ts";
-import { runTask, wait } from "../base/task.ts";
-import type { Micros } from "../base/units.ts";
-import { kibibyte, millisecond, second } from "../base/units.ts";
+import { type Done, runTask, type Task, wait } from "../base/task.ts";
+import { kibibyte, type Micros, millisecond, second } from "../base/units.ts";
 import { isShutdown } from "../io/faults.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
@@ -9,15 +7,13 @@ import type { Dlsn } from "./dlsn.ts";
 import { StreamFault, streamFaultOf } from "./fault.ts";
 import { checkAcknowledged, checkCompleted, checkIdle, checkNextSegment, checkSent } from "./invariants.ts";
 import { createNextLedger } from "./next-ledger.ts";
-import type { StreamRecord } from "./record.ts";
-import { encodeRecords, recordBytesMax, recordSize } from "./record.ts";
+import { encodeRecords, recordBytesMax, recordSize, type StreamRecord } from "./record.ts";
 import type { Segment } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
 import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
 import { removeExpired, removeSegment } from "./stream-removal.ts";
 import type { StreamCounters } from "./stream-store.ts";
-import type { StreamEnd } from "./takeover.ts";
-import { completedBy, takeOver } from "./takeover.ts";
+import { completedBy, type StreamEnd, takeOver } from "./takeover.ts";
 
 /**
  * Each entry costs every bookie a wake-up and a sync, so entries are large. This is below the size of the largest

@@ -1,17 +1,14 @@
-import type { Task } from "../base/task.ts";
-import { wait } from "../base/task.ts";
+import { type Task, wait } from "../base/task.ts";
 import { millisecond } from "../base/units.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { Entry } from "../ledger/protocol/entry.ts";
 import { StreamFault } from "./fault.ts";
 import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
-import type { StreamRecord } from "./record.ts";
-import { decodeRecords } from "./record.ts";
+import { decodeRecords, type StreamRecord } from "./record.ts";
 import type { Segment } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
-import type { StreamPorts } from "./stream-ports.ts";
-import { openLedger } from "./stream-ports.ts";
+import { openLedger, type StreamPorts } from "./stream-ports.ts";
 import { removeSegment } from "./stream-removal.ts";
 import type { StreamCounters, StreamSegments } from "./stream-store.ts";
 

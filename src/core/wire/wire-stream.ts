@@ -10,8 +10,7 @@ import type {
   WireProtocol,
 } from "../io/wire.ts";
 import { contain } from "./containment.ts";
-import type { ReadBudget } from "./wire-reader.ts";
-import { sentBytesMax, WireReader } from "./wire-reader.ts";
+import { type ReadBudget, sentBytesMax, WireReader } from "./wire-reader.ts";
 
 const lengthBytes = 4;
 /** Frames up to this size are copied into the slab after their length prefix. */

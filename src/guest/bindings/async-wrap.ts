@@ -1,7 +1,5 @@
-import type { Binding } from "../internals.ts";
-import { realBinding } from "../internals.ts";
-import type { ThreadCallbacks } from "../process/thread-hooks.ts";
-import { routePromiseHooks } from "../process/thread-hooks.ts";
+import { type Binding, realBinding } from "../internals.ts";
+import { routePromiseHooks, type ThreadCallbacks } from "../process/thread-hooks.ts";
 import { ignoring } from "./parts.ts";
 
 type Field = "kAsyncIdCounter" | "kDefaultTriggerAsyncId" | "kStackLength" | "kTotals";

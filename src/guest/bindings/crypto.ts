@@ -1,8 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Micros } from "../../core/base/units.ts";
 import type { Guest } from "../guest.ts";
-import type { Binding } from "../internals.ts";
-import { realBinding, realModule } from "../internals.ts";
+import { type Binding, realBinding, realModule } from "../internals.ts";
 import { copyOf, refusal } from "./parts.ts";
 
 type Outcome = readonly [error: unknown, result: unknown];

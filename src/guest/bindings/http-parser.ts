@@ -1,7 +1,5 @@
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
-import type { Binding } from "../internals.ts";
-import { realBinding } from "../internals.ts";
+import { type Micros, millisecond } from "../../core/base/units.ts";
+import { type Binding, realBinding } from "../internals.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
 import { copyOf } from "./parts.ts";
 

@@ -1,7 +1,6 @@
 import { setImmediate as realTurn } from "node:timers/promises";
 import { millisecond } from "../../core/base/units.ts";
-import type { Binding } from "../internals.ts";
-import { realBinding } from "../internals.ts";
+import { type Binding, realBinding } from "../internals.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
 import { routeHttp2 } from "../process/thread-hooks.ts";
 import { copyOf } from "./parts.ts";

@@ -1,6 +1,5 @@
 import type { Guest } from "../guest.ts";
-import type { Binding } from "../internals.ts";
-import { realBinding } from "../internals.ts";
+import { type Binding, realBinding } from "../internals.ts";
 
 const copies = new Map<string, Binding>();
 

@@ -2,8 +2,7 @@
 import { constants as osConstants } from "node:os";
 import { mebibyte, millisecond, second } from "../../core/base/units.ts";
 import { terminated } from "../guest.ts";
-import type { Binding } from "../internals.ts";
-import { errno, realBinding } from "../internals.ts";
+import { type Binding, errno, realBinding } from "../internals.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
 import { ignoring, pick } from "./parts.ts";
 

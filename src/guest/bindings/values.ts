@@ -1,7 +1,6 @@
 /** Bindings that only compute, but whose results or lookups would belong to the outer realm. */
 import type { Guest } from "../guest.ts";
-import type { Binding } from "../internals.ts";
-import { realBinding } from "../internals.ts";
+import { type Binding, realBinding } from "../internals.ts";
 import { copyOf, ignoring, refusal } from "./parts.ts";
 
 export function utilBinding(guest: Guest): Binding {

@@ -1,6 +1,5 @@
 import { Worker } from "node:worker_threads";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { type Micros, millisecond } from "../../core/base/units.ts";
 import { writePosition } from "./status.ts";
 
 /** What the main thread shares with the watchdog thread. */

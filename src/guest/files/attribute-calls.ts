@@ -1,13 +1,10 @@
 /** The functions of Node's `fs` binding that read and change attributes. */
 import { constants } from "node:fs";
-import type { Binding } from "../internals.ts";
-import { errno } from "../internals.ts";
-import type { Context } from "./descriptor-calls.ts";
-import { onDescriptor } from "./descriptor-calls.ts";
+import { type Binding, errno } from "../internals.ts";
+import { type Context, onDescriptor } from "./descriptor-calls.ts";
 import { fail } from "./errors.ts";
 import type { Call, Request } from "./requests.ts";
-import type { PathArgument } from "./values.ts";
-import { checkInteger, numberArray, statFields, statFsFields, textOf } from "./values.ts";
+import { checkInteger, numberArray, type PathArgument, statFields, statFsFields, textOf } from "./values.ts";
 import type { Inode } from "./volume.ts";
 
 /** The errors that `throwIfNoEntry: false` suppresses. */

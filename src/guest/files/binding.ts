@@ -1,7 +1,6 @@
 /** `node:fs` over the simulated disk. */
 import type { Guest, Host } from "../guest.ts";
-import type { Binding } from "../internals.ts";
-import { errno } from "../internals.ts";
+import { type Binding, errno } from "../internals.ts";
 import { attributeCalls } from "./attribute-calls.ts";
 import { descriptorCalls } from "./descriptor-calls.ts";
 import { directoryCalls, directoryHandleCalls } from "./directory-calls.ts";

@@ -5,10 +5,8 @@ import type { Binding } from "../internals.ts";
 import type { Descriptor } from "./descriptors.ts";
 import { fail } from "./errors.ts";
 import type { FileSystem } from "./file-system.ts";
-import type { Call, Request, Requests } from "./requests.ts";
-import { usePromises } from "./requests.ts";
-import type { PathArgument } from "./values.ts";
-import { bytesOf, checkInteger, positionOf, textOf } from "./values.ts";
+import { type Call, type Request, type Requests, usePromises } from "./requests.ts";
+import { bytesOf, checkInteger, type PathArgument, positionOf, textOf } from "./values.ts";
 import { sizeOf } from "./volume.ts";
 
 const { O_CREAT, O_TRUNC } = constants;

@@ -2,8 +2,7 @@ import { constants } from "node:fs";
 import { allZero } from "../../sim/world/sim-file.ts";
 import type { Guest } from "../guest.ts";
 import { fail } from "./errors.ts";
-import type { Device, Inode, RegularFile, Volume } from "./volume.ts";
-import { sizeOf } from "./volume.ts";
+import { type Device, type Inode, type RegularFile, sizeOf, type Volume } from "./volume.ts";
 
 const { O_APPEND, O_DSYNC, O_RDONLY, O_RDWR, O_SYNC, O_WRONLY } = constants;
 

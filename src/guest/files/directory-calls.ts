@@ -4,8 +4,7 @@ import type { Binding } from "../internals.ts";
 import type { Context } from "./descriptor-calls.ts";
 import { fail } from "./errors.ts";
 import type { Call, Request } from "./requests.ts";
-import type { Encoding, PathArgument } from "./values.ts";
-import { checkInteger, direntType, encoded, textOf } from "./values.ts";
+import { checkInteger, direntType, type Encoding, encoded, type PathArgument, textOf } from "./values.ts";
 
 export function directoryCalls({ guest, files, requests }: Context): Binding {
   const onPath = (

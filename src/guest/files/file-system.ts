@@ -4,10 +4,8 @@ import type { Guest } from "../guest.ts";
 import { Descriptor, DescriptorTable, resize } from "./descriptors.ts";
 import { attempt, Errno, fail } from "./errors.ts";
 import { isWithin } from "./mounts.ts";
-import type { Location } from "./paths.ts";
-import { isEntry, locate } from "./paths.ts";
-import type { Directory, Inode, NonDirectory, Volume } from "./volume.ts";
-import { sizeOf } from "./volume.ts";
+import { isEntry, type Location, locate } from "./paths.ts";
+import { type Directory, type Inode, type NonDirectory, sizeOf, type Volume } from "./volume.ts";
 
 const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = constants;
 const temporaryNameCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";

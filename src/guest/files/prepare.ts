@@ -4,8 +4,7 @@ import type { SimDirectory } from "../../sim/world/sim-directory.ts";
 import type { Host } from "../guest.ts";
 import { descriptorsMax } from "./descriptors.ts";
 import { locate } from "./paths.ts";
-import type { Device, Directory, Inode, NonDirectory } from "./volume.ts";
-import { Volume } from "./volume.ts";
+import { type Device, type Directory, type Inode, type NonDirectory, Volume } from "./volume.ts";
 
 const devices: Readonly<Record<string, Device>> = {
   "/dev/null": "null",

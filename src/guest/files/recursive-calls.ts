@@ -7,8 +7,7 @@ import { posix } from "node:path";
 import type { Binding } from "../internals.ts";
 import type { Context } from "./descriptor-calls.ts";
 import { isWithin } from "./mounts.ts";
-import type { PathArgument } from "./values.ts";
-import { textOf } from "./values.ts";
+import { type PathArgument, textOf } from "./values.ts";
 
 export function recursiveCalls({ guest, files, requests }: Context): Binding {
   const fs = (): typeof NodeFs => guest.builtin("fs");

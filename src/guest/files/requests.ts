@@ -2,12 +2,10 @@
 import { posix } from "node:path";
 import type { Micros } from "../../core/base/units.ts";
 import type { DiskOperation } from "../../sim/world/disk-operation.ts";
-import type { Guest } from "../guest.ts";
-import { terminated } from "../guest.ts";
+import { type Guest, terminated } from "../guest.ts";
 import { realBinding } from "../internals.ts";
 import type { Descriptor } from "./descriptors.ts";
-import type { CallName } from "./errors.ts";
-import { attempt, Errno, fail, systemError } from "./errors.ts";
+import { attempt, type CallName, Errno, fail, systemError } from "./errors.ts";
 import type { FileSystem } from "./file-system.ts";
 import type { Inode } from "./volume.ts";
 

@@ -3,8 +3,7 @@ import { constants } from "node:fs";
 import type { DiskWorld } from "../../sim/world/disk.ts";
 import type { Guest } from "../guest.ts";
 import { realBinding } from "../internals.ts";
-import type { Inode } from "./volume.ts";
-import { sizeOf } from "./volume.ts";
+import { type Inode, sizeOf } from "./volume.ts";
 
 export type PathArgument = string | Uint8Array;
 export type Encoding = BufferEncoding | "buffer" | null | undefined;

@@ -1,5 +1,4 @@
-import type { DirectoryNode } from "../../sim/world/sim-directory.ts";
-import { SimDirectory } from "../../sim/world/sim-directory.ts";
+import { type DirectoryNode, SimDirectory } from "../../sim/world/sim-directory.ts";
 import type { SimFile } from "../../sim/world/sim-file.ts";
 import type { Host } from "../guest.ts";
 import { fail } from "./errors.ts";

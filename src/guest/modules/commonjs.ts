@@ -1,12 +1,10 @@
 /** `require` and the `Module` class of one guest. */
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { FunctionSource, Guest } from "../guest.ts";
-import { terminated } from "../guest.ts";
+import { type FunctionSource, type Guest, terminated } from "../guest.ts";
 import { compileModule } from "./compile.ts";
 import { guestError, translating } from "./errors.ts";
-import type { ModuleFile } from "./module-file.ts";
-import { moduleFile } from "./module-file.ts";
+import { type ModuleFile, moduleFile } from "./module-file.ts";
 import { isPublicBuiltin, nodeModulePaths, resolveRequire } from "./resolve.ts";
 
 interface Module {

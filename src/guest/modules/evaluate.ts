@@ -1,6 +1,5 @@
 /** The order in which linked modules run: ECMA-262, "Cyclic Module Records", Evaluate and its operations. */
-import type { Guest } from "../guest.ts";
-import { terminated } from "../guest.ts";
+import { type Guest, terminated } from "../guest.ts";
 import type { ModuleRecord } from "./record.ts";
 
 export interface Outcome {

@@ -3,21 +3,17 @@
  * thread. They are read from the real file system, never from the simulated disk.
  */
 import { fileURLToPath } from "node:url";
-import type { Guest, Realm } from "../guest.ts";
-import { terminated } from "../guest.ts";
+import { type Guest, type Realm, terminated } from "../guest.ts";
 import { completeModuleApi, loadBuiltin } from "./builtins.ts";
 import { CommonJs } from "./commonjs.ts";
 import { guestError, translating } from "./errors.ts";
 import { Evaluator } from "./evaluate.ts";
 import { Memo } from "./memo.ts";
-import type { ModuleFile } from "./module-file.ts";
-import { moduleFile } from "./module-file.ts";
-import type { ModuleRecord } from "./record.ts";
-import { BuiltinRecord, createNamespace, SnapshotRecord } from "./record.ts";
+import { type ModuleFile, moduleFile } from "./module-file.ts";
+import { BuiltinRecord, createNamespace, type ModuleRecord, SnapshotRecord } from "./record.ts";
 import { isPublicBuiltin, resolveImport } from "./resolve.ts";
 import type { ModuleRequest } from "./rewrite.ts";
-import type { ModuleHost } from "./source-record.ts";
-import { SourceRecord } from "./source-record.ts";
+import { type ModuleHost, SourceRecord } from "./source-record.ts";
 
 /** The names under which `import` offers `module.exports`. */
 const commonJsNames =

@@ -10,8 +10,7 @@ import { readModule } from "./changes.ts";
 import { Memo } from "./memo.ts";
 import { valueNamespace } from "./namespaces.ts";
 import { isTypeScript, resolveRequire } from "./resolve.ts";
-import type { ModuleShape } from "./rewrite.ts";
-import { analyzeModule, rewriteCommonJs } from "./rewrite.ts";
+import { analyzeModule, type ModuleShape, rewriteCommonJs } from "./rewrite.ts";
 import { lineAt, locatedSyntaxError } from "./source-text.ts";
 
 export type Format = "module" | "commonjs" | "json" | "addon";

@@ -8,10 +8,8 @@
  */
 import type { AnyNode, ExportDefaultDeclaration, Identifier, ImportAttribute, Literal, Program } from "acorn";
 import type { FunctionSource } from "../guest.ts";
-import type { Findings, Reference } from "./scan.ts";
-import { scan, walkPattern } from "./scan.ts";
-import type { Edit } from "./source-text.ts";
-import { applyEdits, parse, unusedPrefix } from "./source-text.ts";
+import { type Findings, type Reference, scan, walkPattern } from "./scan.ts";
+import { applyEdits, type Edit, parse, unusedPrefix } from "./source-text.ts";
 
 export interface ModuleRequest {
   readonly specifier: string;

@@ -3,8 +3,7 @@ import type { Realm } from "../guest.ts";
 import { compileModule } from "./compile.ts";
 import { guestError, translating } from "./errors.ts";
 import type { ModuleFile } from "./module-file.ts";
-import type { Cell } from "./record.ts";
-import { ModuleRecord, SnapshotRecord } from "./record.ts";
+import { type Cell, ModuleRecord, SnapshotRecord } from "./record.ts";
 import type { ImportEntry, Link, ModuleRequest, ModuleShape } from "./rewrite.ts";
 import { lineAt } from "./source-text.ts";
 

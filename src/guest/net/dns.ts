@@ -2,8 +2,7 @@ import { isIP } from "node:net";
 import type { Micros } from "../../core/base/units.ts";
 import { ignoring, pick, refusal } from "../bindings/parts.ts";
 import type { Guest } from "../guest.ts";
-import type { Binding } from "../internals.ts";
-import { errno, realBinding } from "../internals.ts";
+import { type Binding, errno, realBinding } from "../internals.ts";
 
 interface Request {
   oncomplete(status: number | string, ...results: unknown[]): void;

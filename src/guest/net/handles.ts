@@ -2,8 +2,7 @@
 import { second } from "../../core/base/units.ts";
 import type { Listener } from "../../core/io/network.ts";
 import type { GuestFiles } from "../files/binding.ts";
-import type { Binding } from "../internals.ts";
-import { errno, realBinding } from "../internals.ts";
+import { type Binding, errno, realBinding } from "../internals.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
 import { Ports, socketAddress } from "./ports.ts";
 import type { SocketAddress, SocketError, TcpStream } from "./stream.ts";

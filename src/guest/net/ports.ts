@@ -2,8 +2,7 @@ import type { Address, Listener } from "../../core/io/network.ts";
 import type { SimConnection } from "../../sim/world/connection.ts";
 import { anyProtocol } from "../../sim/world/network.ts";
 import type { Guest } from "../guest.ts";
-import type { SocketAddress } from "./stream.ts";
-import { TcpStream } from "./stream.ts";
+import { type SocketAddress, TcpStream } from "./stream.ts";
 
 const firstEphemeralPort = 32_768;
 const ephemeralPorts = 28_000;

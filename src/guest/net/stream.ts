@@ -1,5 +1,4 @@
-import type { Micros } from "../../core/base/units.ts";
-import { kibibyte } from "../../core/base/units.ts";
+import { kibibyte, type Micros } from "../../core/base/units.ts";
 import type { Timer } from "../../core/io/clock.ts";
 import type { CloseReason } from "../../core/io/network.ts";
 import type { PipeEvents } from "../../core/wire/wire-stream.ts";

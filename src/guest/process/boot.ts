@@ -1,8 +1,7 @@
 import type { Readable, Writable } from "node:stream";
 import { bindingsOf } from "../bindings/all.ts";
 import { fileBindings } from "../files/binding.ts";
-import type { Binding } from "../internals.ts";
-import { realBinding } from "../internals.ts";
+import { type Binding, realBinding } from "../internals.ts";
 import { nodeSource } from "./builtins.ts";
 import type { GuestProcess } from "./guest-process.ts";
 

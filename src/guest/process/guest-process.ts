@@ -1,20 +1,17 @@
 import type { AsyncResource } from "node:async_hooks";
 import { crc32 } from "node:zlib";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { type Micros, millisecond } from "../../core/base/units.ts";
 import type { Clock, Timer } from "../../core/io/clock.ts";
 import type { RandomStream } from "../../sim/world/random.ts";
 import { AsyncState } from "../bindings/async-wrap.ts";
-import type { Guest, GuestEvents, Host } from "../guest.ts";
-import { terminated } from "../guest.ts";
+import { type Guest, type GuestEvents, type Host, terminated } from "../guest.ts";
 import { Loader } from "../modules/loader.ts";
 import { boot } from "./boot.ts";
 import { describeError } from "./error-text.ts";
 import { EventLoop } from "./event-loop.ts";
 import { LineSplitter } from "./output.ts";
 import { GuestRealm } from "./realm.ts";
-import type { ThreadCallbacks } from "./thread-hooks.ts";
-import { register, stackTraceLimit } from "./thread-hooks.ts";
+import { register, stackTraceLimit, type ThreadCallbacks } from "./thread-hooks.ts";
 
 /** The parts of `process` that Node does not document. */
 interface PrivateProcess extends NodeJS.Process {

@@ -1,7 +1,6 @@
 import * as vm from "node:vm";
 import type { FunctionSource, Realm } from "../guest.ts";
-import type { IntrinsicSources, RealmFunctions } from "./intrinsics.ts";
-import { replaceIntrinsics } from "./intrinsics.ts";
+import { type IntrinsicSources, type RealmFunctions, replaceIntrinsics } from "./intrinsics.ts";
 import { sharedGlobals } from "./shared-buffers.ts";
 
 type Global = typeof globalThis;

@@ -1,6 +1,5 @@
 import { setImmediate as realTurn } from "node:timers/promises";
-import type { Micros } from "../../core/base/units.ts";
-import { second } from "../../core/base/units.ts";
+import { type Micros, second } from "../../core/base/units.ts";
 import { SimRun } from "../../sim/run.ts";
 import type { RunViolation } from "../../sim/scenario.ts";
 import { isNemesisKnob, knobPaths } from "../../sim/settings.ts";
@@ -10,8 +9,7 @@ import { routeErrors } from "../process/thread-hooks.ts";
 import type { RunOutcome, RunRequest } from "../protocol.ts";
 import { RunState } from "./run-state.ts";
 import { scenarioOf } from "./scenario.ts";
-import type { Timeline } from "./timeline.ts";
-import { clientName } from "./timeline.ts";
+import { clientName, type Timeline } from "./timeline.ts";
 
 /** After the faults, hosts get at least this long to show that they can start from what is on their disks. */
 const recoveryTime: Micros = second;

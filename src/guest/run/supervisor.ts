@@ -1,6 +1,5 @@
 import type { NodeId } from "../../core/base/brand.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import type { CrashKind } from "../../sim/machines.ts";
 import type { SimNode } from "../../sim/scenario.ts";

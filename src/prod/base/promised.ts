@@ -1,5 +1,4 @@
-import type { Call, Task } from "../../core/base/task.ts";
-import { runTask } from "../../core/base/task.ts";
+import { type Call, runTask, type Task } from "../../core/base/task.ts";
 
 /** Wraps a callback-style core call in a promise. */
 export function promised<T>(call: Call<T>): Promise<T> {

@@ -1,4 +1,4 @@
-import type { ConsumerSettings } from "../../core/broker/consumer-settings.ts";
+import type { ConsumerSettings } from "../../core/broker/consume/consumer-settings.ts";
 import type { MessagingSettings } from "../../core/broker/messaging-settings.ts";
 import type { OperationSettings } from "../../core/broker/operation-settings.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
@@ -6,26 +6,24 @@ import { splitAddress } from "../base/address.ts";
 import { parsePeers } from "../base/peer-list.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
 import { raftOnly, rocketmqBrokerKeys } from "../config/keys/rocketmq-keys.ts";
-import type { Machine } from "../config/machine.ts";
-import { thisMachine } from "../config/machine.ts";
+import { type Machine, thisMachine } from "../config/machine.ts";
 import type { ConfigReader } from "../config/reader.ts";
-import type { Rule, ValuesOf } from "../config/rules.ts";
 import {
   apachePath,
   hostName,
   oneDirectory,
   oneOf,
   peerList,
+  type Rule,
   textThat,
   trueOrFalse,
+  type ValuesOf,
   wholeNumber,
 } from "../config/rules.ts";
-import type { ServiceSettings } from "../config/service-keys.ts";
-import { httpRules, logRules, serviceSettingsOf } from "../config/service-keys.ts";
+import { httpRules, logRules, type ServiceSettings, serviceSettingsOf } from "../config/service-keys.ts";
 import { readServerTls, servingOn, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
-import type { AclSettings } from "./access/acl-settings.ts";
-import { aclRules, readAclSettings } from "./access/acl-settings.ts";
+import { type AclSettings, aclRules, readAclSettings } from "./access/acl-settings.ts";
 import { consumerRules, consumerSettingsOf } from "./consumer-config.ts";
 import { messagingRules, messagingSettingsOf } from "./messaging-config.ts";
 import { nameServersOf, nameServersRule } from "./port-config.ts";

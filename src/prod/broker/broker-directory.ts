@@ -1,7 +1,6 @@
+import type { Fields } from "../../core/broker/protocol/remoting.ts";
 import { nodeField } from "../../core/broker/registration.ts";
-import type { Fields } from "../../core/broker/remoting.ts";
-import type { KnownBroker } from "../report/report.ts";
-import { listedMax } from "../report/report.ts";
+import { type KnownBroker, listedMax } from "../report/report.ts";
 
 const nodeCharsMax = 255;
 

@@ -1,4 +1,4 @@
-import { lagsOf } from "../../core/broker/consumer-progress.ts";
+import { lagsOf } from "../../core/broker/consume/consumer-progress.ts";
 import type { BrokerService } from "../../core/broker/service.ts";
 import type { MetricRegistry } from "../metrics/metric-registry.ts";
 

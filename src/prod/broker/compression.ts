@@ -1,11 +1,10 @@
-import type { Zlib } from "node:zlib";
-import { inflateSync } from "node:zlib";
+import { inflateSync, type Zlib } from "node:zlib";
 import type { ZSTDDecoder } from "zstddec";
 import { required } from "../../core/base/assert.ts";
 import { decompressLz4Frames } from "../../core/base/lz4.ts";
 import { mebibyte } from "../../core/base/units.ts";
-import { sysFlags } from "../../core/broker/codes.ts";
-import type { StoredMessage } from "../../core/broker/message.ts";
+import { sysFlags } from "../../core/broker/protocol/codes.ts";
+import type { StoredMessage } from "../../core/broker/protocol/message.ts";
 
 type Body = Pick<StoredMessage, "sysFlag" | "body">;
 

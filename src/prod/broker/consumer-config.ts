@@ -1,8 +1,7 @@
-import type { ConsumerSettings } from "../../core/broker/consumer-settings.ts";
-import { defaultDelayLevelsMs, delayMsMax } from "../../core/broker/delay.ts";
+import type { ConsumerSettings } from "../../core/broker/consume/consumer-settings.ts";
+import { defaultDelayLevelsMs, delayMsMax } from "../../core/broker/produce/delay.ts";
 import type { ReaderOf } from "../config/reader.ts";
-import type { Rule } from "../config/rules.ts";
-import { textThat, trueOrFalse } from "../config/rules.ts";
+import { type Rule, textThat, trueOrFalse } from "../config/rules.ts";
 
 const hourMs = 3_600_000;
 const unitMs: { readonly [unit: string]: number } = { s: 1_000, m: 60_000, h: hourMs, d: 24 * hourMs };

@@ -1,8 +1,9 @@
-import { topicNameRule } from "../../core/broker/codes.ts";
-import type { MessagingSettings } from "../../core/broker/messaging-settings.ts";
-import { defaultMessaging as defaults } from "../../core/broker/messaging-settings.ts";
-import type { RulesOf } from "../config/rules.ts";
-import { textThat, trueOrFalse, wholeNumber } from "../config/rules.ts";
+import {
+  defaultMessaging as defaults,
+  type MessagingSettings,
+} from "../../core/broker/messaging-settings.ts";
+import { topicNameRule } from "../../core/broker/protocol/codes.ts";
+import { type RulesOf, textThat, trueOrFalse, wholeNumber } from "../config/rules.ts";
 
 interface Values {
   readonly enablePropertyFilter: boolean;

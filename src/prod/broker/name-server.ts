@@ -1,9 +1,8 @@
 import type { Logger } from "pino";
-import { NameService } from "../../core/broker/name-service.ts";
-import type { Fields } from "../../core/broker/remoting.ts";
-import { remotingProtocol } from "../../core/broker/remoting.ts";
+import { type Fields, remotingProtocol } from "../../core/broker/protocol/remoting.ts";
 import type { Listener } from "../../core/io/network.ts";
 import type { WireConnection } from "../../core/io/wire.ts";
+import { NameService } from "../../core/name-server/name-server.ts";
 import { joinAddress } from "../base/address.ts";
 import { promised } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
@@ -16,7 +15,7 @@ import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import { BrokerDirectory } from "./broker-directory.ts";
 import type { PortSettings } from "./port-config.ts";
-import { ProxyDirectory } from "./proxy-directory.ts";
+import { ProxyDirectory } from "./proxy/proxy-directory.ts";
 
 const connectionsMax = 10_000;
 

@@ -1,8 +1,8 @@
 import { LogError } from "../../core/base/errors.ts";
-import { groupIdFields } from "../../core/broker/addressee.ts";
-import { requests, responseCodes } from "../../core/broker/codes.ts";
-import { looseJson } from "../../core/broker/loose-json.ts";
-import { isAddress } from "../../core/broker/request-rules.ts";
+import { groupIdFields } from "../../core/broker/protocol/addressee.ts";
+import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
+import { looseJson } from "../../core/broker/protocol/loose-json.ts";
+import { isAddress } from "../../core/broker/protocol/request-rules.ts";
 import type { ListedGroup } from "./addressees.ts";
 import type { RemotingClient } from "./remoting-client.ts";
 

@@ -2,14 +2,11 @@ import { readApacheConfig } from "../config/apache-config.ts";
 import type { Environment } from "../config/environment.ts";
 import { rocketmqNameServerKeys, rocketmqProxyKeys } from "../config/keys/rocketmq-keys.ts";
 import type { ReaderOf } from "../config/reader.ts";
-import type { Rule, ValuesOf } from "../config/rules.ts";
-import { hostName, serverList, wholeNumber } from "../config/rules.ts";
-import type { ServiceSettings } from "../config/service-keys.ts";
-import { httpRules, logRules, serviceSettingsOf } from "../config/service-keys.ts";
+import { hostName, type Rule, serverList, type ValuesOf, wholeNumber } from "../config/rules.ts";
+import { httpRules, logRules, type ServiceSettings, serviceSettingsOf } from "../config/service-keys.ts";
 import { readServerTls, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
-import type { AclSettings } from "./access/acl-settings.ts";
-import { aclRules, readAclSettings } from "./access/acl-settings.ts";
+import { type AclSettings, aclRules, readAclSettings } from "./access/acl-settings.ts";
 
 /** Where a name server or a gRPC proxy listens. */
 export interface PortSettings extends ServiceSettings {

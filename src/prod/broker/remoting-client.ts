@@ -1,13 +1,16 @@
-import type { FaultCode } from "../../core/base/errors.ts";
-import { LogError } from "../../core/base/errors.ts";
-import type { AccessKeys } from "../../core/broker/access/signatures.ts";
-import { signedFields } from "../../core/broker/access/signatures.ts";
-import type { Fields, RemotingCommand } from "../../core/broker/remoting.ts";
-import { decodeCommand, encodeCommand, noBody, remotingProtocol } from "../../core/broker/remoting.ts";
+import { type FaultCode, LogError } from "../../core/base/errors.ts";
+import { type AccessKeys, signedFields } from "../../core/broker/access/signatures.ts";
+import {
+  decodeCommand,
+  encodeCommand,
+  type Fields,
+  noBody,
+  type RemotingCommand,
+  remotingProtocol,
+} from "../../core/broker/protocol/remoting.ts";
 import type { OutboundWire } from "../../core/io/wire.ts";
 import { Turns } from "../base/turn.ts";
-import type { WireTls } from "../wire/wire-tcp.ts";
-import { WireTcp } from "../wire/wire-tcp.ts";
+import { WireTcp, type WireTls } from "../wire/wire-tcp.ts";
 import { hmac } from "./access/hmac.ts";
 import { Addressees } from "./addressees.ts";
 

@@ -1,8 +1,6 @@
-import type { Fields } from "../../core/broker/remoting.ts";
-import { protocolVersion } from "../../core/broker/remoting.ts";
+import { type Fields, protocolVersion } from "../../core/broker/protocol/remoting.ts";
 import type { BrokerService } from "../../core/broker/service.ts";
-import type { DiskUsage } from "./disk-usage.ts";
-import { usedShare } from "./disk-usage.ts";
+import { type DiskUsage, usedShare } from "./disk-usage.ts";
 
 /** RocketMQ's tools fail without these fields. They describe parts that we do not have, or do not measure. */
 const absent = {

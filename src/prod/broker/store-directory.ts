@@ -1,6 +1,5 @@
 import * as path from "node:path";
-import type { Identity } from "../../core/storage/format/identity.ts";
-import { decodeIdentity } from "../../core/storage/format/identity.ts";
+import { decodeIdentity, type Identity } from "../../core/storage/format/identity.ts";
 import { namesIn, readSmallFile } from "../base/read-file.ts";
 import type { Machine } from "../config/machine.ts";
 import type { ReaderOf } from "../config/reader.ts";

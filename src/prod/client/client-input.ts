@@ -1,6 +1,5 @@
 import { setMaxListeners } from "node:events";
-import type { GroupId, NodeId } from "../../core/base/brand.ts";
-import { groupId, nodeId } from "../../core/base/brand.ts";
+import { type GroupId, groupId, type NodeId, nodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
 import { parsePeers } from "../base/peer-list.ts";

@@ -4,10 +4,14 @@ import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
-import type { AppendResult, CancelHandle, TailEvents, TailHandle } from "../../core/client/client.ts";
-import { Client } from "../../core/client/client.ts";
-import type { ClientPeer } from "../../core/client/client-config.ts";
-import { clientConfig } from "../../core/client/client-config.ts";
+import {
+  type AppendResult,
+  type CancelHandle,
+  Client,
+  type TailEvents,
+  type TailHandle,
+} from "../../core/client/client.ts";
+import { type ClientPeer, clientConfig } from "../../core/client/client-config.ts";
 import type { MemberStatus, NodeStatus } from "../../core/commitlog/protocol.ts";
 import type { Timer } from "../../core/io/clock.ts";
 import type { Address, Network } from "../../core/io/network.ts";
@@ -18,10 +22,8 @@ import { Turns } from "../base/turn.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
 import { DialNetwork } from "../wire/dial-network.ts";
-import type { EntrySource } from "./append-all.ts";
-import { appendAll, appendedAt } from "./append-all.ts";
-import type { Waiter } from "./backpressure-queue.ts";
-import { BackpressureQueue, unlessFull } from "./backpressure-queue.ts";
+import { appendAll, appendedAt, type EntrySource } from "./append-all.ts";
+import { BackpressureQueue, unlessFull, type Waiter } from "./backpressure-queue.ts";
 import {
   checkedCluster,
   checkedGroup,
@@ -39,15 +41,15 @@ import {
   copyOptions,
   EntryCopies,
 } from "./client-input.ts";
-import type {
-  Appended,
-  CallOptions,
-  LogClientOptions,
-  LogEntry,
-  ReadOptions,
-  TailOptions,
+import {
+  type Appended,
+  type CallOptions,
+  type LogClientOptions,
+  type LogEntry,
+  optionNames,
+  type ReadOptions,
+  type TailOptions,
 } from "./client-options.ts";
-import { optionNames } from "./client-options.ts";
 import { Reachability } from "./reachability.ts";
 import { TailIterator, withPromptClose } from "./tail-iterator.ts";
 import { dialOf } from "./tls-options.ts";

@@ -1,12 +1,10 @@
 import type { SecureContext } from "node:tls";
-import type { NodeId } from "../../core/base/brand.ts";
-import { nodeId } from "../../core/base/brand.ts";
+import { type NodeId, nodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { ClientPeer } from "../../core/client/client-config.ts";
 import type { Address } from "../../core/io/network.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
-import type { TlsSettings } from "../tls/tls-files.ts";
-import { contextOf, readTls } from "../tls/tls-files.ts";
+import { contextOf, readTls, type TlsSettings } from "../tls/tls-files.ts";
 import type { TlsDial } from "../wire/tls-dial.ts";
 import type { TlsOptions } from "./client-options.ts";
 

@@ -3,10 +3,8 @@ import { whyUnreadable } from "../base/read-file.ts";
 import { readApacheFile } from "./apache-file.ts";
 import type { ConfigFile } from "./config-file.ts";
 import type { Environment } from "./environment.ts";
-import type { KeyTable, Restriction } from "./key-table.ts";
-import { accepts, KeyClassifier, words } from "./key-table.ts";
-import type { GivenSetting } from "./reader.ts";
-import { ConfigReader, shown } from "./reader.ts";
+import { accepts, KeyClassifier, type KeyTable, type Restriction, words } from "./key-table.ts";
+import { ConfigReader, type GivenSetting, shown } from "./reader.ts";
 import type { RulesOf } from "./rules.ts";
 
 /**

@@ -1,7 +1,6 @@
 import { escapeControls } from "../base/escape-controls.ts";
 import { readSmallFile } from "../base/read-file.ts";
-import type { ConfigFile, FileSetting } from "./config-file.ts";
-import { fileBytesMax, parseConfig } from "./config-file.ts";
+import { type ConfigFile, type FileSetting, fileBytesMax, parseConfig } from "./config-file.ts";
 import { textOf } from "./file-text.ts";
 
 /**

@@ -1,13 +1,11 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { Login } from "../../core/metadata/digest-md5.ts";
-import type { ClusterAccess } from "../tls/cluster-access.ts";
-import type { ClusterTls } from "../tls/cluster-options.ts";
-import { clusterTlsValues } from "../tls/cluster-options.ts";
+import type { ClusterAccess } from "../client/cluster-access.ts";
+import { type ClusterTls, clusterTlsValues } from "../client/cluster-options.ts";
+import { readLogin } from "../tls/jaas.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
-import { readLogin } from "./jaas.ts";
 import type { ReaderOf } from "./reader.ts";
-import type { RulesOf } from "./rules.ts";
-import { apachePath, oneOf, optional, trueOrFalse } from "./rules.ts";
+import { apachePath, oneOf, optional, type RulesOf, trueOrFalse } from "./rules.ts";
 
 export interface ClusterValues {
   clusterTls: ClusterTls | undefined;

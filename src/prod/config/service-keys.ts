@@ -1,6 +1,5 @@
 import type { ReaderOf } from "./reader.ts";
-import type { RulesOf } from "./rules.ts";
-import { advisory, hostName, oneOf, wholeNumber } from "./rules.ts";
+import { advisory, hostName, oneOf, type RulesOf, wholeNumber } from "./rules.ts";
 
 /** The names that Java's logging libraries use for our levels. */
 const javaLevels = new Map([

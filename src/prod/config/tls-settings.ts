@@ -1,11 +1,8 @@
 import { LogError } from "../../core/base/errors.ts";
-import type { ServerTls, TlsOwner } from "../tls/tls-files.ts";
-import { readTls } from "../tls/tls-files.ts";
-import type { Listener } from "./exposure.ts";
-import { checkExposure } from "./exposure.ts";
+import { readTls, type ServerTls, type TlsOwner } from "../tls/tls-files.ts";
+import { checkExposure, type Listener } from "./exposure.ts";
 import type { ReaderOf } from "./reader.ts";
-import type { RulesOf } from "./rules.ts";
-import { apachePath, trueOrFalse } from "./rules.ts";
+import { apachePath, type RulesOf, trueOrFalse } from "./rules.ts";
 
 export interface TlsValues {
   allowInsecure: boolean;

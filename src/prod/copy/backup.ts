@@ -1,8 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
 import { copyLog } from "./copy-log.ts";
 import { findLog } from "./find-log.ts";
-import type { ReadableLog } from "./open-to-read.ts";
-import { openToRead, readAttemptsMax } from "./open-to-read.ts";
+import { openToRead, type ReadableLog, readAttemptsMax } from "./open-to-read.ts";
 import { locationFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
 
 /** What a backup holds. */

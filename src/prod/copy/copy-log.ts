@@ -1,17 +1,13 @@
 import { randomBytes } from "node:crypto";
-import type { EntryContent } from "../../core/base/entry.ts";
-import { encodeEntries } from "../../core/base/entry.ts";
+import { type EntryContent, encodeEntries } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
-import type { GroupState } from "../../core/commitlog/log-snapshot.ts";
-import { readSnapshot } from "../../core/commitlog/log-snapshot.ts";
-import type { Member } from "../../core/raft/members.ts";
-import { membersOf } from "../../core/raft/members.ts";
+import { type GroupState, readSnapshot } from "../../core/commitlog/log-snapshot.ts";
+import { type Member, membersOf } from "../../core/raft/members.ts";
 import type { Identity } from "../../core/storage/format/identity.ts";
 import type { SnapshotFile } from "../../core/storage/snapshot-files.ts";
 import { promisedTask } from "../base/promised.ts";
 import { LogBuilder } from "./log-builder.ts";
-import type { ReadableLog } from "./open-to-read.ts";
-import { readEntries } from "./open-to-read.ts";
+import { type ReadableLog, readEntries } from "./open-to-read.ts";
 
 /** The destination of a copy: a new directory, written record by record. */
 export interface CopyTarget {

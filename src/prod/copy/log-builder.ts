@@ -1,13 +1,11 @@
 import { assert } from "../../core/base/assert.ts";
-import type { Entry, LogEnd } from "../../core/base/entry.ts";
-import { endOf } from "../../core/base/entry.ts";
+import { type Entry, endOf, type LogEnd } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { mebibyte } from "../../core/base/units.ts";
 import type { Identity } from "../../core/storage/format/identity.ts";
 import type { LogStore } from "../../core/storage/log-store.ts";
 import { defaultStoreLimits } from "../../core/storage/options.ts";
-import type { Opened } from "../../core/storage/recovery/open-store.ts";
-import { openStore } from "../../core/storage/recovery/open-store.ts";
+import { type Opened, openStore } from "../../core/storage/recovery/open-store.ts";
 import type { StateHeader } from "../../core/storage/state-file.ts";
 import { promised, promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";

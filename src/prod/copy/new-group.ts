@@ -12,12 +12,9 @@ import { promisedTask } from "../base/promised.ts";
 import { makeDirectories } from "../ports/directory.ts";
 import { lockDirectory } from "../ports/lock.ts";
 import { OverlayDisk } from "../ports/overlay-disk.ts";
-import type { Copied } from "./copy-log.ts";
-import { copyLog } from "./copy-log.ts";
-import type { LogLocation } from "./find-log.ts";
-import { findLog } from "./find-log.ts";
-import type { ReadableLog } from "./open-to-read.ts";
-import { faultOf } from "./open-to-read.ts";
+import { type Copied, copyLog } from "./copy-log.ts";
+import { findLog, type LogLocation } from "./find-log.ts";
+import { faultOf, type ReadableLog } from "./open-to-read.ts";
 import { findNameless, locationFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
 
 /** The part of a stopped node's log, or of a backup, that can seed a new group. */

@@ -1,22 +1,17 @@
-import type { Entry } from "../../core/base/entry.ts";
-import { bodyOf } from "../../core/base/entry.ts";
+import { bodyOf, type Entry } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
-import type { DiskLock } from "../../core/io/disk.ts";
-import { DiskFault } from "../../core/io/disk.ts";
-import type { Identity } from "../../core/storage/format/identity.ts";
-import { identityName, readIdentity } from "../../core/storage/format/identity.ts";
+import { DiskFault, type DiskLock } from "../../core/io/disk.ts";
+import { type Identity, identityName, readIdentity } from "../../core/storage/format/identity.ts";
 import { segmentNumber } from "../../core/storage/format/segment.ts";
 import type { ReadResult } from "../../core/storage/log-reader.ts";
 import type { LogStore } from "../../core/storage/log-store.ts";
 import { metaName } from "../../core/storage/meta-file.ts";
 import { defaultStoreLimits } from "../../core/storage/options.ts";
-import type { Opened, Recovered } from "../../core/storage/recovery/open-store.ts";
-import { openStore } from "../../core/storage/recovery/open-store.ts";
+import { type Opened, openStore, type Recovered } from "../../core/storage/recovery/open-store.ts";
 import { promised, promisedTask } from "../base/promised.ts";
 import type { LogEntry } from "../client/client-options.ts";
 import { OverlayDisk } from "../ports/overlay-disk.ts";
-import type { LogLocation } from "./find-log.ts";
-import { findLog } from "./find-log.ts";
+import { findLog, type LogLocation } from "./find-log.ts";
 
 const readBytesMax = 1_024 * 1_024;
 /** The active segment and the preallocated one. */

@@ -2,8 +2,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { syncDirectory } from "../ports/directory.ts";
-import type { LogLocation } from "./find-log.ts";
-import { findLog } from "./find-log.ts";
+import { findLog, type LogLocation } from "./find-log.ts";
 
 const unfinished = ".unfinished";
 

@@ -1,7 +1,6 @@
 import * as http2 from "node:http2";
 import type * as net from "node:net";
-import type { Server, ServerInterceptor } from "@grpc/grpc-js";
-import { ServerInterceptingCall, status } from "@grpc/grpc-js";
+import { type Server, ServerInterceptingCall, type ServerInterceptor, status } from "@grpc/grpc-js";
 import { assert } from "../../core/base/assert.ts";
 import { actionOfMethod } from "../tls/access-control.ts";
 import { addressOf } from "../tls/tls-acceptor.ts";

@@ -1,11 +1,9 @@
 import type * as net from "node:net";
-import type { Server } from "@grpc/grpc-js";
-import { ServerCredentials } from "@grpc/grpc-js";
+import { type Server, ServerCredentials } from "@grpc/grpc-js";
 import { joinAddress } from "../base/address.ts";
 import type { Presented } from "../tls/access-control.ts";
 import { selfSigned } from "../tls/self-signed.ts";
-import type { TlsPolicy } from "../tls/tls-acceptor.ts";
-import { TlsAcceptor } from "../tls/tls-acceptor.ts";
+import { TlsAcceptor, type TlsPolicy } from "../tls/tls-acceptor.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
 import { listenError } from "../wire/listen-error.ts";
 import { PortGuard } from "../wire/port-guard.ts";

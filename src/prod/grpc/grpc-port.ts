@@ -1,25 +1,25 @@
 import type * as net from "node:net";
-import type {
-  ConnectionInjector,
-  handleUnaryCall,
-  ServerDuplexStream,
-  ServiceDefinition,
+import {
+  type ConnectionInjector,
+  type handleUnaryCall,
+  Metadata,
+  Server,
+  ServerCredentials,
+  type ServerDuplexStream,
+  type ServiceDefinition,
+  status,
 } from "@grpc/grpc-js";
-import { Metadata, Server, ServerCredentials, status } from "@grpc/grpc-js";
 import { concatBytes } from "../../core/base/bytes.ts";
 import type { CloseReason } from "../../core/io/network.ts";
 import type { Turns } from "../base/turn.ts";
 import { addReportService } from "../report/report-service.ts";
 import type { IncomingBudget } from "../wire/frame-socket.ts";
-import type { Duplex } from "../wire/frame-stream.ts";
-import { bufferLimits, FrameStream } from "../wire/frame-stream.ts";
+import { bufferLimits, type Duplex, FrameStream } from "../wire/frame-stream.ts";
 import type { Accept, PortSecurity } from "../wire/port-security.ts";
-import type { GrpcClients } from "./grpc-acceptor.ts";
-import { GrpcAcceptor, limitUnsentBytes } from "./grpc-acceptor.ts";
+import { GrpcAcceptor, type GrpcClients, limitUnsentBytes } from "./grpc-acceptor.ts";
 import { serverOptions } from "./grpc-options.ts";
 import { IncomingCalls } from "./incoming-calls.ts";
-import type { Frames } from "./proto.ts";
-import { loadHealthService, loadLogService } from "./proto.ts";
+import { type Frames, loadHealthService, loadLogService } from "./proto.ts";
 
 /** How long calls and connections may take to end when the port closes. */
 const shutdownMsMax = 300;

@@ -1,7 +1,6 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
-import type { ReadBudget, ReadGate } from "../../core/node/read-throttle.ts";
-import { loadsWithin, ReadThrottle } from "../../core/node/read-throttle.ts";
+import { loadsWithin, type ReadBudget, type ReadGate, ReadThrottle } from "../../core/node/read-throttle.ts";
 import { bufferLimits } from "../wire/frame-stream.ts";
 import { streamsMax } from "./grpc-options.ts";
 

@@ -1,14 +1,14 @@
-import type {
-  handleBidiStreamingCall,
-  handleServerStreamingCall,
-  handleUnaryCall,
-  ServerWritableStream,
-  ServiceError,
-  sendUnaryData,
+import {
+  type handleBidiStreamingCall,
+  type handleServerStreamingCall,
+  type handleUnaryCall,
+  Metadata,
+  type ServerWritableStream,
+  type ServiceError,
+  type sendUnaryData,
+  status,
 } from "@grpc/grpc-js";
-import { Metadata, status } from "@grpc/grpc-js";
-import type { FaultCode } from "../../core/base/errors.ts";
-import { LogError } from "../../core/base/errors.ts";
+import { type FaultCode, LogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
 import { second } from "../../core/base/units.ts";
 import { unknownOutcome } from "../../core/commitlog/outcomes.ts";
@@ -16,10 +16,8 @@ import type { Group } from "../../core/node/group.ts";
 import type { Node } from "../../core/node/node.ts";
 import type { ReadEntry, TailResponse } from "../../core/node/reads.ts";
 import type { Turns } from "../base/turn.ts";
-import type { Contained } from "../wire/contained-log.ts";
-import { logContained } from "../wire/contained-log.ts";
-import type { Arrival } from "./append-stream.ts";
-import { AppendStream } from "./append-stream.ts";
+import { type Contained, logContained } from "../wire/contained-log.ts";
+import { AppendStream, type Arrival } from "./append-stream.ts";
 import { guardCall } from "./call-guard.ts";
 import { LogConnection } from "./log-connection.ts";
 import type { Batch } from "./proto.ts";

@@ -1,29 +1,27 @@
 import * as os from "node:os";
-import type { UsageLimits } from "../../core/ledger/bookie/disk-space.ts";
-import { defaultUsageLimits } from "../../core/ledger/bookie/disk-space.ts";
+import { defaultUsageLimits, type UsageLimits } from "../../core/ledger/bookie/store/disk-space.ts";
 import { isBookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { joinAddress } from "../base/address.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
 import { bookkeeperKeys } from "../config/keys/bookkeeper-keys.ts";
-import type { Machine } from "../config/machine.ts";
-import { thisMachine } from "../config/machine.ts";
+import { type Machine, thisMachine } from "../config/machine.ts";
 import type { ConfigReader } from "../config/reader.ts";
-import type { Rules, ValuesOf } from "../config/rules.ts";
 import {
   advisory,
   directoryList,
   fraction,
   hostName,
   oneDirectory,
+  type Rules,
   serverList,
   textThat,
   trueOrFalse,
+  type ValuesOf,
   wholeNumber,
 } from "../config/rules.ts";
 import { logRules } from "../config/service-keys.ts";
 import { bookieDirectories } from "./bookie-directories.ts";
-import type { BookieSecurity } from "./bookie-security.ts";
-import { readBookieSecurity, securityRules } from "./bookie-security.ts";
+import { type BookieSecurity, readBookieSecurity, securityRules } from "./bookie-security.ts";
 
 /** Where a cluster of bookies keeps its metadata. */
 export interface MetadataLocation {

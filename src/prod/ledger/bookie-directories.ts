@@ -1,7 +1,6 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { Cookie } from "../../core/ledger/metadata/cookie.ts";
-import { decodeCookie } from "../../core/ledger/metadata/cookie.ts";
+import { type Cookie, decodeCookie } from "../../core/ledger/metadata/cookie.ts";
 import { readSmallFile } from "../base/read-file.ts";
 import type { Machine } from "../config/machine.ts";
 import type { ReaderOf } from "../config/reader.ts";

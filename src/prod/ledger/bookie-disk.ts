@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { BookieDirectories } from "../../core/ledger/bookie/directories.ts";
-import type { MeasureVolume, Volume } from "../../core/ledger/bookie/disk-space.ts";
+import type { BookieDirectories } from "../../core/ledger/bookie/identity/directories.ts";
+import type { MeasureVolume, Volume } from "../../core/ledger/bookie/store/disk-space.ts";
 import type { BookieSettings } from "./bookie-config.ts";
 
 // A bookie's directories may be on different file systems, so its disk port is rooted at "/".

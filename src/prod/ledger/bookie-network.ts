@@ -1,8 +1,7 @@
 import type { WireNetwork } from "../../core/io/wire.ts";
 import type { Turns } from "../base/turn.ts";
-import type { ClusterAccess } from "../tls/cluster-access.ts";
-import { tlsTo } from "../tls/cluster-access.ts";
-import { warnOnce } from "../tls/command-access.ts";
+import { type ClusterAccess, tlsTo } from "../client/cluster-access.ts";
+import { warnOnce } from "../client/command-access.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 
 /** The network through which a client reaches bookies. @param distrusted receives why a bookie failed verification. */

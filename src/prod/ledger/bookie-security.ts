@@ -1,13 +1,9 @@
-import type { ClusterValues } from "../config/cluster-settings.ts";
-import { clusterRules, readClusterAccess } from "../config/cluster-settings.ts";
-import type { Listener } from "../config/exposure.ts";
-import { checkExposure } from "../config/exposure.ts";
+import type { ClusterAccess } from "../client/cluster-access.ts";
+import { type ClusterValues, clusterRules, readClusterAccess } from "../config/cluster-settings.ts";
+import { checkExposure, type Listener } from "../config/exposure.ts";
 import type { ReaderOf } from "../config/reader.ts";
-import type { RulesOf } from "../config/rules.ts";
-import { anyText, apachePath, trueOrFalse } from "../config/rules.ts";
-import type { TlsValues } from "../config/tls-settings.ts";
-import { readServerTls, tlsRules } from "../config/tls-settings.ts";
-import type { ClusterAccess } from "../tls/cluster-access.ts";
+import { anyText, apachePath, type RulesOf, trueOrFalse } from "../config/rules.ts";
+import { readServerTls, type TlsValues, tlsRules } from "../config/tls-settings.ts";
 import type { WireTls } from "../wire/wire-tcp.ts";
 
 export interface BookieSecurity {

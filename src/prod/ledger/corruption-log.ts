@@ -1,5 +1,5 @@
 import type { Logger } from "pino";
-import type { CorruptData } from "../../core/ledger/bookie/findings.ts";
+import type { CorruptData } from "../../core/ledger/bookie/store/findings.ts";
 import { LogRateLimiter } from "../service/logging.ts";
 
 const samePartMs = 10_000;

@@ -5,22 +5,26 @@ import { Ledgers } from "../../core/ledger/client/ledgers.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import { Turns } from "../base/turn.ts";
 import { checkedLimits, tolerantCall } from "../client/call-options.ts";
-import type { CallLimits, RunningCall } from "../client/calls.ts";
-import { Calls } from "../client/calls.ts";
+import { type CallLimits, Calls, type RunningCall } from "../client/calls.ts";
 import { checkedObject, checkedText, checkedTimeoutMs, checkKeys } from "../client/client-input.ts";
 import type { CallOptions } from "../client/client-options.ts";
+import { readAccess } from "../client/cluster-access.ts";
+import { warnOnce } from "../client/command-access.ts";
 import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
-import { readAccess } from "../tls/cluster-access.ts";
-import { warnOnce } from "../tls/command-access.ts";
 import { bookieNetwork } from "./bookie-network.ts";
-import type { ClientContext } from "./client-context.ts";
-import { faultFor } from "./client-context.ts";
+import { type ClientContext, faultFor } from "./client-context.ts";
 import { argument, checkedCreate, checkedLedgerId, checkedOpen } from "./ledger-input.ts";
-import type { CreateLedgerOptions, LedgerClientOptions, OpenLedgerOptions } from "./ledger-options.ts";
-import { clientOptionNames, createOptionNames, openOptionNames } from "./ledger-options.ts";
+import {
+  type CreateLedgerOptions,
+  clientOptionNames,
+  createOptionNames,
+  type LedgerClientOptions,
+  type OpenLedgerOptions,
+  openOptionNames,
+} from "./ledger-options.ts";
 import { ReadHandle } from "./read-handle.ts";
 import { WriteHandle } from "./write-handle.ts";
 

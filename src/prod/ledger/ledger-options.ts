@@ -1,7 +1,6 @@
 // Public types. They must not depend on the types of Node.js.
 import type { CallOptions } from "../client/client-options.ts";
-import type { ClusterOptions } from "../tls/cluster-options.ts";
-import { clusterOptionNames } from "../tls/cluster-options.ts";
+import { type ClusterOptions, clusterOptionNames } from "../client/cluster-options.ts";
 
 export interface LedgerClientOptions extends ClusterOptions {
   /**

@@ -7,11 +7,9 @@ import { tolerantCall } from "../client/call-options.ts";
 import type { CallLimits } from "../client/calls.ts";
 import type { CallOptions } from "../client/client-options.ts";
 import { withPromptClose } from "../client/tail-iterator.ts";
-import type { ClientContext } from "./client-context.ts";
-import { faultFor } from "./client-context.ts";
+import { type ClientContext, faultFor } from "./client-context.ts";
 import { checkedEntryId, checkedRange } from "./ledger-input.ts";
-import type { LedgerEntry, LedgerRange } from "./ledger-options.ts";
-import { rangeNames } from "./ledger-options.ts";
+import { type LedgerEntry, type LedgerRange, rangeNames } from "./ledger-options.ts";
 
 function entryOf({ entryId, payload }: Entry): LedgerEntry {
   // Copy, so that a small entry does not retain the network buffer.

@@ -1,8 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
 import { DiskFault } from "../../core/io/disk.ts";
 import type { Progress } from "../../core/ledger/bookie/salvage/inventory.ts";
-import type { SalvageReport } from "../../core/ledger/bookie/salvage/salvage.ts";
-import { salvage } from "../../core/ledger/bookie/salvage/salvage.ts";
+import { type SalvageReport, salvage } from "../../core/ledger/bookie/salvage/salvage.ts";
 import { defaultStoreLimits } from "../../core/storage/options.ts";
 import { promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";

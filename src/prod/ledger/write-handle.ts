@@ -1,9 +1,7 @@
 import type { LedgerWriter } from "../../core/ledger/client/ledger-writer.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
-import type { Waiter } from "../client/backpressure-queue.ts";
-import { BackpressureQueue } from "../client/backpressure-queue.ts";
-import type { OptionRules } from "../client/call-options.ts";
-import { tolerantCall } from "../client/call-options.ts";
+import { BackpressureQueue, type Waiter } from "../client/backpressure-queue.ts";
+import { type OptionRules, tolerantCall } from "../client/call-options.ts";
 import type { CallLimits } from "../client/calls.ts";
 import { EntryCopies } from "../client/client-input.ts";
 import type { CallOptions } from "../client/client-options.ts";

@@ -1,14 +1,14 @@
 import { sessionsCeiling } from "../../core/commitlog/limits.ts";
-import type { NodeLimits } from "../../core/node/config.ts";
-import { defaultLimits } from "../../core/node/config.ts";
+import { defaultLimits, type NodeLimits } from "../../core/node/config.ts";
 import { segmentHeaderBytes } from "../../core/storage/format/format.ts";
 import { defaultGroup, defaultPeers } from "../base/defaults.ts";
-import type { Rule, RulesOf } from "../config/rules.ts";
 import {
   nodePath,
   nodePem,
   optional,
   peerList,
+  type Rule,
+  type RulesOf,
   textThat,
   trueOrFalse,
   wholeNumber,

@@ -1,24 +1,26 @@
 import * as path from "node:path";
 import { groupId, nodeId } from "../../core/base/brand.ts";
 import { second } from "../../core/base/units.ts";
-import type { GroupConfig, NodeConfig, NodeLimits, PeerAddress } from "../../core/node/config.ts";
-import { checkNodeConfig, defaultLimits } from "../../core/node/config.ts";
+import {
+  checkNodeConfig,
+  defaultLimits,
+  type GroupConfig,
+  type NodeConfig,
+  type NodeLimits,
+  type PeerAddress,
+} from "../../core/node/config.ts";
 import { joinAddress, splitAddress } from "../base/address.ts";
 import { parsePeers } from "../base/peer-list.ts";
 import { whyUnreadable } from "../base/read-file.ts";
 import { didYouMean } from "../base/suggest.ts";
 import { brokerKeyProblems } from "../config/broker-keys.ts";
-import type { ConfigFile } from "../config/config-file.ts";
-import { readConfigFile } from "../config/config-file.ts";
-import type { Environment } from "../config/environment.ts";
-import { variablesOf } from "../config/environment.ts";
-import { checkOptionNames } from "../config/option-names.ts";
-import type { Setting } from "../config/reader.ts";
-import { ConfigReader } from "../config/reader.ts";
+import { type ConfigFile, readConfigFile } from "../config/config-file.ts";
+import { type Environment, variablesOf } from "../config/environment.ts";
+import { ConfigReader, type Setting } from "../config/reader.ts";
 import { readServerTls } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
-import type { ConfigKey, NodeConfigValues } from "./config-keys.ts";
-import { brokerKeys, configKeys, nodeRules } from "./config-keys.ts";
+import { brokerKeys, type ConfigKey, configKeys, type NodeConfigValues, nodeRules } from "./config-keys.ts";
+import { checkOptionNames } from "./option-names.ts";
 
 export type { ServerTls, Setting };
 

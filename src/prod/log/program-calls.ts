@@ -1,13 +1,11 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
-import type { Application } from "../../core/commitlog/application.ts";
-import { noOutcome } from "../../core/commitlog/application.ts";
+import { type Application, noOutcome } from "../../core/commitlog/application.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import type { Network } from "../../core/io/network.ts";
 import type { GroupConfig, NodeConfig } from "../../core/node/config.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
-import type { CommandOf, OutcomeOf } from "../../core/program/codec.ts";
-import { decodeOutcome, encodeCommand } from "../../core/program/codec.ts";
+import { type CommandOf, decodeOutcome, encodeCommand, type OutcomeOf } from "../../core/program/codec.ts";
 import { deepCopy } from "../../core/program/deep-copy.ts";
 import type { Turns } from "../base/turn.ts";
 import { checkedSwitch } from "../client/client-input.ts";

@@ -9,7 +9,6 @@ import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
 import type { CallOptions, ReadOptions } from "../client/client-options.ts";
 import { nodesAt } from "../client/tls-options.ts";
-import { checkServerOptions } from "../config/option-names.ts";
 import { LogService } from "../grpc/log-service.ts";
 import type { Metrics } from "../metrics/metrics.ts";
 import { trafficOf } from "../report/own-report.ts";
@@ -17,10 +16,10 @@ import type { NetworkOptions } from "../service/network.ts";
 import { RaftNode } from "../service/raft-node.ts";
 import { AccessControl } from "../tls/access-control.ts";
 import { contextOf } from "../tls/tls-files.ts";
-import type { Authorise } from "../tls/tls-identity.ts";
-import { authoriseByRole } from "../tls/tls-identity.ts";
+import { type Authorise, authoriseByRole } from "../tls/tls-identity.ts";
 import { clientsMax } from "../wire/port-guard.ts";
 import type { ServerConfig } from "./config.ts";
+import { checkServerOptions } from "./option-names.ts";
 import { ProgramCalls, withProgram } from "./program-calls.ts";
 
 export interface QuorumServerOptions<P extends Application = Application> {

@@ -1,11 +1,9 @@
 import { LogError } from "../../core/base/errors.ts";
-import type { Identity, ProvidedScheme } from "../../core/metadata/acl.ts";
-import { isDistinguishedName } from "../../core/metadata/acl.ts";
+import { type Identity, isDistinguishedName, type ProvidedScheme } from "../../core/metadata/acl.ts";
 import type { AuthenticationPolicy } from "../../core/metadata/authentication.ts";
-import { readUsers } from "../config/jaas.ts";
 import type { ReaderOf } from "../config/reader.ts";
-import type { RulesOf } from "../config/rules.ts";
-import { anyText, apachePath, trueOrFalse } from "../config/rules.ts";
+import { anyText, apachePath, type RulesOf, trueOrFalse } from "../config/rules.ts";
+import { readUsers } from "../tls/jaas.ts";
 
 const jaasKey = "java.security.auth.login.config";
 const x509SuperKey = "X509AuthenticationProvider.superUser";

@@ -1,7 +1,6 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { GroupId, NodeId } from "../../core/base/brand.ts";
-import { groupId, nodeId } from "../../core/base/brand.ts";
+import { type GroupId, groupId, type NodeId, nodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { namesIn, readSmallFile } from "../base/read-file.ts";
 

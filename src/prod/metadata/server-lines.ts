@@ -7,10 +7,8 @@ import { whyUnreadable } from "../base/read-file.ts";
 import { readApacheFile } from "../config/apache-file.ts";
 import type { ConfigFile } from "../config/config-file.ts";
 import { familyOf } from "../config/key-table.ts";
-import type { ReaderOf, Setting } from "../config/reader.ts";
-import { shown } from "../config/reader.ts";
-import type { RulesOf } from "../config/rules.ts";
-import { anyText, apachePath, oneOf, trueOrFalse } from "../config/rules.ts";
+import { type ReaderOf, type Setting, shown } from "../config/reader.ts";
+import { anyText, apachePath, oneOf, type RulesOf, trueOrFalse } from "../config/rules.ts";
 
 /** A `server.N` line. */
 export interface ZookeeperServer extends PeerAddress {

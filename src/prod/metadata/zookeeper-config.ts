@@ -11,16 +11,13 @@ import type { Environment } from "../config/environment.ts";
 import { checkExposure } from "../config/exposure.ts";
 import { zookeeperKeys } from "../config/keys/zookeeper-keys.ts";
 import type { ConfigReader } from "../config/reader.ts";
-import type { Rule, ValuesOf } from "../config/rules.ts";
-import { anyText, apachePath, trueOrFalse, wholeNumber } from "../config/rules.ts";
-import type { ServiceSettings } from "../config/service-keys.ts";
-import { httpRules, logRules, serviceSettingsOf } from "../config/service-keys.ts";
+import { anyText, apachePath, type Rule, trueOrFalse, type ValuesOf, wholeNumber } from "../config/rules.ts";
+import { httpRules, logRules, type ServiceSettings, serviceSettingsOf } from "../config/service-keys.ts";
 import { readServerTls, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 import { authenticationRules, readAuthentication } from "./authentication-config.ts";
 import { myidBytesMax } from "./data-directory.ts";
-import type { ZookeeperServer } from "./server-lines.ts";
-import { checkPeerType, readServers, serverRules } from "./server-lines.ts";
+import { checkPeerType, readServers, serverRules, type ZookeeperServer } from "./server-lines.ts";
 
 /** The supported settings of a ZooKeeper configuration file. */
 export interface ZookeeperConfig extends ServiceSettings {

@@ -1,5 +1,4 @@
-import type { IntervalHistogram } from "node:perf_hooks";
-import { monitorEventLoopDelay } from "node:perf_hooks";
+import { type IntervalHistogram, monitorEventLoopDelay } from "node:perf_hooks";
 
 /** The sampling interval. Node.js measures the time between two samples, so this much of it is not delay. */
 const resolutionMs = 20;

@@ -2,8 +2,7 @@ import type { Trace, TraceEvent } from "../../core/io/trace.ts";
 import { LabelledCounts } from "./counters.ts";
 import { DiskCounts } from "./disk-counts.ts";
 import { countRare, GroupCounts } from "./group-counts.ts";
-import type { ProcessSources } from "./process-metrics.ts";
-import { ProcessMetrics } from "./process-metrics.ts";
+import { ProcessMetrics, type ProcessSources } from "./process-metrics.ts";
 
 /** A group's current state, for gauges. Indexes are -1 while there is no entry. */
 export interface GroupGauges {

@@ -1,7 +1,6 @@
 import * as fs from "node:fs/promises";
 import type { TaskHealth } from "../../core/io/task-health.ts";
-import type { TlsMaterial } from "../tls/tls-files.ts";
-import { expiryOf } from "../tls/tls-files.ts";
+import { expiryOf, type TlsMaterial } from "../tls/tls-files.ts";
 import { LoopDelay } from "./loop-delay.ts";
 import { MetricRegistry } from "./metric-registry.ts";
 

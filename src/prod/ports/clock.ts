@@ -1,7 +1,6 @@
 import type { Micros } from "../../core/base/units.ts";
 import type { Clock, Timer } from "../../core/io/clock.ts";
-import type { Turns } from "../base/turn.ts";
-import { hostMicros } from "../base/turn.ts";
+import { hostMicros, type Turns } from "../base/turn.ts";
 
 interface PendingTimer {
   readonly deadline: Micros;

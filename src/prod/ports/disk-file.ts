@@ -1,7 +1,6 @@
 import * as fs from "node:fs";
 import type { Done } from "../../core/base/task.ts";
-import type { DiskFile } from "../../core/io/disk.ts";
-import { DiskFault } from "../../core/io/disk.ts";
+import { DiskFault, type DiskFile } from "../../core/io/disk.ts";
 
 /** Buffers per writev. The system limit is 1,024. */
 const partsMax = 512;

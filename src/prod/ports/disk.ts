@@ -2,12 +2,16 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { assert } from "../../core/base/assert.ts";
 import type { Done } from "../../core/base/task.ts";
-import type { Disk, DiskFaultCode, DiskFile, DiskLock } from "../../core/io/disk.ts";
-import { DiskFault } from "../../core/io/disk.ts";
+import {
+  type Disk,
+  DiskFault,
+  type DiskFaultCode,
+  type DiskFile,
+  type DiskLock,
+} from "../../core/io/disk.ts";
 import { hostMessage, isOutOfSpace } from "../base/host-error.ts";
 import type { Turns } from "../base/turn.ts";
-import type { DiskMeter } from "./disk-file.ts";
-import { OpenFile } from "./disk-file.ts";
+import { type DiskMeter, OpenFile } from "./disk-file.ts";
 import { isLockName, lockDirectory } from "./lock.ts";
 import { PathWatcher } from "./path-watcher.ts";
 

@@ -1,8 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import type { Done } from "../../core/base/task.ts";
-import type { Disk, DiskFile, DiskLock } from "../../core/io/disk.ts";
-import { DiskFault } from "../../core/io/disk.ts";
+import { type Disk, DiskFault, type DiskFile, type DiskLock } from "../../core/io/disk.ts";
 import { diskFaultOf } from "./disk.ts";
 import { checkUnlocked, isLockName, lockDirectory } from "./lock.ts";
 

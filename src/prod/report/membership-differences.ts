@@ -1,6 +1,5 @@
 import type { Logger } from "pino";
-import type { GroupConfig, PeerAddress } from "../../core/node/config.ts";
-import { isObserver } from "../../core/node/config.ts";
+import { type GroupConfig, isObserver, type PeerAddress } from "../../core/node/config.ts";
 import type { MembershipDifference } from "./report.ts";
 
 /** The latest configuration in a node's log. */

@@ -1,5 +1,4 @@
-import type { GroupConfig } from "../../core/node/config.ts";
-import { isObserver } from "../../core/node/config.ts";
+import { type GroupConfig, isObserver } from "../../core/node/config.ts";
 import type { GroupStatus } from "../../core/node/status.ts";
 import type { RaftReport } from "./report.ts";
 

@@ -1,5 +1,4 @@
-import type { handleUnaryCall, Server } from "@grpc/grpc-js";
-import { status } from "@grpc/grpc-js";
+import { type handleUnaryCall, type Server, status } from "@grpc/grpc-js";
 import { reportPath } from "./report.ts";
 
 /**

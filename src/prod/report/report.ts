@@ -1,5 +1,12 @@
-import type { Shape } from "../../core/broker/shapes.ts";
-import { boolean, InvalidRequest, list, optional, record, text } from "../../core/broker/shapes.ts";
+import {
+  boolean,
+  InvalidRequest,
+  list,
+  optional,
+  record,
+  type Shape,
+  text,
+} from "../../core/broker/protocol/shapes.ts";
 import type { Quorums } from "../../core/ledger/client/schedule.ts";
 
 /**

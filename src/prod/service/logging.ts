@@ -1,5 +1,4 @@
-import type { DestinationStream, Logger } from "pino";
-import { destination, pino } from "pino";
+import { type DestinationStream, destination, type Logger, pino } from "pino";
 import type { Intake, Standing, Trace, TraceEvent } from "../../core/io/trace.ts";
 import type { LogFile } from "./log-file.ts";
 

@@ -2,15 +2,13 @@ import type * as net from "node:net";
 import type { Address, Listener, Service } from "../../core/io/network.ts";
 import { splitAddress } from "../base/address.ts";
 import type { Turns } from "../base/turn.ts";
-import type { GrpcService } from "../grpc/grpc-port.ts";
-import { GrpcPort } from "../grpc/grpc-port.ts";
+import { GrpcPort, type GrpcService } from "../grpc/grpc-port.ts";
 import { DialNetwork } from "../wire/dial-network.ts";
 import { FramePort } from "../wire/frame-port.ts";
 import { IncomingBudget } from "../wire/frame-socket.ts";
 import { listenError } from "../wire/listen-error.ts";
 import { PortGuard } from "../wire/port-guard.ts";
-import type { Accept, PortSecurityEvents, TlsListen } from "../wire/port-security.ts";
-import { PortSecurity } from "../wire/port-security.ts";
+import { type Accept, PortSecurity, type PortSecurityEvents, type TlsListen } from "../wire/port-security.ts";
 import type { TlsDial } from "../wire/tls-dial.ts";
 
 /**

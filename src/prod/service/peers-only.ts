@@ -1,8 +1,7 @@
 import type { PeerAddress } from "../../core/node/config.ts";
 import { nodesAt } from "../client/tls-options.ts";
-import type { ServerTls } from "../log/config.ts";
 import { AccessControl } from "../tls/access-control.ts";
-import { contextOf } from "../tls/tls-files.ts";
+import { contextOf, type ServerTls } from "../tls/tls-files.ts";
 import type { NetworkOptions } from "./network.ts";
 
 /**

@@ -17,13 +17,10 @@ import { logMembershipDifferences, membershipDifferences } from "../report/membe
 import { diskReport } from "../report/own-report.ts";
 import { raftReport } from "../report/raft-report.ts";
 import type { MembershipDifference, NotReadyReason, ServiceFacts } from "../report/report.ts";
-import type { Contained } from "../wire/contained-log.ts";
-import { logContained } from "../wire/contained-log.ts";
+import { type Contained, logContained } from "../wire/contained-log.ts";
 import { fanOut, TraceLog } from "./logging.ts";
-import type { MonitorOptions } from "./monitor.ts";
-import { Monitor, noDescriptors } from "./monitor.ts";
-import type { NetworkOptions } from "./network.ts";
-import { TcpNetwork } from "./network.ts";
+import { Monitor, type MonitorOptions, noDescriptors } from "./monitor.ts";
+import { type NetworkOptions, TcpNetwork } from "./network.ts";
 import { nodesOf, PeerReachability } from "./peer-reachability.ts";
 import { groupNotReady, PeerRefusals } from "./raft-readiness.ts";
 import { rejectionEvents } from "./server-network.ts";

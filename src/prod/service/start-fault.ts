@@ -1,7 +1,6 @@
 import { LogError } from "../../core/base/errors.ts";
 import { DiskFault } from "../../core/io/disk.ts";
-import type { DirectorySetting } from "../ports/directory.ts";
-import { directoryFault } from "../ports/directory.ts";
+import { type DirectorySetting, directoryFault } from "../ports/directory.ts";
 
 /** Converts a startup failure to an error with a code. */
 export function startFault(setting: DirectorySetting, error: Error): LogError {

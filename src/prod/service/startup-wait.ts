@@ -1,8 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Logger } from "pino";
 import { LogError } from "../../core/base/errors.ts";
-import type { Metadata } from "../../core/io/metadata.ts";
-import { MetadataFault } from "../../core/io/metadata.ts";
+import { type Metadata, MetadataFault } from "../../core/io/metadata.ts";
 import { promised } from "../base/promised.ts";
 import { logDependency } from "./dependency-log.ts";
 

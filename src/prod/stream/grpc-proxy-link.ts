@@ -1,17 +1,23 @@
 import { isIP } from "node:net";
-import type { SecureContext } from "node:tls";
-import { checkServerIdentity } from "node:tls";
-import type { ChannelOptions, ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
-import { credentials, Metadata, makeGenericClientConstructor, status } from "@grpc/grpc-js";
+import { checkServerIdentity, type SecureContext } from "node:tls";
+import {
+  type ChannelOptions,
+  type ClientDuplexStream,
+  credentials,
+  Metadata,
+  makeGenericClientConstructor,
+  type ServiceError,
+  status,
+} from "@grpc/grpc-js";
 import type { ProxyLink, ProxyLinkEvents, ProxyWrite } from "../../core/stream/proxy-protocol.ts";
 import type { Turns } from "../base/turn.ts";
-import type { WriteResult } from "./proxy-messages.ts";
 import {
   bytesOfWrite,
   messageBytesMax,
   namespaceHeader,
   splitIntoMessages,
   streamsService,
+  type WriteResult,
 } from "./proxy-messages.ts";
 
 const dialMsMax = 3_000;

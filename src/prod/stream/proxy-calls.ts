@@ -1,14 +1,17 @@
-import type { ServerDuplexStream } from "@grpc/grpc-js";
-import { status } from "@grpc/grpc-js";
+import { type ServerDuplexStream, status } from "@grpc/grpc-js";
 import type { StreamFault } from "../../core/stream/fault.ts";
-import type { ProxyOutcome, ProxyWrite } from "../../core/stream/proxy-protocol.ts";
-import { namespaceMismatch } from "../../core/stream/proxy-protocol.ts";
+import { namespaceMismatch, type ProxyOutcome, type ProxyWrite } from "../../core/stream/proxy-protocol.ts";
 import { ProxySession } from "../../core/stream/proxy-session.ts";
 import type { WriteProxy } from "../../core/stream/write-proxy.ts";
 import type { Turns } from "../base/turn.ts";
 import { guardCall } from "../grpc/call-guard.ts";
-import type { WriteResult } from "./proxy-messages.ts";
-import { bytesOfResult, bytesOfWrite, namespaceHeader, splitIntoMessages } from "./proxy-messages.ts";
+import {
+  bytesOfResult,
+  bytesOfWrite,
+  namespaceHeader,
+  splitIntoMessages,
+  type WriteResult,
+} from "./proxy-messages.ts";
 
 /** Limits on a client's unacknowledged records. Beyond them, the proxy stops reading from it. */
 const inFlightBytesMax = 16 * 1_024 * 1_024;

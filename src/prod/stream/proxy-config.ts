@@ -1,8 +1,7 @@
 import { mebibyte, second } from "../../core/base/units.ts";
-import type { StreamConfig } from "../../core/stream/stream-ports.ts";
-import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
-import type { WriteProxyLimits } from "../../core/stream/write-proxy.ts";
-import { defaultWriteProxyLimits } from "../../core/stream/write-proxy.ts";
+import { defaultStreamConfig, type StreamConfig } from "../../core/stream/stream-ports.ts";
+import { defaultWriteProxyLimits, type WriteProxyLimits } from "../../core/stream/write-proxy.ts";
+import type { ClusterAccess } from "../client/cluster-access.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
 import { clusterRules, readClusterAccess } from "../config/cluster-settings.ts";
 import type { Environment } from "../config/environment.ts";
@@ -11,7 +10,6 @@ import { distributedlogKeys, noRateLimits } from "../config/keys/distributedlog-
 import { anyText, hostName, trueOrFalse, wholeNumber } from "../config/rules.ts";
 import { logRules } from "../config/service-keys.ts";
 import { readServerTls, servingOn, tlsRules } from "../config/tls-settings.ts";
-import type { ClusterAccess } from "../tls/cluster-access.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 
 /**

@@ -1,9 +1,7 @@
 import type { Task } from "../../core/base/task.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { second } from "../../core/base/units.ts";
+import { type Micros, second } from "../../core/base/units.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
-import type { TaskPorts } from "../../core/io/periodic-task.ts";
-import { PeriodicTask } from "../../core/io/periodic-task.ts";
+import { PeriodicTask, type TaskPorts } from "../../core/io/periodic-task.ts";
 import type { Bookies } from "../../core/ledger/client/bookies.ts";
 import { bookieIds } from "../../core/ledger/metadata/registration.ts";
 import { DependencyProbes } from "../service/dependency-probes.ts";

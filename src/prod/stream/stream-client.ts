@@ -1,6 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
-import type { Done, Task } from "../../core/base/task.ts";
-import { runTask } from "../../core/base/task.ts";
+import { type Done, runTask, type Task } from "../../core/base/task.ts";
 import { isMetadataFault } from "../../core/io/metadata.ts";
 import { denialOf } from "../../core/ledger/denial.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
@@ -10,16 +9,12 @@ import { ProxyMembers, proxiesNode } from "../../core/stream/proxy-members.ts";
 import { writeFault } from "../../core/stream/proxy-protocol.ts";
 import { checkNewName } from "../../core/stream/stream-name.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
-import type { ReadFrom, ReadRecord } from "../../core/stream/stream-reader.ts";
-import { StreamReader } from "../../core/stream/stream-reader.ts";
+import { type ReadFrom, type ReadRecord, StreamReader } from "../../core/stream/stream-reader.ts";
 import { deleteStream, truncateStream } from "../../core/stream/stream-removal.ts";
 import { promisedTask } from "../base/promised.ts";
-import type { Waiter } from "../client/backpressure-queue.ts";
-import { BackpressureQueue } from "../client/backpressure-queue.ts";
-import type { OptionRules } from "../client/call-options.ts";
-import { checkedLimits, plainCall, tolerantCall } from "../client/call-options.ts";
-import type { CallLimits } from "../client/calls.ts";
-import { Calls } from "../client/calls.ts";
+import { BackpressureQueue, type Waiter } from "../client/backpressure-queue.ts";
+import { checkedLimits, type OptionRules, plainCall, tolerantCall } from "../client/call-options.ts";
+import { type CallLimits, Calls } from "../client/calls.ts";
 import {
   checkedObject,
   checkedSwitch,
@@ -29,9 +24,9 @@ import {
   EntryCopies,
 } from "../client/client-input.ts";
 import type { CallOptions } from "../client/client-options.ts";
+import { readAccess } from "../client/cluster-access.ts";
+import { clusterOptionNames } from "../client/cluster-options.ts";
 import { withPromptClose } from "../client/tail-iterator.ts";
-import { readAccess } from "../tls/cluster-access.ts";
-import { clusterOptionNames } from "../tls/cluster-options.ts";
 import { contextOf } from "../tls/tls-files.ts";
 import { GrpcProxies } from "./grpc-proxies.ts";
 import { StreamCluster } from "./stream-cluster.ts";

@@ -6,14 +6,14 @@ import type { StreamPorts } from "../../core/stream/stream-ports.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import { promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
+import type { ClusterAccess } from "../client/cluster-access.ts";
+import { commandAccess, warnOnce } from "../client/command-access.ts";
 import { bookieNetwork } from "../ledger/bookie-network.ts";
 import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { useNativeCrc32 } from "../ports/native-crc32.ts";
 import { HostRandom } from "../ports/random.ts";
-import type { ClusterAccess } from "../tls/cluster-access.ts";
-import { commandAccess, warnOnce } from "../tls/command-access.ts";
 
 const connectMsMax = 10_000;
 

@@ -1,6 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
-import type { Dlsn } from "../../core/stream/dlsn.ts";
-import { dlsnOfText, firstDlsn } from "../../core/stream/dlsn.ts";
+import { type Dlsn, dlsnOfText, firstDlsn } from "../../core/stream/dlsn.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { nameFault } from "../../core/stream/stream-name.ts";
 import type { ReadFrom } from "../../core/stream/stream-reader.ts";

@@ -1,7 +1,7 @@
 // Public types. They must not depend on the types of Node.js.
 import type { Dlsn } from "../../core/stream/dlsn.ts";
 import type { CallOptions } from "../client/client-options.ts";
-import type { ClusterOptions } from "../tls/cluster-options.ts";
+import type { ClusterOptions } from "../client/cluster-options.ts";
 
 export interface StreamClientOptions extends ClusterOptions {
   /** `distributedlog://HOST:PORT/PATH`. */

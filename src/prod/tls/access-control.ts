@@ -1,16 +1,13 @@
 import { ByteReader, ByteWriter } from "../../core/base/bytes.ts";
-import type { FaultCode } from "../../core/base/errors.ts";
-import { LogError } from "../../core/base/errors.ts";
-import type { ClientRequest } from "../../core/commitlog/protocol.ts";
-import { faultOf } from "../../core/commitlog/protocol.ts";
+import { type FaultCode, LogError } from "../../core/base/errors.ts";
+import { type ClientRequest, faultOf } from "../../core/commitlog/protocol.ts";
 import { frameTypeAt, requestIdAt } from "../../core/commitlog/protocol-frame.ts";
 import { requestTypes } from "../../core/commitlog/request-codec.ts";
 import { encodeResponse } from "../../core/commitlog/response-codec.ts";
 import type { Connection, ConnectionEvents } from "../../core/io/network.ts";
 import type { Permission } from "../../core/io/wire.ts";
 import { decodeHello, frameTypes, readFrameHeader } from "../../core/node/peers/peer-frame.ts";
-import type { Action, Authorise, Identity } from "./tls-identity.ts";
-import { authoriseByRole, describe } from "./tls-identity.ts";
+import { type Action, type Authorise, authoriseByRole, describe, type Identity } from "./tls-identity.ts";
 
 /** The certificate that the remote end presented: verified, rejected, or none. */
 export interface Presented {

@@ -1,5 +1,4 @@
-import type { KeyObject, X509Certificate } from "node:crypto";
-import { createHash, randomBytes, sign } from "node:crypto";
+import { createHash, type KeyObject, randomBytes, sign, type X509Certificate } from "node:crypto";
 import * as net from "node:net";
 
 /** The contents of a certificate. Units (OU) are the roles of `tls-identity.ts`. */

@@ -1,5 +1,10 @@
-import type { KeyObject } from "node:crypto";
-import { createPrivateKey, generateKeyPairSync, randomBytes, X509Certificate } from "node:crypto";
+import {
+  createPrivateKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  X509Certificate,
+} from "node:crypto";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
@@ -7,8 +12,7 @@ import type { PeerAddress } from "../../core/node/config.ts";
 import { splitAddress } from "../base/address.ts";
 import { hostMessage, isOutOfSpace } from "../base/host-error.ts";
 import { makeDirectories } from "../ports/directory.ts";
-import type { CertificatePlan, Issuer } from "./certificate.ts";
-import { makeCertificate, signingKeys } from "./certificate.ts";
+import { type CertificatePlan, type Issuer, makeCertificate, signingKeys } from "./certificate.ts";
 import { certificateMismatches } from "./existing-certificate.ts";
 import type { Action } from "./tls-identity.ts";
 

@@ -3,8 +3,8 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { hostMessage, isOutOfSpace } from "../base/host-error.ts";
-import { readLogin, readUsers } from "../config/jaas.ts";
 import { replaceFile } from "./credentials.ts";
+import { readLogin, readUsers } from "./jaas.ts";
 
 /** The JAAS files of a cluster's SASL user. */
 export interface LoginFiles {

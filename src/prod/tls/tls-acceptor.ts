@@ -1,7 +1,6 @@
 import { constants, X509Certificate } from "node:crypto";
 import type * as net from "node:net";
-import type { Server, TLSSocket } from "node:tls";
-import { createServer } from "node:tls";
+import { createServer, type Server, type TLSSocket } from "node:tls";
 import type { Presented } from "./access-control.ts";
 import { distinguishedName } from "./distinguished-name.ts";
 import type { TlsMaterial } from "./tls-files.ts";

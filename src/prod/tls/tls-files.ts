@@ -1,8 +1,6 @@
-import type { KeyObject } from "node:crypto";
-import { createPrivateKey, X509Certificate } from "node:crypto";
+import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import * as net from "node:net";
-import type { SecureContext } from "node:tls";
-import { createSecureContext } from "node:tls";
+import { createSecureContext, type SecureContext } from "node:tls";
 import { LogError } from "../../core/base/errors.ts";
 import { readSmallFile, whyUnreadable } from "../base/read-file.ts";
 import { describe, identityOf } from "./tls-identity.ts";

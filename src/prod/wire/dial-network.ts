@@ -10,8 +10,7 @@ import type { Turns } from "../base/turn.ts";
 import { dial } from "./dialled.ts";
 import { bufferLimits, FrameStream } from "./frame-stream.ts";
 import type { Refused } from "./greeting.ts";
-import type { TlsDial } from "./tls-dial.ts";
-import { RefusableConnection } from "./tls-dial.ts";
+import { RefusableConnection, type TlsDial } from "./tls-dial.ts";
 
 export interface DialOptions {
   readonly turns: Turns;

@@ -6,10 +6,8 @@ import { splitAddress } from "../base/address.ts";
 import { listenTo } from "./frame-port.ts";
 import { SocketDuplex } from "./frame-socket.ts";
 import type { Duplex, FrameStream } from "./frame-stream.ts";
-import type { GreetingResponse, Refused } from "./greeting.ts";
-import { decodeGreetingResponse, encodeGreeting } from "./greeting.ts";
-import type { TlsDial } from "./tls-dial.ts";
-import { tlsOptions, whyDistrusted } from "./tls-dial.ts";
+import { decodeGreetingResponse, encodeGreeting, type GreetingResponse, type Refused } from "./greeting.ts";
+import { type TlsDial, tlsOptions, whyDistrusted } from "./tls-dial.ts";
 
 /** A connection fails with `timeout` if it is not accepted within this time after DNS resolution. */
 const handshakeMsMax = 3_000;

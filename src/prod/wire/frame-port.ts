@@ -2,11 +2,15 @@ import type * as net from "node:net";
 import type { CloseReason, Service } from "../../core/io/network.ts";
 import type { Turns } from "../base/turn.ts";
 import { addressOf } from "../tls/tls-acceptor.ts";
-import type { IncomingBudget, ParserLimits } from "./frame-socket.ts";
-import { endSocket, FrameParser, SocketDuplex } from "./frame-socket.ts";
+import {
+  endSocket,
+  FrameParser,
+  type IncomingBudget,
+  type ParserLimits,
+  SocketDuplex,
+} from "./frame-socket.ts";
 import { bufferLimits, FrameStream } from "./frame-stream.ts";
-import type { Greeting } from "./greeting.ts";
-import { encodeGreetingResponse, greetingVersion } from "./greeting.ts";
+import { encodeGreetingResponse, type Greeting, greetingVersion } from "./greeting.ts";
 import type { Accept, PortSecurity } from "./port-security.ts";
 
 /** TCP keepalive detects a peer or client whose machine died without closing the connection. */

@@ -1,7 +1,6 @@
 import type * as net from "node:net";
 import { getU32, putU32 } from "../../core/base/bytes.ts";
-import type { CloseReason } from "../../core/io/network.ts";
-import { frameBytesMax } from "../../core/io/network.ts";
+import { type CloseReason, frameBytesMax } from "../../core/io/network.ts";
 import type { Duplex, OutgoingFrame } from "./frame-stream.ts";
 
 /**

@@ -1,5 +1,10 @@
-import type { CloseReason, Connection, ConnectionEvents, Service } from "../../core/io/network.ts";
-import { frameBytesMax } from "../../core/io/network.ts";
+import {
+  type CloseReason,
+  type Connection,
+  type ConnectionEvents,
+  frameBytesMax,
+  type Service,
+} from "../../core/io/network.ts";
 import type { Turns } from "../base/turn.ts";
 
 /** An outgoing frame, as consecutive pieces. */

@@ -1,6 +1,5 @@
 import { getU16, getU32, putU16, putU32 } from "../../core/base/bytes.ts";
-import type { FaultCode } from "../../core/base/errors.ts";
-import { LogError } from "../../core/base/errors.ts";
+import { type FaultCode, LogError } from "../../core/base/errors.ts";
 import type { Service } from "../../core/io/network.ts";
 import { escapeControls } from "../base/escape-controls.ts";
 

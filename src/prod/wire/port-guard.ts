@@ -1,7 +1,6 @@
 import * as net from "node:net";
 import { descriptorOf, descriptorsKept, descriptorsMax } from "../base/descriptors.ts";
-import type { Greeting } from "./greeting.ts";
-import { decodeGreeting, greetingBytes, greetingMagic } from "./greeting.ts";
+import { decodeGreeting, type Greeting, greetingBytes, greetingMagic } from "./greeting.ts";
 
 /** The first bytes that every HTTP/2 client sends. */
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");

@@ -1,7 +1,6 @@
 import type * as net from "node:net";
 import type { Connection, ConnectionEvents, Service } from "../../core/io/network.ts";
-import type { AccessControl, Presented } from "../tls/access-control.ts";
-import { gatedClient, gatedPeer } from "../tls/access-control.ts";
+import { type AccessControl, gatedClient, gatedPeer, type Presented } from "../tls/access-control.ts";
 import { TlsAcceptor } from "../tls/tls-acceptor.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
 import type { Action } from "../tls/tls-identity.ts";

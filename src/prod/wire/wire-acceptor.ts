@@ -3,8 +3,7 @@ import type { AcceptedEvents, RemoteEnd, WireConnection, WireListenOptions } fro
 import { WireStream } from "../../core/wire/wire-stream.ts";
 import { isLoopback } from "../base/address.ts";
 import type { Turns } from "../base/turn.ts";
-import type { Contained } from "./contained-log.ts";
-import { logContained } from "./contained-log.ts";
+import { type Contained, logContained } from "./contained-log.ts";
 import { IncomingBudget } from "./frame-socket.ts";
 import { bufferLimits } from "./frame-stream.ts";
 import { clientsMax } from "./port-guard.ts";

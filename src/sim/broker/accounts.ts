@@ -1,7 +1,6 @@
 import { crc32c } from "../../core/base/crc32c.ts";
 import { utf8 } from "../../core/base/utf8.ts";
-import type { Account, Grant } from "../../core/broker/access/acl.ts";
-import { AccessControl } from "../../core/broker/access/acl.ts";
+import { AccessControl, type Account, type Grant } from "../../core/broker/access/acl.ts";
 import type { Hmac } from "../../core/broker/access/signatures.ts";
 
 /** A checksum replaces HMAC-SHA1, which would take most of a run's time. */

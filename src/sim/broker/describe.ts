@@ -1,4 +1,3 @@
-import { requests } from "../../core/broker/codes.ts";
 import {
   aboutBrokerGroup,
   aboutConsumerGroup,
@@ -8,9 +7,9 @@ import {
   aboutSubscription,
   aboutTopic,
 } from "../../core/broker/objects.ts";
+import { requests } from "../../core/broker/protocol/codes.ts";
 import type { Command } from "./model/commands.ts";
-import type { Frame } from "./model/frames.ts";
-import { parse } from "./model/frames.ts";
+import { type Frame, parse } from "./model/frames.ts";
 
 export const groupName = "brokers";
 export const aboutGroup: string = aboutBrokerGroup(groupName);

@@ -1,10 +1,10 @@
 import { groupId } from "../../core/base/brand.ts";
 import { second } from "../../core/base/units.ts";
-import type { BrokerGroup } from "../../core/broker/group-log.ts";
-import { NameService } from "../../core/broker/name-service.ts";
-import { remotingProtocol } from "../../core/broker/remoting.ts";
+import { remotingProtocol } from "../../core/broker/protocol/remoting.ts";
+import type { BrokerGroup } from "../../core/broker/raft-log.ts";
 import { BrokerService } from "../../core/broker/service.ts";
 import type { Address, Listener } from "../../core/io/network.ts";
+import { NameService } from "../../core/name-server/name-server.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
 import { carryingFormatVersion } from "../../core/storage/format/format.ts";
 import { coreNode, simulatedLimits } from "../log/core-node.ts";
@@ -22,8 +22,7 @@ import { NameServerMonitor } from "./monitor/name-server-monitor.ts";
 import { clusterName } from "./monitor/registrations.ts";
 import type { History } from "./monitor/replica.ts";
 import { failureReporter } from "./monitor/violations.ts";
-import type { Setup } from "./setup.ts";
-import { fastClock } from "./setup.ts";
+import { fastClock, type Setup } from "./setup.ts";
 
 const group = groupId(groupName);
 const connectionsMax = 1_000;

@@ -1,7 +1,5 @@
-import type { Micros } from "../../core/base/units.ts";
-import { kibibyte, millisecond, second } from "../../core/base/units.ts";
-import type { Capacity } from "../../core/broker/capacity.ts";
-import { defaultCapacity } from "../../core/broker/capacity.ts";
+import { kibibyte, type Micros, millisecond, second } from "../../core/base/units.ts";
+import { type Capacity, defaultCapacity } from "../../core/broker/capacity.ts";
 import type { MessagingSettings } from "../../core/broker/messaging-settings.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import type { WorkloadWorld } from "../scenario.ts";

@@ -1,8 +1,6 @@
 import type { NodeId } from "../../core/base/brand.ts";
-import type { Task } from "../../core/base/task.ts";
-import { runTask } from "../../core/base/task.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { runTask, type Task } from "../../core/base/task.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { Ledgers } from "../../core/ledger/client/ledgers.ts";
@@ -10,13 +8,12 @@ import type { LedgerClientLimits } from "../../core/ledger/client/limits.ts";
 import { formatCluster } from "../../core/ledger/metadata/cluster.ts";
 import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerPath } from "../../core/ledger/metadata/ledger-path.ts";
-import type { EnsembleView } from "../metadata/ensemble.ts";
-import { SimEnsemble } from "../metadata/ensemble.ts";
+import { type EnsembleView, SimEnsemble } from "../metadata/ensemble.ts";
 import { ReplicatedEnsemble } from "../metadata/replicated-ensemble.ts";
 import { SimMetadata } from "../metadata/sim-metadata.ts";
 import type { ClientHost, MachinePorts } from "../scenario.ts";
 import type { Role, ServiceWorld } from "../service.ts";
-import { BookieMonitor } from "./bookie-monitor.ts";
+import { BookieMonitor } from "./monitor/bookie-monitor.ts";
 
 const root = "/ledgers";
 /** Shorter than many pauses, so that other processes take over from one that later resumes. */

@@ -1,6 +1,5 @@
 import { kibibyte, millisecond, second } from "../../core/base/units.ts";
-import type { BookieLimits } from "../../core/ledger/bookie/limits.ts";
-import { defaultBookieLimits } from "../../core/ledger/bookie/limits.ts";
+import { type BookieLimits, defaultBookieLimits } from "../../core/ledger/bookie/limits.ts";
 import type { LedgerClientLimits } from "../../core/ledger/client/limits.ts";
 import type { ServiceWorld } from "../service.ts";
 

@@ -1,4 +1,4 @@
-import type { MeasureVolume } from "../../core/ledger/bookie/disk-space.ts";
+import type { MeasureVolume } from "../../core/ledger/bookie/store/disk-space.ts";
 import type { DiskWorld } from "../world/disk.ts";
 
 const unlimitedBytes = 2 ** 40;

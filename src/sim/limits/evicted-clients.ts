@@ -1,5 +1,4 @@
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { Client } from "../../core/client/client.ts";
 import { decodePayload, encodePayload, payloadKeyOf, payloadName } from "../history/payload.ts";
 import type { ClientHost } from "../scenario.ts";

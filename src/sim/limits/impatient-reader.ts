@@ -1,6 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { Client } from "../../core/client/client.ts";
 import type { ServiceWorld } from "../service.ts";
 

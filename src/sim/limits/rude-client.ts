@@ -1,5 +1,4 @@
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { type Micros, millisecond } from "../../core/base/units.ts";
 import type { ClientHost, MachineAddress } from "../scenario.ts";
 
 const connectEvery: Micros = 150 * millisecond;

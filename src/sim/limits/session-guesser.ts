@@ -1,7 +1,6 @@
 import type { GroupId } from "../../core/base/brand.ts";
 import { ByteWriter } from "../../core/base/bytes.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { second } from "../../core/base/units.ts";
+import { type Micros, second } from "../../core/base/units.ts";
 import type { ClientRequest, ClientResponse } from "../../core/commitlog/protocol.ts";
 import { encodeRequest } from "../../core/commitlog/request-codec.ts";
 import { decodeResponse } from "../../core/commitlog/response-codec.ts";

@@ -1,7 +1,6 @@
 import { crc32c } from "../../core/base/crc32c.ts";
 import { LogError } from "../../core/base/errors.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { kibibyte, mebibyte, millisecond, second } from "../../core/base/units.ts";
+import { kibibyte, type Micros, mebibyte, millisecond, second } from "../../core/base/units.ts";
 import type { Client } from "../../core/client/client.ts";
 import type { ClientHost, MachineAddress } from "../scenario.ts";
 import type { ServiceWorld } from "../service.ts";

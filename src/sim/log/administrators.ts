@@ -1,7 +1,6 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { second } from "../../core/base/units.ts";
+import { type Micros, second } from "../../core/base/units.ts";
 import { Client } from "../../core/client/client.ts";
 import { clientConfig } from "../../core/client/client-config.ts";
 import type { MembersChange } from "../../core/raft/members.ts";

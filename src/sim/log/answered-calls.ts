@@ -1,6 +1,5 @@
 import type { GroupId } from "../../core/base/brand.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { RunViolation, WorkloadPort } from "../scenario.ts";
 import type { Settled } from "./settled.ts";
 

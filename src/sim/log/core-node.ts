@@ -1,8 +1,7 @@
 import type { GroupId } from "../../core/base/brand.ts";
 import { kibibyte, millisecond } from "../../core/base/units.ts";
 import type { Application } from "../../core/commitlog/application.ts";
-import type { NodeLimits } from "../../core/node/config.ts";
-import { defaultLimits } from "../../core/node/config.ts";
+import { defaultLimits, type NodeLimits } from "../../core/node/config.ts";
 import { Node } from "../../core/node/node.ts";
 import type { NodePorts } from "../../core/node/ports.ts";
 import type { Retention } from "../../core/node/snapshot/retention.ts";

@@ -5,8 +5,7 @@ import { slotBytes } from "../../core/storage/format/meta.ts";
 import { sectorBytes } from "../world/corrupt-bytes.ts";
 import { RandomStream } from "../world/random.ts";
 import type { SimFile } from "../world/sim-file.ts";
-import type { FrameOnDisk, LogMap } from "./log-map.ts";
-import { recordsOf } from "./log-map.ts";
+import { type FrameOnDisk, type LogMap, recordsOf } from "./log-map.ts";
 
 /**
  * Which part of a log is corrupted:

@@ -1,7 +1,6 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import { sameBytes } from "../../core/base/bytes.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { toFilePosition } from "../../core/storage/format/format.ts";
 import type { FaultBudget } from "../fault-budget.ts";
 import { sectorBytes } from "../world/corrupt-bytes.ts";
@@ -10,8 +9,13 @@ import type { DiskCorrupter, DiskWorld, WriteRecord } from "../world/disk.ts";
 import { RandomStream } from "../world/random.ts";
 import type { SimFile } from "../world/sim-file.ts";
 import type { World } from "../world/world.ts";
-import type { Corruption, CorruptionKind } from "./corruption.ts";
-import { corruptionKinds, corruptRange, drawCorruption } from "./corruption.ts";
+import {
+  type Corruption,
+  type CorruptionKind,
+  corruptionKinds,
+  corruptRange,
+  drawCorruption,
+} from "./corruption.ts";
 import { isFreeOfCorruption, LogMap } from "./log-map.ts";
 import type { NodeStates } from "./node-states.ts";
 import { SnapshotCorruption } from "./snapshot-corruption.ts";

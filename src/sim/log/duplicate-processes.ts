@@ -1,6 +1,5 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { second } from "../../core/base/units.ts";
+import { type Micros, second } from "../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import { membersOf } from "../../core/raft/members.ts";
 import type { Machine } from "../machines.ts";

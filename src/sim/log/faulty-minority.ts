@@ -1,6 +1,5 @@
 import type { NodeId } from "../../core/base/brand.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { Report } from "../checker/checker.ts";
 import type { ClusterModel, Member } from "../checker/model/cluster-model.ts";
 import type { FaultControls } from "../nemesis/fault-controls.ts";

@@ -1,5 +1,4 @@
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { type Micros, millisecond } from "../../core/base/units.ts";
 import type { Cluster } from "../cluster.ts";
 import type { FaultSettings } from "../settings.ts";
 import type { World } from "../world/world.ts";

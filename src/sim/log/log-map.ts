@@ -2,8 +2,13 @@ import type { GroupId } from "../../core/base/brand.ts";
 import { getU32 } from "../../core/base/bytes.ts";
 import { recordHeaderBytes } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
-import type { BatchHeader } from "../../core/storage/format/batch.ts";
-import { batchBytes, batchMagic, decodeBatchHeader, directorySeed } from "../../core/storage/format/batch.ts";
+import {
+  type BatchHeader,
+  batchBytes,
+  batchMagic,
+  decodeBatchHeader,
+  directorySeed,
+} from "../../core/storage/format/batch.ts";
 import {
   batchHeaderBytes,
   frameAlignmentBytes,
@@ -12,8 +17,13 @@ import {
   toFilePosition,
 } from "../../core/storage/format/format.ts";
 import { decodeIdentity, identityName } from "../../core/storage/format/identity.ts";
-import type { MetaRecord } from "../../core/storage/format/meta.ts";
-import { decodeSlot, latestSyncMarker, noTruncation, slotBytes } from "../../core/storage/format/meta.ts";
+import {
+  decodeSlot,
+  latestSyncMarker,
+  type MetaRecord,
+  noTruncation,
+  slotBytes,
+} from "../../core/storage/format/meta.ts";
 import { segmentName } from "../../core/storage/format/segment.ts";
 import { metaName } from "../../core/storage/meta-file.ts";
 import type { DirectoryTree } from "../world/sim-directory.ts";

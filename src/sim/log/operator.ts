@@ -1,6 +1,5 @@
 import type { NodeId } from "../../core/base/brand.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { FaultSettings } from "../settings.ts";
 import type { World } from "../world/world.ts";
 import { NodeStates } from "./node-states.ts";

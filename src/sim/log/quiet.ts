@@ -1,5 +1,4 @@
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { type Micros, millisecond } from "../../core/base/units.ts";
 import { between } from "../../core/io/random.ts";
 import type { World } from "../world/world.ts";
 

@@ -1,12 +1,9 @@
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { type Micros, millisecond } from "../../core/base/units.ts";
 import type { WatchEvent } from "../../core/io/metadata.ts";
-import type { EventType } from "../../core/metadata/codes.ts";
-import { errors, eventTypes } from "../../core/metadata/codes.ts";
+import { type EventType, errors, eventTypes } from "../../core/metadata/codes.ts";
 import { Transaction } from "../../core/metadata/transaction.ts";
 import { Tree } from "../../core/metadata/tree.ts";
-import type { Watcher, WatchKind } from "../../core/metadata/watches.ts";
-import { Watches } from "../../core/metadata/watches.ts";
+import { type Watcher, Watches, type WatchKind } from "../../core/metadata/watches.ts";
 import type { Outcome, Write } from "../../core/metadata/write.ts";
 import type { ZnodeView } from "../../core/metadata/znode.ts";
 import type { World } from "../world/world.ts";

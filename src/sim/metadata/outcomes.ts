@@ -1,11 +1,13 @@
-import type {
-  MetadataFaultCode,
-  MetadataOperation,
-  MetadataResult,
-  NodeKind,
-  ZnodeStat,
+import {
+  MetadataFault,
+  type MetadataFaultCode,
+  type MetadataOperation,
+  type MetadataResult,
+  metadataBytesMax,
+  metadataCallsMax,
+  type NodeKind,
+  type ZnodeStat,
 } from "../../core/io/metadata.ts";
-import { MetadataFault, metadataBytesMax, metadataCallsMax } from "../../core/io/metadata.ts";
 import { isPath } from "../../core/io/znode-path.ts";
 import { openAcl } from "../../core/metadata/acl.ts";
 import { createFlags, errors } from "../../core/metadata/codes.ts";

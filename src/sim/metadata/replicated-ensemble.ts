@@ -1,6 +1,5 @@
 import type { Application, Command } from "../../core/commitlog/application.ts";
-import type { Metadata, MetadataOperation } from "../../core/io/metadata.ts";
-import { isMetadataFault } from "../../core/io/metadata.ts";
+import { isMetadataFault, type Metadata, type MetadataOperation } from "../../core/io/metadata.ts";
 import type { Address } from "../../core/io/network.ts";
 import { defaultMetadataLimits } from "../../core/metadata/limits.ts";
 import { MetadataState } from "../../core/metadata/state.ts";

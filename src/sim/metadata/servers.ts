@@ -1,11 +1,9 @@
-import type { GroupId } from "../../core/base/brand.ts";
-import { groupId } from "../../core/base/brand.ts";
+import { type GroupId, groupId } from "../../core/base/brand.ts";
 import type { Application } from "../../core/commitlog/application.ts";
 import type { Address } from "../../core/io/network.ts";
 import { serverWritesOnly } from "../../core/metadata/group-log.ts";
 import { defaultMetadataLimits } from "../../core/metadata/limits.ts";
-import type { MetadataServiceOptions } from "../../core/metadata/service.ts";
-import { MetadataService } from "../../core/metadata/service.ts";
+import { MetadataService, type MetadataServiceOptions } from "../../core/metadata/service.ts";
 import type { MetadataState } from "../../core/metadata/state.ts";
 import type { NodeLimits } from "../../core/node/config.ts";
 import type { Group } from "../../core/node/group.ts";

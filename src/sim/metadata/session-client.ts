@@ -1,12 +1,17 @@
 import { ByteReader, ByteWriter } from "../../core/base/bytes.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { Timer } from "../../core/io/clock.ts";
 import type { Address } from "../../core/io/network.ts";
 import type { OutboundWire } from "../../core/io/wire.ts";
 import { operations, reservedXids, zookeeperProtocol } from "../../core/metadata/codes.ts";
-import type { ConnectResponse, WatcherEvent } from "../../core/metadata/records.ts";
-import { connectRequest, connectResponse, replyHeader, watcherEvent } from "../../core/metadata/records.ts";
+import {
+  type ConnectResponse,
+  connectRequest,
+  connectResponse,
+  replyHeader,
+  type WatcherEvent,
+  watcherEvent,
+} from "../../core/metadata/records.ts";
 import type { ClientHost } from "../scenario.ts";
 
 const responseTimeout: Micros = 3 * second;

@@ -1,6 +1,5 @@
 import { millisecond, second } from "../../core/base/units.ts";
-import type { MetadataLimits } from "../../core/metadata/limits.ts";
-import { defaultMetadataLimits } from "../../core/metadata/limits.ts";
+import { defaultMetadataLimits, type MetadataLimits } from "../../core/metadata/limits.ts";
 import type { Dice } from "./clients/dice.ts";
 
 /** Production's limits, scaled down. Each is within the workload's reach in some runs. */

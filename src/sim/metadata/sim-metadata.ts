@@ -1,24 +1,22 @@
 import type { Done } from "../../core/base/task.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { second } from "../../core/base/units.ts";
+import { type Micros, second } from "../../core/base/units.ts";
 import type { Clock, Timer } from "../../core/io/clock.ts";
-import type {
-  Metadata,
-  MetadataFaultCode,
-  MetadataOperation,
-  MetadataResult,
-  NodeKind,
-  SessionState,
-  Watch,
-  WatchEvent,
-  Znode,
-  ZnodeStat,
+import {
+  type Metadata,
+  MetadataFault,
+  type MetadataFaultCode,
+  type MetadataOperation,
+  type MetadataResult,
+  type NodeKind,
+  type SessionState,
+  type Watch,
+  type WatchEvent,
+  type Znode,
+  type ZnodeStat,
 } from "../../core/io/metadata.ts";
-import { MetadataFault } from "../../core/io/metadata.ts";
 import type { Watcher, WatchKind } from "../../core/metadata/watches.ts";
 import type { SimProcess } from "../world/process.ts";
-import type { SimEnsemble } from "./ensemble.ts";
-import { isRefused } from "./ensemble.ts";
+import { isRefused, type SimEnsemble } from "./ensemble.ts";
 import { bytesOf, dataOf, faultOf, refusalOf, resultOf, statOf, writeOf } from "./outcomes.ts";
 import { SimConnection } from "./sim-connection.ts";
 

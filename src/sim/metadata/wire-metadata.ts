@@ -1,28 +1,26 @@
 import type { ByteReader, ByteWriter } from "../../core/base/bytes.ts";
 import type { Done } from "../../core/base/task.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { type Micros, millisecond } from "../../core/base/units.ts";
 import type { Clock, Timer } from "../../core/io/clock.ts";
-import type {
-  Metadata,
-  MetadataFaultCode,
-  MetadataOperation,
-  MetadataResult,
-  NodeKind,
-  SessionState,
-  Watch,
-  Znode,
-  ZnodeStat,
+import {
+  type Metadata,
+  MetadataFault,
+  type MetadataFaultCode,
+  type MetadataOperation,
+  type MetadataResult,
+  type NodeKind,
+  type SessionState,
+  type Watch,
+  type Znode,
+  type ZnodeStat,
 } from "../../core/io/metadata.ts";
-import { MetadataFault } from "../../core/io/metadata.ts";
 import type { Address } from "../../core/io/network.ts";
 import { errors, operations } from "../../core/metadata/codes.ts";
 import { buffer, ustring } from "../../core/metadata/jute.ts";
 import { paths, pathWatch, setWatches } from "../../core/metadata/records.ts";
 import { ClientWatches } from "./client-watches.ts";
 import { bytesOf, faultOf, refusalOf } from "./outcomes.ts";
-import type { SessionHost, SessionResponse } from "./session-client.ts";
-import { SessionClient } from "./session-client.ts";
+import { SessionClient, type SessionHost, type SessionResponse } from "./session-client.ts";
 import { getMulti, getStat, operationTypes, putMulti, putOperation } from "./wire-operations.ts";
 
 interface Request<T> {

@@ -2,8 +2,8 @@ import type { ByteReader, ByteWriter } from "../../core/base/bytes.ts";
 import type { MetadataOperation, MetadataResult, ZnodeStat } from "../../core/io/metadata.ts";
 import { errors, operations } from "../../core/metadata/codes.ts";
 import { int, ustring } from "../../core/metadata/jute.ts";
-import type { CreateRequest } from "../../core/metadata/records.ts";
 import {
+  type CreateRequest,
   createRequest,
   multiEnd,
   multiHeader,

@@ -1,8 +1,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { nodeNamed, pick, within } from "./helpers.ts";
+import { type Every, nodeNamed, pick, within } from "./helpers.ts";
 
 /**
  * The points at which a crash is most dangerous:

@@ -1,7 +1,6 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { DurationOption, Every } from "./helpers.ts";
-import { defaultDuration, durationOf, within } from "./helpers.ts";
+import { type DurationOption, defaultDuration, durationOf, type Every, within } from "./helpers.ts";
 
 /** Makes every node read-only, one after another. One of them must still lead, to serve reads. */
 export function allReadOnly(

@@ -1,8 +1,7 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import type { MembersChange } from "../../core/raft/members.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { pick } from "./helpers.ts";
+import { type Every, pick } from "./helpers.ts";
 
 /**
  * Grows a group to all nodes and shrinks it back to its initial size, not always with the same members. The

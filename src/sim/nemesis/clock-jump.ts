@@ -1,6 +1,5 @@
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { nodeNamed, pick } from "./helpers.ts";
+import { type Every, nodeNamed, pick } from "./helpers.ts";
 
 /** A wall clock jumps forwards or backwards by up to `clock.jumpMax`. Monotonic clocks never jump. */
 export function clockJump(world: FaultControls, every: Every): void {

@@ -1,6 +1,12 @@
 import type { FaultControls } from "./fault-controls.ts";
-import type { DurationOption, Every } from "./helpers.ts";
-import { defaultDuration, durationOf, nodeNamed, shuffled } from "./helpers.ts";
+import {
+  type DurationOption,
+  defaultDuration,
+  durationOf,
+  type Every,
+  nodeNamed,
+  shuffled,
+} from "./helpers.ts";
 
 /** Delays all frames in one direction between two nodes for a while. Nothing is lost. */
 export function clog(world: FaultControls, every: Every, { last = defaultDuration }: DurationOption): void {

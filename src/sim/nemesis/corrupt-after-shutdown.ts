@@ -1,9 +1,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond } from "../../core/base/units.ts";
-import type { FaultControls } from "./fault-controls.ts";
-import { gracefulStop } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { nodeNamed, pick, within } from "./helpers.ts";
+import { type FaultControls, gracefulStop } from "./fault-controls.ts";
+import { type Every, nodeNamed, pick, within } from "./helpers.ts";
 
 /** An uptime in which little or nothing is appended: just long enough to start and be contacted by peers. */
 const uptimeMin = 80 * millisecond;

@@ -1,10 +1,8 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond } from "../../core/base/units.ts";
-import type { CorruptionKind } from "../log/corruption.ts";
-import { corruptionKinds } from "../log/corruption.ts";
+import { type CorruptionKind, corruptionKinds } from "../log/corruption.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { nodeNamed, pick, within } from "./helpers.ts";
+import { type Every, nodeNamed, pick, within } from "./helpers.ts";
 
 /**
  * `headers` is doubled: when several batches at a term change are corrupt, a node must not guess their terms.

@@ -1,8 +1,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { drawsOf, nodeNamed, pick, shuffled } from "./helpers.ts";
+import { drawsOf, type Every, nodeNamed, pick, shuffled } from "./helpers.ts";
 
 const name = "corrupt-snapshots";
 /** How long the nodes take to trim their logs after the start has moved. */

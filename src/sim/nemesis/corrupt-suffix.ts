@@ -1,9 +1,7 @@
 import { millisecond } from "../../core/base/units.ts";
-import type { CorruptionKind } from "../log/corruption.ts";
-import { corruptionKinds } from "../log/corruption.ts";
+import { type CorruptionKind, corruptionKinds } from "../log/corruption.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { drawsOf, isolate, nodeNamed, pick } from "./helpers.ts";
+import { drawsOf, type Every, isolate, nodeNamed, pick } from "./helpers.ts";
 
 const kinds: readonly CorruptionKind[] = ["headers", "header", "record", "body", "sector"];
 /** Long enough for several unreplicated batches and for a new election. */

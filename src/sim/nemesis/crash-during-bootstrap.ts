@@ -1,7 +1,6 @@
 import { crashAt } from "./crash-at.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { pick, within } from "./helpers.ts";
+import { type Every, pick, within } from "./helpers.ts";
 
 /** Bootstrap takes a few dozen round trips and syncs. This limit leaves it time to finish. */
 const crashesMax = 3;

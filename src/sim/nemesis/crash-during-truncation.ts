@@ -1,8 +1,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { isolate, runningLeader, within } from "./helpers.ts";
+import { type Every, isolate, runningLeader, within } from "./helpers.ts";
 
 /** Long enough for several unreplicated batches and for a new election. */
 const isolatedMin = 600 * millisecond;

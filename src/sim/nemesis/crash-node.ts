@@ -1,7 +1,6 @@
 import { crashRepeatedly } from "./crash.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { pick } from "./helpers.ts";
+import { type Every, pick } from "./helpers.ts";
 
 /** Crashes a random node repeatedly. */
 export function crashNode(world: FaultControls, every: Every): void {

@@ -1,7 +1,6 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { nodeNamed, within } from "./helpers.ts";
+import { type Every, nodeNamed, within } from "./helpers.ts";
 
 /** A crash is delayed by up to this many turns, so that it can fall between any two events of a burst. */
 const turnsMax = 24;

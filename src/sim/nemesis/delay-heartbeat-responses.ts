@@ -1,7 +1,6 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { runningLeader, within } from "./helpers.ts";
+import { type Every, runningLeader, within } from "./helpers.ts";
 
 /** Responses are held for this long before the leader is paused, which covers one or two heartbeats. */
 const beforeMin = 30 * millisecond;

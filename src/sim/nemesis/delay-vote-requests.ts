@@ -1,7 +1,6 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { dueOf, within } from "./helpers.ts";
+import { dueOf, type Every, within } from "./helpers.ts";
 
 /** Long enough for a rival to campaign in the same term and to win it. */
 const heldMin = 300 * millisecond;

@@ -1,7 +1,6 @@
 import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { nodeNamed, pick, within } from "./helpers.ts";
+import { type Every, nodeNamed, pick, within } from "./helpers.ts";
 
 /**
  * The points at which an I/O error is most dangerous: while writing the term and vote, appending or

@@ -2,8 +2,7 @@ import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { CorruptionKind } from "../log/corruption.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { drawsOf, isolate, nodeNamed, pick } from "./helpers.ts";
+import { drawsOf, type Every, isolate, nodeNamed, pick } from "./helpers.ts";
 
 const kinds: readonly CorruptionKind[] = ["headers", "headers", "header", "record", "body", "sector"];
 /** Long enough for a few unreplicated batches. */

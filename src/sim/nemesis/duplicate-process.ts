@@ -1,7 +1,6 @@
 import { millisecond, second } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { drawsOf, nodeNamed, pick } from "./helpers.ts";
+import { drawsOf, type Every, nodeNamed, pick } from "./helpers.ts";
 
 /** From less to much more than the time after which a leader considers a process dead. */
 const lastsMin = 500 * millisecond;

@@ -1,6 +1,5 @@
 import type { NodeId } from "../../core/base/brand.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
 import { nodeNamed, pick } from "./helpers.ts";
 

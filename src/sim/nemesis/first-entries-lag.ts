@@ -1,7 +1,6 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { dueOf, within } from "./helpers.ts";
+import { dueOf, type Every, within } from "./helpers.ts";
 
 /** The delay of a leader's first entries: long enough for heartbeat responses and a reply to a client. */
 const firstMin = 100 * millisecond;

@@ -1,7 +1,6 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { isolate, runningLeader, within } from "./helpers.ts";
+import { type Every, isolate, runningLeader, within } from "./helpers.ts";
 
 /** Long enough for the others to elect a new leader and to acknowledge something. */
 const frozenMin = 500 * millisecond;

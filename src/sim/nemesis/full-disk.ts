@@ -1,6 +1,12 @@
 import type { FaultControls } from "./fault-controls.ts";
-import type { DurationOption, Every } from "./helpers.ts";
-import { defaultDuration, durationOf, nodeNamed, within } from "./helpers.ts";
+import {
+  type DurationOption,
+  defaultDuration,
+  durationOf,
+  type Every,
+  nodeNamed,
+  within,
+} from "./helpers.ts";
 
 /** The most free space that a filled disk has left. */
 export const freeBytesMax: number = 80 * 1_024;

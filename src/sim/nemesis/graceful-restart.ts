@@ -1,7 +1,6 @@
 import { downFor } from "./crash.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { nodeNamed, pick } from "./helpers.ts";
+import { type Every, nodeNamed, pick } from "./helpers.ts";
 
 /** Shuts a node down gracefully, as an operator would, and restarts it. */
 export function gracefulRestart(world: FaultControls, every: Every): void {

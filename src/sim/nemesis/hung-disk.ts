@@ -1,7 +1,6 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { drawsOf, nodeNamed } from "./helpers.ts";
+import { drawsOf, type Every, nodeNamed } from "./helpers.ts";
 
 /** At this slowdown, a disk completes almost nothing while it hangs. */
 const slowerMin = 100;

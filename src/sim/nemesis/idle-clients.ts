@@ -1,7 +1,6 @@
 import { second } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { within } from "./helpers.ts";
+import { type Every, within } from "./helpers.ts";
 
 const idleMin = 1 * second;
 const idleMax = 8 * second;

@@ -1,7 +1,6 @@
 import { millisecond, second } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { drawsOf, dueOf, runningLeader } from "./helpers.ts";
+import { drawsOf, dueOf, type Every, runningLeader } from "./helpers.ts";
 
 /** Crashes the leader while a follower fetches its snapshot. The follower must begin again, with another node. */
 export function interruptDownload(world: FaultControls, every: Every): void {

@@ -1,8 +1,6 @@
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { drawsOf, nodeNamed } from "./helpers.ts";
+import { drawsOf, type Every, nodeNamed } from "./helpers.ts";
 
 const name = "hand-over";
 const interruptions = ["delay", "delay", "lose", "pause", "pause", "crash"] as const;

@@ -1,7 +1,6 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { dueOf, within } from "./helpers.ts";
+import { dueOf, type Every, within } from "./helpers.ts";
 
 /** Ranges from the length of one campaign to longer than the transfer timeout. */
 const muteMin = 200 * millisecond;

@@ -1,7 +1,6 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { dueOf, within } from "./helpers.ts";
+import { dueOf, type Every, within } from "./helpers.ts";
 
 /**
  * Longer than the transfer timeout, so that the leader has resumed appending when the request to campaign

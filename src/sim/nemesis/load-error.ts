@@ -1,6 +1,5 @@
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { dueOf, nodeNamed } from "./helpers.ts";
+import { dueOf, type Every, nodeNamed } from "./helpers.ts";
 
 /**
  * Fails the leader's next read just as a follower rejoins, so the first attempt to load the missed entries

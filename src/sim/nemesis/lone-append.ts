@@ -1,7 +1,6 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { dueOf, nodeNamed, pick, within } from "./helpers.ts";
+import { dueOf, type Every, nodeNamed, pick, within } from "./helpers.ts";
 
 /** Long enough for one message to arrive, too short for an election. */
 const leadsFor = 20 * millisecond;

@@ -1,8 +1,7 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { drawsOf, isolate, runningLeader } from "./helpers.ts";
+import { drawsOf, type Every, isolate, runningLeader } from "./helpers.ts";
 import { loseUnsyncedWrite } from "./unsynced.ts";
 
 /**

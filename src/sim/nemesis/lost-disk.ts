@@ -3,8 +3,7 @@ import type { Entry } from "../../core/base/entry.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import { membersOf } from "../../core/raft/members.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { nodeNamed, pick, within } from "./helpers.ts";
+import { type Every, nodeNamed, pick, within } from "./helpers.ts";
 
 const downMin = 10 * millisecond;
 const downMax = 1_500 * millisecond;

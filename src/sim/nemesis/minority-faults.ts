@@ -1,6 +1,5 @@
 import type { NodeId } from "../../core/base/brand.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { type Micros, millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
 import { isolate } from "./helpers.ts";
 

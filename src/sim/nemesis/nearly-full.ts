@@ -1,7 +1,6 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { drawsOf, dueOf, nodeNamed } from "./helpers.ts";
+import { drawsOf, dueOf, type Every, nodeNamed } from "./helpers.ts";
 
 /**
  * The next segment is preallocated as soon as one comes into use, so the current one is almost empty at that

@@ -1,8 +1,16 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { majority } from "../../core/base/quorum.ts";
 import type { Cut, FaultControls } from "./fault-controls.ts";
-import type { Every, Span } from "./helpers.ts";
-import { defaultDuration, durationOf, nodeNamed, pick, shuffled, within } from "./helpers.ts";
+import {
+  defaultDuration,
+  durationOf,
+  type Every,
+  nodeNamed,
+  pick,
+  type Span,
+  shuffled,
+  within,
+} from "./helpers.ts";
 
 /**
  * - `halves`: two sides that cannot communicate. One is a majority, if the group size allows.

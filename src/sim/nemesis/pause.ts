@@ -1,7 +1,6 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { nodeNamed, pick, within } from "./helpers.ts";
+import { type Every, nodeNamed, pick, within } from "./helpers.ts";
 
 /** Pauses a process, which is the leader half of the time. It runs nothing, and its input queues up. */
 export function pause(world: FaultControls, every: Every): void {

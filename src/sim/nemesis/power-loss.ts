@@ -1,7 +1,6 @@
 import { downFor } from "./crash.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { within } from "./helpers.ts";
+import { type Every, within } from "./helpers.ts";
 
 /** All nodes lose power at almost the same time, and restart one by one. */
 export function powerLoss(world: FaultControls, every: Every): void {

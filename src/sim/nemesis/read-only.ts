@@ -1,7 +1,6 @@
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { DurationOption, Every } from "./helpers.ts";
-import { defaultDuration, durationOf, nodeNamed, pick } from "./helpers.ts";
+import { type DurationOption, defaultDuration, durationOf, type Every, nodeNamed, pick } from "./helpers.ts";
 
 /**
  * Makes a node read-only for a while, half of the time the leader. A third of the time the node is also

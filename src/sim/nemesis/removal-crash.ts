@@ -1,7 +1,6 @@
 import { crashAt } from "./crash-at.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { dueOf } from "./helpers.ts";
+import { dueOf, type Every } from "./helpers.ts";
 
 /**
  * A truncation deletes two or three segments, and each takes three turns: close, remove, sync the directory.

@@ -1,6 +1,5 @@
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { dueOf, nodeNamed } from "./helpers.ts";
+import { dueOf, type Every, nodeNamed } from "./helpers.ts";
 
 /** Fails a sync just after corruption was repaired: while the rest is being repaired, or soon after. */
 export function repairError(world: FaultControls, every: Every): void {

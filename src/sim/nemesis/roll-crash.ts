@@ -1,8 +1,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { crashAt } from "./crash-at.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { dueOf } from "./helpers.ts";
+import { dueOf, type Every } from "./helpers.ts";
 
 /**
  * Creating a segment and syncing its first zeros takes about this many turns. The rest is written as the log

@@ -1,8 +1,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { drawsOf, dueOf, isolate, nodeNamed } from "./helpers.ts";
+import { drawsOf, dueOf, type Every, isolate, nodeNamed } from "./helpers.ts";
 
 const name = "second-fault";
 const faults = ["kill", "power", "power", "partition", "pause"] as const;

@@ -1,8 +1,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { dueOf, nodeNamed, within } from "./helpers.ts";
+import { dueOf, type Every, nodeNamed, within } from "./helpers.ts";
 
 /**
  * The crash occurs within this many turns of the leader after a commit, so the responses may or may not have

@@ -1,11 +1,9 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import { majority } from "../../core/base/quorum.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { TraceEvent } from "../../core/io/trace.ts";
 import type { Cut, FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { nodeNamed, pick, within } from "./helpers.ts";
+import { type Every, nodeNamed, pick, within } from "./helpers.ts";
 
 /**
  * How long the witness's responses are delayed: enough for a successor to be elected, to crash and to be

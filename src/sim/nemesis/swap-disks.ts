@@ -1,8 +1,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { drawsOf, nodeNamed, pick } from "./helpers.ts";
+import { drawsOf, type Every, nodeNamed, pick } from "./helpers.ts";
 
 const name = "swap-disks";
 const clogAfterReturn = 300 * millisecond;

@@ -1,6 +1,5 @@
 import type { Command } from "../../core/commitlog/application.ts";
-import type { Document, Step } from "./documents.ts";
-import { mark, newDocument, summaryOf } from "./documents.ts";
+import { type Document, mark, newDocument, type Step, summaryOf } from "./documents.ts";
 import type { ProgramReference } from "./reference-check.ts";
 
 const depthMax = 1_000;

@@ -1,6 +1,5 @@
 import { Refusal } from "../../core/program/json-outcome.ts";
-import type { LogPosition } from "../../core/program/program.ts";
-import { Program } from "../../core/program/program.ts";
+import { type LogPosition, Program } from "../../core/program/program.ts";
 import type { StateMap } from "../../core/program/state-map.ts";
 
 /** A stored value: a number, or an object that commands edit in place. */

@@ -1,5 +1,4 @@
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { Connection, Network } from "../../core/io/network.ts";
 import type { ClientHost } from "../scenario.ts";
 

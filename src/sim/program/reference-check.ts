@@ -1,6 +1,5 @@
 import { sameBytes } from "../../core/base/bytes.ts";
-import type { Application, Command } from "../../core/commitlog/application.ts";
-import { snapshotChunkBytesMax } from "../../core/commitlog/application.ts";
+import { type Application, type Command, snapshotChunkBytesMax } from "../../core/commitlog/application.ts";
 import type { Report } from "../checker/checker.ts";
 
 /** A simple model of a program, without snapshots. It receives every command once, in log order. */

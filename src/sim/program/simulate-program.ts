@@ -1,14 +1,11 @@
-import type { GroupId, NodeId } from "../../core/base/brand.ts";
-import { groupId } from "../../core/base/brand.ts";
+import { type GroupId, groupId, type NodeId } from "../../core/base/brand.ts";
 import { sameBytes } from "../../core/base/bytes.ts";
 import type { LogError } from "../../core/base/errors.ts";
 import { kibibyte, millisecond, second } from "../../core/base/units.ts";
 import { Client } from "../../core/client/client.ts";
 import { clientConfig } from "../../core/client/client-config.ts";
-import type { Application } from "../../core/commitlog/application.ts";
-import { noOutcome } from "../../core/commitlog/application.ts";
-import type { CommandOf } from "../../core/program/codec.ts";
-import { decodeOutcome, encodeCommand } from "../../core/program/codec.ts";
+import { type Application, noOutcome } from "../../core/commitlog/application.ts";
+import { type CommandOf, decodeOutcome, encodeCommand } from "../../core/program/codec.ts";
 import { Refusal } from "../../core/program/json-outcome.ts";
 import { Program } from "../../core/program/program.ts";
 import { coreNode } from "../log/core-node.ts";
@@ -17,8 +14,7 @@ import type { Role, ServiceWorld, SimService } from "../service.ts";
 import { noWorkload } from "../workload/loads.ts";
 import { AppliedCommands, textOf } from "./applied.ts";
 import { droppingResponses } from "./dropped-responses.ts";
-import type { ProgramReference } from "./reference-check.ts";
-import { ReferenceCheck } from "./reference-check.ts";
+import { type ProgramReference, ReferenceCheck } from "./reference-check.ts";
 
 const group: GroupId = groupId("program");
 const clients = 4;

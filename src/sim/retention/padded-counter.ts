@@ -1,7 +1,6 @@
 import { getU32, putU32 } from "../../core/base/bytes.ts";
 import { kibibyte } from "../../core/base/units.ts";
-import type { Application, Command } from "../../core/commitlog/application.ts";
-import { noOutcome } from "../../core/commitlog/application.ts";
+import { type Application, type Command, noOutcome } from "../../core/commitlog/application.ts";
 
 const chunkBytes = 8 * kibibyte;
 

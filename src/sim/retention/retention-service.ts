@@ -1,7 +1,6 @@
 import { groupId, nodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { kibibyte, millisecond, second } from "../../core/base/units.ts";
+import { kibibyte, type Micros, millisecond, second } from "../../core/base/units.ts";
 import { Client } from "../../core/client/client.ts";
 import { clientConfig } from "../../core/client/client-config.ts";
 import type { Clock } from "../../core/io/clock.ts";

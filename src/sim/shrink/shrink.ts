@@ -1,8 +1,6 @@
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { MachineCounts } from "../scenario.ts";
-import type { FaultSettings, KnobPath } from "../settings.ts";
-import { calmSettings, isNemesisKnob, knobPaths } from "../settings.ts";
+import { calmSettings, type FaultSettings, isNemesisKnob, type KnobPath, knobPaths } from "../settings.ts";
 import type { Decision } from "../world/decisions.ts";
 
 /** A reproducible run: the decisions determine the faults, and the seed determines the rest. */

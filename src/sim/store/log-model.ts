@@ -1,5 +1,4 @@
-import type { Entry, LogEnd } from "../../core/base/entry.ts";
-import { emptyLogEnd, encodeEntries, endOf } from "../../core/base/entry.ts";
+import { type Entry, emptyLogEnd, encodeEntries, endOf, type LogEnd } from "../../core/base/entry.ts";
 
 /** A log as its writer intends it. */
 export class ModelLog {

@@ -1,15 +1,11 @@
-import type { Task } from "../../core/base/task.ts";
-import { wait } from "../../core/base/task.ts";
-import type { Disk, DiskFile } from "../../core/io/disk.ts";
-import { isMissing } from "../../core/io/disk.ts";
+import { type Task, wait } from "../../core/base/task.ts";
+import { type Disk, type DiskFile, isMissing } from "../../core/io/disk.ts";
 import { pageBytes, tableNumber } from "../../core/storage/format/offset-table.ts";
-import type { Corruption, CorruptionKind } from "../log/corruption.ts";
-import { corruptRange, drawCorruption } from "../log/corruption.ts";
+import { type Corruption, type CorruptionKind, corruptRange, drawCorruption } from "../log/corruption.ts";
 import { LogMap } from "../log/log-map.ts";
 import { sectorBytes } from "../world/corrupt-bytes.ts";
 import type { DirectoryTree } from "../world/sim-directory.ts";
-import type { StoreRun } from "./store-run.ts";
-import { storeGroup } from "./store-run.ts";
+import { type StoreRun, storeGroup } from "./store-run.ts";
 
 const kinds: readonly CorruptionKind[] = ["body", "record", "header", "headers", "headers", "sector", "tail"];
 

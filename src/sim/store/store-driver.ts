@@ -1,7 +1,6 @@
 import { sameBytes } from "../../core/base/bytes.ts";
 import { bodyOf } from "../../core/base/entry.ts";
-import type { Task } from "../../core/base/task.ts";
-import { wait } from "../../core/base/task.ts";
+import { type Task, wait } from "../../core/base/task.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { Disk } from "../../core/io/disk.ts";
 import { Reads } from "../../core/node/reads.ts";
@@ -10,14 +9,12 @@ import { formatVersion } from "../../core/storage/format/format.ts";
 import type { Identity } from "../../core/storage/format/identity.ts";
 import type { LogStore, StoreEvents } from "../../core/storage/log-store.ts";
 import type { StoreLimits } from "../../core/storage/options.ts";
-import type { Opened } from "../../core/storage/recovery/open-store.ts";
-import { openStore } from "../../core/storage/recovery/open-store.ts";
+import { type Opened, openStore } from "../../core/storage/recovery/open-store.ts";
 import type { DirectoryTree } from "../world/sim-directory.ts";
 import { ModelLog } from "./log-model.ts";
 import { corruptBody, corruptClosedLog, corruptOffsetTable } from "./store-corruption.ts";
 import { repairFromPeers, repairWithRaft } from "./store-repair.ts";
-import type { StoreRun } from "./store-run.ts";
-import { bodySizes, sleep, storeGroup } from "./store-run.ts";
+import { bodySizes, type StoreRun, sleep, storeGroup } from "./store-run.ts";
 
 export interface StoreMachine {
   readonly disk: Disk;

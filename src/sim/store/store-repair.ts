@@ -10,8 +10,7 @@ import { Raft } from "../../core/raft/raft.ts";
 import type { LogStore } from "../../core/storage/log-store.ts";
 import type { Recovered } from "../../core/storage/recovery/open-store.ts";
 import type { ModelLog } from "./log-model.ts";
-import type { StoreRun } from "./store-run.ts";
-import { bodySizes, sleep, storeGroup } from "./store-run.ts";
+import { bodySizes, type StoreRun, sleep, storeGroup } from "./store-run.ts";
 
 const [divergent, intact] = [nodeId("divergent"), nodeId("intact")];
 const repairInterval = 20 * millisecond;

@@ -1,7 +1,5 @@
-import type { GroupId, NodeId } from "../../core/base/brand.ts";
-import { groupId } from "../../core/base/brand.ts";
-import type { Task } from "../../core/base/task.ts";
-import { wait } from "../../core/base/task.ts";
+import { type GroupId, groupId, type NodeId } from "../../core/base/brand.ts";
+import { type Task, wait } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import type { LogModel } from "./log-model.ts";

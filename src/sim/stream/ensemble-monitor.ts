@@ -5,8 +5,7 @@ import { encodeCookie } from "../../core/ledger/metadata/cookie.ts";
 import { createBelow } from "../../core/ledger/metadata/ledger-ids.ts";
 import type { BookieId, LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import type { StreamConfig } from "../../core/stream/stream-ports.ts";
-import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
-import { sessionTimeout } from "../ledger/ledger-cluster.ts";
+import { type LedgerCluster, sessionTimeout } from "../ledger/ledger-cluster.ts";
 
 /** It has a cookie and is being decommissioned, but never runs. */
 const retiredBookie: BookieId = "retired.example:3181";

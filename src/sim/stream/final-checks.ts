@@ -1,9 +1,7 @@
 import type { Task } from "../../core/base/task.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { DirectWriters } from "./direct-writers.ts";
-import type { StreamModel } from "./stream-model.ts";
-import { startOf } from "./stream-model.ts";
+import { type StreamModel, startOf } from "./stream-model.ts";
 import type { StreamProcess, Target } from "./stream-process.ts";
 import { CheckedReader } from "./stream-readers.ts";
 import { plans } from "./stream-settings.ts";

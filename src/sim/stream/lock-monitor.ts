@@ -1,5 +1,4 @@
-import type { Micros } from "../../core/base/units.ts";
-import { second } from "../../core/base/units.ts";
+import { type Micros, second } from "../../core/base/units.ts";
 import type { StreamModel } from "./stream-model.ts";
 import type { StreamProcess } from "./stream-process.ts";
 

@@ -1,5 +1,4 @@
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { type Micros, millisecond } from "../../core/base/units.ts";
 import { ledgerIdOf } from "../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
 import type { Retention } from "../../core/stream/stream-ports.ts";
@@ -7,10 +6,8 @@ import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
 import { dataOf } from "../metadata/outcomes.ts";
 import type { ServiceWorld } from "../service.ts";
 import { checkRemovable, startSegment, updateSegment } from "./segment-rules.ts";
-import type { SegmentNode } from "./stream-formats.ts";
-import { parseSegmentNode, textOf } from "./stream-formats.ts";
-import type { ModelSegment } from "./stream-model.ts";
-import { StreamModel } from "./stream-model.ts";
+import { parseSegmentNode, type SegmentNode, textOf } from "./stream-formats.ts";
+import { type ModelSegment, StreamModel } from "./stream-model.ts";
 import { namespace } from "./stream-settings.ts";
 
 const streamNode = /^\/messaging\/streams\/(.+)\/<default>\/(ledgers|lock|allocation)(?:\/(.+))?$/;

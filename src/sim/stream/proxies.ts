@@ -1,7 +1,5 @@
-import type { Task } from "../../core/base/task.ts";
-import { runTask } from "../../core/base/task.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { second } from "../../core/base/units.ts";
+import { runTask, type Task } from "../../core/base/task.ts";
+import { type Micros, second } from "../../core/base/units.ts";
 import { anyVersion } from "../../core/io/metadata.ts";
 import type { Address } from "../../core/io/network.ts";
 import { announce, encodeMember, identifyNamespace } from "../../core/stream/proxy-members.ts";
@@ -13,8 +11,7 @@ import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
 import type { Role } from "../service.ts";
 import { ProxyMonitor } from "./proxy-monitor.ts";
 import { acceptWrites, proxyProtocol } from "./proxy-wire.ts";
-import type { StreamRun } from "./stream-process.ts";
-import { StreamProcess } from "./stream-process.ts";
+import { StreamProcess, type StreamRun } from "./stream-process.ts";
 import { namespace } from "./stream-settings.ts";
 
 const port = 4181;

@@ -1,13 +1,11 @@
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import type { StreamFault } from "../../core/stream/fault.ts";
 import type { WriteProxy } from "../../core/stream/write-proxy.ts";
 import { sessionTimeout } from "../ledger/ledger-cluster.ts";
 import { LockMonitor } from "./lock-monitor.ts";
 import { textOf } from "./stream-formats.ts";
-import type { StreamModel } from "./stream-model.ts";
-import { recordName } from "./stream-model.ts";
+import { recordName, type StreamModel } from "./stream-model.ts";
 import type { StreamProcess } from "./stream-process.ts";
 
 /** How long an undisturbed owner may take for a write. */

@@ -1,14 +1,14 @@
 import type { Address } from "../../core/io/network.ts";
 import type { AcceptedEvents, WireConnection, WireNetwork, WireProtocol } from "../../core/io/wire.ts";
 import { isStreamFaultCode, StreamFault } from "../../core/stream/fault.ts";
-import type {
-  ProxyLink,
-  ProxyLinkEvents,
-  ProxyNetwork,
-  ProxyOutcome,
-  ProxyWrite,
+import {
+  namespaceMismatch,
+  type ProxyLink,
+  type ProxyLinkEvents,
+  type ProxyNetwork,
+  type ProxyOutcome,
+  type ProxyWrite,
 } from "../../core/stream/proxy-protocol.ts";
-import { namespaceMismatch } from "../../core/stream/proxy-protocol.ts";
 import type { ProxySession } from "../../core/stream/proxy-session.ts";
 
 const frameBytesMax = 64 * 1_024;

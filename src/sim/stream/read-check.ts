@@ -1,8 +1,7 @@
 import type { Dlsn } from "../../core/stream/dlsn.ts";
 import type { ReadFrom, ReadRecord } from "../../core/stream/stream-reader.ts";
 import { textOf } from "./stream-formats.ts";
-import type { ModelRecord, StreamModel } from "./stream-model.ts";
-import { compare, positionText, recordName } from "./stream-model.ts";
+import { compare, type ModelRecord, positionText, recordName, type StreamModel } from "./stream-model.ts";
 
 /** Compares what one reader or scan delivers with the model, from its first record to its end. */
 export class ReadCheck {

@@ -1,6 +1,5 @@
 import type { SegmentNode } from "./stream-formats.ts";
-import type { ModelSegment, StreamModel } from "./stream-model.ts";
-import { compare, positionText, startOf } from "./stream-model.ts";
+import { compare, type ModelSegment, positionText, type StreamModel, startOf } from "./stream-model.ts";
 
 /** Applies the changes of segment znodes to a stream's model, and checks that each is allowed. */
 

@@ -1,11 +1,9 @@
 import { LogError } from "../../core/base/errors.ts";
-import type { Task } from "../../core/base/task.ts";
-import { wait } from "../../core/base/task.ts";
+import { type Task, wait } from "../../core/base/task.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
-import type { Binding } from "../../core/stream/binding.ts";
-import { createNamespace, findBinding } from "../../core/stream/binding.ts";
+import { type Binding, createNamespace, findBinding } from "../../core/stream/binding.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { createNextLedger } from "../../core/stream/next-ledger.ts";
@@ -16,8 +14,7 @@ import { StreamWriter } from "../../core/stream/stream-writer.ts";
 import { takeOver } from "../../core/stream/takeover.ts";
 import { bytesOf } from "./stream-formats.ts";
 import { startOf } from "./stream-model.ts";
-import type { StreamProcess } from "./stream-process.ts";
-import { attempt } from "./stream-process.ts";
+import { attempt, type StreamProcess } from "./stream-process.ts";
 import { namespace, plans } from "./stream-settings.ts";
 
 const binding: Binding = {

@@ -1,7 +1,5 @@
-import type { Task } from "../../core/base/task.ts";
-import { runTask, wait } from "../../core/base/task.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond } from "../../core/base/units.ts";
+import { runTask, type Task, wait } from "../../core/base/task.ts";
+import { type Micros, millisecond } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import type { Events } from "../../core/io/events.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
@@ -16,12 +14,9 @@ import type { ClientHost, MachinePorts } from "../scenario.ts";
 import type { ServiceWorld } from "../service.ts";
 import type { EnsembleMonitor } from "./ensemble-monitor.ts";
 import type { NamespaceModel } from "./namespace-model.ts";
-import type { Slot } from "./stream-formats.ts";
-import { envelopeBytes, parseEntry } from "./stream-formats.ts";
-import type { StreamModel } from "./stream-model.ts";
-import { startOf } from "./stream-model.ts";
-import type { StreamPlan, StreamSettings } from "./stream-settings.ts";
-import { namespace, plans } from "./stream-settings.ts";
+import { envelopeBytes, parseEntry, type Slot } from "./stream-formats.ts";
+import { type StreamModel, startOf } from "./stream-model.ts";
+import { namespace, plans, type StreamPlan, type StreamSettings } from "./stream-settings.ts";
 
 /** What the processes of a run share. */
 export interface StreamRun {

@@ -7,10 +7,8 @@ import { truncateStream } from "../../core/stream/stream-removal.ts";
 import { countRecords, lastRecordOf, scanStream } from "../../core/stream/stream-scan.ts";
 import { OperationPorts } from "./operation-ports.ts";
 import { ReadCheck } from "./read-check.ts";
-import type { StreamModel } from "./stream-model.ts";
-import { compare, positionText, startOf } from "./stream-model.ts";
-import type { StreamProcess } from "./stream-process.ts";
-import { attempt, isFault } from "./stream-process.ts";
+import { compare, positionText, type StreamModel, startOf } from "./stream-model.ts";
+import { attempt, isFault, type StreamProcess } from "./stream-process.ts";
 import { CheckedReader, pickScanStart } from "./stream-readers.ts";
 
 /** The operations of `dlog tool` on an existing stream, each compared with the model. */

@@ -1,18 +1,13 @@
 import type { Task } from "../../core/base/task.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { Events } from "../../core/io/events.ts";
-import type { Dlsn } from "../../core/stream/dlsn.ts";
-import { dlsnOfText, dlsnText, encodeDlsn } from "../../core/stream/dlsn.ts";
-import type { ReadFrom } from "../../core/stream/stream-reader.ts";
-import { StreamReader } from "../../core/stream/stream-reader.ts";
+import { type Dlsn, dlsnOfText, dlsnText, encodeDlsn } from "../../core/stream/dlsn.ts";
+import { type ReadFrom, StreamReader } from "../../core/stream/stream-reader.ts";
 import type { ScanFrom } from "../../core/stream/stream-scan.ts";
 import { OperationPorts } from "./operation-ports.ts";
 import { ReadCheck } from "./read-check.ts";
-import type { StreamModel } from "./stream-model.ts";
-import { compare, positionText, recordName, startOf } from "./stream-model.ts";
-import type { StreamProcess } from "./stream-process.ts";
-import { attempt, isFault } from "./stream-process.ts";
+import { compare, positionText, recordName, type StreamModel, startOf } from "./stream-model.ts";
+import { attempt, isFault, type StreamProcess } from "./stream-process.ts";
 
 const retryAfter: Micros = 200 * millisecond;
 

@@ -1,8 +1,6 @@
 import { kibibyte, millisecond, second } from "../../core/base/units.ts";
-import type { ProxyClientLimits } from "../../core/stream/proxy-client.ts";
-import { defaultProxyClientLimits } from "../../core/stream/proxy-client.ts";
-import type { StreamConfig } from "../../core/stream/stream-ports.ts";
-import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
+import { defaultProxyClientLimits, type ProxyClientLimits } from "../../core/stream/proxy-client.ts";
+import { defaultStreamConfig, type StreamConfig } from "../../core/stream/stream-ports.ts";
 import type { WriteProxyLimits } from "../../core/stream/write-proxy.ts";
 import type { ServiceWorld } from "../service.ts";
 

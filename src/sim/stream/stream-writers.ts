@@ -1,5 +1,4 @@
-import type { Task } from "../../core/base/task.ts";
-import { wait } from "../../core/base/task.ts";
+import { type Task, wait } from "../../core/base/task.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
 import type { StreamFault } from "../../core/stream/fault.ts";

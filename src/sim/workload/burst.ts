@@ -1,9 +1,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { kibibyte, millisecond } from "../../core/base/units.ts";
+import { kibibyte, type Micros, millisecond } from "../../core/base/units.ts";
 import type { Target } from "../../core/client/client-event.ts";
-import type { Random } from "../../core/io/random.ts";
-import { between } from "../../core/io/random.ts";
+import { between, type Random } from "../../core/io/random.ts";
 import type { Burst } from "../nemesis/fault-controls.ts";
 
 /** Each exceeds what a node accepts at a time; see `simulatedLimits`. */

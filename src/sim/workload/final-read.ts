@@ -1,7 +1,6 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { second } from "../../core/base/units.ts";
+import { type Micros, second } from "../../core/base/units.ts";
 import type { Client } from "../../core/client/client.ts";
 import type { Target } from "../../core/client/client-event.ts";
 import type { Recorder } from "../history/recorder.ts";

@@ -1,18 +1,15 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { kibibyte, millisecond, second } from "../../core/base/units.ts";
+import { kibibyte, type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { Client } from "../../core/client/client.ts";
 import type { Target } from "../../core/client/client-event.ts";
 import { between } from "../../core/io/random.ts";
-import type { Operation } from "../history/history.ts";
-import { resultKeys } from "../history/history.ts";
+import { type Operation, resultKeys } from "../history/history.ts";
 import { decodePayload, encodePayload, payloadKeyOf } from "../history/payload.ts";
 import type { Recorder } from "../history/recorder.ts";
 import type { Burst } from "../nemesis/fault-controls.ts";
 import type { ClientHost, WorkloadOptions } from "../scenario.ts";
-import type { BurstClient } from "./burst.ts";
-import { Bursts } from "./burst.ts";
+import { type BurstClient, Bursts } from "./burst.ts";
 
 /**
  * The timeout of most calls. One in `shortTimeoutOneIn` gets `shortTimeout`, so that some outcomes stay

@@ -1,6 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { second } from "../../core/base/units.ts";
+import { type Micros, second } from "../../core/base/units.ts";
 import type { Client } from "../../core/client/client.ts";
 import { encodePayload, payloadKeyOf } from "../history/payload.ts";
 import type { Recorder } from "../history/recorder.ts";

@@ -1,8 +1,7 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { Client } from "../../core/client/client.ts";
 import { clientConfig } from "../../core/client/client-config.ts";
 import { between } from "../../core/io/random.ts";
@@ -12,8 +11,7 @@ import { simulatedLimits } from "../log/core-node.ts";
 import type { Burst } from "../nemesis/fault-controls.ts";
 import type { ClientHost, WorkloadOptions, WorkloadPort, WorkloadWorld } from "../scenario.ts";
 import { FinalRead } from "./final-read.ts";
-import type { LoadWorld } from "./load-client.ts";
-import { LoadClient } from "./load-client.ts";
+import { LoadClient, type LoadWorld } from "./load-client.ts";
 import { SessionStorm } from "./session-storm.ts";
 import { Watcher } from "./watcher.ts";
 

@@ -1,10 +1,16 @@
 import type { Micros } from "../../core/base/units.ts";
 import type { Clock, Timer } from "../../core/io/clock.ts";
-import type { HeapHandle } from "./event-heap.ts";
-import { EventHeap, noHandle } from "./event-heap.ts";
+import { EventHeap, type HeapHandle, noHandle } from "./event-heap.ts";
 import type { SimProcess } from "./process.ts";
-import type { EventTarget, Scheduler, SimEvent } from "./scheduler.ts";
-import { callEvent, eventKinds, turnSoon, turnTimer } from "./scheduler.ts";
+import {
+  callEvent,
+  type EventTarget,
+  eventKinds,
+  type Scheduler,
+  type SimEvent,
+  turnSoon,
+  turnTimer,
+} from "./scheduler.ts";
 
 const parts = 1_000_000;
 

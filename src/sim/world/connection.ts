@@ -1,13 +1,16 @@
 import { assert, required } from "../../core/base/assert.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { second } from "../../core/base/units.ts";
-import type { Address, CloseReason, Connection, ConnectionEvents } from "../../core/io/network.ts";
-import { frameBytesMax } from "../../core/io/network.ts";
+import { type Micros, second } from "../../core/base/units.ts";
+import {
+  type Address,
+  type CloseReason,
+  type Connection,
+  type ConnectionEvents,
+  frameBytesMax,
+} from "../../core/io/network.ts";
 import type { Link, LinkService } from "./link.ts";
 import type { NetworkWorld } from "./network.ts";
 import type { SimProcess } from "./process.ts";
-import type { EventKind, EventTarget, SimEvent } from "./scheduler.ts";
-import { eventKinds, turnInput } from "./scheduler.ts";
+import { type EventKind, type EventTarget, eventKinds, type SimEvent, turnInput } from "./scheduler.ts";
 import { frameDigest, hashText } from "./trace-hash.ts";
 
 /** Frames in the order in which they were sent. */

@@ -1,6 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
-import type { Micros } from "../../core/base/units.ts";
-import { second } from "../../core/base/units.ts";
+import { type Micros, second } from "../../core/base/units.ts";
 import type {
   Address,
   CloseReason,
@@ -16,8 +15,14 @@ import type { Decisions } from "./decisions.ts";
 import { Link } from "./link.ts";
 import type { SimProcess } from "./process.ts";
 import type { SeededRandom } from "./random.ts";
-import type { EventTarget, Scheduler, SimEvent } from "./scheduler.ts";
-import { callEvent, eventKinds, turnInput } from "./scheduler.ts";
+import {
+  callEvent,
+  type EventTarget,
+  eventKinds,
+  type Scheduler,
+  type SimEvent,
+  turnInput,
+} from "./scheduler.ts";
 import type { WorldSettings } from "./settings.ts";
 
 type Accept = (connection: Connection, service: Service) => ConnectionEvents;

@@ -1,6 +1,5 @@
 import type { Done } from "../../core/base/task.ts";
-import type { DiskFile } from "../../core/io/disk.ts";
-import { DiskFault } from "../../core/io/disk.ts";
+import { DiskFault, type DiskFile } from "../../core/io/disk.ts";
 import type { DiskWorld } from "./disk.ts";
 import type { SimFile } from "./sim-file.ts";
 

@@ -1,7 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { Micros } from "../../core/base/units.ts";
-import type { HeapHandle } from "./event-heap.ts";
-import { EventHeap } from "./event-heap.ts";
+import { EventHeap, type HeapHandle } from "./event-heap.ts";
 import type { SimProcess } from "./process.ts";
 import type { TraceHash } from "./trace-hash.ts";
 

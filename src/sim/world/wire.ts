@@ -13,8 +13,7 @@ import type {
   WireNetwork,
   WireProtocol,
 } from "../../core/io/wire.ts";
-import type { BytePipe, PipeEvents, SendLimits } from "../../core/wire/wire-stream.ts";
-import { WireStream } from "../../core/wire/wire-stream.ts";
+import { type BytePipe, type PipeEvents, type SendLimits, WireStream } from "../../core/wire/wire-stream.ts";
 import type { SimConnection } from "./connection.ts";
 import type { NetworkWorld } from "./network.ts";
 import type { SimProcess } from "./process.ts";

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { appendLines } from "#cli/client/append-each";
-import { CommandFault } from "#cli/client/fault";
 import type { ClientRun } from "#cli/client/run";
+import { CommandFault } from "#prod/base/command-fault";
 
 const run = { signal: new AbortController().signal } as ClientRun;
 const lines = (count: number) =>

@@ -1,12 +1,10 @@
-import type { ChildProcess } from "node:child_process";
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { hasExited } from "#cli/command/pid-file";
-import type { Run } from "../../e2e/support/run.ts";
-import { run } from "../../e2e/support/run.ts";
+import { type Run, run } from "../../e2e/support/run.ts";
 import { projectRoot } from "../../support/sources.ts";
 
 /** A stand-in for any service, whose behaviour is selected by an argument. */

@@ -1,10 +1,10 @@
 import { expect } from "chai";
-import type { StatusRow } from "#cli/log/log-output";
 import {
   dataFields,
   entryJson,
   entryLine,
   isHealthy,
+  type StatusRow,
   statusAdvice,
   statusTable,
   table,

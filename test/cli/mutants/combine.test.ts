@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { combine, javaScriptOf } from "#cli/mutants/combine";
+import { combine, javaScriptOf } from "#mutants/combine";
 
 const original = `const limit = 3;
 const double = (n) => n * 2;

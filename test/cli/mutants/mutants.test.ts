@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import type { MutantsReport } from "#sim/mutant/result";
+import type { MutantsReport } from "#mutants/result";
 import { projectRoot } from "../../support/sources.ts";
 
 interface Ended {

@@ -1,6 +1,6 @@
 import { expect } from "chai";
-import { parseDecisionFile } from "#cli/sim/decision-file";
 import { mostSerious, replayCommand, verdictExitCodes } from "#cli/sim/sim-report";
+import { parseDecisionFile } from "#explain/decision-file";
 import { nearest } from "#prod/base/suggest";
 import { calmSettings } from "#sim/settings";
 

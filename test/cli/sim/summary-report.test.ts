@@ -1,7 +1,6 @@
 import { expect } from "chai";
 import { findScenario } from "#cli/sim/catalogue";
-import type { SimArguments } from "#cli/sim/sim-args";
-import { parseSimArguments } from "#cli/sim/sim-args";
+import { parseSimArguments, type SimArguments } from "#cli/sim/sim-args";
 import { Summary } from "#cli/sim/sim-summary";
 import { summaryReport } from "#cli/sim/summary-report";
 import { second } from "#core/base/units";

@@ -2,9 +2,8 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { commandFrom, simulatorFrom } from "#cli/command/invocation";
-import type { NodePlan } from "#cli/start/start-node";
-import { codeOfFailure, startNode } from "#cli/start/start-node";
+import { codeOfFailure, type NodePlan, startNode } from "#cli/start/start-node";
+import { commandFrom, simulatorFrom } from "#prod/base/invocation";
 import { projectRoot } from "../../support/sources.ts";
 
 const plan: NodePlan = { id: "n0", port: 1, httpPort: 2, data: "d", peers: "p", log: "l" };

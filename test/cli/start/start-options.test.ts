@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import type { StartRequest } from "#cli/start/start-options";
-import { parseStart } from "#cli/start/start-options";
+import { parseStart, type StartRequest } from "#cli/start/start-options";
 
 describe("the options of quorumlog start", () => {
   const flagsOf = (...args: readonly string[]): StartRequest["flags"] => {

@@ -3,14 +3,16 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { AssertionError } from "#core/base/assert";
 import { crc32c } from "#core/base/crc32c";
-import type { Entry, EntryContent, LogEnd } from "#core/base/entry";
 import {
   bodyOf,
   decodeEntry,
+  type Entry,
+  type EntryContent,
   emptyLogEnd,
   encodeEntries,
   endOf,
   entryBodyBytesMax,
+  type LogEnd,
   recordBytesMax,
   sequenceOf,
   sessionOf,

@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import type { Done, Task } from "#core/base/task";
-import { runTask, wait } from "#core/base/task";
+import { type Done, runTask, type Task, wait } from "#core/base/task";
 
 /** Calls that the test completes explicitly. */
 class Calls {

@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
-import { requests, responseCodes } from "#core/broker/codes";
-import { decodeMessages, propertyOf } from "#core/broker/message";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
+import { decodeMessages, propertyOf } from "#core/broker/protocol/message";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
 
 const texts = (messages: Parameters<typeof textOf>[0][] | readonly Parameters<typeof textOf>[0][]) =>

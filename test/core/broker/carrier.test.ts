@@ -1,9 +1,9 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import { second } from "#core/base/units";
-import { requests, responseCodes } from "#core/broker/codes";
-import { commitLogOffsetOf, decodeMessages } from "#core/broker/message";
-import type { RemotingCommand } from "#core/broker/remoting";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
+import { commitLogOffsetOf, decodeMessages } from "#core/broker/protocol/message";
+import type { RemotingCommand } from "#core/broker/protocol/remoting";
 import { OldMaster, topicsOf } from "./support/old-master.ts";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
 

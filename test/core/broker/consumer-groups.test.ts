@@ -1,9 +1,9 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
-import { requests, responseCodes } from "#core/broker/codes";
-import { defaultConsumerSettings } from "#core/broker/consumer-settings";
-import { fromJson } from "#core/broker/entries";
-import { legacyConfigOf } from "#core/broker/legacy-config";
+import { defaultConsumerSettings } from "#core/broker/consume/consumer-settings";
+import { legacyConfigOf } from "#core/broker/import/apache-config";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
+import { fromJson } from "#core/broker/state/entries";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
 import { bytesOfJson, RemotingPeer } from "./support/remoting-peer.ts";
 

@@ -1,7 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import type { Delivery } from "#core/broker/deliveries";
-import { Deliveries, skipped, windowOf } from "#core/broker/deliveries";
+import { Deliveries, type Delivery, skipped, windowOf } from "#core/broker/state/deliveries";
 import "../../support/seeds.ts";
 
 const place = { group: "g", topic: "t" };

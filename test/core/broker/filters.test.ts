@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import { ByteWriter } from "#core/base/bytes";
-import { requests, responseCodes } from "#core/broker/codes";
-import { decodeMessages, propertiesOf } from "#core/broker/message";
 import { defaultMessaging } from "#core/broker/messaging-settings";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
+import { decodeMessages, propertiesOf } from "#core/broker/protocol/message";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
 import { bytesOfJson, RemotingPeer } from "./support/remoting-peer.ts";
 

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { AssertionError } from "#core/base/assert";
-import { checkDeliveries, checkEnqueued, checkExpired } from "#core/broker/invariants";
+import { checkDeliveries, checkEnqueued, checkExpired } from "#core/broker/state/invariants";
 
 describe("the invariants of core/broker", () => {
   it("reject a message that comes before the newest of its queue", () => {

@@ -1,16 +1,15 @@
 import { expect } from "chai";
 import { ByteWriter } from "#core/base/bytes";
 import { kibibyte, mebibyte, second } from "#core/base/units";
-import { requests, responseCodes } from "#core/broker/codes";
-import type { MessageNote } from "#core/broker/entries";
-import { messageEntry, topicEntry, topicWithDefaults } from "#core/broker/entries";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
 import {
   commitLogOffsetOf,
   decodeMessages,
   encodeMessage,
   joinProperties,
   propertiesOf,
-} from "#core/broker/message";
+} from "#core/broker/protocol/message";
+import { type MessageNote, messageEntry, topicEntry, topicWithDefaults } from "#core/broker/state/entries";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
 
 const host = { ip: "127.0.0.1", port: 1 };

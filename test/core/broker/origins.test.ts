@@ -1,9 +1,9 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
 import { AccessControl } from "#core/broker/access/acl";
-import { requests, responseCodes } from "#core/broker/codes";
-import { decodeMessages } from "#core/broker/message";
-import { discardTopic } from "#core/broker/origins";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
+import { decodeMessages } from "#core/broker/protocol/message";
+import { discardTopic } from "#core/broker/state/origins";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
 
 const account = (accessKey: string, defaultTopicPerm: string, topicPerms: object) => [

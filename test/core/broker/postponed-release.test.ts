@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
-import { DelayedDelivery } from "#core/broker/delayed-delivery";
-import { Schedule } from "#core/broker/format-1/schedule";
+import { DelayedDelivery } from "#core/broker/produce/delayed-delivery";
+import { Schedule } from "#core/broker/state/format-1/schedule";
 
 /** A task that ends without waiting. */
 function* finished(result) {

@@ -1,10 +1,10 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { requests } from "#core/broker/codes";
-import { propertiesOf } from "#core/broker/message";
-import { NameService } from "#core/broker/name-service";
-import { decodeCommand, encodeCommand, noBody } from "#core/broker/remoting";
+import { requests } from "#core/broker/protocol/codes";
+import { propertiesOf } from "#core/broker/protocol/message";
+import { decodeCommand, encodeCommand, noBody } from "#core/broker/protocol/remoting";
 import type { WireConnection } from "#core/io/wire";
+import { NameService } from "#core/name-server/name-server";
 
 const bytes = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));
 

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { parseSql } from "#core/broker/sql/parser";
-import { InvalidExpression } from "#core/broker/sql/tokens";
+import { parseSql } from "#core/broker/consume/sql/parser";
+import { InvalidExpression } from "#core/broker/consume/sql/tokens";
 
 const properties = new Map(
   Object.entries({ n: "5", price: "5.5", big: "9007199254740993", s: "it's", yes: "TRUE" }),

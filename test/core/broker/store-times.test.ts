@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { requests } from "#core/broker/codes";
-import { messageEntry } from "#core/broker/entries";
-import { decodeMessages } from "#core/broker/message";
+import { requests } from "#core/broker/protocol/codes";
+import { decodeMessages } from "#core/broker/protocol/message";
+import { messageEntry } from "#core/broker/state/entries";
 import { InProcessBroker } from "./support/own-broker.ts";
 
 const dayMs = 86_400_000;

@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
-import { requests, responseCodes } from "#core/broker/codes";
-import { commitLogOffsetOf, decodeMessages } from "#core/broker/message";
-import type { RemotingCommand } from "#core/broker/remoting";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
+import { commitLogOffsetOf, decodeMessages } from "#core/broker/protocol/message";
+import type { RemotingCommand } from "#core/broker/protocol/remoting";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
 
 const idIn = ({ fields }: RemotingCommand): string => String(commitLogOffsetOf(fields["msgId"] ?? ""));

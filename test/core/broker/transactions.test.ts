@@ -1,11 +1,11 @@
 import { expect } from "chai";
 import { nodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
-import { requests, responseCodes } from "#core/broker/codes";
-import { proxyProducerGroup } from "#core/broker/half-messages";
-import { commitLogOffsetOf, decodeMessage, propertiesOf } from "#core/broker/message";
-import { discardTopic } from "#core/broker/origins";
-import type { Fields } from "#core/broker/remoting";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
+import { commitLogOffsetOf, decodeMessage, propertiesOf } from "#core/broker/protocol/message";
+import type { Fields } from "#core/broker/protocol/remoting";
+import { discardTopic } from "#core/broker/state/origins";
+import { proxyProducerGroup } from "#core/broker/transactions/half-messages";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
 import { bytesOfJson } from "./support/remoting-peer.ts";
 

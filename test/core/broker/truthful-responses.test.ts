@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import { ByteWriter } from "#core/base/bytes";
-import { requests, responseCodes } from "#core/broker/codes";
-import { withOffsets } from "#core/broker/message";
-import { decodeCommand, encodeCommand } from "#core/broker/remoting";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
+import { withOffsets } from "#core/broker/protocol/message";
+import { decodeCommand, encodeCommand } from "#core/broker/protocol/remoting";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
 
 const unknown = [1, "unknown"];

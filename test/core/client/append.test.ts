@@ -3,8 +3,7 @@ import { millisecond, second } from "#core/base/units";
 import { bytes } from "../commitlog/log-builder.ts";
 import type { FakeLink } from "./fake-world.ts";
 import { codeOf, Harness, notLeader } from "./harness.ts";
-import type { Script } from "./scripted-node.ts";
-import { addressOf, fault, hintTo, refuse, soleLeader } from "./scripted-node.ts";
+import { addressOf, fault, hintTo, refuse, type Script, soleLeader } from "./scripted-node.ts";
 
 /** Handles the first `times` appends with `first`, and everything else with `then`. */
 function firstAppends(times: number, first: Script, then: Script): Script {

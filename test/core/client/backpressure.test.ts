@@ -3,8 +3,7 @@ import { LogError } from "#core/base/errors";
 import { millisecond, second } from "#core/base/units";
 import type { FakeLink } from "./fake-world.ts";
 import { codeOf, Harness } from "./harness.ts";
-import type { Script } from "./scripted-node.ts";
-import { addressOf, fault, refuse, soleLeader } from "./scripted-node.ts";
+import { addressOf, fault, refuse, type Script, soleLeader } from "./scripted-node.ts";
 
 /** Handles the first `times` appends with `first`, and everything else with `then`. */
 function firstAppends(times: number, first: Script, then: Script): Script {

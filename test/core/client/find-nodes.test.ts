@@ -1,11 +1,9 @@
 import { expect } from "chai";
-import type { NodeId } from "#core/base/brand";
-import { nodeId } from "#core/base/brand";
+import { type NodeId, nodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
 import type { ClientPeer } from "#core/client/client-config";
 import { codeOf, Harness } from "./harness.ts";
-import type { Script } from "./scripted-node.ts";
-import { addressOf, hintTo, refuse, soleLeader } from "./scripted-node.ts";
+import { addressOf, hintTo, refuse, type Script, soleLeader } from "./scripted-node.ts";
 
 const nodes = ["n0", "n1", "n2"].map((id) => ({ node: nodeId(id), address: addressOf(id) }));
 const timeout = 5 * second;

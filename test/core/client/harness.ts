@@ -1,16 +1,11 @@
 import { nodeId } from "#core/base/brand";
-import type { FaultCode } from "#core/base/errors";
-import { LogError } from "#core/base/errors";
-import type { Micros } from "#core/base/units";
-import { second } from "#core/base/units";
-import type { AppendResult, CancelHandle, ClientPorts } from "#core/client/client";
-import { Client } from "#core/client/client";
-import type { ClientConfig } from "#core/client/client-config";
-import { clientConfig } from "#core/client/client-config";
+import { type FaultCode, LogError } from "#core/base/errors";
+import { type Micros, second } from "#core/base/units";
+import { type AppendResult, type CancelHandle, Client, type ClientPorts } from "#core/client/client";
+import { type ClientConfig, clientConfig } from "#core/client/client-config";
 import { bytes } from "../commitlog/log-builder.ts";
 import { FakeClock, FakeNetwork, fakeRandom } from "./fake-world.ts";
-import type { Script } from "./scripted-node.ts";
-import { addressOf, group, refuse, ScriptedNode } from "./scripted-node.ts";
+import { addressOf, group, refuse, type Script, ScriptedNode } from "./scripted-node.ts";
 
 /** The result of a call. Undefined while the call is pending. */
 export interface Outcome<T> {

@@ -1,13 +1,11 @@
 import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { LogError } from "#core/base/errors";
-import type { Micros } from "#core/base/units";
-import { mebibyte, millisecond, second } from "#core/base/units";
+import { type Micros, mebibyte, millisecond, second } from "#core/base/units";
 import { Backoff } from "#core/client/backoff";
 import { clientConfig } from "#core/client/client-config";
 import type { Turn } from "#core/client/client-event";
-import type { Waiter } from "#core/client/link";
-import { Link } from "#core/client/link";
+import { Link, type Waiter } from "#core/client/link";
 import type { ServerLimits } from "#core/commitlog/protocol";
 
 const peer = { node: nodeId("n0"), address: "a:1" };

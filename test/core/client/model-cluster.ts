@@ -1,15 +1,19 @@
-import type { Entry, EntryContent } from "#core/base/entry";
-import { bodyOf } from "#core/base/entry";
+import { bodyOf, type Entry, type EntryContent } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { Admission } from "#core/commitlog/admission";
 import { CommitLog } from "#core/commitlog/commit-log";
 import type { CommitLogLimits } from "#core/commitlog/limits";
-import type { ClientRequest, ClientResponse, LeaderHint } from "#core/commitlog/protocol";
-import { faultOf, noLeader, runsOf } from "#core/commitlog/protocol";
+import {
+  type ClientRequest,
+  type ClientResponse,
+  faultOf,
+  type LeaderHint,
+  noLeader,
+  runsOf,
+} from "#core/commitlog/protocol";
 import { LogBuilder, noOp } from "../commitlog/log-builder.ts";
 import type { FakeLink, FakeNetwork } from "./fake-world.ts";
-import type { Script } from "./scripted-node.ts";
-import { fault, hintTo, ScriptedNode } from "./scripted-node.ts";
+import { fault, hintTo, type Script, ScriptedNode } from "./scripted-node.ts";
 
 interface Pending {
   readonly requestId: number;

@@ -9,10 +9,8 @@ import { ClientMachine } from "#core/client/client-machine";
 import type { LogEntry, NodeStatus } from "#core/commitlog/protocol";
 import { defaultLimits } from "#core/node/config";
 import { anyStatus } from "../commitlog/protocol-messages.ts";
-import type { Outcome } from "./harness.ts";
-import { codeOf, Harness, notLeader } from "./harness.ts";
-import type { Script } from "./scripted-node.ts";
-import { addressOf, fault, group, hintTo, refuse, soleLeader } from "./scripted-node.ts";
+import { codeOf, Harness, notLeader, type Outcome } from "./harness.ts";
+import { addressOf, fault, group, hintTo, refuse, type Script, soleLeader } from "./scripted-node.ts";
 
 const timeout = 5 * second;
 

@@ -1,17 +1,17 @@
-import type { NodeId } from "#core/base/brand";
-import { groupId, nodeId } from "#core/base/brand";
+import { groupId, type NodeId, nodeId } from "#core/base/brand";
 import { ByteWriter } from "#core/base/bytes";
-import type { FaultCode } from "#core/base/errors";
-import { LogError } from "#core/base/errors";
-import type {
-  Append,
-  ClientRequest,
-  ClientResponse,
-  LeaderHint,
-  NodeAddress,
-  ServerLimits,
+import { type FaultCode, LogError } from "#core/base/errors";
+import {
+  type Append,
+  type ClientRequest,
+  type ClientResponse,
+  faultOf,
+  type LeaderHint,
+  type NodeAddress,
+  noLeader,
+  respondToHello,
+  type ServerLimits,
 } from "#core/commitlog/protocol";
-import { faultOf, noLeader, respondToHello } from "#core/commitlog/protocol";
 import { decodeRequest } from "#core/commitlog/request-codec";
 import { encodeResponse } from "#core/commitlog/response-codec";
 import type { FakeLink, FakeNetwork, FakePeer } from "./fake-world.ts";

@@ -4,8 +4,7 @@ import { millisecond, second } from "#core/base/units";
 import type { TailHandle, TailOptions } from "#core/client/client";
 import type { LogEntry, Tail } from "#core/commitlog/protocol";
 import { Harness } from "./harness.ts";
-import type { Script } from "./scripted-node.ts";
-import { fault, hintTo, refuse } from "./scripted-node.ts";
+import { fault, hintTo, refuse, type Script } from "./scripted-node.ts";
 
 /** A log of `size` entries, every third one internal. It grows only when the test raises `size`. */
 function logOf(log: { size: number }, perAnswer = 2): Script {

@@ -1,13 +1,10 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import { AssertionError } from "#core/base/assert";
-import type { Entry } from "#core/base/entry";
-import { bodyOf, sequenceOf, sessionOf } from "#core/base/entry";
-import type { Admitted } from "#core/commitlog/admission";
-import { Admission } from "#core/commitlog/admission";
+import { bodyOf, type Entry, sequenceOf, sessionOf } from "#core/base/entry";
+import { Admission, type Admitted } from "#core/commitlog/admission";
 import { CommitLog } from "#core/commitlog/commit-log";
-import type { CommitLogLimits } from "#core/commitlog/limits";
-import { defaultCommitLogLimits } from "#core/commitlog/limits";
+import { type CommitLogLimits, defaultCommitLogLimits } from "#core/commitlog/limits";
 import { bytes, data, LogBuilder, noOp, opening, openingOf } from "./log-builder.ts";
 
 const limits: CommitLogLimits = {

@@ -1,5 +1,4 @@
-import type { Entry, EntryContent } from "#core/base/entry";
-import { emptyLogEnd, encodeEntries, endOf } from "#core/base/entry";
+import { type Entry, type EntryContent, emptyLogEnd, encodeEntries, endOf } from "#core/base/entry";
 
 const none: Uint8Array = new Uint8Array(0);
 export const noOp: EntryContent = { kind: "no-op", body: none, session: 0, sequence: 0 };

@@ -1,8 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import { LogError } from "#core/base/errors";
-import type { Application, Command } from "#core/commitlog/application";
-import { snapshotChunkBytesMax } from "#core/commitlog/application";
+import { type Application, type Command, snapshotChunkBytesMax } from "#core/commitlog/application";
 import { CommitLog } from "#core/commitlog/commit-log";
 import { outcomeBytesMax } from "#core/commitlog/limits";
 import { Outcomes } from "#core/commitlog/outcomes";

@@ -1,17 +1,24 @@
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import fc from "fast-check";
-import { anyRequest, anyResponse } from "#bench/soak/fuzz/client-messages";
 import { groupId, nodeId } from "#core/base/brand";
 import { ByteWriter } from "#core/base/bytes";
 import { entryBodyBytesMax } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { defaultCommitLogLimits, frameItemsMax } from "#core/commitlog/limits";
-import type { ClientRequest, ClientResponse, NodeStatus } from "#core/commitlog/protocol";
-import { errorOf, faultOf, respondToHello, runsOf } from "#core/commitlog/protocol";
+import {
+  type ClientRequest,
+  type ClientResponse,
+  errorOf,
+  faultOf,
+  type NodeStatus,
+  respondToHello,
+  runsOf,
+} from "#core/commitlog/protocol";
 import { decodeRequest, encodeRequest } from "#core/commitlog/request-codec";
 import { decodeResponse, encodeResponse } from "#core/commitlog/response-codec";
 import { frameBytesMax } from "#core/io/network";
+import { anyRequest, anyResponse } from "#soak/fuzz/client-messages";
 import { bytes } from "./log-builder.ts";
 import { anyStatus, goldenRequests, goldenResponses } from "./protocol-messages.ts";
 

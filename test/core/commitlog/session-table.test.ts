@@ -1,8 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import { LogError } from "#core/base/errors";
-import type { SessionRecord } from "#core/commitlog/session-table";
-import { SessionTable } from "#core/commitlog/session-table";
+import { type SessionRecord, SessionTable } from "#core/commitlog/session-table";
 import { NaiveSessions } from "./naive-sessions.ts";
 
 const limits = { sessionsMax: 4, inFlightMax: 5 };

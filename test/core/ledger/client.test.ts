@@ -5,8 +5,7 @@ import { EntryStream } from "#core/ledger/client/entry-stream";
 import type { LedgerWriter } from "#core/ledger/client/ledger-writer";
 import { LedgerFault } from "#core/ledger/fault";
 import { encodeLedgerMetadata } from "#core/ledger/metadata/metadata-codec";
-import type { Entry } from "#core/ledger/protocol/entry";
-import { payloadBytesMax } from "#core/ledger/protocol/entry";
+import { type Entry, payloadBytesMax } from "#core/ledger/protocol/entry";
 import { faultOf, utf8 } from "./support/golden.ts";
 import { LedgerCluster, password } from "./support/ledger-cluster.ts";
 

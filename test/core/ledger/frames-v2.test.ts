@@ -1,6 +1,6 @@
 import { expect } from "chai";
-import { BookieConnection } from "#core/ledger/bookie/bookie-connection";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
+import { BookieConnection } from "#core/ledger/bookie/serve/bookie-connection";
 import { BookieRig } from "./bookie/bookie-rig.ts";
 import { fromHex, golden, hex } from "./support/golden.ts";
 

@@ -1,7 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import type { Task } from "#core/base/task";
-import { wait } from "#core/base/task";
+import { type Task, wait } from "#core/base/task";
 import { formatCluster, readInstanceId, readLayout } from "#core/ledger/metadata/cluster";
 import { decodeCookie, encodeCookie } from "#core/ledger/metadata/cookie";
 import type { LedgerMetadata } from "#core/ledger/metadata/ledger-metadata";

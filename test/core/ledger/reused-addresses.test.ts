@@ -4,8 +4,7 @@ import type { LedgerReader } from "#core/ledger/client/ledger-reader";
 import { formatCluster } from "#core/ledger/metadata/cluster";
 import { encodeBookieService } from "#core/ledger/metadata/registration";
 import { LedgerCluster } from "./support/ledger-cluster.ts";
-import type { BookieHost } from "./support/node-cluster.ts";
-import { NodeCluster, password, repair, root } from "./support/node-cluster.ts";
+import { type BookieHost, NodeCluster, password, repair, root } from "./support/node-cluster.ts";
 
 const pair = { ensembleSize: 2, writeQuorumSize: 2, ackQuorumSize: 2 };
 const serviceAt = (host: string) => ({

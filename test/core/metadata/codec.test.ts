@@ -4,8 +4,7 @@ import fc from "fast-check";
 import { ByteReader, ByteWriter } from "#core/base/bytes";
 import { sha1Base64 } from "#core/base/sha1";
 import { operations } from "#core/metadata/codes";
-import type { Field } from "#core/metadata/jute";
-import { boolean, buffer, int, long, record, ustring, vector } from "#core/metadata/jute";
+import { boolean, buffer, type Field, int, long, record, ustring, vector } from "#core/metadata/jute";
 import {
   authPacket,
   connectRequest,

@@ -1,11 +1,8 @@
 import { expect } from "chai";
-import type { Micros } from "#core/base/units";
-import { millisecond, second } from "#core/base/units";
+import { type Micros, millisecond, second } from "#core/base/units";
 import { errors, operations, reservedXids } from "#core/metadata/codes";
-import type { ConnectEntry } from "#core/metadata/log-entry";
-import { decodeEntry, encodeEntry } from "#core/metadata/log-entry";
-import type { ConnectResponse } from "#core/metadata/records";
-import { authPacket } from "#core/metadata/records";
+import { type ConnectEntry, decodeEntry, encodeEntry } from "#core/metadata/log-entry";
+import { authPacket, type ConnectResponse } from "#core/metadata/records";
 import { FakeClock } from "./support/fake-clock.ts";
 import { InProcessLog, RawClient, serverOn } from "./support/own-log.ts";
 import { TestClient } from "./support/test-client.ts";

@@ -2,10 +2,8 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { ByteReader, ByteWriter } from "#core/base/bytes";
 import { openAcl } from "#core/metadata/acl";
-import type { EventType } from "#core/metadata/codes";
-import { createFlags, errors, eventTypes, operations } from "#core/metadata/codes";
-import type { MetadataEntry } from "#core/metadata/log-entry";
-import { encodeEntry } from "#core/metadata/log-entry";
+import { createFlags, type EventType, errors, eventTypes, operations } from "#core/metadata/codes";
+import { encodeEntry, type MetadataEntry } from "#core/metadata/log-entry";
 import { executeRead } from "#core/metadata/reads";
 import {
   createRequest,
@@ -15,12 +13,10 @@ import {
   pathWatch,
   setDataRequest,
 } from "#core/metadata/records";
-import type { StateListener } from "#core/metadata/state";
-import { MetadataState } from "#core/metadata/state";
+import { MetadataState, type StateListener } from "#core/metadata/state";
 import { Watches, watchModes } from "#core/metadata/watches";
 import type { Outcome } from "#core/metadata/write";
-import type { Step } from "./support/model.ts";
-import { Model } from "./support/model.ts";
+import { Model, type Step } from "./support/model.ts";
 
 const text = new TextEncoder();
 const session = 5n;

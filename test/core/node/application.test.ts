@@ -1,8 +1,6 @@
 import { expect } from "chai";
-import type { NodeId } from "#core/base/brand";
-import { groupId } from "#core/base/brand";
-import type { Application, Command } from "#core/commitlog/application";
-import { noOutcome } from "#core/commitlog/application";
+import { groupId, type NodeId } from "#core/base/brand";
+import { type Application, type Command, noOutcome } from "#core/commitlog/application";
 import { Node } from "#core/node/node";
 import { Cluster } from "#sim/cluster";
 import { FaultBudget } from "#sim/fault-budget";

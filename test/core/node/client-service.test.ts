@@ -1,8 +1,7 @@
 import { expect } from "chai";
 import type { GroupId, NodeId } from "#core/base/brand";
 import { ByteWriter } from "#core/base/bytes";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd, encodeEntries } from "#core/base/entry";
+import { type Entry, emptyLogEnd, encodeEntries } from "#core/base/entry";
 import { defaultCommitLogLimits } from "#core/commitlog/limits";
 import type { ClientRequest, ClientResponse } from "#core/commitlog/protocol";
 import { encodeRequest } from "#core/commitlog/request-codec";

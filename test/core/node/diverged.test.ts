@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import type { GroupId, NodeId } from "#core/base/brand";
-import { groupId } from "#core/base/brand";
+import { type GroupId, groupId, type NodeId } from "#core/base/brand";
 import { encodeEntries, recordHeaderBytes } from "#core/base/entry";
 import type { TraceEvent } from "#core/io/trace";
 import { directorySeed, encodeBatchHeader } from "#core/storage/format/batch";

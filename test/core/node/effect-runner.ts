@@ -1,7 +1,6 @@
 import { defaultLimits } from "#core/node/config";
 import { EffectRunner } from "#core/node/effects";
-import type { Machine } from "../../support/raft-machine.ts";
-import { group, node } from "../../support/raft-machine.ts";
+import { group, type Machine, node } from "../../support/raft-machine.ts";
 
 /**
  * Executes the effects of node 0's machine, in term 2 with no vote cast. @param more the parts that a test

@@ -1,11 +1,10 @@
 import { expect } from "chai";
-import { makeEntries } from "#bench/storage/log-script";
 import { groupId, nodeId } from "#core/base/brand";
-import type { LogEnd } from "#core/base/entry";
-import { emptyLogEnd, endOf } from "#core/base/entry";
+import { emptyLogEnd, endOf, type LogEnd } from "#core/base/entry";
 import { Health } from "#core/node/health";
 import type { NodePorts } from "#core/node/ports";
 import type { HoleEnds } from "#core/storage/log-store";
+import { makeEntries } from "#soak/storage/log-script";
 
 const entries = makeEntries(emptyLogEnd, 1, [10, 10, 10, 10, 10, 10]);
 const endAt = (index: number): LogEnd => endOf(entries[index] as (typeof entries)[number]);

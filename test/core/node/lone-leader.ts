@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd, endOf } from "#core/base/entry";
+import { type Entry, emptyLogEnd, endOf } from "#core/base/entry";
 import type { Micros } from "#core/base/units";
 import type { Effect, RaftEvent } from "#core/raft/event";
 import type { Message } from "#core/raft/message";

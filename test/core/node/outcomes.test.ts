@@ -1,7 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import type { NodeId } from "#core/base/brand";
-import { groupId } from "#core/base/brand";
+import { groupId, type NodeId } from "#core/base/brand";
 import { Client } from "#core/client/client";
 import { clientConfig } from "#core/client/client-config";
 import type { Application, Command } from "#core/commitlog/application";

@@ -2,8 +2,7 @@ import { expect } from "chai";
 import { recordOverheadBytes } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import type { Admission } from "#core/commitlog/admission";
-import type { Proposer } from "#core/node/proposals";
-import { Proposals } from "#core/node/proposals";
+import { Proposals, type Proposer } from "#core/node/proposals";
 
 describe("pending appends", () => {
   it("must fit together on a nearly full disk, not just individually", () => {

@@ -1,9 +1,7 @@
 import { expect } from "chai";
-import type { Entry } from "#core/base/entry";
-import { bodyOf } from "#core/base/entry";
+import { bodyOf, type Entry } from "#core/base/entry";
 import type { Clock } from "#core/io/clock";
-import type { Staleness, TailResponse } from "#core/node/reads";
-import { Reads } from "#core/node/reads";
+import { Reads, type Staleness, type TailResponse } from "#core/node/reads";
 import { makeLog } from "../../support/raft-machine.ts";
 
 /** Three applied entries. The test controls the clock and the majority's confirmations. */

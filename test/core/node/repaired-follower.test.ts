@@ -1,12 +1,10 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { endOfAll } from "#bench/storage/log-script";
-import type { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
 import type { Message } from "#core/raft/message";
-import type { Written } from "../storage/corrupt-log.ts";
-import { entriesOf, logOf, segmentsOf, usedBytes } from "../storage/corrupt-log.ts";
+import { endOfAll } from "#soak/storage/log-script";
+import type { MemoryDisk } from "#soak/storage/memory-disk";
+import { entriesOf, logOf, segmentsOf, usedBytes, type Written } from "../storage/corrupt-log.ts";
 import { FollowerUnderRepair } from "./follower-under-repair.ts";
 import { LoneLeader } from "./lone-leader.ts";
 

@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import type { NodeId } from "#core/base/brand";
-import { groupId } from "#core/base/brand";
+import { groupId, type NodeId } from "#core/base/brand";
 import type { Trace } from "#core/io/trace";
 import type { Node } from "#core/node/node";
 import { Cluster } from "#sim/cluster";

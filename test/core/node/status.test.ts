@@ -1,8 +1,7 @@
 import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import type { Intake, Standing } from "#core/io/trace";
-import type { StatusParts } from "#core/node/status";
-import { groupStatus } from "#core/node/status";
+import { groupStatus, type StatusParts } from "#core/node/status";
 
 describe("status of a group", () => {
   const reported = (intake: Intake | undefined, standing: Standing = "member") => {

@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import type { NodeId } from "#core/base/brand";
-import { nodeId } from "#core/base/brand";
+import { type NodeId, nodeId } from "#core/base/brand";
 import { LogError } from "#core/base/errors";
 import { coreNode } from "#sim/log/core-node";
 import { SimRun } from "#sim/run";

@@ -1,7 +1,5 @@
-import type { NodeId } from "#core/base/brand";
-import { groupId } from "#core/base/brand";
-import type { Application, Command } from "#core/commitlog/application";
-import { noOutcome } from "#core/commitlog/application";
+import { groupId, type NodeId } from "#core/base/brand";
+import { type Application, type Command, noOutcome } from "#core/commitlog/application";
 import { SnapshotMap } from "#core/commitlog/snapshot-map";
 import type { Group } from "#core/node/group";
 import { Node } from "#core/node/node";

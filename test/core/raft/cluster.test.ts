@@ -1,8 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import type { Effect } from "#core/raft/event";
-import type { Member } from "../../support/raft-network.ts";
-import { RaftNetwork } from "../../support/raft-network.ts";
+import { type Member, RaftNetwork } from "../../support/raft-network.ts";
 
 /** A group under random faults. Each number of `script` decides the next action. */
 class Chaos {

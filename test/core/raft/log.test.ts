@@ -1,7 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { RaftLog } from "#core/raft/log";
 import { endOfLog, makeLog, termRuns } from "../../support/raft-machine.ts";
 

@@ -3,8 +3,7 @@ import fc from "fast-check";
 import { encodeEntries } from "#core/base/entry";
 import { majority } from "#core/base/quorum";
 import { changeContent } from "#core/commitlog/group-entry";
-import type { Member } from "#core/raft/members";
-import { membersOf } from "#core/raft/members";
+import { type Member, membersOf } from "#core/raft/members";
 import { content, endOfLog, Machine, node, nodes } from "../../support/raft-machine.ts";
 
 const own = "0000000000000000";

@@ -1,13 +1,12 @@
 import { expect } from "chai";
-import { everyChoice } from "#bench/storage/every-choice";
-import { endOfAll, identity, makeEntries, recordOf, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { runTask } from "#core/base/task";
 import { DiskFault } from "#core/io/disk";
 import { manifestOf } from "#core/storage/format/manifest";
+import { everyChoice } from "#soak/storage/every-choice";
+import { endOfAll, identity, makeEntries, recordOf, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 const state = [Uint8Array.of(1, 2, 3), new Uint8Array(700).fill(9)];
 

@@ -1,6 +1,6 @@
 import { expect } from "chai";
-import { TestLog } from "#bench/storage/log-script";
 import { LogError } from "#core/base/errors";
+import { TestLog } from "#soak/storage/log-script";
 import { makeLog, options } from "./corrupt-log.ts";
 
 describe("a log that is closed with more reads pending than can run concurrently", () => {

@@ -1,7 +1,7 @@
 import { expect } from "chai";
-import { makeEntries, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
 import { emptyLogEnd } from "#core/base/entry";
+import { makeEntries, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 import { options } from "./corrupt-log.ts";
 
 describe("a repair that is queued behind an append on a full disk", () => {

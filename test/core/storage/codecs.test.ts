@@ -1,10 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import fc from "fast-check";
-import { identity, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { GroupId, NodeId } from "#core/base/brand";
-import { nodeId } from "#core/base/brand";
+import { type GroupId, type NodeId, nodeId } from "#core/base/brand";
 import { putU32 } from "#core/base/bytes";
 import { crc32c } from "#core/base/crc32c";
 import type { LogEnd } from "#core/base/entry";
@@ -23,8 +20,7 @@ import {
   segmentHeaderBytes,
   toFilePosition,
 } from "#core/storage/format/format";
-import type { Identity } from "#core/storage/format/identity";
-import { decodeIdentity, encodeIdentity } from "#core/storage/format/identity";
+import { decodeIdentity, encodeIdentity, type Identity } from "#core/storage/format/identity";
 import { decodeSlot, encodeSlot, noTruncation } from "#core/storage/format/meta";
 import {
   decodeSegmentHeader,
@@ -33,6 +29,8 @@ import {
   segmentNumber,
 } from "#core/storage/format/segment";
 import { SparseIndex } from "#core/storage/sparse-index";
+import { identity, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 const u32 = fc.integer({ min: 0, max: 0xffffffff });
 const u53 = fc.maxSafeInteger().map((n) => Math.floor(Math.abs(n) / 2));

@@ -1,9 +1,8 @@
 import { expect } from "chai";
-import { endOfAll, identity, makeEntries, recordOf, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry, LogEnd } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd, type LogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
+import { endOfAll, identity, makeEntries, recordOf, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 export const options = { ...smallOptions, segmentBytes: 8_192 };
 

@@ -1,9 +1,8 @@
 import { expect } from "chai";
-import type { TestLog } from "#bench/storage/log-script";
-import { endOfAll, makeEntries, recordOf } from "#bench/storage/log-script";
-import type { MemoryDisk } from "#bench/storage/memory-disk";
 import { emptyLogEnd, endOf } from "#core/base/entry";
 import { batchHeaderBytes, frameBytes, segmentHeaderBytes } from "#core/storage/format/format";
+import { endOfAll, makeEntries, recordOf, type TestLog } from "#soak/storage/log-script";
+import type { MemoryDisk } from "#soak/storage/memory-disk";
 import { logOf, reopened } from "./corrupt-log.ts";
 
 const [first, second] = ["g0/segment-0000000000", "g0/segment-0000000001"];

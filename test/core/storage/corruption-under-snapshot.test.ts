@@ -1,8 +1,8 @@
 import { expect } from "chai";
-import { recordOf, TestLog } from "#bench/storage/log-script";
 import { endOf } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { batchHeaderBytes, segmentHeaderBytes } from "#core/storage/format/format";
+import { recordOf, TestLog } from "#soak/storage/log-script";
 import { logOf, options, reopened, segmentsOf } from "./corrupt-log.ts";
 
 describe("corruption that a snapshot covers", () => {

@@ -1,11 +1,10 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { everyChoice } from "#bench/storage/every-choice";
-import { endOfAll, makeEntries, recordOf, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
+import { everyChoice } from "#soak/storage/every-choice";
+import { endOfAll, makeEntries, recordOf, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 import { makeLog, mendAll, options, recoverDamaged, segmentsOf, usedBytes } from "./corrupt-log.ts";
 

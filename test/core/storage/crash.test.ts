@@ -1,17 +1,16 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { everyChoice } from "#bench/storage/every-choice";
-import { endOfAll, identity, makeEntries, recordOf, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Choose } from "#bench/storage/memory-inode";
 import { nodeId } from "#core/base/brand";
 import { getU32 } from "#core/base/bytes";
 import { emptyLogEnd } from "#core/base/entry";
 import { DiskFault } from "#core/io/disk";
 import { batchMagic } from "#core/storage/format/batch";
 import { openStore } from "#core/storage/recovery/open-store";
-import type { LogStep } from "../../support/log-model.ts";
-import { ModelledLog } from "../../support/log-model.ts";
+import { everyChoice } from "#soak/storage/every-choice";
+import { endOfAll, identity, makeEntries, recordOf, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
+import type { Choose } from "#soak/storage/memory-inode";
+import { type LogStep, ModelledLog } from "../../support/log-model.ts";
 
 const lengths = fc.array(fc.oneof(fc.nat(40), fc.integer({ min: 300, max: 1_200 }), fc.constant(5_000)), {
   minLength: 1,

@@ -1,11 +1,10 @@
 import { expect } from "chai";
-import { endOfAll, recordOf, TestLog } from "#bench/storage/log-script";
-import type { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd, endOf } from "#core/base/entry";
+import { type Entry, emptyLogEnd, endOf } from "#core/base/entry";
 import type { Effect, RaftEvent } from "#core/raft/event";
 import type { Message } from "#core/raft/message";
 import { Raft } from "#core/raft/raft";
+import { endOfAll, recordOf, TestLog } from "#soak/storage/log-script";
+import type { MemoryDisk } from "#soak/storage/memory-disk";
 import { group, node, nodes, raftConfig, TraceLog } from "../../support/raft-machine.ts";
 import { entriesOf, options, reopened } from "./corrupt-log.ts";
 import { flipRecord1, leaders, own, ownDisk } from "./two-logs.ts";

@@ -1,14 +1,13 @@
 import { expect } from "chai";
-import { CrashTally, crashScript } from "#bench/soak/crash/enumerate";
-import { shortScripts, shortSettings } from "#bench/soak/crash-states";
-import { endOfAll, identity, makeEntries, recordOf, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { directorySeed } from "#core/storage/format/batch";
 import { positionOf, segmentHeaderBytes, segmentNumberMax } from "#core/storage/format/format";
 import { emptyMeta, encodeSlot, slotBytes } from "#core/storage/format/meta";
 import { segmentName } from "#core/storage/format/segment";
+import { CrashTally, crashScript } from "#soak/crash/enumerate";
+import { shortScripts, shortSettings } from "#soak/crash-states";
+import { endOfAll, identity, makeEntries, recordOf, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 /** An empty log that starts in the given segment, as if all earlier ones had been deleted. */
 function farDisk(segment: number): MemoryDisk {

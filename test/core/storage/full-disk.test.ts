@@ -1,8 +1,7 @@
 import { expect } from "chai";
-import { endOfAll, makeEntries, recordOf, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
+import { endOfAll, makeEntries, recordOf, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 describe("a log on a full disk", () => {
   it("continues in preallocated space, reports how much is left, and creates the next segment once there is space", () => {

@@ -1,11 +1,11 @@
 import { expect } from "chai";
-import { everyChoice } from "#bench/storage/every-choice";
-import { identity, makeEntries, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
 import { emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { DiskFault, isFull } from "#core/io/disk";
 import { slotBytes } from "#core/storage/format/meta";
+import { everyChoice } from "#soak/storage/every-choice";
+import { identity, makeEntries, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 describe("a log's directory", () => {
   it("is created empty, and is found again", () => {

@@ -1,12 +1,11 @@
 import { expect } from "chai";
-import { endOfAll, makeEntries, recordOf, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
 import { AssertionError } from "#core/base/assert";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { mebibyte } from "#core/base/units";
 import { DiskFault } from "#core/io/disk";
+import { endOfAll, makeEntries, recordOf, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 describe("log store", () => {
   it("returns the appended entries across many segments, with terms and positions", () => {

@@ -1,9 +1,9 @@
 import { expect } from "chai";
-import { identity } from "#bench/storage/log-script";
-import type { MemoryDisk } from "#bench/storage/memory-disk";
 import { getU64 } from "#core/base/bytes";
 import { directorySeed } from "#core/storage/format/batch";
 import { decodeSegmentHeader } from "#core/storage/format/segment";
+import { identity } from "#soak/storage/log-script";
+import type { MemoryDisk } from "#soak/storage/memory-disk";
 
 import { makeLog, mendAll, recoverDamaged, segmentsOf } from "./corrupt-log.ts";
 

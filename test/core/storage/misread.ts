@@ -1,9 +1,7 @@
 import fc from "fast-check";
-import type { TestLog } from "#bench/storage/log-script";
-import { recordOf } from "#bench/storage/log-script";
 import { LogError } from "#core/base/errors";
-import type { Made, Written } from "./corrupt-log.ts";
-import { logOf, segmentsOf } from "./corrupt-log.ts";
+import { recordOf, type TestLog } from "#soak/storage/log-script";
+import { logOf, type Made, segmentsOf, type Written } from "./corrupt-log.ts";
 
 /** Many small batches in three segments. */
 const batches = Array.from({ length: 30 }, (_, batch): Written => {

@@ -1,13 +1,12 @@
 import { expect } from "chai";
-import { everyChoice } from "#bench/storage/every-choice";
-import { endOfAll, identity, makeEntries, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Choose } from "#bench/storage/memory-inode";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { DiskFault } from "#core/io/disk";
 import { openStore } from "#core/storage/recovery/open-store";
+import { everyChoice } from "#soak/storage/every-choice";
+import { endOfAll, identity, makeEntries, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
+import type { Choose } from "#soak/storage/memory-inode";
 import { options } from "./corrupt-log.ts";
 
 /** Options with which the next segment is preallocated in many steps. */

@@ -1,12 +1,11 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { endOfAll, makeEntries, recordOf, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { DiskFault } from "#core/io/disk";
 import type { ReadOutcomes } from "#core/storage/direct-reader";
 import type { StoreOptions } from "#core/storage/log-store";
+import { endOfAll, makeEntries, recordOf, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 const small: StoreOptions = { ...smallOptions, offsetTables: true };
 /** The sparse index is of no use here, as in a very long log. */

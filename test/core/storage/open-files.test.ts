@@ -1,11 +1,10 @@
 import { expect } from "chai";
-import { makeEntries, recordOf, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
 import { emptyLogEnd } from "#core/base/entry";
 import type { Done } from "#core/base/task";
-import type { DiskFile } from "#core/io/disk";
-import { DiskFault } from "#core/io/disk";
+import { DiskFault, type DiskFile } from "#core/io/disk";
 import { OpenFiles } from "#core/storage/open-files";
+import { makeEntries, recordOf, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 /** A disk that tracks its open files and their peak count. */
 class CountingDisk extends MemoryDisk {

@@ -1,9 +1,8 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { endOfAll, makeEntries, recordOf, TestLog } from "#bench/storage/log-script";
-import type { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry, LogEnd } from "#core/base/entry";
-import { emptyLogEnd, endOf } from "#core/base/entry";
+import { type Entry, emptyLogEnd, endOf, type LogEnd } from "#core/base/entry";
+import { endOfAll, makeEntries, recordOf, TestLog } from "#soak/storage/log-script";
+import type { MemoryDisk } from "#soak/storage/memory-disk";
 import { logOf, options, segmentsOf } from "./corrupt-log.ts";
 
 /** Six segments of batches, some of which fill a whole segment. */

@@ -1,8 +1,7 @@
 import { expect } from "chai";
-import { endOfAll, makeEntries, recordOf, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd, endOf } from "#core/base/entry";
+import { type Entry, emptyLogEnd, endOf } from "#core/base/entry";
+import { endOfAll, makeEntries, recordOf, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 const options = { ...smallOptions, segmentBytes: 8_192 };
 const segment = "g0/segment-0000000000";

@@ -1,7 +1,7 @@
 import { expect } from "chai";
-import { endOfAll, makeEntries, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
 import { emptyLogEnd } from "#core/base/entry";
+import { endOfAll, makeEntries, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 import { options } from "./corrupt-log.ts";
 
 const segment = "g0/segment-0000000000";

@@ -1,9 +1,8 @@
 import { expect } from "chai";
-import { endOfAll, makeEntries, recordOf, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { DiskFault } from "#core/io/disk";
+import { endOfAll, makeEntries, recordOf, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 const options = { ...smallOptions, segmentBytes: 65_536, reserveBytes: 16_384, aheadBytes: 4_096 };
 const unfinished = (disk: MemoryDisk): string | undefined =>

@@ -1,10 +1,8 @@
 import { expect } from "chai";
-import type { TestLog } from "#bench/storage/log-script";
-import { endOfAll, TestLog as Log, makeEntries, recordOf } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd, endOf } from "#core/base/entry";
+import { type Entry, emptyLogEnd, endOf } from "#core/base/entry";
 import { batchHeaderBytes, frameBytes, segmentHeaderBytes } from "#core/storage/format/format";
+import { endOfAll, TestLog as Log, makeEntries, recordOf, type TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 import { logOf, options, reopened } from "./corrupt-log.ts";
 
 const [first, second, third] = [0, 1, 2].map((n) => `g0/segment-000000000${n}`) as [string, string, string];

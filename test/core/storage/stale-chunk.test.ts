@@ -1,7 +1,6 @@
 import { expect } from "chai";
-import { recordOf } from "#bench/storage/log-script";
-import type { Entry } from "#core/base/entry";
-import { endOf } from "#core/base/entry";
+import { type Entry, endOf } from "#core/base/entry";
+import { recordOf } from "#soak/storage/log-script";
 import { reopened } from "./corrupt-log.ts";
 import { flipRecord1, leaders, own, ownDisk } from "./two-logs.ts";
 

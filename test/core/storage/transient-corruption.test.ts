@@ -1,8 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { endOfAll, recordOf, TestLog } from "#bench/storage/log-script";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd, endOf } from "#core/base/entry";
+import { type Entry, emptyLogEnd, endOf } from "#core/base/entry";
+import { endOfAll, recordOf, TestLog } from "#soak/storage/log-script";
 import { options } from "./corrupt-log.ts";
 import { made, misread, misreads, places } from "./misread.ts";
 

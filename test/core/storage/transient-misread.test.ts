@@ -1,8 +1,8 @@
 import { expect } from "chai";
-import { endOfAll, makeEntries, recordOf, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
 import { emptyLogEnd } from "#core/base/entry";
 import type { StoreOptions } from "#core/storage/options";
+import { endOfAll, makeEntries, recordOf, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 const segment = "g0/segment-0000000000";
 const options: StoreOptions = { ...smallOptions, readBytesMax: 1_024 };

@@ -1,10 +1,9 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { endOfAll, makeEntries, recordOf, TestLog } from "#bench/storage/log-script";
 import { emptyLogEnd } from "#core/base/entry";
+import { endOfAll, makeEntries, recordOf, TestLog } from "#soak/storage/log-script";
 import { options } from "./corrupt-log.ts";
-import type { Misread } from "./misread.ts";
-import { made, misread, misreads, places } from "./misread.ts";
+import { type Misread, made, misread, misreads, places } from "./misread.ts";
 
 /**
  * A misread during a truncation's first reads, around the record at this distance from the truncation point.

@@ -1,9 +1,9 @@
 import { expect } from "chai";
-import { endOfAll, makeEntries, recordOf, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
 import { emptyLogEnd } from "#core/base/entry";
 import type { Done } from "#core/base/task";
 import { DiskFault } from "#core/io/disk";
+import { endOfAll, makeEntries, recordOf, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 const old = makeEntries(emptyLogEnd, 1, [10, 900, 1_500, 10, 700]);
 const kept = old.slice(0, 2);

@@ -1,9 +1,8 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { endOfAll, makeEntries, recordOf, TestLog } from "#bench/storage/log-script";
-import type { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd, endOf } from "#core/base/entry";
+import { type Entry, emptyLogEnd, endOf } from "#core/base/entry";
+import { endOfAll, makeEntries, recordOf, TestLog } from "#soak/storage/log-script";
+import type { MemoryDisk } from "#soak/storage/memory-disk";
 import { logOf, options, reopened, segmentsOf } from "./corrupt-log.ts";
 
 /** Batches of records in two segments and a bit. */

@@ -1,8 +1,7 @@
-import { endOfAll } from "#bench/storage/log-script";
-import type { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { batchHeaderBytes, segmentHeaderBytes } from "#core/storage/format/format";
+import { endOfAll } from "#soak/storage/log-script";
+import type { MemoryDisk } from "#soak/storage/memory-disk";
 import { entriesOf, logOf } from "./corrupt-log.ts";
 
 const first = "g0/segment-0000000000";

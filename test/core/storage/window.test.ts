@@ -1,11 +1,9 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Task } from "#core/base/task";
-import { runTask, wait } from "#core/base/task";
-import type { DiskFile } from "#core/io/disk";
-import { DiskFault } from "#core/io/disk";
+import { runTask, type Task, wait } from "#core/base/task";
+import { DiskFault, type DiskFile } from "#core/io/disk";
 import { Window } from "#core/storage/window";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 const size = 10_000;
 const content = Uint8Array.from({ length: size }, (_, at) => (at * 31 + (at >> 8)) & 255);

@@ -1,9 +1,7 @@
 import { expect } from "chai";
 import { runTask, wait } from "#core/base/task";
-import type { Dlsn } from "#core/stream/dlsn";
-import { firstDlsn } from "#core/stream/dlsn";
-import type { ReadFrom } from "#core/stream/stream-reader";
-import { StreamReader } from "#core/stream/stream-reader";
+import { type Dlsn, firstDlsn } from "#core/stream/dlsn";
+import { type ReadFrom, StreamReader } from "#core/stream/stream-reader";
 import { StreamWriter } from "#core/stream/stream-writer";
 import { StreamRig, smallSegments } from "./stream-rig.ts";
 

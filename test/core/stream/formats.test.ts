@@ -3,14 +3,11 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { ByteWriter } from "#core/base/bytes";
 import { decompressLz4 } from "#core/base/lz4";
-import type { Binding } from "#core/stream/binding";
-import { bindingText, decodeBinding, encodeBinding } from "#core/stream/binding";
+import { type Binding, bindingText, decodeBinding, encodeBinding } from "#core/stream/binding";
 import { compareDlsn, decodeDlsn, dlsnText, encodeDlsn } from "#core/stream/dlsn";
 import { parseNamespaceUri } from "#core/stream/namespace-uri";
-import type { StreamRecord } from "#core/stream/record";
-import { decodeRecords, encodeRecords } from "#core/stream/record";
-import type { Segment } from "#core/stream/segment";
-import { decodeSegment, encodeSegment, segmentName } from "#core/stream/segment";
+import { decodeRecords, encodeRecords, type StreamRecord } from "#core/stream/record";
+import { decodeSegment, encodeSegment, type Segment, segmentName } from "#core/stream/segment";
 
 /**
  * Entries of Apache DistributedLog 4.17.3, and what its reader decoded: transaction id, position, control

@@ -4,8 +4,12 @@ import { arrangeEnsemble } from "#core/ledger/client/placement";
 import { ensureNode } from "#core/ledger/metadata/ledger-ids";
 import { defaultProxyClientLimits, ProxyClient } from "#core/stream/proxy-client";
 import type { ProxyLinkEvents } from "#core/stream/proxy-protocol";
-import type { WriteProxyLimits, Written } from "#core/stream/write-proxy";
-import { defaultWriteProxyLimits, WriteProxy } from "#core/stream/write-proxy";
+import {
+  defaultWriteProxyLimits,
+  WriteProxy,
+  type WriteProxyLimits,
+  type Written,
+} from "#core/stream/write-proxy";
 import { StreamRig, smallSegments } from "./stream-rig.ts";
 
 const second = 1_000_000;

@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import type { Dlsn } from "#core/stream/dlsn";
-import { compareDlsn, firstDlsn } from "#core/stream/dlsn";
+import { compareDlsn, type Dlsn, firstDlsn } from "#core/stream/dlsn";
 import { ProxyClient } from "#core/stream/proxy-client";
 import { announce, encodeMember, ProxyMembers } from "#core/stream/proxy-members";
 import type { ProxyLinkEvents, ProxyNetwork } from "#core/stream/proxy-protocol";

@@ -1,16 +1,12 @@
 import { expect } from "chai";
-import type { Task } from "#core/base/task";
-import { runTask, wait } from "#core/base/task";
+import { runTask, type Task, wait } from "#core/base/task";
 import { LedgerFault } from "#core/ledger/fault";
-import type { Dlsn } from "#core/stream/dlsn";
-import { firstDlsn } from "#core/stream/dlsn";
-import type { StreamFault } from "#core/stream/fault";
-import { streamFaultOf } from "#core/stream/fault";
+import { type Dlsn, firstDlsn } from "#core/stream/dlsn";
+import { type StreamFault, streamFaultOf } from "#core/stream/fault";
 import type { Retention } from "#core/stream/stream-ports";
 import { StreamReader } from "#core/stream/stream-reader";
 import { deleteStream, removeExpired, truncateStream } from "#core/stream/stream-removal";
-import type { ScannedRecord } from "#core/stream/stream-scan";
-import { countRecords, lastRecordOf, scanStream } from "#core/stream/stream-scan";
+import { countRecords, lastRecordOf, type ScannedRecord, scanStream } from "#core/stream/stream-scan";
 import { StreamWriter } from "#core/stream/stream-writer";
 import { StreamRig, smallSegments } from "./stream-rig.ts";
 

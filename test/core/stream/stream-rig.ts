@@ -1,11 +1,9 @@
-import type { Done, Task } from "#core/base/task";
-import { runTask } from "#core/base/task";
+import { type Done, runTask, type Task } from "#core/base/task";
 import { BookieNode } from "#core/ledger/bookie/bookie-node";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
 import { Ledgers } from "#core/ledger/client/ledgers";
 import { formatCluster } from "#core/ledger/metadata/cluster";
-import type { StreamConfig, StreamPorts } from "#core/stream/stream-ports";
-import { defaultStreamConfig } from "#core/stream/stream-ports";
+import { defaultStreamConfig, type StreamConfig, type StreamPorts } from "#core/stream/stream-ports";
 import { StreamStore } from "#core/stream/stream-store";
 import { journal } from "#sim/ledger/bookies";
 import { SimEnsemble } from "#sim/metadata/ensemble";

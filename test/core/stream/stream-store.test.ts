@@ -1,8 +1,6 @@
 import { expect } from "chai";
-import type { Task } from "#core/base/task";
-import { runTask } from "#core/base/task";
-import type { Binding } from "#core/stream/binding";
-import { encodeBinding, findBinding } from "#core/stream/binding";
+import { runTask, type Task } from "#core/base/task";
+import { type Binding, encodeBinding, findBinding } from "#core/stream/binding";
 import type { Segment } from "#core/stream/segment";
 import { StreamStore } from "#core/stream/stream-store";
 import { SimEnsemble } from "#sim/metadata/ensemble";

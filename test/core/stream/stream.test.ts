@@ -1,13 +1,10 @@
 import { expect } from "chai";
 import { runTask } from "#core/base/task";
-import type { Dlsn } from "#core/stream/dlsn";
-import { compareDlsn, firstDlsn } from "#core/stream/dlsn";
+import { compareDlsn, type Dlsn, firstDlsn } from "#core/stream/dlsn";
 import type { StreamFault } from "#core/stream/fault";
 import type { Segment } from "#core/stream/segment";
-import type { StreamPorts } from "#core/stream/stream-ports";
-import { createLedger } from "#core/stream/stream-ports";
-import type { ReadFrom, ReadRecord } from "#core/stream/stream-reader";
-import { StreamReader } from "#core/stream/stream-reader";
+import { createLedger, type StreamPorts } from "#core/stream/stream-ports";
+import { type ReadFrom, type ReadRecord, StreamReader } from "#core/stream/stream-reader";
 import { StreamWriter } from "#core/stream/stream-writer";
 import { StreamRig, smallSegments } from "./stream-rig.ts";
 

@@ -1,8 +1,7 @@
 import { expect } from "chai";
 import type { Metadata } from "#core/io/metadata";
 import { announce } from "#core/stream/proxy-members";
-import type { Written } from "#core/stream/write-proxy";
-import { WriteProxy } from "#core/stream/write-proxy";
+import { WriteProxy, type Written } from "#core/stream/write-proxy";
 import { StreamRig, smallSegments } from "./stream-rig.ts";
 
 const second = 1_000_000;

@@ -5,8 +5,7 @@ import { loadAll } from "js-yaml";
 import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { GuideShell } from "../support/guide-shell.ts";
-import type { Container } from "./containers.ts";
-import { Containers } from "./containers.ts";
+import { type Container, Containers } from "./containers.ts";
 import { textOf } from "./files.ts";
 
 const manual = fs.readFileSync(path.join(projectRoot, "docs/DEPLOYMENT.md"), "utf8");

@@ -4,8 +4,7 @@ import type { LogClient } from "#prod/client/log-client";
 import { appendOnceFlaw } from "#sim/checker/client/append-once";
 import { linearizableFlaw } from "#sim/checker/client/linearizable-log";
 import { tailFlaw } from "#sim/checker/client/tail-integrity";
-import type { KeyedLog } from "#sim/history/history";
-import { internalKey, operationsSince } from "#sim/history/history";
+import { internalKey, type KeyedLog, operationsSince } from "#sim/history/history";
 import { decodePayload, encodePayload, payloadKeyOf } from "#sim/history/payload";
 import { Recorder } from "#sim/history/recorder";
 

@@ -1,10 +1,9 @@
-import type { ChildProcess } from "node:child_process";
-import { execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import type { RemotingCommand } from "#core/broker/remoting";
+import type { RemotingCommand } from "#core/broker/protocol/remoting";
 import type { RemotingClient } from "#prod/broker/remoting-client";
 
 export const portNames = [

@@ -1,13 +1,11 @@
-import type { ChildProcess } from "node:child_process";
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { freePorts, isFree } from "../../support/free-ports.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { eventually, program } from "./cluster.ts";
-import type { Run } from "./run.ts";
-import { killGroup, run } from "./run.ts";
+import { killGroup, type Run, run } from "./run.ts";
 
 /** Three consecutive free ports, and the three 1000 above them. */
 export async function freeBase(): Promise<number> {

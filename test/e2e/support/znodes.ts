@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import type { PlainClientOptions } from "#bench/metadata/plain-client";
-import { PlainClient } from "#bench/metadata/plain-client";
+import { PlainClient, type PlainClientOptions } from "#bench/metadata/plain-client";
 import { retry } from "#bench/support/processes";
 import { digestIdentity } from "#core/metadata/acl";
 import { operations } from "#core/metadata/codes";

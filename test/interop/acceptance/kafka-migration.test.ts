@@ -1,8 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
-import type { RunningSystem } from "#bench/metadata/systems";
-import { apacheRelease, startSystem } from "#bench/metadata/systems";
+import { apacheRelease, type RunningSystem, startSystem } from "#bench/metadata/systems";
 import { shortLivedJvm } from "#bench/support/java";
 import { Ensemble } from "../../e2e/support/ensemble.ts";
 import { quorumlog } from "../../e2e/support/run.ts";

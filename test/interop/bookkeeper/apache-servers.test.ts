@@ -9,8 +9,7 @@ import { run } from "../../e2e/support/run.ts";
 import { freePort, freePortRange } from "../../support/free-ports.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { requireJava } from "../support/java.ts";
-import type { ApacheRecord } from "./apache-driver.ts";
-import { ApacheDriver } from "./apache-driver.ts";
+import { ApacheDriver, type ApacheRecord } from "./apache-driver.ts";
 import { sharesLedgers } from "./shared-ledgers.ts";
 
 describe("interop: our clients and proxies on Apache's servers", function () {

@@ -4,10 +4,8 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { requireJava } from "../support/java.ts";
 import { ApacheDriver } from "./apache-driver.ts";
-import type { InteropClient } from "./interop-client.ts";
-import { apacheClient, ourClient } from "./interop-client.ts";
-import type { KillableBookies } from "./killable-bookies.ts";
-import { apacheBookies, ourBookies } from "./killable-bookies.ts";
+import { apacheClient, type InteropClient, ourClient } from "./interop-client.ts";
+import { apacheBookies, type KillableBookies, ourBookies } from "./killable-bookies.ts";
 
 const numbers = (count: number): readonly string[] =>
   Array.from({ length: count }, (_, at) => `${at}`.padEnd(10, "."));

@@ -2,8 +2,7 @@ import { expect } from "chai";
 import { StreamClient } from "quorumlog";
 import { LocalCluster } from "#bench/support/local-cluster";
 import { requireJava } from "../support/java.ts";
-import type { ApacheRecord } from "./apache-driver.ts";
-import { ApacheDriver } from "./apache-driver.ts";
+import { ApacheDriver, type ApacheRecord } from "./apache-driver.ts";
 import { sharesLedgers } from "./shared-ledgers.ts";
 
 const text = (data: Uint8Array): string => new TextDecoder().decode(data);

@@ -3,8 +3,7 @@ import { digestIdentity } from "#core/metadata/acl";
 import { Ensemble } from "../../e2e/support/ensemble.ts";
 import { requireJava } from "../support/java.ts";
 import { ApacheServer } from "./apache-zookeeper.ts";
-import type { Turn } from "./differential/player.ts";
-import { Stage } from "./differential/player.ts";
+import { Stage, type Turn } from "./differential/player.ts";
 import { turns } from "./differential/turns.ts";
 
 const sequences = Number(process.env["DIFFERENTIAL_RUNS"] ?? 300);

@@ -1,9 +1,9 @@
 import { deflateSync, gunzipSync } from "node:zlib";
 import { expect } from "chai";
 import fc from "fast-check";
-import { requests } from "#core/broker/codes";
+import { requests } from "#core/broker/protocol/codes";
 import { decompress, loadDecoders } from "#prod/broker/compression";
-import { deliveredMessage } from "#prod/broker/message-format";
+import { deliveredMessage } from "#prod/broker/proxy/message-format";
 import { InProcessCluster, messageOf, queue, receiveOf } from "./support/in-process-cluster.ts";
 
 const text = "the original body, ".repeat(4_000);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { Renewals } from "#prod/broker/renewals";
+import { Renewals } from "#prod/broker/proxy/renewals";
 
 const second = 1_000;
 const minute = 60 * second;

@@ -1,8 +1,8 @@
 import { expect } from "chai";
-import { requests, responseCodes } from "#core/broker/codes";
-import { NameService } from "#core/broker/name-service";
-import { remotingProtocol } from "#core/broker/remoting";
-import { BrokerRoutes, routeNamed } from "#prod/broker/broker-routes";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
+import { remotingProtocol } from "#core/broker/protocol/remoting";
+import { NameService } from "#core/name-server/name-server";
+import { BrokerRoutes, routeNamed } from "#prod/broker/proxy/broker-routes";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { bytesOfJson } from "../../core/broker/support/remoting-peer.ts";
 import { InProcessCluster } from "./support/in-process-cluster.ts";

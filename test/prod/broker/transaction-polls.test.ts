@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect } from "chai";
-import { requests, responseCodes } from "#core/broker/codes";
-import { GrpcTransactions } from "#prod/broker/grpc-transactions";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
+import { GrpcTransactions } from "#prod/broker/proxy/grpc-transactions";
 
 describe("a proxy's polls for transaction checks", () => {
   it("prefer a restarted producer once it has decided a transaction", async () => {

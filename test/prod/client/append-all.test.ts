@@ -1,8 +1,7 @@
 import { expect } from "chai";
 import { LogError } from "#core/base/errors";
 import type { AppendResult } from "#core/client/client";
-import type { EntrySource } from "#prod/client/append-all";
-import { appendAll, batchEntriesMax } from "#prod/client/append-all";
+import { appendAll, batchEntriesMax, type EntrySource } from "#prod/client/append-all";
 
 /** A log in memory, and the batches that it was given. */
 class Log {

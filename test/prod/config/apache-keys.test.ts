@@ -1,8 +1,7 @@
 import { expect } from "chai";
 import { brokerSettingKeys } from "#prod/broker/broker-config";
 import { grpcProxyKeys, nameServerKeys } from "#prod/broker/port-config";
-import type { KeyTable } from "#prod/config/key-table";
-import { words } from "#prod/config/key-table";
+import { type KeyTable, words } from "#prod/config/key-table";
 import { bookkeeperKeys } from "#prod/config/keys/bookkeeper-keys";
 import { distributedlogKeys } from "#prod/config/keys/distributedlog-keys";
 import {
@@ -15,8 +14,7 @@ import { serviceKeys } from "#prod/config/service-keys";
 import { bookieKeys } from "#prod/ledger/bookie-config";
 import { metadataKeys } from "#prod/metadata/zookeeper-config";
 import { proxyKeys } from "#prod/stream/proxy-config";
-import type { Server } from "../support/config-bench.ts";
-import { ConfigBench, refusal } from "../support/config-bench.ts";
+import { ConfigBench, refusal, type Server } from "../support/config-bench.ts";
 
 const hour = 3_600_000_000;
 

@@ -3,8 +3,7 @@ import { groupId, nodeId } from "#core/base/brand";
 import { encodeCookie } from "#core/ledger/metadata/cookie";
 import { formatVersion } from "#core/storage/format/format";
 import { encodeIdentity } from "#core/storage/format/identity";
-import type { ClusterAt } from "#prod/ledger/former-metadata";
-import { withOwnCluster } from "#prod/ledger/former-metadata";
+import { type ClusterAt, withOwnCluster } from "#prod/ledger/former-metadata";
 import { ConfigBench, refusal } from "../support/config-bench.ts";
 
 describe("data in a location that the configuration does not name", () => {

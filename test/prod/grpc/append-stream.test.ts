@@ -6,8 +6,7 @@ import type { AppendBatch } from "#core/commitlog/admission";
 import { defaultCommitLogLimits } from "#core/commitlog/limits";
 import type { Group } from "#core/node/group";
 import type { Appended } from "#core/node/proposals";
-import type { Arrival } from "#prod/grpc/append-stream";
-import { AppendStream } from "#prod/grpc/append-stream";
+import { AppendStream, type Arrival } from "#prod/grpc/append-stream";
 
 /** A stream, and a leader whose responses the test controls. */
 class Streamed extends EventEmitter {

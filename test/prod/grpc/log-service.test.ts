@@ -1,8 +1,7 @@
 import { EventEmitter } from "node:events";
 import { status } from "@grpc/grpc-js";
 import { expect } from "chai";
-import type { FaultCode } from "#core/base/errors";
-import { LogError } from "#core/base/errors";
+import { type FaultCode, LogError } from "#core/base/errors";
 import type { Done } from "#core/base/task";
 import { second } from "#core/base/units";
 import type { Clock } from "#core/io/clock";

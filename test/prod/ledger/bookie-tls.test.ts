@@ -3,15 +3,19 @@ import * as fs from "node:fs";
 import * as net from "node:net";
 import { expect } from "chai";
 import { requireAccess } from "#core/ledger/admin/access";
-import type { OutgoingRequest } from "#core/ledger/protocol/frames";
-import { bookieProtocol, decodeResponse, encodeOutgoingRequest } from "#core/ledger/protocol/frames";
+import {
+  bookieProtocol,
+  decodeResponse,
+  encodeOutgoingRequest,
+  type OutgoingRequest,
+} from "#core/ledger/protocol/frames";
 import { splitAddress } from "#prod/base/address";
 import { Turns } from "#prod/base/turn";
+import { readAccess } from "#prod/client/cluster-access";
+import type { ClusterOptions } from "#prod/client/cluster-options";
 import { bookieNetwork } from "#prod/ledger/bookie-network";
 import { LedgerClient } from "#prod/ledger/ledger-client";
 import { LedgerTools } from "#prod/ledger/ledger-tools";
-import { readAccess } from "#prod/tls/cluster-access";
-import type { ClusterOptions } from "#prod/tls/cluster-options";
 import { framed } from "#prod/wire/start-tls";
 import { Authority } from "../support/authority.ts";
 import { ConfigBench, refusal } from "../support/config-bench.ts";

@@ -5,8 +5,7 @@ import { expect } from "chai";
 import { LogError } from "#core/base/errors";
 import { defaultLimits } from "#core/node/config";
 import { dropUnset } from "#prod/config/environment";
-import type { ConfigSources, ServerConfig } from "#prod/log/config";
-import { loadConfig } from "#prod/log/config";
+import { type ConfigSources, loadConfig, type ServerConfig } from "#prod/log/config";
 import { configKeys } from "#prod/log/config-keys";
 import { projectRoot } from "../../support/sources.ts";
 

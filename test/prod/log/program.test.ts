@@ -6,8 +6,14 @@ import { expect } from "chai";
 import { checkedPeers } from "#prod/base/peer-list";
 import { loadLogService } from "#prod/grpc/proto";
 import { jsonOutcome, LogClient, Refusal } from "#prod/index";
-import type { Application, Command } from "#prod/server-exports";
-import { loadConfig, makeLogger, Program, QuorumServer } from "#prod/server-exports";
+import {
+  type Application,
+  type Command,
+  loadConfig,
+  makeLogger,
+  Program,
+  QuorumServer,
+} from "#prod/server-exports";
 import { makeCredentials } from "#prod/tls/credentials";
 import { freePorts } from "../../support/free-ports.ts";
 

@@ -1,6 +1,6 @@
 import * as path from "node:path";
 import { expect } from "chai";
-import { readLogin } from "#prod/config/jaas";
+import { readLogin } from "#prod/tls/jaas";
 import { ConfigBench, refusal } from "../support/config-bench.ts";
 
 const jaas = `// Shared by the server and its tools

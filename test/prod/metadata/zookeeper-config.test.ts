@@ -2,8 +2,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import type { ZookeeperConfig } from "#prod/metadata/zookeeper-config";
-import { loadZookeeperConfig } from "#prod/metadata/zookeeper-config";
+import { loadZookeeperConfig, type ZookeeperConfig } from "#prod/metadata/zookeeper-config";
 import { projectRoot } from "../../support/sources.ts";
 
 describe("ZooKeeper's configuration", () => {

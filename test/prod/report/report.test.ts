@@ -2,12 +2,12 @@ import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { expect } from "chai";
 import { pino } from "pino";
-import { Prober } from "#cli/status/collect/prober";
+import { Prober } from "#inspect/collect/prober";
 import { NameServer } from "#prod/broker/name-server";
+import { plainAccess } from "#prod/client/cluster-access";
 import { membershipDifferences } from "#prod/report/membership-differences";
 import { diskReport } from "#prod/report/own-report";
 import { Monitor } from "#prod/service/monitor";
-import { plainAccess } from "#prod/tls/cluster-access";
 import { freePorts } from "../../support/free-ports.ts";
 import { Authority, future, past, tomorrow, yesterday } from "../support/authority.ts";
 

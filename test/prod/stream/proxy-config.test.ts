@@ -3,8 +3,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import type { Retention } from "#core/stream/stream-ports";
-import type { ProxySettings } from "#prod/stream/proxy-config";
-import { loadProxySettings } from "#prod/stream/proxy-config";
+import { loadProxySettings, type ProxySettings } from "#prod/stream/proxy-config";
 
 describe("the configuration of a write proxy", () => {
   let directory = "";

@@ -1,9 +1,12 @@
-import type { KeyObject, KeyPairKeyObjectResult } from "node:crypto";
-import { generateKeyPairSync, X509Certificate } from "node:crypto";
+import {
+  generateKeyPairSync,
+  type KeyObject,
+  type KeyPairKeyObjectResult,
+  X509Certificate,
+} from "node:crypto";
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { CertificatePlan, Issuer } from "#prod/tls/certificate";
-import { makeCertificate } from "#prod/tls/certificate";
+import { type CertificatePlan, type Issuer, makeCertificate } from "#prod/tls/certificate";
 import type { TlsMaterial } from "#prod/tls/tls-files";
 
 export interface Holder {

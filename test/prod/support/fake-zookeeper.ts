@@ -1,8 +1,14 @@
 import type { Socket } from "node:net";
 import * as net from "node:net";
 import { ByteReader, ByteWriter } from "#core/base/bytes";
-import type { ConnectRequest } from "#core/metadata/records";
-import { connectRequest, connectResponse, replyHeader, requestHeader, stat } from "#core/metadata/records";
+import {
+  type ConnectRequest,
+  connectRequest,
+  connectResponse,
+  replyHeader,
+  requestHeader,
+  stat,
+} from "#core/metadata/records";
 
 const noStat = {
   czxid: 1n,

@@ -3,17 +3,16 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { pino } from "pino";
 import { ensureFormatted } from "#cli/client/provision";
+import { readAccess } from "#prod/client/cluster-access";
+import type { ClusterOptions } from "#prod/client/cluster-options";
 import { loadBookieSettings } from "#prod/ledger/bookie-config";
 import { BookieServer } from "#prod/ledger/bookie-server";
 import { withMetadata } from "#prod/ledger/cluster-tools";
 import type { ZookeeperMetadata } from "#prod/metadata/client/zookeeper-metadata";
 import { MetadataNode } from "#prod/metadata/metadata-node";
 import { loadZookeeperConfig } from "#prod/metadata/zookeeper-config";
-import { readAccess } from "#prod/tls/cluster-access";
-import type { ClusterOptions } from "#prod/tls/cluster-options";
 import { makeCredentials } from "#prod/tls/credentials";
-import type { LoginFiles } from "#prod/tls/login-files";
-import { makeLoginFiles } from "#prod/tls/login-files";
+import { type LoginFiles, makeLoginFiles } from "#prod/tls/login-files";
 import { freePort } from "../../support/free-ports.ts";
 
 /** A metadata server with a plaintext and a TLS port, and bookies, all in this process. */

@@ -5,11 +5,9 @@ import * as path from "node:path";
 import { expect } from "chai";
 import type { LogError } from "#core/base/errors";
 import { checkedPeers } from "#prod/base/peer-list";
-import type { CredentialsPlan } from "#prod/tls/credentials";
-import { makeCredentials } from "#prod/tls/credentials";
+import { type CredentialsPlan, makeCredentials } from "#prod/tls/credentials";
 import { authoriseByRole, identityOf } from "#prod/tls/tls-identity";
-import type { Holder } from "../support/authority.ts";
-import { save, selfSigned } from "../support/authority.ts";
+import { type Holder, save, selfSigned } from "../support/authority.ts";
 import { companyAuthority, modernAuthority } from "../support/company-authority.ts";
 import { withoutQuota } from "../support/quota.ts";
 

@@ -1,7 +1,7 @@
 import { credentials } from "@grpc/grpc-js";
 import { expect } from "chai";
 import { ByteWriter, getU32 } from "#core/base/bytes";
-import { requests } from "#core/broker/codes";
+import { requests } from "#core/broker/protocol/codes";
 import { errors, operations, zookeeperProtocol } from "#core/metadata/codes";
 import { connectRequest } from "#core/metadata/records";
 import { Turns } from "#prod/base/turn";
@@ -10,8 +10,7 @@ import { peersOnly } from "#prod/service/peers-only";
 import { WireTcp } from "#prod/wire/wire-tcp";
 import { InProcessLog, serverOn } from "../../core/metadata/support/own-log.ts";
 import { InProcessCluster, validCalls } from "../broker/support/in-process-cluster.ts";
-import type { Holder } from "../support/authority.ts";
-import { Authority } from "../support/authority.ts";
+import { Authority, type Holder } from "../support/authority.ts";
 
 const authority = new Authority();
 const node = authority.node("n0", { hosts: ["127.0.0.1", "localhost"] });

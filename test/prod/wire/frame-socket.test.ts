@@ -3,8 +3,7 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { frameBytesMax } from "#core/io/network";
 import { FrameParser, IncomingBudget, SocketDuplex } from "#prod/wire/frame-socket";
-import type { OutgoingFrame } from "#prod/wire/frame-stream";
-import { outgoing } from "#prod/wire/frame-stream";
+import { type OutgoingFrame, outgoing } from "#prod/wire/frame-stream";
 
 /** What a duplex writes to its socket. */
 class Wire extends Writable {

@@ -6,8 +6,7 @@ import type { WireProtocol } from "#core/io/wire";
 import { Turns } from "#prod/base/turn";
 import { listenError } from "#prod/wire/listen-error";
 import { WireAcceptor } from "#prod/wire/wire-acceptor";
-import type { WireTls } from "#prod/wire/wire-tcp";
-import { WireTcp } from "#prod/wire/wire-tcp";
+import { WireTcp, type WireTls } from "#prod/wire/wire-tcp";
 import { EchoConnection } from "../../io-conformance/echo-server.ts";
 import { Authority } from "../support/authority.ts";
 

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { BrokerState } from "#core/broker/broker-state";
+import { BrokerState } from "#core/broker/state/broker-state";
 import { Dice } from "#sim/broker/dice";
 import { importMaster } from "#sim/broker/legacy/import";
 import { LegacyMaster } from "#sim/broker/legacy/master";

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import { defaultCapacity } from "#core/broker/capacity";
-import { decodeCommand, encodeCommand } from "#core/broker/remoting";
+import { decodeCommand, encodeCommand } from "#core/broker/protocol/remoting";
 import { plainTopic } from "#sim/broker/model/commands";
 import { difference } from "#sim/broker/model/difference";
 import { readFrame, writeFrame } from "#sim/broker/model/frames";

@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import type { Entry, EntryContent, LogEnd } from "#core/base/entry";
-import { emptyLogEnd, encodeEntries } from "#core/base/entry";
+import { type Entry, type EntryContent, emptyLogEnd, encodeEntries, type LogEnd } from "#core/base/entry";
 import { second } from "#core/base/units";
 import type { Backlog } from "#core/io/trace";
 import { encodePayload } from "#sim/history/payload";

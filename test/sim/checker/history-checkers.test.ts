@@ -6,16 +6,17 @@ import { appendOnceFlaw } from "#sim/checker/client/append-once";
 import { linearizableFlaw } from "#sim/checker/client/linearizable-log";
 import { tailFlaw } from "#sim/checker/client/tail-integrity";
 import { refusalFlaw } from "#sim/checker/client/valid-rejections";
-import type {
-  AppendOperation,
-  GetOperation,
-  History,
-  Operation,
-  QueueFull,
-  ReadIndexOperation,
-  TailOperation,
+import {
+  type AppendOperation,
+  foreignKey,
+  type GetOperation,
+  type History,
+  internalKey,
+  type Operation,
+  type QueueFull,
+  type ReadIndexOperation,
+  type TailOperation,
 } from "#sim/history/history";
-import { foreignKey, internalKey } from "#sim/history/history";
 import { decodePayload, encodePayload, payloadKeyOf, payloadName } from "#sim/history/payload";
 
 function history(...operations: readonly Operation[]): History {

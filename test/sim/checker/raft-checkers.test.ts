@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import type { LogEnd } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { emptyLogEnd, type LogEnd } from "#core/base/entry";
 import { dataEntries, lastOf, noOp, Trace } from "./trace-builder.ts";
 import { first, lawful, second } from "./valid-trace.ts";
 

@@ -1,11 +1,15 @@
-import type { GroupId, NodeId } from "#core/base/brand";
-import { groupId, nodeId } from "#core/base/brand";
-import type { Entry, EntryContent, LogEnd } from "#core/base/entry";
-import { emptyLogEnd, encodeEntries, endOf } from "#core/base/entry";
+import { type GroupId, groupId, type NodeId, nodeId } from "#core/base/brand";
+import {
+  type Entry,
+  type EntryContent,
+  emptyLogEnd,
+  encodeEntries,
+  endOf,
+  type LogEnd,
+} from "#core/base/entry";
 import type { Micros } from "#core/base/units";
 import type { Role, Standing, TraceEvent } from "#core/io/trace";
-import type { Checkers } from "#sim/checker/all";
-import { allCheckers } from "#sim/checker/all";
+import { allCheckers, type Checkers } from "#sim/checker/all";
 import type { Checker, EndOfRun, Violation } from "#sim/checker/checker";
 import type { SyncedRecords } from "#sim/checker/disk/honest-sync";
 import { encodePayload } from "#sim/history/payload";

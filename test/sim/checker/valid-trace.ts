@@ -1,5 +1,4 @@
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { dataEntries, lastOf, noOp, Trace } from "./trace-builder.ts";
 
 /** The entries of a valid initial trace. */

@@ -1,9 +1,7 @@
 import { expect } from "chai";
 import * as fc from "fast-check";
-import type { KeyValueCall, RegisterCall } from "#sim/checker/models";
-import { keyValueModel, registerModel } from "#sim/checker/models";
-import type { TimedCall } from "#sim/checker/wgl";
-import { linearizable } from "#sim/checker/wgl";
+import { type KeyValueCall, keyValueModel, type RegisterCall, registerModel } from "#sim/checker/models";
+import { linearizable, type TimedCall } from "#sim/checker/wgl";
 
 /** A register that has no value at first. */
 const register = registerModel("nil");

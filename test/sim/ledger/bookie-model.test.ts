@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
-import { BookieModel } from "#sim/ledger/bookie-model";
-import { int64s } from "#sim/ledger/protocol-v2";
+import { BookieModel } from "#sim/ledger/model/bookie-model";
+import { int64s } from "#sim/ledger/workload/protocol-v2";
 
 const conditions = { metadata: "verified" };
 const ids = { txnId: 1n, ledgerId: 7n };

@@ -1,6 +1,6 @@
 import { expect } from "chai";
-import { applyMutant, parseMutant } from "#sim/mutant/mutant";
-import { reportOf, rowOf } from "#sim/mutant/result";
+import { applyMutant, parseMutant } from "#mutants/mutant";
+import { reportOf, rowOf } from "#mutants/result";
 
 const good = { name: "a-b", file: "src/a.ts", find: "x", replace: "$&", breaks: "b", source: "s" };
 

@@ -1,7 +1,6 @@
 import { expect } from "chai";
 import * as fc from "fast-check";
-import type { TrialOutcome } from "#sim/mutant/trial";
-import { Trial } from "#sim/mutant/trial";
+import { Trial, type TrialOutcome } from "#mutants/trial";
 
 const unnoticed: TrialOutcome = { kind: "unnoticed", checker: "", verdict: "pass" };
 const detected: TrialOutcome = {

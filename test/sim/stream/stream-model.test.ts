@@ -2,8 +2,14 @@ import { expect } from "chai";
 import { decodeRecords, encodeRecords } from "#core/stream/record";
 import { ReadCheck } from "#sim/stream/read-check";
 import { checkRemovable, startSegment, updateSegment } from "#sim/stream/segment-rules";
-import type { Slot } from "#sim/stream/stream-formats";
-import { bytesOf, foreignEntry, parseEntry, parseSegmentNode, textOf } from "#sim/stream/stream-formats";
+import {
+  bytesOf,
+  foreignEntry,
+  parseEntry,
+  parseSegmentNode,
+  type Slot,
+  textOf,
+} from "#sim/stream/stream-formats";
 import { StreamModel } from "#sim/stream/stream-model";
 
 const at = (entryId: number) => ({ segment: 1, entryId, slot: 0 });

@@ -1,8 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import { Chunks, chunkBytes } from "#sim/world/chunks";
-import type { Packable } from "#sim/world/contents";
-import { Contents } from "#sim/world/contents";
+import { Contents, type Packable } from "#sim/world/contents";
 import { RandomStream } from "#sim/world/random";
 
 const slabBytes = 1 << 20;

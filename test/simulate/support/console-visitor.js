@@ -1,12 +1,12 @@
 import { ensureFormatted, ensureNamespace } from "../../../dist/cli/client/provision.js";
-import { Clients } from "../../../dist/cli/console/browse/clients.js";
-import { ledgerPage, ledgersPage } from "../../../dist/cli/console/browse/ledgers.js";
-import { streamPage, streamsPage, streamTail } from "../../../dist/cli/console/browse/streams.js";
-import { Collector } from "../../../dist/cli/status/collect/collector.js";
+import { Clients } from "../../../dist/console/browse/clients.js";
+import { ledgerPage, ledgersPage } from "../../../dist/console/browse/ledgers.js";
+import { streamPage, streamsPage, streamTail } from "../../../dist/console/browse/streams.js";
+import { Collector } from "../../../dist/inspect/collect/collector.js";
 import { parseNamespaceUri } from "../../../dist/core/stream/namespace-uri.js";
 import { withMetadata } from "../../../dist/prod/ledger/cluster-tools.js";
 import { StreamClient } from "../../../dist/prod/stream/stream-client.js";
-import { plainAccess } from "../../../dist/prod/tls/cluster-access.js";
+import { plainAccess } from "../../../dist/prod/client/cluster-access.js";
 
 const zkServers = "zk1:2181,zk2:2181,zk3:2181";
 const namespace = `distributedlog://${zkServers}/streams`;

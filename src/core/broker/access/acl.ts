@@ -1,9 +1,8 @@
-import { deadLetterTopicOf, retryTopicOf } from "../codes.ts";
-import type { RemotingCommand } from "../remoting.ts";
+import { deadLetterTopicOf, retryTopicOf } from "../protocol/codes.ts";
+import type { RemotingCommand } from "../protocol/remoting.ts";
 import type { AddressPattern } from "./address-pattern.ts";
 import type { Need } from "./needs.ts";
-import type { AccessKeys, Hmac } from "./signatures.ts";
-import { hasValidSignature, proxyFields } from "./signatures.ts";
+import { type AccessKeys, type Hmac, hasValidSignature, proxyFields } from "./signatures.ts";
 
 export type Grant = "DENY" | "PUB" | "SUB" | "PUB|SUB";
 

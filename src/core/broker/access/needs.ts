@@ -1,7 +1,7 @@
-import { requests } from "../codes.ts";
-import { originsOf } from "../origins.ts";
-import type { Fields, RemotingCommand } from "../remoting.ts";
-import { jsonBody, list, optional, record, text } from "../shapes.ts";
+import { requests } from "../protocol/codes.ts";
+import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
+import { jsonBody, list, optional, record, text } from "../protocol/shapes.ts";
+import { originsOf } from "../state/origins.ts";
 
 /** A right that an account needs for a request while `aclEnable` is set. */
 export type Need =

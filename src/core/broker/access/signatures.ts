@@ -1,4 +1,4 @@
-import type { Fields, RemotingCommand } from "../remoting.ts";
+import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 
 /** HMAC-SHA1 of the concatenated parts. It is a port because a body of 4 MiB needs a native implementation. */
 export type Hmac = (

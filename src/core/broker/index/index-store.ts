@@ -1,7 +1,6 @@
 import { assert } from "../../base/assert.ts";
 import { LogError } from "../../base/errors.ts";
-import type { Task } from "../../base/task.ts";
-import { runTask } from "../../base/task.ts";
+import { runTask, type Task } from "../../base/task.ts";
 import type { DerivedFiles } from "../../commitlog/application.ts";
 import { DiskFault } from "../../io/disk.ts";
 import { rethrowBug } from "../../io/faults.ts";
@@ -10,11 +9,9 @@ import type { Capacity } from "../capacity.ts";
 import type { Layout } from "./layouts.ts";
 import { MemoryRun } from "./memory-run.ts";
 import { adjacentPrefix, chooseMerge } from "./merge-policy.ts";
-import type { Cursor, Run, Span } from "./run.ts";
-import { wholeTable } from "./run.ts";
+import { type Cursor, type Run, type Span, wholeTable } from "./run.ts";
 import { RunBuilder } from "./run-builder.ts";
-import type { Place } from "./run-directory.ts";
-import { RunDirectory } from "./run-directory.ts";
+import { type Place, RunDirectory } from "./run-directory.ts";
 import { PageCache, RunFile, RunRetired } from "./run-file.ts";
 
 /** While writes fail, unwritten runs beyond this multiple of `indexFlushBytes` are dropped and rebuilt later. */

@@ -1,8 +1,6 @@
 import type { Task } from "../../base/task.ts";
-import type { Layout } from "./layouts.ts";
-import { compareRecords, layouts } from "./layouts.ts";
-import type { Cursor, KeyRange, Run, Span } from "./run.ts";
-import { firstNotBelow, wholeTable } from "./run.ts";
+import { compareRecords, type Layout, layouts } from "./layouts.ts";
+import { type Cursor, firstNotBelow, type KeyRange, type Run, type Span, wholeTable } from "./run.ts";
 
 const initialRecords = 64;
 

@@ -1,6 +1,5 @@
 import type { Task } from "../../base/task.ts";
-import type { Layout } from "./layouts.ts";
-import { compareRecords } from "./layouts.ts";
+import { compareRecords, type Layout } from "./layouts.ts";
 import type { Cursor } from "./run.ts";
 
 /** Reads several cursors as one, in key order. */

@@ -1,10 +1,8 @@
 import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
-import type { BrokerState } from "../broker-state.ts";
-import type { ScheduleKey } from "../delayed-messages.ts";
-import { isAtMost, isWaiting, scheduleFloor } from "../delayed-messages.ts";
-import type { Queue } from "../queues.ts";
-import { queueKey } from "../queues.ts";
+import type { BrokerState } from "../state/broker-state.ts";
+import { isAtMost, isWaiting, type ScheduleKey, scheduleFloor } from "../state/delayed-messages.ts";
+import { type Queue, queueKey } from "../state/queues.ts";
 import {
   copyKeyOf,
   keyFields,
@@ -18,8 +16,7 @@ import {
 } from "./layouts.ts";
 import { Merger } from "./merger.ts";
 import { ReadHints } from "./read-hints.ts";
-import type { Cursor, KeyRange, RecordTest, Span } from "./run.ts";
-import { scanRun } from "./run.ts";
+import { type Cursor, type KeyRange, type RecordTest, type Span, scanRun } from "./run.ts";
 import type { QueueEntry, Scheduled } from "./run-builder.ts";
 import { RunRetired } from "./run-file.ts";
 

@@ -1,5 +1,4 @@
-import type { Queue } from "../queues.ts";
-import { queueKey } from "../queues.ts";
+import { type Queue, queueKey } from "../state/queues.ts";
 
 interface Hint {
   readonly offset: number;

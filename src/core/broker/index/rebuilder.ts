@@ -1,13 +1,12 @@
 import { LogError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { mebibyte, millisecond, second } from "../../base/units.ts";
+import { type Micros, mebibyte, millisecond, second } from "../../base/units.ts";
 import type { LogHistory } from "../../commitlog/log-history.ts";
 import type { Timer } from "../../io/clock.ts";
 import { PeriodicTask } from "../../io/periodic-task.ts";
-import { BrokerState } from "../broker-state.ts";
 import type { BrokerContext } from "../context.ts";
-import { queueOfKey } from "../queues.ts";
+import { BrokerState } from "../state/broker-state.ts";
+import { queueOfKey } from "../state/queues.ts";
 import { pause } from "../steps.ts";
 import type { Span } from "./run.ts";
 import type { RunBuilder } from "./run-builder.ts";

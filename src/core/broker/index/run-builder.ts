@@ -1,9 +1,7 @@
-import { propertyNames } from "../codes.ts";
-import { propertiesRangeOf } from "../message.ts";
-import type { TopicId } from "./layouts.ts";
-import { copyKeyOf, keyHashOf, keyTable, queueTable, scheduleTable } from "./layouts.ts";
-import type { MemoryRun } from "./memory-run.ts";
-import { RecordBuffer } from "./memory-run.ts";
+import { propertyNames } from "../protocol/codes.ts";
+import { propertiesRangeOf } from "../protocol/message.ts";
+import { copyKeyOf, keyHashOf, keyTable, queueTable, scheduleTable, type TopicId } from "./layouts.ts";
+import { type MemoryRun, RecordBuffer } from "./memory-run.ts";
 
 /** A consume queue's entry for one message. */
 export interface QueueEntry {

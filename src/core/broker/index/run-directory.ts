@@ -1,15 +1,12 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { type Task, wait } from "../../base/task.ts";
 import type { DerivedFiles } from "../../commitlog/application.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import { asFault } from "../../io/faults.ts";
 import { createEmpty } from "../../storage/state-file.ts";
 import type { Span } from "./run.ts";
-import type { RunFileOptions } from "./run-file.ts";
-import { RunFile } from "./run-file.ts";
+import { RunFile, type RunFileOptions } from "./run-file.ts";
 import { runName, runSeed, spanOfName } from "./run-format.ts";
-import type { RunSource } from "./run-writer.ts";
-import { RunWriter } from "./run-writer.ts";
+import { type RunSource, RunWriter } from "./run-writer.ts";
 
 export type Place = Parameters<DerivedFiles["open"]>[0];
 

@@ -1,13 +1,19 @@
 import { LogError } from "../../base/errors.ts";
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { type Task, wait } from "../../base/task.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import { asFault } from "../../io/faults.ts";
 import type { Layout } from "./layouts.ts";
-import type { Cursor, KeyRange, Run, Span } from "./run.ts";
-import { firstNotBelow } from "./run.ts";
-import type { Footer, TablePages } from "./run-format.ts";
-import { decodeFooter, doublesOf, footerBytes, pageChecksum, pageFields, runName } from "./run-format.ts";
+import { type Cursor, firstNotBelow, type KeyRange, type Run, type Span } from "./run.ts";
+import {
+  decodeFooter,
+  doublesOf,
+  type Footer,
+  footerBytes,
+  pageChecksum,
+  pageFields,
+  runName,
+  type TablePages,
+} from "./run-format.ts";
 
 /** A run was replaced or discarded while it was being read. The reader starts again. */
 export class RunRetired extends Error {

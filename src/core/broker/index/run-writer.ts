@@ -1,12 +1,9 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { type Task, wait } from "../../base/task.ts";
 import type { DiskFile } from "../../io/disk.ts";
-import type { Layout } from "./layouts.ts";
-import { layouts } from "./layouts.ts";
+import { type Layout, layouts } from "./layouts.ts";
 import { Merger } from "./merger.ts";
 import type { Cursor } from "./run.ts";
-import type { TablePages } from "./run-format.ts";
-import { bytesOfDoubles, encodeFooter, pageChecksum, pageFields } from "./run-format.ts";
+import { bytesOfDoubles, encodeFooter, pageChecksum, pageFields, type TablePages } from "./run-format.ts";
 
 /** Pages per write. Merging this many takes about a millisecond. */
 const pagesPerWrite = 32;

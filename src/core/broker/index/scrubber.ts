@@ -1,6 +1,5 @@
 import { runTask } from "../../base/task.ts";
-import type { RunFile } from "./run-file.ts";
-import { RunRetired } from "./run-file.ts";
+import { type RunFile, RunRetired } from "./run-file.ts";
 
 /** Steps to skip between two passes. */
 const restSteps = 60;

@@ -1,5 +1,4 @@
-import type { Task } from "../../base/task.ts";
-import { forEachConcurrently } from "../../base/task.ts";
+import { forEachConcurrently, type Task } from "../../base/task.ts";
 import type { ClientContext } from "../client/context.ts";
 import { bookieDenial } from "../denial.ts";
 import { bookieIds } from "../metadata/registration.ts";

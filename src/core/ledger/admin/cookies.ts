@@ -1,5 +1,4 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { type Task, wait } from "../../base/task.ts";
 import type { ZnodeStat } from "../../io/metadata.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import type { LedgerStore } from "../metadata/ledger-store.ts";

@@ -1,9 +1,6 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
-import type { MetadataResult } from "../../io/metadata.ts";
-import { anyVersion } from "../../io/metadata.ts";
+import { type Task, wait } from "../../base/task.ts";
+import { type Micros, second } from "../../base/units.ts";
+import { anyVersion, type MetadataResult } from "../../io/metadata.ts";
 import type { ClientContext } from "../client/context.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
@@ -15,8 +12,7 @@ import {
 } from "../metadata/switches.ts";
 import { sleep } from "../repair/copies.ts";
 import { enrolledBookies } from "./cookies.ts";
-import type { EvacuationOptions, Progress } from "./evacuation.ts";
-import { Evacuation } from "./evacuation.ts";
+import { Evacuation, type EvacuationOptions, type Progress } from "./evacuation.ts";
 
 /** Longer than the registration of a killed bookie usually lasts. */
 export const readOnlyWithin: Micros = 40 * second;

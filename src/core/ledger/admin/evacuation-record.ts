@@ -1,6 +1,5 @@
 import type { Task } from "../../base/task.ts";
-import type { Znode } from "../../io/metadata.ts";
-import { anyVersion } from "../../io/metadata.ts";
+import { anyVersion, type Znode } from "../../io/metadata.ts";
 import { LedgerFault } from "../fault.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
 import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";

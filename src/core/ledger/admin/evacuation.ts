@@ -1,26 +1,25 @@
-import type { Task } from "../../base/task.ts";
-import { forEachConcurrently, wait } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
-import type { ClientContext } from "../client/context.ts";
-import { isClosed } from "../client/context.ts";
+import { forEachConcurrently, type Task, wait } from "../../base/task.ts";
+import { type Micros, second } from "../../base/units.ts";
+import { type ClientContext, isClosed } from "../client/context.ts";
 import { LedgerFault } from "../fault.ts";
-import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
-import { namesBookie } from "../metadata/ledger-metadata.ts";
+import { type BookieId, type LedgerMetadata, namesBookie } from "../metadata/ledger-metadata.ts";
 import { bookieIds } from "../metadata/registration.ts";
 import { openLedgerGraceDefault } from "../repair/auditor.ts";
 import { callBookie, shareOf, sleep } from "../repair/copies.ts";
-import type { RepairPlan } from "../repair/ledger-repair.ts";
-import { keysOf, noPassword, repairLedger, settledEntries } from "../repair/ledger-repair.ts";
+import {
+  keysOf,
+  noPassword,
+  type RepairPlan,
+  repairLedger,
+  settledEntries,
+} from "../repair/ledger-repair.ts";
 import { Listings } from "../repair/listings.ts";
 import { OpenLedgers } from "../repair/open-ledgers.ts";
 import { readBackAndRestore } from "../repair/read-back.ts";
-import type { RepairResult } from "../repair/repair-round.ts";
-import { fullyReplicated, RepairRound } from "../repair/repair-round.ts";
+import { fullyReplicated, type RepairResult, RepairRound } from "../repair/repair-round.ts";
 import { findForRepair } from "../repair/unreadable.ts";
 import { apacheBookies } from "./cookies.ts";
-import type { Position } from "./evacuation-record.ts";
-import { EvacuationRecord } from "./evacuation-record.ts";
+import { EvacuationRecord, type Position } from "./evacuation-record.ts";
 
 const readsInFlightMax = 128;
 const retryDelay: Micros = second;

@@ -2,12 +2,10 @@ import type { Task } from "../../base/task.ts";
 import { rethrowBug } from "../../io/faults.ts";
 import type { ClientContext, LedgerKeys } from "../client/context.ts";
 import { LedgerFault } from "../fault.ts";
-import type { BookieId } from "../metadata/ledger-metadata.ts";
-import { lastFragment } from "../metadata/ledger-metadata.ts";
+import { type BookieId, lastFragment } from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
 import { bookieIds } from "../metadata/registration.ts";
-import type { Entry } from "../protocol/entry.ts";
-import { decodeEntry } from "../protocol/entry.ts";
+import { decodeEntry, type Entry } from "../protocol/entry.ts";
 import { lastEntry } from "../protocol/request.ts";
 import { callBookie } from "../repair/copies.ts";
 

@@ -2,11 +2,9 @@ import type { Task } from "../../base/task.ts";
 import type { ClientContext } from "../client/context.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { bookieIds } from "../metadata/registration.ts";
-import type { RepairPlan } from "../repair/ledger-repair.ts";
-import { repairLedger } from "../repair/ledger-repair.ts";
+import { type RepairPlan, repairLedger } from "../repair/ledger-repair.ts";
 import { Listings } from "../repair/listings.ts";
-import type { RepairResult } from "../repair/repair-round.ts";
-import { RepairRound } from "../repair/repair-round.ts";
+import { type RepairResult, RepairRound } from "../repair/repair-round.ts";
 import { apacheBookies } from "./cookies.ts";
 
 export interface UnderReplicatedLedger {

@@ -1,25 +1,21 @@
 import { LogError } from "../../base/errors.ts";
-import type { Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
+import { runTask, type Task, wait } from "../../base/task.ts";
 import type { Disk } from "../../io/disk.ts";
 import { rethrowBug } from "../../io/faults.ts";
 import type { TaskPorts } from "../../io/periodic-task.ts";
-import type { LedgerPorts } from "../client/bookies.ts";
-import { Bookies } from "../client/bookies.ts";
+import { Bookies, type LedgerPorts } from "../client/bookies.ts";
 import type { ClientContext, LedgerKeys } from "../client/context.ts";
-import type { LedgerClientLimits } from "../client/limits.ts";
-import { defaultLedgerClientLimits } from "../client/limits.ts";
+import { defaultLedgerClientLimits, type LedgerClientLimits } from "../client/limits.ts";
 import { readLayout } from "../metadata/cluster.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { LedgerStore } from "../metadata/ledger-store.ts";
 import { resign } from "../repair/auditor.ts";
 import { findLosses } from "../repair/rejoin.ts";
-import type { RepairOptions, ReplicationEvents } from "../repair/replication.ts";
-import { Replication } from "../repair/replication.ts";
-import type { EntryStore } from "./entry-store.ts";
-import { hasLostKey } from "./ledger-state.ts";
-import type { Limbo, Loss } from "./limbo.ts";
-import type { MetadataGuard } from "./metadata-guard.ts";
+import { type RepairOptions, Replication, type ReplicationEvents } from "../repair/replication.ts";
+import type { Limbo, Loss } from "./identity/limbo.ts";
+import type { MetadataGuard } from "./identity/metadata-guard.ts";
+import type { EntryStore } from "./store/entry-store.ts";
+import { hasLostKey } from "./store/ledger-state.ts";
 
 export interface AutoRecoveryOptions {
   readonly id: BookieId;

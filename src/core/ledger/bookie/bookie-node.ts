@@ -1,8 +1,6 @@
 import { LogError } from "../../base/errors.ts";
-import type { Done, Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { millisecond, second } from "../../base/units.ts";
+import { type Done, runTask, type Task, wait } from "../../base/task.ts";
+import { type Micros, millisecond, second } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
 import type { Disk, DiskLock } from "../../io/disk.ts";
 import type { Events } from "../../io/events.ts";
@@ -16,27 +14,28 @@ import type { StoreLimits } from "../../storage/options.ts";
 import type { BookieService } from "../metadata/registration.ts";
 import { bookieProtocol } from "../protocol/frames.ts";
 import type { Status } from "../protocol/status.ts";
-import type { AutoRecoveryEvents, AutoRecoveryOptions } from "./auto-recovery.ts";
-import { AutoRecovery } from "./auto-recovery.ts";
+import { AutoRecovery, type AutoRecoveryEvents, type AutoRecoveryOptions } from "./auto-recovery.ts";
 import { Bookie } from "./bookie.ts";
-import { BookieConnection } from "./bookie-connection.ts";
 import { DecommissionWatch } from "./decommission-watch.ts";
-import type { BookieDirectories } from "./directories.ts";
-import { bindJournal, inspectDirectories, withRemedy } from "./directories.ts";
-import type { MeasureVolume, UsageLimits } from "./disk-space.ts";
-import { EntryStore } from "./entry-store.ts";
-import { ExtraDirectories } from "./extra-directories.ts";
-import type { CorruptData } from "./findings.ts";
 import { GarbageCollector } from "./garbage-collector.ts";
-import { checkIdentity, finishRejoin } from "./identity.ts";
-import { Limbo } from "./limbo.ts";
+import {
+  type BookieDirectories,
+  bindJournal,
+  inspectDirectories,
+  withRemedy,
+} from "./identity/directories.ts";
+import { ExtraDirectories } from "./identity/extra-directories.ts";
+import { checkIdentity, finishRejoin } from "./identity/identity.ts";
+import { Limbo } from "./identity/limbo.ts";
+import { MetadataGuard } from "./identity/metadata-guard.ts";
 import type { BookieLimits } from "./limits.ts";
-import { MetadataGuard } from "./metadata-guard.ts";
-import type { Availability } from "./registrar.ts";
-import { Registrar } from "./registrar.ts";
-import { RequestGate } from "./request-gate.ts";
-import type { ScrubLimits } from "./scrubber.ts";
-import { Scrubber } from "./scrubber.ts";
+import { type Availability, Registrar } from "./registrar.ts";
+import { BookieConnection } from "./serve/bookie-connection.ts";
+import { RequestGate } from "./serve/request-gate.ts";
+import type { MeasureVolume, UsageLimits } from "./store/disk-space.ts";
+import { EntryStore } from "./store/entry-store.ts";
+import type { CorruptData } from "./store/findings.ts";
+import { Scrubber, type ScrubLimits } from "./store/scrubber.ts";
 
 export interface BookieConfig extends AutoRecoveryOptions, BookieDirectories {
   readonly listen: Address;

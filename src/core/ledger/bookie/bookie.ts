@@ -1,41 +1,36 @@
 import { sameBytes } from "../../base/bytes.ts";
-import type { Micros } from "../../base/units.ts";
-import { millisecond } from "../../base/units.ts";
+import { type Micros, millisecond } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Events } from "../../io/events.ts";
 import { critical } from "../../wire/containment.ts";
 import { handOverEvent, ledgerEvent } from "../events.ts";
 import { encodeAvailability } from "../protocol/availability.ts";
 import { entryBytesMax } from "../protocol/entry.ts";
-import type {
-  AddRequest,
-  BookieInfoRequest,
-  BookieRequest,
-  ListEntriesRequest,
-  ReadLacRequest,
-  ReadRequest,
-  WriteLacRequest,
-} from "../protocol/request.ts";
 import {
+  type AddRequest,
+  type BookieInfoRequest,
+  type BookieRequest,
   bookieIdentity,
   deferredSync,
   freeDiskSpace,
   highPriority,
+  type ListEntriesRequest,
   lastEntry,
+  type ReadLacRequest,
+  type ReadRequest,
   statusReport,
   totalDiskCapacity,
+  type WriteLacRequest,
 } from "../protocol/request.ts";
 import type { BookieResponse, ReadResponse, StatedIdentity } from "../protocol/response.ts";
 import type { Status } from "../protocol/status.ts";
-import type { EntryStore } from "./entry-store.ts";
-import type { LedgerState } from "./ledger-state.ts";
-import { hasLostKey } from "./ledger-state.ts";
 import type { BookieLimits } from "./limits.ts";
-import { LongPolls } from "./long-polls.ts";
-import type { ScheduleRead } from "./read-queue.ts";
-import { readImmediately } from "./read-queue.ts";
-import type { RequestGate } from "./request-gate.ts";
-import { shapeFlawOf } from "./request-shape.ts";
+import { LongPolls } from "./serve/long-polls.ts";
+import { readImmediately, type ScheduleRead } from "./serve/read-queue.ts";
+import type { RequestGate } from "./serve/request-gate.ts";
+import { shapeFlawOf } from "./serve/request-shape.ts";
+import type { EntryStore } from "./store/entry-store.ts";
+import { hasLostKey, type LedgerState } from "./store/ledger-state.ts";
 
 export interface BookieOptions {
   readonly clock: Clock;

@@ -1,13 +1,10 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
+import { type Task, wait } from "../../base/task.ts";
+import { type Micros, second } from "../../base/units.ts";
 import type { Metadata, ZnodeStat } from "../../io/metadata.ts";
-import type { TaskPorts } from "../../io/periodic-task.ts";
-import { PeriodicTask } from "../../io/periodic-task.ts";
+import { PeriodicTask, type TaskPorts } from "../../io/periodic-task.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { decommissioningPath } from "../metadata/switches.ts";
-import type { MetadataGuard } from "./metadata-guard.ts";
+import type { MetadataGuard } from "./identity/metadata-guard.ts";
 
 const retryDelay: Micros = second;
 

@@ -1,11 +1,8 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
-import type { TaskPorts } from "../../io/periodic-task.ts";
-import { PeriodicTask } from "../../io/periodic-task.ts";
+import { type Task, wait } from "../../base/task.ts";
+import { type Micros, second } from "../../base/units.ts";
+import { PeriodicTask, type TaskPorts } from "../../io/periodic-task.ts";
 import type { LedgerStore } from "../metadata/ledger-store.ts";
-import type { MetadataGuard } from "./metadata-guard.ts";
+import type { MetadataGuard } from "./identity/metadata-guard.ts";
 
 /** Ledgers deleted per verification of the metadata, and so per event-loop turn. */
 const batchMax = 256;

@@ -1,15 +1,10 @@
-import type { Done, Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
-import type { Metadata, ZnodeStat } from "../../io/metadata.ts";
-import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
-import type { TaskPorts } from "../../io/periodic-task.ts";
-import { PeriodicTask } from "../../io/periodic-task.ts";
+import { type Done, type Task, wait } from "../../base/task.ts";
+import { type Micros, second } from "../../base/units.ts";
+import { anyVersion, isMetadataFault, type Metadata, type ZnodeStat } from "../../io/metadata.ts";
+import { PeriodicTask, type TaskPorts } from "../../io/periodic-task.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
-import type { BookieService } from "../metadata/registration.ts";
-import { encodeBookieService, identityProperty } from "../metadata/registration.ts";
+import { type BookieService, encodeBookieService, identityProperty } from "../metadata/registration.ts";
 import { unlessMissing } from "../metadata/unless-missing.ts";
 
 const retryDelay: Micros = second;

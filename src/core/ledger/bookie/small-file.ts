@@ -1,9 +1,7 @@
 import { getU32, putU32 } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc32c.ts";
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Disk, DiskFile } from "../../io/disk.ts";
-import { DiskFault } from "../../io/disk.ts";
+import { type Task, wait } from "../../base/task.ts";
+import { type Disk, DiskFault, type DiskFile } from "../../io/disk.ts";
 
 export function isMissing(error: unknown): boolean {
   return error instanceof DiskFault && error.code === "missing";

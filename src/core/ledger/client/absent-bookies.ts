@@ -1,5 +1,4 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { type Task, wait } from "../../base/task.ts";
 import type { Metadata } from "../../io/metadata.ts";
 import { enrolledBookies } from "../admin/cookies.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";

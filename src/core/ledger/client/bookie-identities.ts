@@ -1,10 +1,7 @@
-import type { Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
+import { runTask, type Task, wait } from "../../base/task.ts";
+import { type Micros, second } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Metadata } from "../../io/metadata.ts";
-import { isMetadataFault, MetadataFault } from "../../io/metadata.ts";
+import { isMetadataFault, type Metadata, MetadataFault } from "../../io/metadata.ts";
 import { readInstanceId } from "../metadata/cluster.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import type { BookieResponse, StatedIdentity } from "../protocol/response.ts";

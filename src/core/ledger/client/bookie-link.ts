@@ -1,14 +1,13 @@
 import { NumberMap } from "../../base/number-map.ts";
-import type { Micros } from "../../base/units.ts";
-import { millisecond } from "../../base/units.ts";
+import { type Micros, millisecond } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { OutboundWire, WireNetwork } from "../../io/wire.ts";
-import type { OutgoingRequest } from "../protocol/frames.ts";
 import {
   bookieProtocol,
   decodeResponse,
   encodeOutgoingRequest,
   encodePieces,
+  type OutgoingRequest,
   operationOf,
 } from "../protocol/frames.ts";
 import { bookieIdentity } from "../protocol/request.ts";

@@ -1,9 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import { NumberMap } from "../../base/number-map.ts";
-import type { Done, Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { millisecond } from "../../base/units.ts";
+import { type Done, runTask, type Task, wait } from "../../base/task.ts";
+import { type Micros, millisecond } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { Events } from "../../io/events.ts";
 import { MetadataFault } from "../../io/metadata.ts";
@@ -11,16 +9,13 @@ import { bookieDenial } from "../denial.ts";
 import { handOverEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId, Fragment } from "../metadata/ledger-metadata.ts";
-import type { AddRequest } from "../protocol/request.ts";
-import { deferredSync, highPriority } from "../protocol/request.ts";
+import { type AddRequest, deferredSync, highPriority } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 import type { Bookies } from "./bookies.ts";
 import { forceAt, hasEntries, UnsyncedEntries } from "./force.ts";
-import type { LedgerClientLimits } from "./limits.ts";
-import { portableRequestBytes } from "./limits.ts";
+import { type LedgerClientLimits, portableRequestBytes } from "./limits.ts";
 import { hasAckQuorums } from "./placement.ts";
-import type { Quorums } from "./schedule.ts";
-import { positionInWriteSet } from "./schedule.ts";
+import { positionInWriteSet, type Quorums } from "./schedule.ts";
 
 export interface EnsembleWriterOptions {
   readonly ledgerId: bigint;

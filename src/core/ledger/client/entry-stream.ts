@@ -1,5 +1,4 @@
-import type { Done } from "../../base/task.ts";
-import { runTask } from "../../base/task.ts";
+import { type Done, runTask } from "../../base/task.ts";
 import type { Entry } from "../protocol/entry.ts";
 import type { LedgerReader } from "./ledger-reader.ts";
 import type { LedgerClientLimits } from "./limits.ts";

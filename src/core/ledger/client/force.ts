@@ -1,5 +1,4 @@
-import type { Done, Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { type Done, type Task, wait } from "../../base/task.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { decodeAvailability } from "../protocol/availability.ts";

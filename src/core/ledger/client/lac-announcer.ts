@@ -1,6 +1,5 @@
 import type { Timer } from "../../io/clock.ts";
-import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
-import { lastFragment } from "../metadata/ledger-metadata.ts";
+import { type BookieId, type LedgerMetadata, lastFragment } from "../metadata/ledger-metadata.ts";
 import { encodeLac } from "../protocol/entry.ts";
 import type { ClientContext, LedgerKeys } from "./context.ts";
 

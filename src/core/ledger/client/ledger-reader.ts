@@ -1,19 +1,14 @@
-import type { Done, Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { millisecond, second } from "../../base/units.ts";
+import { type Done, runTask, type Task, wait } from "../../base/task.ts";
+import { type Micros, millisecond, second } from "../../base/units.ts";
 import { rethrowBug } from "../../io/faults.ts";
 import { bookieDenial } from "../denial.ts";
 import { LedgerFault } from "../fault.ts";
-import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
-import { lastFragment } from "../metadata/ledger-metadata.ts";
+import { type BookieId, type LedgerMetadata, lastFragment } from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
-import type { Entry } from "../protocol/entry.ts";
-import { decodeEntry, decodeLac, entryHeadOf } from "../protocol/entry.ts";
+import { decodeEntry, decodeLac, type Entry, entryHeadOf } from "../protocol/entry.ts";
 import { lastEntry } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
-import type { ClientContext, LedgerKeys } from "./context.ts";
-import { isClosed, ledgerFaultOf } from "./context.ts";
+import { type ClientContext, isClosed, type LedgerKeys, ledgerFaultOf } from "./context.ts";
 import { bookiesFor, readEntry } from "./entry-read.ts";
 import { coversAckQuorums } from "./schedule.ts";
 

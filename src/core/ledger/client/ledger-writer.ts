@@ -1,16 +1,19 @@
-import type { Done, Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
+import { type Done, runTask, type Task, wait } from "../../base/task.ts";
 import { asFault } from "../../io/faults.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
 import { handOverEvent, ledgerEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import { checkConfirmed, checkEnsemble, checkNewFragment } from "../invariants.ts";
-import type { BookieId, Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
-import { fragmentsMax, lastFragment } from "../metadata/ledger-metadata.ts";
+import {
+  type BookieId,
+  type Fragment,
+  fragmentsMax,
+  type LedgerMetadata,
+  lastFragment,
+} from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
 import { encodeEntry, payloadBytesMax } from "../protocol/entry.ts";
-import type { ClientContext, LedgerKeys } from "./context.ts";
-import { ledgerFaultOf, writeFaultOf } from "./context.ts";
+import { type ClientContext, type LedgerKeys, ledgerFaultOf, writeFaultOf } from "./context.ts";
 import { EnsembleWriter } from "./ensemble-writer.ts";
 import { EntrySpace } from "./entry-space.ts";
 import { LacAnnouncer } from "./lac-announcer.ts";

@@ -1,5 +1,4 @@
-import type { Micros } from "../../base/units.ts";
-import { kibibyte, mebibyte, millisecond, second } from "../../base/units.ts";
+import { kibibyte, type Micros, mebibyte, millisecond, second } from "../../base/units.ts";
 
 /** Limits and timeouts of a ledger client. */
 export interface LedgerClientLimits {

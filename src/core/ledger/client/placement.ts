@@ -1,6 +1,5 @@
 import type { BookieId } from "../metadata/ledger-metadata.ts";
-import type { Quorums } from "./schedule.ts";
-import { writeSet } from "./schedule.ts";
+import { type Quorums, writeSet } from "./schedule.ts";
 
 export interface Placement {
   readonly count: number;

@@ -1,11 +1,8 @@
 import type { Done } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { mebibyte, millisecond } from "../../base/units.ts";
+import { type Micros, mebibyte, millisecond } from "../../base/units.ts";
 import { LedgerFault } from "../fault.ts";
-import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
-import { lastFragment } from "../metadata/ledger-metadata.ts";
-import type { Entry } from "../protocol/entry.ts";
-import { decodeEntry } from "../protocol/entry.ts";
+import { type BookieId, type LedgerMetadata, lastFragment } from "../metadata/ledger-metadata.ts";
+import { decodeEntry, type Entry } from "../protocol/entry.ts";
 import { highPriority } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
 import type { ClientContext, LedgerKeys } from "./context.ts";

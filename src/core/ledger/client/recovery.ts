@@ -1,25 +1,20 @@
 import { assert } from "../../base/assert.ts";
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { type Task, wait } from "../../base/task.ts";
 import { mebibyte } from "../../base/units.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
 import { bookieDenial } from "../denial.ts";
 import { handOverEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import { checkWrittenBack } from "../invariants.ts";
-import type { Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
-import { lastFragment } from "../metadata/ledger-metadata.ts";
+import { type Fragment, type LedgerMetadata, lastFragment } from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
-import type { Entry } from "../protocol/entry.ts";
-import { decodeEntry } from "../protocol/entry.ts";
+import { decodeEntry, type Entry } from "../protocol/entry.ts";
 import { lastEntry } from "../protocol/request.ts";
 import type { BookieResponse } from "../protocol/response.ts";
-import type { ClientContext, LedgerKeys } from "./context.ts";
-import { isClosed, ledgerFaultOf } from "./context.ts";
+import { type ClientContext, isClosed, type LedgerKeys, ledgerFaultOf } from "./context.ts";
 import { EnsembleWriter } from "./ensemble-writer.ts";
 import { readEntry } from "./entry-read.ts";
-import type { FoundEntry } from "./recovery-reads.ts";
-import { RecoveryReads } from "./recovery-reads.ts";
+import { type FoundEntry, RecoveryReads } from "./recovery-reads.ts";
 import { coversAckQuorums } from "./schedule.ts";
 
 /** Maximum number of concurrent recovery adds. */

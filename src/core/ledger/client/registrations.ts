@@ -1,8 +1,6 @@
 import { LogError } from "../../base/errors.ts";
-import type { Task } from "../../base/task.ts";
-import { forEachConcurrently, runTask } from "../../base/task.ts";
-import type { Metadata } from "../../io/metadata.ts";
-import { isMetadataFault, MetadataFault } from "../../io/metadata.ts";
+import { forEachConcurrently, runTask, type Task } from "../../base/task.ts";
+import { isMetadataFault, type Metadata, MetadataFault } from "../../io/metadata.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { addressOf, bookieIds, confirmsIdentity, readRegistration } from "../metadata/registration.ts";
 

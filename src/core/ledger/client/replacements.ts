@@ -1,11 +1,9 @@
 import { ConcurrencyLimit } from "../../base/concurrency-limit.ts";
 import type { Task } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
+import { type Micros, second } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
 import type { Metadata } from "../../io/metadata.ts";
-import type { TaskPorts } from "../../io/periodic-task.ts";
-import { PeriodicTask } from "../../io/periodic-task.ts";
+import { PeriodicTask, type TaskPorts } from "../../io/periodic-task.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { bookieIds } from "../metadata/registration.ts";
 

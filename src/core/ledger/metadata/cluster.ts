@@ -1,9 +1,12 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Metadata, MetadataResult, Znode } from "../../io/metadata.ts";
-import { isMetadataFault, MetadataFault } from "../../io/metadata.ts";
-import type { LedgerLayout } from "./ledger-path.ts";
-import { layoutOf, layoutText } from "./ledger-path.ts";
+import { type Task, wait } from "../../base/task.ts";
+import {
+  isMetadataFault,
+  type Metadata,
+  MetadataFault,
+  type MetadataResult,
+  type Znode,
+} from "../../io/metadata.ts";
+import { type LedgerLayout, layoutOf, layoutText } from "./ledger-path.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

@@ -1,6 +1,5 @@
 import { LogError } from "../../base/errors.ts";
-import type { MessageType } from "../protocol/protobuf.ts";
-import { message, optional, required, text } from "../protocol/protobuf.ts";
+import { type MessageType, message, optional, required, text } from "../protocol/protobuf.ts";
 import { parseText, printText } from "../protocol/text-format.ts";
 
 /**

@@ -1,7 +1,13 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Metadata, MetadataOperation, MetadataResult, NodeKind } from "../../io/metadata.ts";
-import { anyVersion, isMetadataFault, MetadataFault } from "../../io/metadata.ts";
+import { type Task, wait } from "../../base/task.ts";
+import {
+  anyVersion,
+  isMetadataFault,
+  type Metadata,
+  MetadataFault,
+  type MetadataOperation,
+  type MetadataResult,
+  type NodeKind,
+} from "../../io/metadata.ts";
 
 const nothing: Uint8Array = new Uint8Array(0);
 

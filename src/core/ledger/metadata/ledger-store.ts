@@ -1,19 +1,17 @@
 import { sameBytes } from "../../base/bytes.ts";
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type {
-  Metadata,
-  MetadataFault,
-  MetadataOperation,
-  Watch,
-  Znode,
-  ZnodeStat,
+import { type Task, wait } from "../../base/task.ts";
+import {
+  isMetadataFault,
+  type Metadata,
+  type MetadataFault,
+  type MetadataOperation,
+  type Watch,
+  type Znode,
+  type ZnodeStat,
 } from "../../io/metadata.ts";
-import { isMetadataFault } from "../../io/metadata.ts";
 import { createBelow, newLedgerId } from "./ledger-ids.ts";
 import type { LedgerMetadata } from "./ledger-metadata.ts";
-import type { LedgerLayout } from "./ledger-path.ts";
-import { ledgerIdOf, ledgerPath } from "./ledger-path.ts";
+import { type LedgerLayout, ledgerIdOf, ledgerPath } from "./ledger-path.ts";
 import { decodeLedgerMetadata, encodeLedgerMetadata } from "./metadata-codec.ts";
 
 /** A ledger's metadata and its znode version, which the next update must supply. */

@@ -1,11 +1,11 @@
 import { LogError } from "../../base/errors.ts";
 import type { DigestType } from "../protocol/digest.ts";
-import type { MessageType } from "../protocol/protobuf.ts";
 import {
   bytes,
   enumeration,
   int64,
   integer,
+  type MessageType,
   message,
   optional,
   repeated,
@@ -14,8 +14,7 @@ import {
 } from "../protocol/protobuf.ts";
 import { ProtoReader, ProtoWriter } from "../protocol/protobuf-bytes.ts";
 import { parseText, printText } from "../protocol/text-format.ts";
-import type { LedgerMetadata, LedgerState } from "./ledger-metadata.ts";
-import { flawOf } from "./ledger-metadata.ts";
+import { flawOf, type LedgerMetadata, type LedgerState } from "./ledger-metadata.ts";
 
 interface Segment {
   readonly ensembleMember: readonly string[];

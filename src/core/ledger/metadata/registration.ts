@@ -1,9 +1,6 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Metadata, Watch, Znode } from "../../io/metadata.ts";
-import { isMetadataFault } from "../../io/metadata.ts";
-import type { MessageType } from "../protocol/protobuf.ts";
-import { integer, message, optional, repeated, text } from "../protocol/protobuf.ts";
+import { type Task, wait } from "../../base/task.ts";
+import { isMetadataFault, type Metadata, type Watch, type Znode } from "../../io/metadata.ts";
+import { integer, type MessageType, message, optional, repeated, text } from "../protocol/protobuf.ts";
 import { ProtoReader, ProtoWriter } from "../protocol/protobuf-bytes.ts";
 import type { BookieId } from "./ledger-metadata.ts";
 

@@ -1,8 +1,13 @@
 import { LogError } from "../../base/errors.ts";
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Metadata, NodeKind, Znode, ZnodeStat } from "../../io/metadata.ts";
-import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
+import { type Task, wait } from "../../base/task.ts";
+import {
+  anyVersion,
+  isMetadataFault,
+  type Metadata,
+  type NodeKind,
+  type Znode,
+  type ZnodeStat,
+} from "../../io/metadata.ts";
 import { advanceLedgerIds, createBelow } from "./ledger-ids.ts";
 import type { BookieId } from "./ledger-metadata.ts";
 import { bookieIds } from "./registration.ts";

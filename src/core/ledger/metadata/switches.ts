@@ -1,7 +1,5 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Metadata, ZnodeStat } from "../../io/metadata.ts";
-import { anyVersion } from "../../io/metadata.ts";
+import { type Task, wait } from "../../base/task.ts";
+import { anyVersion, type Metadata, type ZnodeStat } from "../../io/metadata.ts";
 import { ensureNode } from "./ledger-ids.ts";
 import type { BookieId } from "./ledger-metadata.ts";
 import { unlessMissing } from "./unless-missing.ts";

@@ -1,5 +1,4 @@
-import type { Call, Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { type Call, type Task, wait } from "../../base/task.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
 
 /** Awaits one call to the metadata. @returns undefined if the znode does not exist. */

@@ -1,17 +1,16 @@
 import { missingField } from "./protobuf.ts";
-import type { ProtoReader } from "./protobuf-bytes.ts";
 import {
   bytesOfBigint,
   bytesOfDelimited,
   bytesOfInteger,
   bytesOfTag,
   lengthDelimited,
+  type ProtoReader,
   ProtoWriter,
 } from "./protobuf-bytes.ts";
 import type { AddRequest } from "./request.ts";
 import type { AddResponse } from "./response.ts";
-import type { Status } from "./status.ts";
-import { status as statusType } from "./status.ts";
+import { type Status, status as statusType } from "./status.ts";
 
 // The bodies of an add and of its response. Unlike the other messages they are coded field by field, because nearly all
 // frames are adds, and interpreting a description took a sixth of a client's CPU time.

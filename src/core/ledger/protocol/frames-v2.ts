@@ -3,8 +3,7 @@ import { LogError } from "../../base/errors.ts";
 import { masterKeyBytes } from "./digest.ts";
 import { entryHeadOf, getBigint, getInteger, putBigint } from "./entry.ts";
 import { ProtoReader, ProtoWriter } from "./protobuf-bytes.ts";
-import type { BookieRequest, ReadRequest } from "./request.ts";
-import { authMessage, highPriority } from "./request.ts";
+import { authMessage, type BookieRequest, highPriority, type ReadRequest } from "./request.ts";
 import type { BookieResponse } from "./response.ts";
 import type { Status } from "./status.ts";
 

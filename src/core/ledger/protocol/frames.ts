@@ -10,8 +10,7 @@ import {
   putAddPrefix,
 } from "./add-messages.ts";
 import { entryBytesMax } from "./entry.ts";
-import type { MessageType } from "./protobuf.ts";
-import { missingField } from "./protobuf.ts";
+import { type MessageType, missingField } from "./protobuf.ts";
 import {
   bytesOfBigint,
   bytesOfDelimited,
@@ -21,25 +20,24 @@ import {
   ProtoReader,
   ProtoWriter,
 } from "./protobuf-bytes.ts";
-import type { BookieRequest } from "./request.ts";
 import {
   authMessage,
+  type BookieRequest,
   bookieInfoRequest,
   empty,
   ledgerRequest,
   readRequest,
   writeLacRequest,
 } from "./request.ts";
-import type { BookieResponse } from "./response.ts";
 import {
+  type BookieResponse,
   bookieInfoResponse,
   ledgerResponse,
   listEntriesResponse,
   readLacResponse,
   readResponse,
 } from "./response.ts";
-import type { Status } from "./status.ts";
-import { status as statusType } from "./status.ts";
+import { type Status, status as statusType } from "./status.ts";
 
 /**
  * Frames between clients and bookies: version 3 of BookKeeper's protocol. There is no handshake; the first

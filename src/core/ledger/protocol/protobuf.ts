@@ -1,11 +1,12 @@
 import { LogError } from "../../base/errors.ts";
-import type { ProtoReader, ProtoWriter } from "./protobuf-bytes.ts";
 import {
   bytesOfBigint,
   bytesOfDelimited,
   bytesOfInteger,
   bytesOfTag,
   lengthDelimited,
+  type ProtoReader,
+  type ProtoWriter,
   varint,
 } from "./protobuf-bytes.ts";
 

@@ -1,5 +1,14 @@
-import type { MessageType } from "./protobuf.ts";
-import { bytes, enumeration, int64, integer, message, optional, required, text } from "./protobuf.ts";
+import {
+  bytes,
+  enumeration,
+  int64,
+  integer,
+  type MessageType,
+  message,
+  optional,
+  required,
+  text,
+} from "./protobuf.ts";
 
 /**
  * Requests from clients to a bookie. Responses arrive in any order, and echo the request's transaction id.

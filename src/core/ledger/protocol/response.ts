@@ -1,8 +1,6 @@
-import type { MessageType } from "./protobuf.ts";
-import { bytes, int64, integer, message, optional, required, text } from "./protobuf.ts";
+import { bytes, int64, integer, type MessageType, message, optional, required, text } from "./protobuf.ts";
 import type { AuthMessage } from "./request.ts";
-import type { Status } from "./status.ts";
-import { status } from "./status.ts";
+import { type Status, status } from "./status.ts";
 
 /** Responses from a bookie. The byte fields of a decoded response are views into its frame. */
 export type BookieResponse =

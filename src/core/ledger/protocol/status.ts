@@ -1,5 +1,4 @@
-import type { EnumType } from "./protobuf.ts";
-import { enumeration } from "./protobuf.ts";
+import { type EnumType, enumeration } from "./protobuf.ts";
 
 /** The status codes of a response, under the protocol's own names. */
 const statusCodes = {

@@ -1,7 +1,5 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Metadata, Znode, ZnodeStat } from "../../io/metadata.ts";
-import { anyVersion } from "../../io/metadata.ts";
+import { type Task, wait } from "../../base/task.ts";
+import { anyVersion, type Metadata, type Znode, type ZnodeStat } from "../../io/metadata.ts";
 import { isClosed } from "../client/context.ts";
 import { ensureNode } from "../metadata/ledger-ids.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";

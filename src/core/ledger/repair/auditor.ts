@@ -1,24 +1,18 @@
 import { sameBytes } from "../../base/bytes.ts";
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { millisecond, second } from "../../base/units.ts";
+import { type Task, wait } from "../../base/task.ts";
+import { type Micros, millisecond, second } from "../../base/units.ts";
 import { asFault } from "../../io/faults.ts";
-import type { Znode, ZnodeStat } from "../../io/metadata.ts";
-import { isMetadataFault } from "../../io/metadata.ts";
+import { isMetadataFault, type Znode, type ZnodeStat } from "../../io/metadata.ts";
 import { PeriodicTask } from "../../io/periodic-task.ts";
-import type { ClientContext } from "../client/context.ts";
-import { isClosed } from "../client/context.ts";
+import { type ClientContext, isClosed } from "../client/context.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
 import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { AuditRecord } from "./audit-record.ts";
-import type { LedgerOutcome, RepairPlan } from "./ledger-repair.ts";
-import { repairLedger } from "./ledger-repair.ts";
+import { type LedgerOutcome, type RepairPlan, repairLedger } from "./ledger-repair.ts";
 import { Listings } from "./listings.ts";
 import type { Membership } from "./membership.ts";
 import { OpenLedgers } from "./open-ledgers.ts";
-import type { RepairResult } from "./repair-round.ts";
-import { fullyReplicated, pauseAfter, RepairRound } from "./repair-round.ts";
+import { fullyReplicated, pauseAfter, type RepairResult, RepairRound } from "./repair-round.ts";
 import { auditorPath } from "./report.ts";
 
 /** The default of BookKeeper's `openLedgerRereplicationGracePeriod`. */

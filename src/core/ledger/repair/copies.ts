@@ -1,7 +1,5 @@
-import type { Done, Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { mebibyte, millisecond } from "../../base/units.ts";
+import { type Done, runTask, type Task, wait } from "../../base/task.ts";
+import { type Micros, mebibyte, millisecond } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
 import { rethrowBug } from "../../io/faults.ts";
 import type { ClientContext, LedgerKeys } from "../client/context.ts";

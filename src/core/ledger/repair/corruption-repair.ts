@@ -1,14 +1,12 @@
 import type { Task } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import { PeriodicTask } from "../../io/periodic-task.ts";
-import type { CorruptLedgers } from "../bookie/corrupt-ledgers.ts";
-import type { ClientContext } from "../client/context.ts";
-import { isClosed } from "../client/context.ts";
+import type { CorruptLedgers } from "../bookie/store/corrupt-ledgers.ts";
+import { type ClientContext, isClosed } from "../client/context.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { keysOf, noPassword } from "./ledger-repair.ts";
 import { completeOwnShare } from "./own-share.ts";
-import type { RepairResult } from "./repair-round.ts";
-import { fullyReplicated, pauseAfter, RepairRound } from "./repair-round.ts";
+import { fullyReplicated, pauseAfter, type RepairResult, RepairRound } from "./repair-round.ts";
 import { findForRepair } from "./unreadable.ts";
 
 export interface CorruptionRepairOptions {

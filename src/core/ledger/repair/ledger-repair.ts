@@ -1,19 +1,29 @@
 import type { Task } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { millisecond } from "../../base/units.ts";
+import { type Micros, millisecond } from "../../base/units.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
-import type { ClientContext, LedgerKeys } from "../client/context.ts";
-import { isClosed } from "../client/context.ts";
+import { type ClientContext, isClosed, type LedgerKeys } from "../client/context.ts";
 import { LedgerReader } from "../client/ledger-reader.ts";
 import { recoverLedger } from "../client/recovery.ts";
 import { handOverEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
-import type { BookieId, Fragment, LedgerMetadata } from "../metadata/ledger-metadata.ts";
-import { lastFragment } from "../metadata/ledger-metadata.ts";
+import {
+  type BookieId,
+  type Fragment,
+  type LedgerMetadata,
+  lastFragment,
+} from "../metadata/ledger-metadata.ts";
 import type { VersionedMetadata } from "../metadata/ledger-store.ts";
 import { digestOf, masterKeyOf } from "../protocol/digest.ts";
-import type { Has, SettledLedger, Share } from "./copies.ts";
-import { copyShare, fenceAt, firstMissing, shareOf, sleep } from "./copies.ts";
+import {
+  copyShare,
+  fenceAt,
+  firstMissing,
+  type Has,
+  type SettledLedger,
+  type Share,
+  shareOf,
+  sleep,
+} from "./copies.ts";
 import type { Listings } from "./listings.ts";
 import type { OpenLedgers } from "./open-ledgers.ts";
 import { readBack } from "./read-back.ts";

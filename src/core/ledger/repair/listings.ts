@@ -3,8 +3,7 @@ import type { ClientContext } from "../client/context.ts";
 import { positionInWriteSet } from "../client/schedule.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
-import type { Has, SettledLedger, Share } from "./copies.ts";
-import { callBookie, entriesAt, isResponsive } from "./copies.ts";
+import { callBookie, entriesAt, type Has, isResponsive, type SettledLedger, type Share } from "./copies.ts";
 
 /**
  * Finds out which entries bookies have. Apache's bookies with DbLedgerStorage cannot list them. For those, the first

@@ -1,16 +1,13 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { type Task, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Metadata, ZnodeStat } from "../../io/metadata.ts";
-import { isMetadataFault } from "../../io/metadata.ts";
+import { isMetadataFault, type Metadata, type ZnodeStat } from "../../io/metadata.ts";
 import { PeriodicTask } from "../../io/periodic-task.ts";
 import type { ClientContext } from "../client/context.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
 import { bookieIds } from "../metadata/registration.ts";
 import { autoRecoveryDisabledPath } from "../metadata/switches.ts";
-import type { RepairReport } from "./report.ts";
-import { readReport, writeReport } from "./report.ts";
+import { type RepairReport, readReport, writeReport } from "./report.ts";
 
 /** Their children change whenever a bookie registers, leaves or starts from an empty disk. */
 const directories = ["cookies", "available", "available/readonly"] as const;

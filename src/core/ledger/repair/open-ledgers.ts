@@ -2,8 +2,7 @@ import type { Task } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import type { ClientContext } from "../client/context.ts";
 import { LedgerFault } from "../fault.ts";
-import type { LedgerMetadata } from "../metadata/ledger-metadata.ts";
-import { lastFragment } from "../metadata/ledger-metadata.ts";
+import { type LedgerMetadata, lastFragment } from "../metadata/ledger-metadata.ts";
 import { isResponsive } from "./copies.ts";
 
 interface Observation {

@@ -2,8 +2,7 @@ import type { Task } from "../../base/task.ts";
 import type { ClientContext } from "../client/context.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
-import type { SettledLedger } from "./copies.ts";
-import { copyShare, entriesAt, firstMissing, shareOf } from "./copies.ts";
+import { copyShare, entriesAt, firstMissing, type SettledLedger, shareOf } from "./copies.ts";
 import type { RepairResult } from "./repair-round.ts";
 
 /**

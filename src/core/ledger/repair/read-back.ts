@@ -1,10 +1,17 @@
 import type { Task } from "../../base/task.ts";
-import type { ClientContext } from "../client/context.ts";
-import { isClosed } from "../client/context.ts";
+import { type ClientContext, isClosed } from "../client/context.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
-import type { Has, SettledLedger, Share } from "./copies.ts";
-import { callPatiently, copyEntry, fenceAt, forEachEntry, intactBody } from "./copies.ts";
+import {
+  callPatiently,
+  copyEntry,
+  fenceAt,
+  forEachEntry,
+  type Has,
+  intactBody,
+  type SettledLedger,
+  type Share,
+} from "./copies.ts";
 
 const none: Has = () => false;
 

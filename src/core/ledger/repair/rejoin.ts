@@ -1,13 +1,15 @@
-import type { Task } from "../../base/task.ts";
-import { forEachConcurrently, wait } from "../../base/task.ts";
+import { forEachConcurrently, type Task, wait } from "../../base/task.ts";
 import type { ZnodeStat } from "../../io/metadata.ts";
-import type { Loss } from "../bookie/limbo.ts";
-import type { ClientContext, LedgerKeys } from "../client/context.ts";
-import { isClosed } from "../client/context.ts";
+import type { Loss } from "../bookie/identity/limbo.ts";
+import { type ClientContext, isClosed, type LedgerKeys } from "../client/context.ts";
 import { ledgerEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
-import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
-import { lastFragment, namesBookie } from "../metadata/ledger-metadata.ts";
+import {
+  type BookieId,
+  type LedgerMetadata,
+  lastFragment,
+  namesBookie,
+} from "../metadata/ledger-metadata.ts";
 import { keysOf } from "./ledger-repair.ts";
 import { findForRepair } from "./unreadable.ts";
 

@@ -1,5 +1,4 @@
-import type { Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
+import { runTask, type Task, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
 import { asFault } from "../../io/faults.ts";

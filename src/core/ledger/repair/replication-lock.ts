@@ -1,11 +1,14 @@
 import { sameBytes } from "../../base/bytes.ts";
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
+import { type Task, wait } from "../../base/task.ts";
+import { type Micros, second } from "../../base/units.ts";
 import { asFault, isShutdown } from "../../io/faults.ts";
-import type { MetadataOperation, MetadataResult, Znode } from "../../io/metadata.ts";
-import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
+import {
+  anyVersion,
+  isMetadataFault,
+  type MetadataOperation,
+  type MetadataResult,
+  type Znode,
+} from "../../io/metadata.ts";
 import { PeriodicTask } from "../../io/periodic-task.ts";
 import type { ClientContext } from "../client/context.ts";
 import { LedgerFault } from "../fault.ts";

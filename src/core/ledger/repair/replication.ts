@@ -1,14 +1,10 @@
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
-import type { CorruptLedgers } from "../bookie/corrupt-ledgers.ts";
+import { type Micros, second } from "../../base/units.ts";
+import type { CorruptLedgers } from "../bookie/store/corrupt-ledgers.ts";
 import type { ClientContext } from "../client/context.ts";
-import type { AuditorEvents, AuditorOptions } from "./auditor.ts";
-import { Auditor } from "./auditor.ts";
+import { Auditor, type AuditorEvents, type AuditorOptions } from "./auditor.ts";
 import { CorruptionRepair } from "./corruption-repair.ts";
-import type { MembershipOptions } from "./membership.ts";
-import { Membership } from "./membership.ts";
-import type { RefillOptions } from "./refill.ts";
-import { Refill } from "./refill.ts";
+import { Membership, type MembershipOptions } from "./membership.ts";
+import { Refill, type RefillOptions } from "./refill.ts";
 
 /** For a bookie that does not repair for others. */
 const observerInterval: Micros = 5 * second;

@@ -1,7 +1,5 @@
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Metadata, Znode, ZnodeStat } from "../../io/metadata.ts";
-import { anyVersion, isMetadataFault } from "../../io/metadata.ts";
+import { type Task, wait } from "../../base/task.ts";
+import { anyVersion, isMetadataFault, type Metadata, type Znode, type ZnodeStat } from "../../io/metadata.ts";
 import { createBelow } from "../metadata/ledger-ids.ts";
 import { unlessMissing } from "../metadata/unless-missing.ts";
 

@@ -1,6 +1,5 @@
 import { LogError } from "../../base/errors.ts";
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { type Task, wait } from "../../base/task.ts";
 import type { Znode } from "../../io/metadata.ts";
 import { denialOf } from "../denial.ts";
 import { LedgerFault } from "../fault.ts";

@@ -1,9 +1,16 @@
 import { getU32 } from "../../base/bytes.ts";
 import { adler32 } from "./adler32.ts";
-import type { LoggedTransaction } from "./apache-transaction.ts";
-import { decodeTransaction } from "./apache-transaction.ts";
-import type { Parser } from "./input.ts";
-import { checkFileHeader, corrupt, fieldBytesMax, fileHeaderBytes, Input, isZero, restOf } from "./input.ts";
+import { decodeTransaction, type LoggedTransaction } from "./apache-transaction.ts";
+import {
+  checkFileHeader,
+  corrupt,
+  fieldBytesMax,
+  fileHeaderBytes,
+  Input,
+  isZero,
+  type Parser,
+  restOf,
+} from "./input.ts";
 
 /** A record is an Adler-32 in eight bytes, a length, the transaction and this byte. */
 const endMark = 0x42;

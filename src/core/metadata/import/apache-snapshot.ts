@@ -6,8 +6,15 @@ import type { Acl } from "../records.ts";
 import { Tree } from "../tree.ts";
 import { adler32 } from "./adler32.ts";
 import { checkedPath, digestVersion, lifetimeOf } from "./apache-znode.ts";
-import type { Parser } from "./input.ts";
-import { CheckedInput, checkFileHeader, corrupt, fileHeaderBytes, restOf, wholeNumber } from "./input.ts";
+import {
+  CheckedInput,
+  checkFileHeader,
+  corrupt,
+  fileHeaderBytes,
+  type Parser,
+  restOf,
+  wholeNumber,
+} from "./input.ts";
 
 /**
  * A snapshot of Apache ZooKeeper. It is fuzzy: the server applied transactions while it wrote the file, so each

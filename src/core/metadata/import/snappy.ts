@@ -1,6 +1,5 @@
 import { ByteReader, sameBytes } from "../../base/bytes.ts";
-import type { Parser } from "./input.ts";
-import { corrupt, Input, restOf } from "./input.ts";
+import { corrupt, Input, type Parser, restOf } from "./input.ts";
 
 const magic = Uint8Array.of(0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0);
 /** A copy of three bytes yields at most 64. */

@@ -2,8 +2,7 @@ import type { ByteWriter } from "../../base/bytes.ts";
 import { childOf } from "../path.ts";
 import type { Hierarchy } from "./hierarchy.ts";
 import { decodePath, nameSpan } from "./path-bytes.ts";
-import type { PathTable } from "./path-table.ts";
-import { noSlot } from "./path-table.ts";
+import { noSlot, type PathTable } from "./path-table.ts";
 
 /** The names of a znode's children, in no particular order. Valid until the tree changes. */
 export class Children implements Iterable<string> {

@@ -1,7 +1,6 @@
 import { getU32, putU32 } from "../../base/bytes.ts";
 import { Arena } from "./arena.ts";
-import type { Span } from "./path-bytes.ts";
-import { encodePath, isSame } from "./path-bytes.ts";
+import { encodePath, isSame, type Span } from "./path-bytes.ts";
 import { Rows } from "./rows.ts";
 
 /** Slots are numbered from 1. */

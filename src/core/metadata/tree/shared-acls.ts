@@ -1,9 +1,7 @@
 import { ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { openAcl } from "../acl.ts";
-import type { Acl } from "../records.ts";
-import { aclVector } from "../records.ts";
-import type { Span } from "./path-bytes.ts";
-import { isSame } from "./path-bytes.ts";
+import { type Acl, aclVector } from "../records.ts";
+import { isSame, type Span } from "./path-bytes.ts";
 
 interface Shared {
   readonly id: number;

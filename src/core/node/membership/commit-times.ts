@@ -1,5 +1,4 @@
-import type { Micros } from "../../base/units.ts";
-import { millisecond, second } from "../../base/units.ts";
+import { type Micros, millisecond, second } from "../../base/units.ts";
 
 /**
  * The lag that a new voter may have. A leader could wait this long for it, which is less than appends may

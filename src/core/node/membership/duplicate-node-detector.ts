@@ -1,6 +1,5 @@
 import type { NodeId } from "../../base/brand.ts";
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
+import { type Micros, second } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
 
 /**

@@ -1,8 +1,7 @@
 import type { NodeId } from "../../base/brand.ts";
 import { LogError } from "../../base/errors.ts";
 import { majority } from "../../base/quorum.ts";
-import type { Member, MembersChange } from "../../raft/members.ts";
-import { membersMax } from "../../raft/members.ts";
+import { type Member, type MembersChange, membersMax } from "../../raft/members.ts";
 
 /** What the leader knows about the process that responds for a member. */
 export interface MemberContact {

@@ -1,10 +1,8 @@
 import type { NodeId } from "../../base/brand.ts";
 import type { EntryContent } from "../../base/entry.ts";
-import type { FaultCode } from "../../base/errors.ts";
-import { LogError } from "../../base/errors.ts";
+import { type FaultCode, LogError } from "../../base/errors.ts";
 import type { Done } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { millisecond, second } from "../../base/units.ts";
+import { type Micros, millisecond, second } from "../../base/units.ts";
 import { changeContent } from "../../commitlog/group-entry.ts";
 import type { MemberStatus } from "../../commitlog/protocol.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -15,8 +13,15 @@ import type { PeerAddress } from "../config.ts";
 import { withAddresses } from "../peers/address-book.ts";
 import type { Hello } from "../peers/peer-frame.ts";
 import { CommitTimes } from "./commit-times.ts";
-import type { MemberContact, MembersView } from "./member-step.ts";
-import { changedMembers, nextMembers, whyNoVote, withNextObserver, withoutVoteOf } from "./member-step.ts";
+import {
+  changedMembers,
+  type MemberContact,
+  type MembersView,
+  nextMembers,
+  whyNoVote,
+  withNextObserver,
+  withoutVoteOf,
+} from "./member-step.ts";
 import type { PeerIdentities } from "./peer-identities.ts";
 
 export interface MembershipChangerOptions {

@@ -10,8 +10,7 @@ import { membersMax } from "../../raft/members.ts";
 import type { RaftView } from "../../raft/view.ts";
 import type { Identity, Stage } from "../../storage/format/identity.ts";
 import type { LogStore, Meta } from "../../storage/log-store.ts";
-import type { Hello, Refusal } from "../peers/peer-frame.ts";
-import { formatVersionHighest, peerVersionLowest } from "../peers/peer-frame.ts";
+import { formatVersionHighest, type Hello, peerVersionLowest, type Refusal } from "../peers/peer-frame.ts";
 import { bootstrapStep } from "./bootstrap.ts";
 import { DuplicateNodeDetector } from "./duplicate-node-detector.ts";
 

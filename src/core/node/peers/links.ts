@@ -1,15 +1,21 @@
 import type { GroupId, NodeId } from "../../base/brand.ts";
 import { ByteReader } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
+import { type Micros, second } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
 import type { Address, Connection, ConnectionEvents, Service } from "../../io/network.ts";
 import type { NodeLimits } from "../config.ts";
 import type { NodePorts } from "../ports.ts";
 import { OutboundLink } from "./outbound-link.ts";
-import type { GroupFrameType, Hello, Refusal } from "./peer-frame.ts";
-import { decodeHello, encodeHello, encodeRefusal, readFrameHeader } from "./peer-frame.ts";
+import {
+  decodeHello,
+  encodeHello,
+  encodeRefusal,
+  type GroupFrameType,
+  type Hello,
+  type Refusal,
+  readFrameHeader,
+} from "./peer-frame.ts";
 
 /** Control: votes, heartbeats, acknowledgements. Bulk: entries and records. Each has its own connection. */
 export type Lane = "control" | "bulk";

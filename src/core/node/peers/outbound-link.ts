@@ -9,8 +9,7 @@ import { between } from "../../io/random.ts";
 import type { NodeLimits } from "../config.ts";
 import type { NodePorts } from "../ports.ts";
 import type { Lane, LinkGroup } from "./links.ts";
-import type { Hello } from "./peer-frame.ts";
-import { decodeHello, decodeRefusal, encodeHello, readFrameHeader } from "./peer-frame.ts";
+import { decodeHello, decodeRefusal, encodeHello, type Hello, readFrameHeader } from "./peer-frame.ts";
 
 /** Hellos double as probes. After this many unanswered ones, the link reconnects. */
 const unansweredMax = 3;

@@ -1,14 +1,10 @@
-import type { GroupId, NodeId } from "../../base/brand.ts";
-import { groupId, nodeId } from "../../base/brand.ts";
-import type { ByteReader } from "../../base/bytes.ts";
-import { ByteWriter } from "../../base/bytes.ts";
+import { type GroupId, groupId, type NodeId, nodeId } from "../../base/brand.ts";
+import { type ByteReader, ByteWriter } from "../../base/bytes.ts";
 import type { LogEnd } from "../../base/entry.ts";
-import type { FaultCode } from "../../base/errors.ts";
-import { faultCodeOf, faultCodes, LogError } from "../../base/errors.ts";
+import { type FaultCode, faultCodeOf, faultCodes, LogError } from "../../base/errors.ts";
 import type { Address } from "../../io/network.ts";
 import { carryingFormatVersion } from "../../storage/format/format.ts";
-import type { Stage } from "../../storage/format/identity.ts";
-import { stages } from "../../storage/format/identity.ts";
+import { type Stage, stages } from "../../storage/format/identity.ts";
 
 /** Version of the frames between peers that this build writes, and the lowest it reads. */
 export const peerVersion = 1;

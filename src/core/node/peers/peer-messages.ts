@@ -2,12 +2,10 @@ import type { GroupId, NodeId } from "../../base/brand.ts";
 import type { ByteReader } from "../../base/bytes.ts";
 import type { Micros } from "../../base/units.ts";
 import { decodeMessage } from "../../raft/codec.ts";
-import type { NodeConfig } from "../config.ts";
-import { repairBytesMax } from "../config.ts";
+import { type NodeConfig, repairBytesMax } from "../config.ts";
 import { decodeRecords, serveFetch } from "../repair/repair.ts";
 import type { Replica } from "../replica.ts";
-import type { GroupFrameType } from "./peer-frame.ts";
-import { decodeFetch } from "./peer-frame.ts";
+import { decodeFetch, type GroupFrameType } from "./peer-frame.ts";
 
 export interface PeerMessagesOptions {
   readonly group: GroupId;

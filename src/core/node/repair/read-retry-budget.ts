@@ -1,5 +1,4 @@
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
+import { type Micros, second } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
 import { DiskFault } from "../../io/disk.ts";
 import type { ReadErrorHandler } from "../../storage/retrying-read.ts";

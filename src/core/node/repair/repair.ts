@@ -1,9 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import type { GroupId, NodeId } from "../../base/brand.ts";
-import type { ByteReader } from "../../base/bytes.ts";
-import { ByteWriter, viewOf } from "../../base/bytes.ts";
-import type { Entry, LogEnd } from "../../base/entry.ts";
-import { decodeEntry, endOf } from "../../base/entry.ts";
+import { type ByteReader, ByteWriter, viewOf } from "../../base/bytes.ts";
+import { decodeEntry, type Entry, endOf, type LogEnd } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
 import type { HoleEnds, LogStore } from "../../storage/log-store.ts";
 import { continues } from "../../storage/scanner.ts";

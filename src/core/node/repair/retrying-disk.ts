@@ -1,5 +1,4 @@
-import type { Done, Task } from "../../base/task.ts";
-import { runTask, wait } from "../../base/task.ts";
+import { type Done, runTask, type Task, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Disk, DiskFault, DiskFile, DiskLock } from "../../io/disk.ts";

@@ -1,6 +1,5 @@
 import { LogError } from "../../base/errors.ts";
-import type { Micros } from "../../base/units.ts";
-import { mebibyte, millisecond } from "../../base/units.ts";
+import { type Micros, mebibyte, millisecond } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { Health } from "../health.ts";

@@ -1,6 +1,5 @@
 import { LogError } from "../../base/errors.ts";
-import type { Call } from "../../base/task.ts";
-import { runTask } from "../../base/task.ts";
+import { type Call, runTask } from "../../base/task.ts";
 import type { CommitLog } from "../../commitlog/commit-log.ts";
 import type { Clock } from "../../io/clock.ts";
 import { manifestOf } from "../../storage/format/manifest.ts";

@@ -1,21 +1,15 @@
-import type { EntryContent, LogEnd } from "../../base/entry.ts";
-import { emptyLogEnd } from "../../base/entry.ts";
-import type { FaultCode } from "../../base/errors.ts";
-import { LogError } from "../../base/errors.ts";
-import type { Done } from "../../base/task.ts";
-import { runTask } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { millisecond } from "../../base/units.ts";
+import { type EntryContent, emptyLogEnd, type LogEnd } from "../../base/entry.ts";
+import { type FaultCode, LogError } from "../../base/errors.ts";
+import { type Done, runTask } from "../../base/task.ts";
+import { type Micros, millisecond } from "../../base/units.ts";
 import type { CommitLog } from "../../commitlog/commit-log.ts";
-import type { GroupChange } from "../../commitlog/group-entry.ts";
-import { changeContent } from "../../commitlog/group-entry.ts";
+import { changeContent, type GroupChange } from "../../commitlog/group-entry.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { isFull } from "../../io/disk.ts";
 import { trimmedFormatVersion } from "../../storage/format/format.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
-import type { Retention, RetentionPoint } from "./retention.ts";
-import { RetentionPolicy } from "./retention.ts";
+import { type Retention, type RetentionPoint, RetentionPolicy } from "./retention.ts";
 
 export interface LogCompactorOptions {
   readonly clock: Clock;

@@ -1,7 +1,6 @@
 import type { LogEnd } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
-import type { Micros } from "../../base/units.ts";
-import { mebibyte, second } from "../../base/units.ts";
+import { type Micros, mebibyte, second } from "../../base/units.ts";
 
 /**
  * Retention settings of a group's log. The oldest entries are deleted once they are older than `ageMax`, or

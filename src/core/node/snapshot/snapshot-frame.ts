@@ -1,6 +1,5 @@
 import type { GroupId } from "../../base/brand.ts";
-import type { ByteReader } from "../../base/bytes.ts";
-import { ByteWriter } from "../../base/bytes.ts";
+import { type ByteReader, ByteWriter } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc32c.ts";
 import { LogError } from "../../base/errors.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";

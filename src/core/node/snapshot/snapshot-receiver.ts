@@ -1,17 +1,14 @@
 import type { GroupId, NodeId } from "../../base/brand.ts";
 import type { LogEnd } from "../../base/entry.ts";
-import type { Task } from "../../base/task.ts";
-import { runTask } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
+import { runTask, type Task } from "../../base/task.ts";
+import { type Micros, second } from "../../base/units.ts";
 import type { Restorer } from "../../commitlog/application.ts";
 import type { LogRestorer } from "../../commitlog/commit-log.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { IncomingSnapshot } from "../../storage/incoming-snapshot.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
-import type { SnapshotChunk } from "./snapshot-frame.ts";
-import { encodeChunkRequest } from "./snapshot-frame.ts";
+import { encodeChunkRequest, type SnapshotChunk } from "./snapshot-frame.ts";
 
 export interface SnapshotReceiverOptions {
   readonly group: GroupId;

@@ -1,14 +1,12 @@
 import type { GroupId, NodeId } from "../../base/brand.ts";
 import { runTask } from "../../base/task.ts";
-import type { Micros } from "../../base/units.ts";
-import { second } from "../../base/units.ts";
+import { type Micros, second } from "../../base/units.ts";
 import { isMissing } from "../../io/disk.ts";
 import { rethrowBug } from "../../io/faults.ts";
 import type { TaskPorts } from "../../io/periodic-task.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
-import type { ChunkRequest } from "./snapshot-frame.ts";
-import { encodeChunk, encodeOffer, offerRequestOffset } from "./snapshot-frame.ts";
+import { type ChunkRequest, encodeChunk, encodeOffer, offerRequestOffset } from "./snapshot-frame.ts";
 import { SnapshotVerifier } from "./snapshot-verifier.ts";
 
 export interface SnapshotSenderOptions extends TaskPorts {

@@ -2,10 +2,8 @@ import type { NodeId } from "../../base/brand.ts";
 import type { ByteReader } from "../../base/bytes.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
 import { decodeChunk, decodeChunkRequest, decodeOffer } from "./snapshot-frame.ts";
-import type { SnapshotReceiverOptions } from "./snapshot-receiver.ts";
-import { SnapshotReceiver } from "./snapshot-receiver.ts";
-import type { SnapshotSenderOptions } from "./snapshot-sender.ts";
-import { SnapshotSender } from "./snapshot-sender.ts";
+import { SnapshotReceiver, type SnapshotReceiverOptions } from "./snapshot-receiver.ts";
+import { SnapshotSender, type SnapshotSenderOptions } from "./snapshot-sender.ts";
 
 /** Both directions of snapshot transfer, for members whose log ends before the group's start. */
 export class SnapshotTransfer {

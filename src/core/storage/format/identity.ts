@@ -1,9 +1,7 @@
-import type { GroupId, NodeId } from "../../base/brand.ts";
-import { groupId, nodeId } from "../../base/brand.ts";
+import { type GroupId, groupId, type NodeId, nodeId } from "../../base/brand.ts";
 import { crc32c } from "../../base/crc32c.ts";
 import { LogError } from "../../base/errors.ts";
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { type Task, wait } from "../../base/task.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
 import { decodeOrCorrupt } from "../decode-or-corrupt.ts";
 import {

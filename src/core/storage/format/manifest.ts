@@ -1,8 +1,6 @@
-import type { ByteReader } from "../../base/bytes.ts";
-import { ByteWriter } from "../../base/bytes.ts";
+import { type ByteReader, ByteWriter } from "../../base/bytes.ts";
 import type { LogEnd, TermRun } from "../../base/entry.ts";
-import type { Task } from "../../base/task.ts";
-import { forEachConcurrently } from "../../base/task.ts";
+import { forEachConcurrently, type Task } from "../../base/task.ts";
 import type { LogFiles, LogStart } from "../log-files.ts";
 import type { LogWriter } from "../log-writer.ts";
 import { continues, Scanner } from "../scanner.ts";

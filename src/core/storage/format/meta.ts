@@ -1,15 +1,18 @@
 import { assert } from "../../base/assert.ts";
-import type { NodeId } from "../../base/brand.ts";
-import { nodeId } from "../../base/brand.ts";
+import { type NodeId, nodeId } from "../../base/brand.ts";
 import { ByteReader, ByteWriter, getU16, getU32, putU32 } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc32c.ts";
-import type { LogEnd } from "../../base/entry.ts";
-import { emptyLogEnd } from "../../base/entry.ts";
+import { emptyLogEnd, type LogEnd } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
 import { decodeOrCorrupt } from "../decode-or-corrupt.ts";
 import { positionSeed } from "./batch.ts";
-import type { FilePosition } from "./format.ts";
-import { formatVersion, positionOf, segmentNumberMax, trimmedFormatVersion } from "./format.ts";
+import {
+  type FilePosition,
+  formatVersion,
+  positionOf,
+  segmentNumberMax,
+  trimmedFormatVersion,
+} from "./format.ts";
 
 /** What must survive a crash besides the log's records. */
 export interface Meta {

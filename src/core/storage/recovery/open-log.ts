@@ -1,24 +1,22 @@
-import type { LogEnd } from "../../base/entry.ts";
-import { emptyLogEnd } from "../../base/entry.ts";
+import { emptyLogEnd, type LogEnd } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
-import type { Disk } from "../../io/disk.ts";
-import { DiskFault, isFull } from "../../io/disk.ts";
-import type { ReadCheckpoint } from "../checkpoint.ts";
-import { Checkpoint } from "../checkpoint.ts";
+import { type Task, wait } from "../../base/task.ts";
+import { type Disk, DiskFault, isFull } from "../../io/disk.ts";
+import { Checkpoint, type ReadCheckpoint } from "../checkpoint.ts";
 import { toFilePosition } from "../format/format.ts";
-import type { Identity } from "../format/identity.ts";
-import { checkIdentity, identityName, readIdentity, writeIdentity } from "../format/identity.ts";
-import type { SegmentManifest } from "../format/manifest.ts";
-import { matchesManifest, recoveryStart } from "../format/manifest.ts";
-import type { MetaRecord } from "../format/meta.ts";
-import { noTruncation } from "../format/meta.ts";
+import {
+  checkIdentity,
+  type Identity,
+  identityName,
+  readIdentity,
+  writeIdentity,
+} from "../format/identity.ts";
+import { matchesManifest, recoveryStart, type SegmentManifest } from "../format/manifest.ts";
+import { type MetaRecord, noTruncation } from "../format/meta.ts";
 import { tableNumber } from "../format/offset-table.ts";
 import { segmentNumber, unfinishedNumber } from "../format/segment.ts";
 import { LogFiles } from "../log-files.ts";
-import type { MetaFile } from "../meta-file.ts";
-import { createMeta, metaName, openMeta } from "../meta-file.ts";
+import { createMeta, type MetaFile, metaName, openMeta } from "../meta-file.ts";
 import type { StoreOptions } from "../options.ts";
 import { isSnapshotName, SnapshotFiles } from "../snapshot-files.ts";
 import type { StoreEvents } from "../store-types.ts";

@@ -1,14 +1,12 @@
 import type { LogEnd, TermRun } from "../../base/entry.ts";
-import type { Done } from "../../base/task.ts";
-import { runTask } from "../../base/task.ts";
+import { type Done, runTask } from "../../base/task.ts";
 import type { Disk } from "../../io/disk.ts";
 import { rethrowBug } from "../../io/faults.ts";
 import type { CorruptIndexes } from "../corruption.ts";
 import type { Identity } from "../format/identity.ts";
 import type { Meta } from "../format/meta.ts";
 import { LogStore } from "../log-store.ts";
-import type { StoreOptions } from "../options.ts";
-import { checkStoreOptions } from "../options.ts";
+import { checkStoreOptions, type StoreOptions } from "../options.ts";
 import type { StoreEvents } from "../store-types.ts";
 import { closeOpened, openFault, openLog } from "./open-log.ts";
 

@@ -1,7 +1,6 @@
 import type { LogEnd } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { type Task, wait } from "../../base/task.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import { segmentHeaderBytes } from "../format/format.ts";
 import { recoveryStart } from "../format/manifest.ts";
@@ -12,8 +11,7 @@ import type { StoreOptions } from "../options.ts";
 import { beginLog } from "../trim.ts";
 import { truncateLog } from "../truncate.ts";
 import { restoreSegmentHeaders, rewriteLastRepair, rewriteUnproven, rezeroTruncated } from "./rewrite.ts";
-import type { Scan, ScanOptions } from "./scan-log.ts";
-import { scanLog } from "./scan-log.ts";
+import { type Scan, type ScanOptions, scanLog } from "./scan-log.ts";
 import { restoreLengths } from "./shortened.ts";
 
 /** A recovered log whose files contain no leftovers. */

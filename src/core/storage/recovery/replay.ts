@@ -1,5 +1,4 @@
-import type { Entry, LogEnd } from "../../base/entry.ts";
-import { emptyLogEnd, endOf } from "../../base/entry.ts";
+import { type Entry, emptyLogEnd, endOf, type LogEnd } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
 import { continues } from "../scanner.ts";
 

@@ -1,6 +1,5 @@
 import { sameBytes } from "../../base/bytes.ts";
-import type { Task } from "../../base/task.ts";
-import { wait } from "../../base/task.ts";
+import { type Task, wait } from "../../base/task.ts";
 import { DiskFault } from "../../io/disk.ts";
 import { segmentHeaderBytes, toFilePosition } from "../format/format.ts";
 import type { Truncation } from "../format/meta.ts";

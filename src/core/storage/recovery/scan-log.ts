@@ -1,29 +1,23 @@
 import type { Entry, LogEnd, TermRun } from "../../base/entry.ts";
 import type { Task } from "../../base/task.ts";
-import type { CorruptRange, LocatedBatch } from "../corruption.ts";
-import { CorruptRanges } from "../corruption.ts";
+import { type CorruptRange, CorruptRanges, type LocatedBatch } from "../corruption.ts";
 import { batchBytes } from "../format/batch.ts";
-import type { FilePosition } from "../format/format.ts";
 import {
   alignUp,
   batchHeaderBytes,
+  type FilePosition,
   positionOf,
   segmentHeaderBytes,
   toFilePosition,
 } from "../format/format.ts";
-import type { SegmentManifest } from "../format/manifest.ts";
-import { recoveryStart } from "../format/manifest.ts";
-import type { MetaRecord, SyncMarker } from "../format/meta.ts";
-import { latestSyncMarker } from "../format/meta.ts";
+import { recoveryStart, type SegmentManifest } from "../format/manifest.ts";
+import { latestSyncMarker, type MetaRecord, type SyncMarker } from "../format/meta.ts";
 import type { LogFiles, LogStart } from "../log-files.ts";
-import type { LogVisitor } from "../log-walk.ts";
-import { LogWalk } from "../log-walk.ts";
+import { type LogVisitor, LogWalk } from "../log-walk.ts";
 import type { Anchor } from "../scanner.ts";
 import { SparseIndex } from "../sparse-index.ts";
-import type { TruncationPoint } from "../truncate.ts";
-import { truncationWithin } from "../truncate.ts";
-import type { ProgressListener } from "./read-progress.ts";
-import { ReadProgress } from "./read-progress.ts";
+import { type TruncationPoint, truncationWithin } from "../truncate.ts";
+import { type ProgressListener, ReadProgress } from "./read-progress.ts";
 import type { Replay } from "./replay.ts";
 
 /** The result of scanning the segments. The scan modifies nothing. */

@@ -1,10 +1,14 @@
 import type { Account, Acl, Grant } from "../../../core/broker/access/acl.ts";
-import type { AddressPattern } from "../../../core/broker/access/address-pattern.ts";
-import { addressPattern } from "../../../core/broker/access/address-pattern.ts";
-import { retryTopicOf } from "../../../core/broker/codes.ts";
-import { topicName } from "../../../core/broker/request-rules.ts";
-import type { Shape } from "../../../core/broker/shapes.ts";
-import { InvalidRequest, list, matching, optional } from "../../../core/broker/shapes.ts";
+import { type AddressPattern, addressPattern } from "../../../core/broker/access/address-pattern.ts";
+import { retryTopicOf } from "../../../core/broker/protocol/codes.ts";
+import { topicName } from "../../../core/broker/protocol/request-rules.ts";
+import {
+  InvalidRequest,
+  list,
+  matching,
+  optional,
+  type Shape,
+} from "../../../core/broker/protocol/shapes.ts";
 import { mappingOf, readYamlFile } from "./yaml-file.ts";
 
 const itemsMax = 100_000;

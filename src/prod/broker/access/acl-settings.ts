@@ -5,8 +5,7 @@ import type { Acl } from "../../../core/broker/access/acl.ts";
 import { namesIn } from "../../base/read-file.ts";
 import type { Environment } from "../../config/environment.ts";
 import type { ReaderOf } from "../../config/reader.ts";
-import type { Rule } from "../../config/rules.ts";
-import { apachePath, trueOrFalse } from "../../config/rules.ts";
+import { apachePath, type Rule, trueOrFalse } from "../../config/rules.ts";
 import { readAclFile } from "./acl-file.ts";
 import { confDirectory } from "./conf-directory.ts";
 

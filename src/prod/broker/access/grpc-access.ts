@@ -1,9 +1,8 @@
 import type { Metadata } from "@grpc/grpc-js";
-import type { Need } from "../../../core/broker/access/needs.ts";
-import { joinGroup, publish, subscribe } from "../../../core/broker/access/needs.ts";
+import { joinGroup, type Need, publish, subscribe } from "../../../core/broker/access/needs.ts";
 import { proxyFields } from "../../../core/broker/access/signatures.ts";
-import type { Fields } from "../../../core/broker/remoting.ts";
-import type { Named } from "../grpc-status.ts";
+import type { Fields } from "../../../core/broker/protocol/remoting.ts";
+import type { Named } from "../proxy/grpc-status.ts";
 
 /** A request of a gRPC client, with the header fields that identify that client to a broker. */
 export interface FromCaller {

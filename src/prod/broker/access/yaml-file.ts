@@ -1,7 +1,7 @@
 import { createRequire } from "node:module";
 import { LogError } from "../../../core/base/errors.ts";
 import { mebibyte } from "../../../core/base/units.ts";
-import { InvalidRequest } from "../../../core/broker/shapes.ts";
+import { InvalidRequest } from "../../../core/broker/protocol/shapes.ts";
 import { readSmallFile, whyUnreadable } from "../../base/read-file.ts";
 import { nearest } from "../../base/suggest.ts";
 import { textOf } from "../../config/file-text.ts";

@@ -1,5 +1,4 @@
-import type { KeyTable, Restriction } from "../key-table.ts";
-import { restrict, words } from "../key-table.ts";
+import { type KeyTable, type Restriction, restrict, words } from "../key-table.ts";
 
 export const noRacks: string =
   "Copies are placed on different hosts, without regard to racks, zones or disk sizes. Remove this " +

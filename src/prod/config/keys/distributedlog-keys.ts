@@ -1,5 +1,4 @@
-import type { KeyTable } from "../key-table.ts";
-import { restrict, words } from "../key-table.ts";
+import { type KeyTable, restrict, words } from "../key-table.ts";
 import { clientRestrictions, noRacks, ownCertificate } from "./bookkeeper-keys.ts";
 
 export const noRateLimits: string =

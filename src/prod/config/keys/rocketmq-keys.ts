@@ -1,5 +1,4 @@
-import type { KeyTable, Restriction } from "../key-table.ts";
-import { restrict, words } from "../key-table.ts";
+import { type KeyTable, type Restriction, restrict, words } from "../key-table.ts";
 
 const noAcl2 =
   "ACL 2.0 is not supported. Set aclEnable=true on the brokers, and list the accounts in plain_acl.yml.";

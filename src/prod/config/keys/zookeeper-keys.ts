@@ -1,5 +1,4 @@
-import type { KeyTable } from "../key-table.ts";
-import { restrict, words } from "../key-table.ts";
+import { type KeyTable, restrict, words } from "../key-table.ts";
 
 const pemFiles =
   "TLS is configured with PEM files: set tlsCert, tlsKey and tlsCa instead. They protect " +

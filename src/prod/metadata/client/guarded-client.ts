@@ -11,16 +11,12 @@ import { ByteWriter } from "../../../core/base/bytes.ts";
 import { openAcl } from "../../../core/metadata/acl.ts";
 import { operations } from "../../../core/metadata/codes.ts";
 import { ustring } from "../../../core/metadata/jute.ts";
-import type { Acl } from "../../../core/metadata/records.ts";
-import { requestHeader } from "../../../core/metadata/records.ts";
-import type { ClusterAccess } from "../../tls/cluster-access.ts";
-import { plainAccess } from "../../tls/cluster-access.ts";
+import { type Acl, requestHeader } from "../../../core/metadata/records.ts";
+import { type ClusterAccess, plainAccess } from "../../client/cluster-access.ts";
 import { framed } from "../../wire/start-tls.ts";
 import { protectedAcl } from "./protect-tree.ts";
-import type { Refusal, Server } from "./server-dialler.ts";
-import { ServerDialler, serversOf } from "./server-dialler.ts";
-import type { Packet } from "./set-watches.ts";
-import { WatchRestorer } from "./set-watches.ts";
+import { type Refusal, type Server, ServerDialler, serversOf } from "./server-dialler.ts";
+import { type Packet, WatchRestorer } from "./set-watches.ts";
 
 /** The private fields of node-zookeeper-client that we patch. They match version 1.1.3 exactly. */
 interface ConnectionManager {

@@ -2,8 +2,7 @@ import * as net from "node:net";
 import * as tls from "node:tls";
 import { errors } from "../../../core/metadata/codes.ts";
 import { joinAddress } from "../../base/address.ts";
-import type { ClusterAccess } from "../../tls/cluster-access.ts";
-import { tlsTo } from "../../tls/cluster-access.ts";
+import { type ClusterAccess, tlsTo } from "../../client/cluster-access.ts";
 import { hostTlsOptions, whyDistrusted, wireContextOf } from "../../wire/tls-dial.ts";
 import { SaslLogin } from "./sasl-login.ts";
 

@@ -1,7 +1,6 @@
 import { LogError } from "../../../core/base/errors.ts";
-import type { Metadata } from "../../../core/io/metadata.ts";
-import { isMetadataFault } from "../../../core/io/metadata.ts";
-import { hintToCommand } from "../../tls/command-access.ts";
+import { isMetadataFault, type Metadata } from "../../../core/io/metadata.ts";
+import { hintToCommand } from "../../client/command-access.ts";
 import type { Refusal } from "./server-dialler.ts";
 
 const noticeMs = 3_000;

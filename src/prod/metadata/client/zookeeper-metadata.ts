@@ -1,26 +1,26 @@
 import type { Client, Event, Stat } from "node-zookeeper-client";
 import type { Done } from "../../../core/base/task.ts";
-import type { Micros } from "../../../core/base/units.ts";
-import { millisecond } from "../../../core/base/units.ts";
+import { type Micros, millisecond } from "../../../core/base/units.ts";
 import type { Clock, Timer } from "../../../core/io/clock.ts";
-import type {
-  Metadata,
-  MetadataOperation,
-  MetadataResult,
-  NodeKind,
-  SessionState,
-  Watch,
-  Znode,
-  ZnodeStat,
+import {
+  type Metadata,
+  MetadataFault,
+  type MetadataOperation,
+  type MetadataResult,
+  metadataBytesMax,
+  metadataCallsMax,
+  type NodeKind,
+  type SessionState,
+  type Watch,
+  type Znode,
+  type ZnodeStat,
 } from "../../../core/io/metadata.ts";
-import { MetadataFault, metadataBytesMax, metadataCallsMax } from "../../../core/io/metadata.ts";
 import { createFlags, errors } from "../../../core/metadata/codes.ts";
 import type { Turns } from "../../base/turn.ts";
-import type { ClusterAccess } from "../../tls/cluster-access.ts";
-import { warnOnce } from "../../tls/command-access.ts";
+import type { ClusterAccess } from "../../client/cluster-access.ts";
+import { warnOnce } from "../../client/command-access.ts";
 import { EnsembleIdentity } from "./ensemble-identity.ts";
-import type { GuardedClient } from "./guarded-client.ts";
-import { guardedClient, libraryAcl, setVersion } from "./guarded-client.ts";
+import { type GuardedClient, guardedClient, libraryAcl, setVersion } from "./guarded-client.ts";
 import type { VersionedAcl } from "./protect-tree.ts";
 import type { Refusal } from "./server-dialler.ts";
 import { aclOf, faultOf, multiFault, statOf } from "./zookeeper-responses.ts";

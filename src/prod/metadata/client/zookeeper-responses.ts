@@ -1,6 +1,10 @@
 import type { ACL, Stat } from "node-zookeeper-client";
-import type { MetadataFaultCode, MetadataOperation, ZnodeStat } from "../../../core/io/metadata.ts";
-import { MetadataFault } from "../../../core/io/metadata.ts";
+import {
+  MetadataFault,
+  type MetadataFaultCode,
+  type MetadataOperation,
+  type ZnodeStat,
+} from "../../../core/io/metadata.ts";
 import { errors } from "../../../core/metadata/codes.ts";
 import type { Acl } from "../../../core/metadata/records.ts";
 

@@ -1,11 +1,8 @@
 import { LogError } from "../../../core/base/errors.ts";
 import { zxidText } from "../../../core/metadata/import/zxid.ts";
-import type { ApacheDirectories } from "./apache-files.ts";
-import { checkStopped, findApacheFiles } from "./apache-files.ts";
-import type { ImportedServer } from "./destination.ts";
-import { Destination } from "./destination.ts";
-import type { ApacheState, ReadOptions } from "./read-apache.ts";
-import { readApacheState } from "./read-apache.ts";
+import { type ApacheDirectories, checkStopped, findApacheFiles } from "./apache-files.ts";
+import { Destination, type ImportedServer } from "./destination.ts";
+import { type ApacheState, type ReadOptions, readApacheState } from "./read-apache.ts";
 import { differencesIn } from "./unsupported.ts";
 
 export interface ImportOptions extends ApacheDirectories, ReadOptions {

@@ -3,11 +3,9 @@ import { pipeline } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { LogError } from "../../../core/base/errors.ts";
 import { mebibyte } from "../../../core/base/units.ts";
-import type { Parser } from "../../../core/metadata/import/input.ts";
-import { corrupt } from "../../../core/metadata/import/input.ts";
+import { corrupt, type Parser } from "../../../core/metadata/import/input.ts";
 import { parseSnappyStream } from "../../../core/metadata/import/snappy.ts";
-import type { ApacheFile } from "./apache-files.ts";
-import { unreadable } from "./apache-files.ts";
+import { type ApacheFile, unreadable } from "./apache-files.ts";
 
 /** Reports how far a step of the import has come. It throws to cancel the import. */
 export type Progress = (step: string, done: number, total: number) => void;

@@ -8,8 +8,7 @@ import { Replay } from "../../../core/metadata/import/replay.ts";
 import { epochOf, startOfEpoch, zxidText } from "../../../core/metadata/import/zxid.ts";
 import type { State } from "../../../core/metadata/snapshot.ts";
 import type { ApacheFile, ApacheFiles } from "./apache-files.ts";
-import type { Progress } from "./parse-file.ts";
-import { parseFile } from "./parse-file.ts";
+import { type Progress, parseFile } from "./parse-file.ts";
 
 export interface ReadOptions {
   /** The transaction logs may be missing. */

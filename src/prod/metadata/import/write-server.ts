@@ -1,10 +1,8 @@
-import type { Entry } from "../../../core/base/entry.ts";
-import { emptyLogEnd, encodeEntries, endOf } from "../../../core/base/entry.ts";
+import { type Entry, emptyLogEnd, encodeEntries, endOf } from "../../../core/base/entry.ts";
 import { millisecond } from "../../../core/base/units.ts";
 import { changeContent } from "../../../core/commitlog/group-entry.ts";
 import { writeSnapshot } from "../../../core/commitlog/log-snapshot.ts";
-import type { State } from "../../../core/metadata/snapshot.ts";
-import { snapshotChunks } from "../../../core/metadata/snapshot.ts";
+import { type State, snapshotChunks } from "../../../core/metadata/snapshot.ts";
 import type { Member } from "../../../core/raft/members.ts";
 import { trimmedFormatVersion as format } from "../../../core/storage/format/format.ts";
 import { LogBuilder } from "../../copy/log-builder.ts";

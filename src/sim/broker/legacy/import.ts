@@ -1,11 +1,15 @@
 import { second } from "../../../core/base/units.ts";
-import { BrokerState } from "../../../core/broker/broker-state.ts";
-import type { ConsumerSettings } from "../../../core/broker/consumer-settings.ts";
-import type { LegacyLog } from "../../../core/broker/group-log.ts";
-import { legacyConfigOf } from "../../../core/broker/legacy-config.ts";
-import { LegacyImport } from "../../../core/broker/legacy-import.ts";
-import type { RecordsEnd } from "../../../core/broker/legacy-records.ts";
-import { dledgerRecords, findRecord, legacyRecords } from "../../../core/broker/legacy-records.ts";
+import type { ConsumerSettings } from "../../../core/broker/consume/consumer-settings.ts";
+import { legacyConfigOf } from "../../../core/broker/import/apache-config.ts";
+import { LegacyImport } from "../../../core/broker/import/apache-import.ts";
+import {
+  dledgerRecords,
+  findRecord,
+  legacyRecords,
+  type RecordsEnd,
+} from "../../../core/broker/import/apache-records.ts";
+import type { LegacyLog } from "../../../core/broker/raft-log.ts";
+import { BrokerState } from "../../../core/broker/state/broker-state.ts";
 import type { Clock } from "../../../core/io/clock.ts";
 import type { WorkloadWorld } from "../../scenario.ts";
 import { aboutGroup } from "../describe.ts";

@@ -1,14 +1,13 @@
 import { concatBytes, putU32, putU64 } from "../../../core/base/bytes.ts";
 import { utf8 } from "../../../core/base/utf8.ts";
 import type { Capacity } from "../../../core/broker/capacity.ts";
-import type { ConsumerOffset } from "../../../core/broker/entries.ts";
-import type { LegacyTables } from "../../../core/broker/legacy-config.ts";
-import { encodeMessage, withOffsets } from "../../../core/broker/message.ts";
+import type { LegacyTables } from "../../../core/broker/import/apache-config.ts";
+import { encodeMessage, withOffsets } from "../../../core/broker/protocol/message.ts";
+import type { ConsumerOffset } from "../../../core/broker/state/entries.ts";
 import type { Dice } from "../dice.ts";
 import { plainTopic } from "../model/commands.ts";
 import { levelMs } from "../model/delays.ts";
-import type { Message, Properties } from "../model/messages.ts";
-import { hash, propertiesText, readMessage } from "../model/messages.ts";
+import { hash, type Message, type Properties, propertiesText, readMessage } from "../model/messages.ts";
 import { StateModel } from "../model/state.ts";
 
 const host = { ip: "10.9.9.9", port: 10_911 };

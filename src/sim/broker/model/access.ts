@@ -1,6 +1,5 @@
-import { requests } from "../../../core/broker/codes.ts";
-import type { Frame } from "./frames.ts";
-import { parse } from "./frames.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
+import { type Frame, parse } from "./frames.ts";
 import type { Message } from "./messages.ts";
 
 /** What an account may do, written independently of the notation of the ACL in `sim/broker/accounts.ts`. */

@@ -1,12 +1,16 @@
 import { getU16 } from "../../../core/base/bytes.ts";
-import type { Receipt, Take } from "../../../core/broker/deliveries.ts";
-import type { ConsumerOffset, MessageNote, Postponement, Topic, Trim } from "../../../core/broker/entries.ts";
-import type { GroupDeletion, GroupUpdate, OffsetReset } from "../../../core/broker/group-state.ts";
-import type { Abort, Checks } from "../../../core/broker/transaction-table.ts";
-import type { Fields } from "./frames.ts";
-import { parse } from "./frames.ts";
-import type { Message } from "./messages.ts";
-import { hash, readMessage } from "./messages.ts";
+import type { Receipt, Take } from "../../../core/broker/state/deliveries.ts";
+import type {
+  ConsumerOffset,
+  MessageNote,
+  Postponement,
+  Topic,
+  Trim,
+} from "../../../core/broker/state/entries.ts";
+import type { GroupDeletion, GroupUpdate, OffsetReset } from "../../../core/broker/state/group-state.ts";
+import type { Abort, Checks } from "../../../core/broker/state/transaction-table.ts";
+import { type Fields, parse } from "./frames.ts";
+import { hash, type Message, readMessage } from "./messages.ts";
 
 /** An entry of a broker group's log. */
 export type Command =

@@ -1,5 +1,5 @@
-import type { GroupSettings as Settings } from "../../../core/broker/group-settings.ts";
-import type { GroupUpdate } from "../../../core/broker/group-state.ts";
+import type { GroupSettings as Settings } from "../../../core/broker/consume/group-settings.ts";
+import type { GroupUpdate } from "../../../core/broker/state/group-state.ts";
 import type { StateModel } from "./state.ts";
 
 /** What RocketMQ reports for a group that was created on first use. */

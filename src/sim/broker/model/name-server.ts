@@ -1,9 +1,7 @@
-import type { Micros } from "../../../core/base/units.ts";
-import { second } from "../../../core/base/units.ts";
-import { requests } from "../../../core/broker/codes.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import type { Clock } from "../../../core/io/clock.ts";
-import type { Frame } from "./frames.ts";
-import { parse } from "./frames.ts";
+import { type Frame, parse } from "./frames.ts";
 import type { Expected } from "./responses.ts";
 
 interface Queues {

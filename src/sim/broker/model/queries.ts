@@ -1,10 +1,8 @@
-import { requests } from "../../../core/broker/codes.ts";
-import type { Topic } from "../../../core/broker/entries.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
+import type { Topic } from "../../../core/broker/state/entries.ts";
 import type { Frame } from "./frames.ts";
-import type { Expected } from "./responses.ts";
-import { noTopic, offsetResponse } from "./responses.ts";
-import type { Queue, Queued, StateModel } from "./state.ts";
-import { retained } from "./state.ts";
+import { type Expected, noTopic, offsetResponse } from "./responses.ts";
+import { type Queue, type Queued, retained, type StateModel } from "./state.ts";
 
 /** The offset of the first retained message that satisfies `test`, or else the queue's end. */
 export function firstOffset(queue: Queue, test: (one: Queued) => boolean): number {

@@ -1,9 +1,7 @@
-import { looseJson } from "../../../core/broker/loose-json.ts";
+import { looseJson } from "../../../core/broker/protocol/loose-json.ts";
 import { difference } from "./difference.ts";
-import type { Fields, Frame } from "./frames.ts";
-import { textOf } from "./frames.ts";
-import type { Message } from "./messages.ts";
-import { readMessages } from "./messages.ts";
+import { type Fields, type Frame, textOf } from "./frames.ts";
+import { type Message, readMessages } from "./messages.ts";
 
 /** A response as the model predicts it. What is omitted must be empty. */
 export interface Expected {

@@ -1,13 +1,17 @@
 import type { Capacity } from "../../../core/broker/capacity.ts";
-import type { Sweep } from "../../../core/broker/delayed-messages.ts";
-import type { Delivery, Receipt, Scan, Take } from "../../../core/broker/deliveries.ts";
-import type { Carried, ConsumerOffset, MessageNote, Topic, Trim } from "../../../core/broker/entries.ts";
-import type { GroupDeletion, OffsetReset } from "../../../core/broker/group-state.ts";
-import type { Command } from "./commands.ts";
-import { plainTopic } from "./commands.ts";
+import type { Sweep } from "../../../core/broker/state/delayed-messages.ts";
+import type { Delivery, Receipt, Scan, Take } from "../../../core/broker/state/deliveries.ts";
+import type {
+  Carried,
+  ConsumerOffset,
+  MessageNote,
+  Topic,
+  Trim,
+} from "../../../core/broker/state/entries.ts";
+import type { GroupDeletion, OffsetReset } from "../../../core/broker/state/group-state.ts";
+import { type Command, plainTopic } from "./commands.ts";
 import { GroupTable } from "./groups.ts";
-import type { Message } from "./messages.ts";
-import { hash } from "./messages.ts";
+import { hash, type Message } from "./messages.ts";
 import { TransactionsModel } from "./transactions.ts";
 
 export interface Queued {

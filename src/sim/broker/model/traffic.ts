@@ -1,5 +1,4 @@
-import type { Micros } from "../../../core/base/units.ts";
-import { second } from "../../../core/base/units.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
 import type { Expected } from "./responses.ts";
 
 /** The sends that one broker process has stored, by topic. */

@@ -1,6 +1,5 @@
-import type { Decision, Pending } from "../../../core/broker/transaction-table.ts";
-import type { Message, Properties } from "./messages.ts";
-import { withProperties } from "./messages.ts";
+import type { Decision, Pending } from "../../../core/broker/state/transaction-table.ts";
+import { type Message, type Properties, withProperties } from "./messages.ts";
 
 export interface Transaction extends Pending {
   checkAt: number;

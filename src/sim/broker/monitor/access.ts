@@ -1,4 +1,4 @@
-import { requests } from "../../../core/broker/codes.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { allows, mayRead, rightsByAccount } from "../model/access.ts";
 import type { Frame } from "../model/frames.ts";
 import { forPull, readMessages } from "../model/messages.ts";

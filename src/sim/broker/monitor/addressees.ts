@@ -1,6 +1,5 @@
-import type { Micros } from "../../../core/base/units.ts";
-import { second } from "../../../core/base/units.ts";
-import { requests } from "../../../core/broker/codes.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { groupName } from "../describe.ts";
 import type { Frame } from "../model/frames.ts";
 import type { MonitorContext } from "./context.ts";

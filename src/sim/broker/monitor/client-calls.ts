@@ -1,6 +1,6 @@
 import { second } from "../../../core/base/units.ts";
-import { requests } from "../../../core/broker/codes.ts";
 import { aboutConsumerGroup } from "../../../core/broker/objects.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { groupName, requestName } from "../describe.ts";
 import { difference } from "../model/difference.ts";
 import type { Frame } from "../model/frames.ts";

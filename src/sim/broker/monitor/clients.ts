@@ -1,7 +1,6 @@
 import { second } from "../../../core/base/units.ts";
 import { aboutConsumerGroup } from "../../../core/broker/objects.ts";
-import type { Fields, Frame } from "../model/frames.ts";
-import { oneWayFlag } from "../model/frames.ts";
+import { type Fields, type Frame, oneWayFlag } from "../model/frames.ts";
 import type { Expected } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
 import { settingsOf } from "./groups.ts";

@@ -1,7 +1,6 @@
 import type { Micros } from "../../../core/base/units.ts";
 import type { MessagingSettings } from "../../../core/broker/messaging-settings.ts";
-import type { Expected } from "../model/responses.ts";
-import { mismatch, outcomeUnknown, staleReceipt, success } from "../model/responses.ts";
+import { type Expected, mismatch, outcomeUnknown, staleReceipt, success } from "../model/responses.ts";
 import type { StateModel } from "../model/state.ts";
 import type { ClientModel } from "./clients.ts";
 import type { Pending } from "./link.ts";

@@ -1,12 +1,15 @@
-import type { Scan } from "../../../core/broker/deliveries.ts";
-import type { Fields, Frame } from "../model/frames.ts";
-import { parse } from "../model/frames.ts";
-import type { Message, MessageFilter } from "../model/messages.ts";
-import { countThatFits, filterFor, hash, selects } from "../model/messages.ts";
-import type { Expected } from "../model/responses.ts";
-import { success } from "../model/responses.ts";
-import type { Queue } from "../model/state.ts";
-import { marksOf } from "../model/state.ts";
+import type { Scan } from "../../../core/broker/state/deliveries.ts";
+import { type Fields, type Frame, parse } from "../model/frames.ts";
+import {
+  countThatFits,
+  filterFor,
+  hash,
+  type Message,
+  type MessageFilter,
+  selects,
+} from "../model/messages.ts";
+import { type Expected, success } from "../model/responses.ts";
+import { marksOf, type Queue } from "../model/state.ts";
 import type { Subscription } from "./clients.ts";
 import type { MonitorContext } from "./context.ts";
 

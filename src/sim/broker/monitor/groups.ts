@@ -1,12 +1,10 @@
-import { requests } from "../../../core/broker/codes.ts";
-import type { GroupSettings } from "../../../core/broker/group-settings.ts";
+import type { GroupSettings } from "../../../core/broker/consume/group-settings.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import type { Command } from "../model/commands.ts";
-import type { Frame } from "../model/frames.ts";
-import { parse } from "../model/frames.ts";
+import { type Frame, parse } from "../model/frames.ts";
 import { customized, existingGroups, withDefaults } from "../model/groups.ts";
 import { forbidden, notServing } from "../model/responses.ts";
-import type { MonitorContext } from "./context.ts";
-import { afterWrite } from "./context.ts";
+import { afterWrite, type MonitorContext } from "./context.ts";
 import type { Expectation } from "./link.ts";
 import type { Write } from "./log-tap.ts";
 

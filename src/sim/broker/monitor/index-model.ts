@@ -1,12 +1,10 @@
-import type { Task } from "../../../core/base/task.ts";
-import { runTask } from "../../../core/base/task.ts";
+import { runTask, type Task } from "../../../core/base/task.ts";
 import { isIncomplete } from "../../../core/broker/index/message-index.ts";
 import { aboutMessage, aboutQueue } from "../../../core/broker/objects.ts";
 import type { BrokerService } from "../../../core/broker/service.ts";
 import { aboutGroup } from "../describe.ts";
 import { difference } from "../model/difference.ts";
-import type { Queue } from "../model/state.ts";
-import { retained } from "../model/state.ts";
+import { type Queue, retained } from "../model/state.ts";
 import type { MonitorContext } from "./context.ts";
 
 /** The audit looks up one message in this many by its id. */

@@ -1,12 +1,10 @@
 import { millisecond } from "../../../core/base/units.ts";
-import { requests } from "../../../core/broker/codes.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import type { Clock } from "../../../core/io/clock.ts";
 import type { AcceptedEvents, Permission, WireConnection } from "../../../core/io/wire.ts";
 import { aboutGroup, objectsOfRequest, requestName } from "../describe.ts";
-import type { Frame } from "../model/frames.ts";
-import { oneWayFlag, readFrame, responseFlag, senderOf } from "../model/frames.ts";
-import type { Expected } from "../model/responses.ts";
-import { forbidden, mismatch } from "../model/responses.ts";
+import { type Frame, oneWayFlag, readFrame, responseFlag, senderOf } from "../model/frames.ts";
+import { type Expected, forbidden, mismatch } from "../model/responses.ts";
 import { AddresseeModel } from "./addressees.ts";
 import type { Fail } from "./violations.ts";
 

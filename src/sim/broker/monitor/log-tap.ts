@@ -1,14 +1,12 @@
 import { LogError } from "../../../core/base/errors.ts";
-import type { BrokerGroup, LegacyLog } from "../../../core/broker/group-log.ts";
 import type { MessageIndex } from "../../../core/broker/index/message-index.ts";
+import type { BrokerGroup, LegacyLog } from "../../../core/broker/raft-log.ts";
 import { commandsMax } from "../../../core/commitlog/limits.ts";
 import { objectsOfCommand } from "../describe.ts";
-import type { Command } from "../model/commands.ts";
-import { readCommand } from "../model/commands.ts";
+import { type Command, readCommand } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import type { Frame } from "../model/frames.ts";
-import type { Expected } from "../model/responses.ts";
-import { mismatch, notServing, outcomeUnknown } from "../model/responses.ts";
+import { type Expected, mismatch, notServing, outcomeUnknown } from "../model/responses.ts";
 import type { Outcome } from "../model/state.ts";
 import type { History } from "./replica.ts";
 import type { Fail } from "./violations.ts";

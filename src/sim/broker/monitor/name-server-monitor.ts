@@ -1,5 +1,5 @@
-import type { NameService } from "../../../core/broker/name-service.ts";
 import type { Clock } from "../../../core/io/clock.ts";
+import type { NameService } from "../../../core/name-server/name-server.ts";
 import { difference } from "../model/difference.ts";
 import type { Frame } from "../model/frames.ts";
 import type { NameServerModel } from "../model/name-server.ts";

@@ -1,14 +1,27 @@
 import { millisecond } from "../../../core/base/units.ts";
-import type { Delivery, Receipt, Scan, Take } from "../../../core/broker/deliveries.ts";
 import { aboutSubscription } from "../../../core/broker/objects.ts";
+import type { Delivery, Receipt, Scan, Take } from "../../../core/broker/state/deliveries.ts";
 import { mayRead, rightsByAccount } from "../model/access.ts";
 import type { Command } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import type { Fields, Frame } from "../model/frames.ts";
-import type { Message, MessageFilter } from "../model/messages.ts";
-import { countThatFits, filterFor, hash, selects } from "../model/messages.ts";
-import type { Expected } from "../model/responses.ts";
-import { forbidden, mismatch, mismatchAll, noTopic, notServing, outcomeUnknown } from "../model/responses.ts";
+import {
+  countThatFits,
+  filterFor,
+  hash,
+  type Message,
+  type MessageFilter,
+  selects,
+} from "../model/messages.ts";
+import {
+  type Expected,
+  forbidden,
+  mismatch,
+  mismatchAll,
+  noTopic,
+  notServing,
+  outcomeUnknown,
+} from "../model/responses.ts";
 import { receiptRange } from "../model/state.ts";
 import type { MonitorContext } from "./context.ts";
 import { invalidFilter, skipsAsFiltered } from "./filters.ts";

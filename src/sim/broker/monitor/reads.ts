@@ -1,15 +1,18 @@
 import { mebibyte, millisecond } from "../../../core/base/units.ts";
 import { difference } from "../model/difference.ts";
 import type { Fields, Frame } from "../model/frames.ts";
-import type { Message, MessageFilter } from "../model/messages.ts";
-import { countThatFits, forPull, forRemoting, readMessages } from "../model/messages.ts";
+import {
+  countThatFits,
+  forPull,
+  forRemoting,
+  type Message,
+  type MessageFilter,
+  readMessages,
+} from "../model/messages.ts";
 import { firstOffset } from "../model/queries.ts";
-import type { Expected } from "../model/responses.ts";
-import { mismatch, noTopic, notServing } from "../model/responses.ts";
-import type { Queue } from "../model/state.ts";
-import { retained } from "../model/state.ts";
-import type { MonitorContext } from "./context.ts";
-import { afterConfirmation } from "./context.ts";
+import { type Expected, mismatch, noTopic, notServing } from "../model/responses.ts";
+import { type Queue, retained } from "../model/state.ts";
+import { afterConfirmation, type MonitorContext } from "./context.ts";
 import { pulledUpTo, pullFilter, wouldDiscard } from "./filters.ts";
 import type { Expectation, Link, Pending } from "./link.ts";
 import { destinationOf } from "./timers.ts";

@@ -1,5 +1,4 @@
-import type { Micros } from "../../../core/base/units.ts";
-import { second } from "../../../core/base/units.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
 import type { OutboundWire, WireNetwork } from "../../../core/io/wire.ts";
 import { aboutGroup, groupName } from "../describe.ts";
 import { difference } from "../model/difference.ts";

@@ -1,8 +1,6 @@
 import { required } from "../../../core/base/assert.ts";
 import { getU64 } from "../../../core/base/bytes.ts";
-import type { BrokerState } from "../../../core/broker/broker-state.ts";
 import type { Capacity } from "../../../core/broker/capacity.ts";
-import type { ConsumerOffset } from "../../../core/broker/entries.ts";
 import {
   aboutConsumerGroup,
   aboutMessage,
@@ -10,17 +8,21 @@ import {
   aboutSubscription,
   aboutTopic,
 } from "../../../core/broker/objects.ts";
-import type { Application, DerivedFiles, Command as Entry } from "../../../core/commitlog/application.ts";
-import { snapshotChunkBytesMax } from "../../../core/commitlog/application.ts";
+import type { BrokerState } from "../../../core/broker/state/broker-state.ts";
+import type { ConsumerOffset } from "../../../core/broker/state/entries.ts";
+import {
+  type Application,
+  type DerivedFiles,
+  type Command as Entry,
+  snapshotChunkBytesMax,
+} from "../../../core/commitlog/application.ts";
 import { aboutGroup, objectsOfCommand } from "../describe.ts";
-import type { Command } from "../model/commands.ts";
-import { readCommand } from "../model/commands.ts";
+import { type Command, readCommand } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import { parse } from "../model/frames.ts";
 import type { GroupConfig } from "../model/groups.ts";
 import type { Message } from "../model/messages.ts";
-import type { Outcome, StateModel } from "../model/state.ts";
-import { retained } from "../model/state.ts";
+import { type Outcome, retained, type StateModel } from "../model/state.ts";
 import type { Fail } from "./violations.ts";
 
 export interface Committed {

@@ -1,5 +1,5 @@
 import { millisecond, second } from "../../../core/base/units.ts";
-import { requests } from "../../../core/broker/codes.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { aboutGroup } from "../describe.ts";
 import { difference } from "../model/difference.ts";
 import type { Frame } from "../model/frames.ts";
@@ -7,8 +7,7 @@ import { parseProperties } from "../model/messages.ts";
 import { mismatch } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
 import type { Expectation, Link, RequestObserver } from "./link.ts";
-import type { SendModel } from "./sends.ts";
-import { longSendNames } from "./sends.ts";
+import { longSendNames, type SendModel } from "./sends.ts";
 
 interface PendingReply {
   readonly request: Frame;

@@ -1,13 +1,11 @@
-import type { ConsumerOffset } from "../../../core/broker/entries.ts";
 import { aboutSubscription } from "../../../core/broker/objects.ts";
+import type { ConsumerOffset } from "../../../core/broker/state/entries.ts";
 import { groupName as brokerName } from "../describe.ts";
-import type { Fields, Frame } from "../model/frames.ts";
-import { oneWayFlag } from "../model/frames.ts";
+import { type Fields, type Frame, oneWayFlag } from "../model/frames.ts";
 import { offsetByTime } from "../model/queries.ts";
 import { forbidden, mismatch, noTopic, notServing } from "../model/responses.ts";
 import type { Queue, StateModel } from "../model/state.ts";
-import type { MonitorContext } from "./context.ts";
-import { afterWrite } from "./context.ts";
+import { afterWrite, type MonitorContext } from "./context.ts";
 import { groupsOf } from "./groups.ts";
 import type { Expectation, Link, RequestObserver } from "./link.ts";
 import type { Write } from "./log-tap.ts";

@@ -3,8 +3,7 @@ import { aboutMessage } from "../../../core/broker/objects.ts";
 import { aboutGroup } from "../describe.ts";
 import type { Command } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
-import type { Message } from "../model/messages.ts";
-import { countThatFits } from "../model/messages.ts";
+import { countThatFits, type Message } from "../model/messages.ts";
 import type { MonitorContext } from "./context.ts";
 import { destinationOf } from "./timers.ts";
 

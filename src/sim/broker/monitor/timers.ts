@@ -1,13 +1,11 @@
 import { millisecond, second } from "../../../core/base/units.ts";
-import type { Sweep } from "../../../core/broker/delayed-messages.ts";
-import type { Postponement, Trim } from "../../../core/broker/entries.ts";
 import { aboutMessage } from "../../../core/broker/objects.ts";
+import type { Sweep } from "../../../core/broker/state/delayed-messages.ts";
+import type { Postponement, Trim } from "../../../core/broker/state/entries.ts";
 import { aboutGroup } from "../describe.ts";
-import type { Command } from "../model/commands.ts";
-import { messageCommand } from "../model/commands.ts";
+import { type Command, messageCommand } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
-import type { Message } from "../model/messages.ts";
-import { countThatFits } from "../model/messages.ts";
+import { countThatFits, type Message } from "../model/messages.ts";
 import type { MonitorContext } from "./context.ts";
 
 /** The broker's longest intervals between checks for due messages, for expired ones, and for an unreadable one. */

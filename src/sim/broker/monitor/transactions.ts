@@ -1,19 +1,14 @@
 import { millisecond } from "../../../core/base/units.ts";
 import { aboutMessage } from "../../../core/broker/objects.ts";
-import type { Abort, Checks, Half } from "../../../core/broker/transaction-table.ts";
-import type { Command } from "../model/commands.ts";
-import { messageCommand } from "../model/commands.ts";
+import type { Abort, Checks, Half } from "../../../core/broker/state/transaction-table.ts";
+import { type Command, messageCommand } from "../model/commands.ts";
 import { delayMsOf } from "../model/delays.ts";
 import { difference } from "../model/difference.ts";
 import type { Fields } from "../model/frames.ts";
-import type { Properties } from "../model/messages.ts";
-import { forRemoting, readMessages } from "../model/messages.ts";
-import type { Expected } from "../model/responses.ts";
-import { forbidden, mismatch, mismatchAll, notServing, success } from "../model/responses.ts";
-import type { Transaction } from "../model/transactions.ts";
-import { decidedCopy, grpcGroup } from "../model/transactions.ts";
-import type { MonitorContext } from "./context.ts";
-import { afterConfirmation, afterWrite } from "./context.ts";
+import { forRemoting, type Properties, readMessages } from "../model/messages.ts";
+import { type Expected, forbidden, mismatch, mismatchAll, notServing, success } from "../model/responses.ts";
+import { decidedCopy, grpcGroup, type Transaction } from "../model/transactions.ts";
+import { afterConfirmation, afterWrite, type MonitorContext } from "./context.ts";
 import type { Expectation, Pending, RequestObserver } from "./link.ts";
 import type { AppendResult, Write } from "./log-tap.ts";
 

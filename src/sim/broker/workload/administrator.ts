@@ -1,5 +1,5 @@
 import type { Task } from "../../../core/base/task.ts";
-import { requests } from "../../../core/broker/codes.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { readMessages } from "../model/messages.ts";
 import type { BrokerClient, Request } from "./client.ts";
 import { anyGroup, anyTopic, copyTopic, mainTopic, passingTopics } from "./names.ts";

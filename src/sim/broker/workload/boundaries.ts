@@ -2,7 +2,7 @@ import { concatBytes } from "../../../core/base/bytes.ts";
 import type { Task } from "../../../core/base/task.ts";
 import { mebibyte, millisecond } from "../../../core/base/units.ts";
 import { utf8 } from "../../../core/base/utf8.ts";
-import { requests } from "../../../core/broker/codes.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { json, noBytes, u32 } from "../model/frames.ts";
 import { entryBytesMax } from "../monitor/sends.ts";
 import type { BrokerClient, Request } from "./client.ts";

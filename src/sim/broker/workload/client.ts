@@ -1,9 +1,7 @@
-import type { Task } from "../../../core/base/task.ts";
-import { runTask, wait } from "../../../core/base/task.ts";
-import type { Micros } from "../../../core/base/units.ts";
-import { millisecond, second } from "../../../core/base/units.ts";
-import { requests } from "../../../core/broker/codes.ts";
-import { remotingProtocol } from "../../../core/broker/remoting.ts";
+import { runTask, type Task, wait } from "../../../core/base/task.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
+import { remotingProtocol } from "../../../core/broker/protocol/remoting.ts";
 import type { EventValue } from "../../../core/io/events.ts";
 import type { Address } from "../../../core/io/network.ts";
 import type { OutboundWire } from "../../../core/io/wire.ts";
@@ -12,10 +10,17 @@ import type { ServiceWorld } from "../../service.ts";
 import { groupName, objectsOfRequest, requestName } from "../describe.ts";
 import { Dice } from "../dice.ts";
 import { brokerPort, namePort, servicePort } from "../machines.ts";
-import type { Fields, Frame } from "../model/frames.ts";
-import { noBytes, oneWayFlag, readFrame, responseFlag, textOf, writeFrame } from "../model/frames.ts";
-import type { Setup } from "../setup.ts";
-import { fastClock } from "../setup.ts";
+import {
+  type Fields,
+  type Frame,
+  noBytes,
+  oneWayFlag,
+  readFrame,
+  responseFlag,
+  textOf,
+  writeFrame,
+} from "../model/frames.ts";
+import { fastClock, type Setup } from "../setup.ts";
 import { signedFields } from "./signing.ts";
 
 /** What the clients of a run share. */

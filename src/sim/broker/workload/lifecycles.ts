@@ -1,9 +1,8 @@
 import type { Task } from "../../../core/base/task.ts";
 import { millisecond } from "../../../core/base/units.ts";
 import { utf8 } from "../../../core/base/utf8.ts";
-import { requests } from "../../../core/broker/codes.ts";
-import type { Properties } from "../model/messages.ts";
-import { propertiesText, readMessages } from "../model/messages.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
+import { type Properties, propertiesText, readMessages } from "../model/messages.ts";
 import type { BrokerClient } from "./client.ts";
 import { quietTopic } from "./names.ts";
 

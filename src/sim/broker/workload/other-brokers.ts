@@ -1,4 +1,4 @@
-import { requests } from "../../../core/broker/codes.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { json } from "../model/frames.ts";
 import { clusterName } from "../monitor/registrations.ts";
 import { invalid } from "./boundaries.ts";

@@ -1,6 +1,6 @@
 import type { Task } from "../../../core/base/task.ts";
 import { millisecond } from "../../../core/base/units.ts";
-import { requests } from "../../../core/broker/codes.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import type { Fields } from "../model/frames.ts";
 import type { BrokerClient } from "./client.ts";
 import { anyFilter, bulkTopic, mainTopic, passingTopics, quietTopic } from "./names.ts";

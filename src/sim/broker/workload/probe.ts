@@ -1,6 +1,5 @@
-import type { Micros } from "../../../core/base/units.ts";
-import { second } from "../../../core/base/units.ts";
-import { requests } from "../../../core/broker/codes.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { aboutGroup } from "../describe.ts";
 import type { BrokerClient } from "./client.ts";
 import { mainTopic } from "./names.ts";

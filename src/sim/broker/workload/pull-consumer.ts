@@ -1,7 +1,7 @@
 import type { Task } from "../../../core/base/task.ts";
 import { second } from "../../../core/base/units.ts";
 import { utf8 } from "../../../core/base/utf8.ts";
-import { requests } from "../../../core/broker/codes.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { json, parse } from "../model/frames.ts";
 import { brokerProperties, propertiesText, readMessages, sizeOf } from "../model/messages.ts";
 import type { Heartbeat } from "../monitor/clients.ts";

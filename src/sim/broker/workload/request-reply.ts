@@ -1,6 +1,6 @@
 import type { Task } from "../../../core/base/task.ts";
 import { utf8 } from "../../../core/base/utf8.ts";
-import { requests } from "../../../core/broker/codes.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { propertiesText } from "../model/messages.ts";
 import { longSendNames } from "../monitor/sends.ts";
 import type { BrokerClient } from "./client.ts";

@@ -1,9 +1,8 @@
-import { requests } from "../../../core/broker/codes.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { adminAccount, keyedChecksum, secretOf } from "../accounts.ts";
 import type { Dice } from "../dice.ts";
 import { allows, rightsByAccount } from "../model/access.ts";
-import type { Fields, Frame } from "../model/frames.ts";
-import { noBytes } from "../model/frames.ts";
+import { type Fields, type Frame, noBytes } from "../model/frames.ts";
 
 type Request = Pick<Frame, "code" | "fields" | "body">;
 

@@ -1,5 +1,5 @@
 import { utf8 } from "../../../core/base/utf8.ts";
-import { requests } from "../../../core/broker/codes.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { groupName } from "../describe.ts";
 import type { BrokerClient } from "./client.ts";
 import { mainTopic } from "./names.ts";

@@ -1,7 +1,7 @@
 import type { Task } from "../../../core/base/task.ts";
 import { millisecond } from "../../../core/base/units.ts";
-import { requests } from "../../../core/broker/codes.ts";
 import { aboutMessage, aboutTopic } from "../../../core/broker/objects.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { readMessages } from "../model/messages.ts";
 import { discardTopic } from "../model/transactions.ts";
 import type { BrokerClient } from "./client.ts";

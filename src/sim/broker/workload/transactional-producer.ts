@@ -1,7 +1,7 @@
 import type { Task } from "../../../core/base/task.ts";
 import { millisecond } from "../../../core/base/units.ts";
 import { utf8 } from "../../../core/base/utf8.ts";
-import { requests } from "../../../core/broker/codes.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
 import { json } from "../model/frames.ts";
 import { propertiesText, readMessages } from "../model/messages.ts";
 import { grpcGroup } from "../model/transactions.ts";

@@ -1,5 +1,10 @@
-import type { AppendOperation, History, KeyedLog } from "../../history/history.ts";
-import { foreignKey, internalKey } from "../../history/history.ts";
+import {
+  type AppendOperation,
+  foreignKey,
+  type History,
+  internalKey,
+  type KeyedLog,
+} from "../../history/history.ts";
 import { payloadName } from "../../history/payload.ts";
 import type { Flaw } from "../checker.ts";
 

@@ -1,6 +1,5 @@
 import type { Micros } from "../../../core/base/units.ts";
-import type { History, KeyedLog, Operation } from "../../history/history.ts";
-import { deletedKey } from "../../history/history.ts";
+import { deletedKey, type History, type KeyedLog, type Operation } from "../../history/history.ts";
 import { payloadName } from "../../history/payload.ts";
 import type { Flaw } from "../checker.ts";
 

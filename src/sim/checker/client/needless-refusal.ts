@@ -1,5 +1,4 @@
-import type { Micros } from "../../../core/base/units.ts";
-import { millisecond, second } from "../../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import type { Checker, Report } from "../checker.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";

@@ -1,6 +1,5 @@
 import type { GroupId } from "../../../core/base/brand.ts";
-import type { Entry } from "../../../core/base/entry.ts";
-import { sequenceOf, sessionOf } from "../../../core/base/entry.ts";
+import { type Entry, sequenceOf, sessionOf } from "../../../core/base/entry.ts";
 import type { SessionEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import { simulatedLimits } from "../../log/core-node.ts";
 import type { Checker, Report } from "../checker.ts";

@@ -1,6 +1,5 @@
 import type { Micros } from "../../../core/base/units.ts";
-import type { History, KeyedLog, TailOperation } from "../../history/history.ts";
-import { internalKey } from "../../history/history.ts";
+import { type History, internalKey, type KeyedLog, type TailOperation } from "../../history/history.ts";
 import { payloadName } from "../../history/payload.ts";
 import type { Flaw } from "../checker.ts";
 

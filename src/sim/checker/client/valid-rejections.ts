@@ -1,5 +1,4 @@
-import type { Micros } from "../../../core/base/units.ts";
-import { second } from "../../../core/base/units.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import type { AppendOperation, History } from "../../history/history.ts";
 import type { Checker, EndOfRun, Flaw, Report } from "../checker.ts";

@@ -1,6 +1,5 @@
 import type { GroupId, NodeId } from "../../../core/base/brand.ts";
-import type { Micros } from "../../../core/base/units.ts";
-import { second } from "../../../core/base/units.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
 import type {
   DamageEvent,
   FaultEvent,

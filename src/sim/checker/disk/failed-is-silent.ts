@@ -1,7 +1,6 @@
 import type { GroupId, NodeId } from "../../../core/base/brand.ts";
 import type { FaultEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
-import type { Checker, Report, Topology } from "../checker.ts";
-import { groupsOf } from "../checker.ts";
+import { type Checker, groupsOf, type Report, type Topology } from "../checker.ts";
 
 /** Matches a failed write or sync, of a file or a directory. */
 const failurePattern = /^(write|sync) ([^/ ]+)/;

@@ -1,6 +1,5 @@
 import type { NodeId } from "../../../core/base/brand.ts";
-import type { Micros } from "../../../core/base/units.ts";
-import { millisecond, second } from "../../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import type { FaultEvent, RoleEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import type { Checker, Report } from "../checker.ts";
 import type { ActiveFaults } from "../model/active-faults.ts";

@@ -1,7 +1,6 @@
 import type { AppendEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import type { Checker, Report } from "../checker.ts";
-import type { ClusterModel, Member } from "../model/cluster-model.ts";
-import { forgetNode } from "../model/cluster-model.ts";
+import { type ClusterModel, forgetNode, type Member } from "../model/cluster-model.ts";
 import type { DiskSpaceView } from "./honest-sync.ts";
 
 /**

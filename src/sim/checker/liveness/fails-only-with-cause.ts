@@ -1,6 +1,5 @@
 import type { NodeId } from "../../../core/base/brand.ts";
-import type { Micros } from "../../../core/base/units.ts";
-import { second } from "../../../core/base/units.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
 import type { FaultEvent, StandingEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import type { Checker, Report } from "../checker.ts";
 

@@ -1,11 +1,9 @@
 import type { NodeId } from "../../../core/base/brand.ts";
-import type { Micros } from "../../../core/base/units.ts";
-import { second } from "../../../core/base/units.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
 import type { CommitEvent, PeerEvent, TraceEvent, TraceKind, TransferEvent } from "../../../core/io/trace.ts";
 import type { Checker, Report } from "../checker.ts";
 import type { ActiveFaults } from "../model/active-faults.ts";
-import type { ClusterModel, Member } from "../model/cluster-model.ts";
-import { forgetNode } from "../model/cluster-model.ts";
+import { type ClusterModel, forgetNode, type Member } from "../model/cluster-model.ts";
 import type { Watched, WriteModes } from "../model/write-modes.ts";
 
 /**

@@ -1,9 +1,7 @@
 import type { GroupId } from "../../../core/base/brand.ts";
-import type { Micros } from "../../../core/base/units.ts";
-import { second } from "../../../core/base/units.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../../core/io/trace.ts";
-import type { History } from "../../history/history.ts";
-import { operationsSince } from "../../history/history.ts";
+import { type History, operationsSince } from "../../history/history.ts";
 import type { Checker, Report, Topology } from "../checker.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 

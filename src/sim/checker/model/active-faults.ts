@@ -1,6 +1,5 @@
 import type { NodeId } from "../../../core/base/brand.ts";
-import type { Micros } from "../../../core/base/units.ts";
-import { millisecond, second } from "../../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import type { FaultEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import { duplicateProcessFaults } from "../../log/duplicate-processes.ts";
 import { addressFaults } from "../../reused-addresses.ts";

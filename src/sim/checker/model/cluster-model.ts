@@ -10,8 +10,7 @@ import type {
   TraceEvent,
   TraceKind,
 } from "../../../core/io/trace.ts";
-import type { Checker, Topology } from "../checker.ts";
-import { groupsOf } from "../checker.ts";
+import { type Checker, groupsOf, type Topology } from "../checker.ts";
 import { CorruptIndexRanges } from "./corrupt-index-ranges.ts";
 import { Directories } from "./directories.ts";
 import { EntryTable } from "./entry-table.ts";

@@ -2,8 +2,7 @@ import type { Micros } from "../../../core/base/units.ts";
 import type { Intake, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import type { Checker } from "../checker.ts";
 import type { ActiveFaults } from "./active-faults.ts";
-import type { ClusterModel, Member } from "./cluster-model.ts";
-import { forgetNode } from "./cluster-model.ts";
+import { type ClusterModel, forgetNode, type Member } from "./cluster-model.ts";
 
 /** The write mode that a member last reported, and since when. */
 export interface ReportedMode {

@@ -1,11 +1,9 @@
 import type { GroupId } from "../../../core/base/brand.ts";
-import type { Entry } from "../../../core/base/entry.ts";
-import { bodyOf } from "../../../core/base/entry.ts";
+import { bodyOf, type Entry } from "../../../core/base/entry.ts";
 import type { TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import { internalKey } from "../../history/history.ts";
 import { decodePayload } from "../../history/payload.ts";
-import type { Checker, Topology } from "../checker.ts";
-import { groupsOf } from "../checker.ts";
+import { type Checker, groupsOf, type Topology } from "../checker.ts";
 
 /** What the state machines of one group applied. The first node to apply an index defines it. */
 export interface Applied {

@@ -1,7 +1,6 @@
 import type { GroupId } from "../../../core/base/brand.ts";
 import type { CommitEvent, TraceEvent, TraceKind, TruncateEvent } from "../../../core/io/trace.ts";
-import type { Checker, Report, Topology } from "../checker.ts";
-import { groupsOf } from "../checker.ts";
+import { type Checker, groupsOf, type Report, type Topology } from "../checker.ts";
 import type { ClusterModel } from "../model/cluster-model.ts";
 
 /**

@@ -1,5 +1,4 @@
-import type { Micros } from "../../../core/base/units.ts";
-import { second } from "../../../core/base/units.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
 import type { AppendEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import type { Checker, Report } from "../checker.ts";
 import type { ActiveFaults } from "../model/active-faults.ts";

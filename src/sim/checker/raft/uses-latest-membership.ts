@@ -1,7 +1,6 @@
 import type { TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import type { Checker, Report } from "../checker.ts";
-import type { ClusterModel, Member } from "../model/cluster-model.ts";
-import { forgetNode } from "../model/cluster-model.ts";
+import { type ClusterModel, forgetNode, type Member } from "../model/cluster-model.ts";
 
 /**
  * A node always uses the latest membership in its own log, committed or not. If that entry is truncated, the

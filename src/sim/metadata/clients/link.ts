@@ -5,10 +5,8 @@ import type { OutboundWire, WireProtocol } from "../../../core/io/wire.ts";
 import { zookeeperProtocol } from "../../../core/metadata/codes.ts";
 import type { ClientHost } from "../../scenario.ts";
 import { encode, readBytes, readInt, readLong } from "../model/fields.ts";
-import type { Request } from "../model/requests.ts";
-import { eventXid, pingXid, requestFrame, sessionName, znodesOf } from "../model/requests.ts";
-import type { MetadataHistory } from "../monitor/history.ts";
-import { drift } from "../monitor/history.ts";
+import { eventXid, pingXid, type Request, requestFrame, sessionName, znodesOf } from "../model/requests.ts";
+import { drift, type MetadataHistory } from "../monitor/history.ts";
 import type { Fail } from "../monitor/violations.ts";
 
 /** The server enforces the limit, so the client's side of the wire must not. */

@@ -1,15 +1,12 @@
-import type { Micros } from "../../../core/base/units.ts";
-import { millisecond, second } from "../../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import type { Timer } from "../../../core/io/clock.ts";
 import type { Address } from "../../../core/io/network.ts";
 import type { ClientHost } from "../../scenario.ts";
 import { superCredentials } from "../model/acls.ts";
 import { readBytes } from "../model/fields.ts";
-import type { Request, Sasl } from "../model/requests.ts";
-import { sessionName } from "../model/requests.ts";
+import { type Request, type Sasl, sessionName } from "../model/requests.ts";
 import { Dice } from "./dice.ts";
-import type { ClientWorld, Credentials } from "./link.ts";
-import { connectFrame, Link, noSession } from "./link.ts";
+import { type ClientWorld, type Credentials, connectFrame, Link, noSession } from "./link.ts";
 import { RequestGenerator } from "./request-generator.ts";
 
 /**

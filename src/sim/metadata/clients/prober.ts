@@ -1,15 +1,12 @@
-import type { Micros } from "../../../core/base/units.ts";
-import { millisecond, second } from "../../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import type { Address } from "../../../core/io/network.ts";
 import type { OutboundWire } from "../../../core/io/wire.ts";
 import type { ClientHost } from "../../scenario.ts";
-import type { Request } from "../model/requests.ts";
-import { padded } from "../model/requests.ts";
+import { padded, type Request } from "../model/requests.ts";
 import { firstFrameBytesMax } from "../monitor/connection-monitor.ts";
 import { statusWords } from "../monitor/status.ts";
 import { Dice } from "./dice.ts";
-import type { ClientWorld, Credentials } from "./link.ts";
-import { clientProtocol, connectFrame, Link, noSession } from "./link.ts";
+import { type ClientWorld, type Credentials, clientProtocol, connectFrame, Link, noSession } from "./link.ts";
 
 /**
  * Opens short connections: four-letter words, connect requests that must be refused, and frames at the protocol's

@@ -1,8 +1,15 @@
 import { kibibyte } from "../../../core/base/units.ts";
 import { utf8 } from "../../../core/base/utf8.ts";
 import { respondTo } from "../../../core/metadata/digest-md5.ts";
-import type { AclEntry } from "../model/acls.ts";
-import { digests, everyone, invalidNetworks, networks, passwords, subjects } from "../model/acls.ts";
+import {
+  type AclEntry,
+  digests,
+  everyone,
+  invalidNetworks,
+  networks,
+  passwords,
+  subjects,
+} from "../model/acls.ts";
 import type { Create, Path, PathRead, Request, SetWatches, Update } from "../model/requests.ts";
 import type { ModelState } from "../model/state.ts";
 import { isValidPath, parentPath } from "../model/znodes.ts";

@@ -1,22 +1,25 @@
 import { ByteReader, sameBytes } from "../../../core/base/bytes.ts";
-import type { Micros } from "../../../core/base/units.ts";
-import { millisecond } from "../../../core/base/units.ts";
+import { type Micros, millisecond } from "../../../core/base/units.ts";
 import { utf8 } from "../../../core/base/utf8.ts";
 import type { MetadataLimits } from "../../../core/metadata/limits.ts";
-import type { Identity } from "./acls.ts";
-import { allows, digests, may, passwords, userBytes, withUser } from "./acls.ts";
-import type { ModelConfig } from "./config.ts";
-import { configPath } from "./config.ts";
-import type { Field } from "./fields.ts";
-import { readBytes, readInt, readLong, sizeOf } from "./fields.ts";
+import { allows, digests, type Identity, may, passwords, userBytes, withUser } from "./acls.ts";
+import { configPath, type ModelConfig } from "./config.ts";
+import { type Field, readBytes, readInt, readLong, sizeOf } from "./fields.ts";
 import { read } from "./reads.ts";
-import type { Request, Sasl } from "./requests.ts";
-import { adminOps, codes, eventXid, writeOps, znodeName, znodesOf } from "./requests.ts";
+import {
+  adminOps,
+  codes,
+  eventXid,
+  type Request,
+  type Sasl,
+  writeOps,
+  znodeName,
+  znodesOf,
+} from "./requests.ts";
 import type { ConnectCommand, ModelCommand, ModelState, Step } from "./state.ts";
 import { ModelWatches } from "./watches.ts";
 import { aclEntries, setsHardQuota } from "./writes.ts";
-import type { Result, Trigger } from "./znodes.ts";
-import { events } from "./znodes.ts";
+import { events, type Result, type Trigger } from "./znodes.ts";
 
 /** What a client's certificate allows. */
 export type Access = "read" | "append" | "admin";

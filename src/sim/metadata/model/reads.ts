@@ -1,14 +1,18 @@
-import type { Identity } from "./acls.ts";
-import { allows, may } from "./acls.ts";
-import type { ModelConfig } from "./config.ts";
-import { configPath } from "./config.ts";
-import type { Field } from "./fields.ts";
-import { sizeOf } from "./fields.ts";
-import type { Path, PathRead, Request } from "./requests.ts";
-import { aclFields, codes, multiEnd, multiHeader, opcodes } from "./requests.ts";
+import { allows, type Identity, may } from "./acls.ts";
+import { configPath, type ModelConfig } from "./config.ts";
+import { type Field, sizeOf } from "./fields.ts";
+import {
+  aclFields,
+  codes,
+  multiEnd,
+  multiHeader,
+  opcodes,
+  type Path,
+  type PathRead,
+  type Request,
+} from "./requests.ts";
 import type { ModelWatches } from "./watches.ts";
-import type { ModelZnode, Result, Trigger, Znodes } from "./znodes.ts";
-import { statFields } from "./znodes.ts";
+import { type ModelZnode, type Result, statFields, type Trigger, type Znodes } from "./znodes.ts";
 
 export interface Reader {
   readonly znodes: Znodes;

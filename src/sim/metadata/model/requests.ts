@@ -1,7 +1,6 @@
 import { utf8 } from "../../../core/base/utf8.ts";
 import type { AclEntry } from "./acls.ts";
-import type { Field } from "./fields.ts";
-import { encode } from "./fields.ts";
+import { encode, type Field } from "./fields.ts";
 
 /** ZooKeeper's requests and codes, stated independently of the server's. */
 export const opcodes = {

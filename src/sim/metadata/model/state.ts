@@ -1,9 +1,7 @@
 import { sameData } from "./fields.ts";
 import type { Request } from "./requests.ts";
-import type { Writer } from "./writes.ts";
-import { ModelTransaction } from "./writes.ts";
-import type { Result, Trigger, Znodes } from "./znodes.ts";
-import { initialZnodes, isExpired } from "./znodes.ts";
+import { ModelTransaction, type Writer } from "./writes.ts";
+import { initialZnodes, isExpired, type Result, type Trigger, type Znodes } from "./znodes.ts";
 
 export interface ModelSession {
   readonly password: Uint8Array;

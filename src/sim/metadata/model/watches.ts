@@ -1,8 +1,6 @@
-import type { ModelConfig } from "./config.ts";
-import { configPath } from "./config.ts";
+import { configPath, type ModelConfig } from "./config.ts";
 import type { SetWatches } from "./requests.ts";
-import type { Trigger, Znodes } from "./znodes.ts";
-import { parentPath } from "./znodes.ts";
+import { parentPath, type Trigger, type Znodes } from "./znodes.ts";
 
 type Mode = "once" | "persistent" | "recursive";
 type Table = Map<string, Set<Mode>>;

@@ -1,10 +1,27 @@
-import type { AclEntry, Identity } from "./acls.ts";
-import { allows, may, resolveAcl } from "./acls.ts";
+import { type AclEntry, allows, type Identity, may, resolveAcl } from "./acls.ts";
 import type { Field } from "./fields.ts";
-import type { Create, Path, Request, Update } from "./requests.ts";
-import { codes, multiEnd, multiHeader, opcodes } from "./requests.ts";
-import type { ModelZnode, Result, Trigger, Znodes } from "./znodes.ts";
-import { baseName, blank, initialZnodes, isValidPath, parentPath, statFields } from "./znodes.ts";
+import {
+  type Create,
+  codes,
+  multiEnd,
+  multiHeader,
+  opcodes,
+  type Path,
+  type Request,
+  type Update,
+} from "./requests.ts";
+import {
+  baseName,
+  blank,
+  initialZnodes,
+  isValidPath,
+  type ModelZnode,
+  parentPath,
+  type Result,
+  statFields,
+  type Trigger,
+  type Znodes,
+} from "./znodes.ts";
 
 export interface Writer {
   readonly session: bigint;

@@ -1,5 +1,4 @@
-import type { AclEntry } from "./acls.ts";
-import { everyone } from "./acls.ts";
+import { type AclEntry, everyone } from "./acls.ts";
 import type { Field } from "./fields.ts";
 
 export interface ModelZnode {

@@ -1,8 +1,7 @@
 import { getU32, sameBytes } from "../../../core/base/bytes.ts";
 import type { Micros } from "../../../core/base/units.ts";
 import type { AcceptedEvents, WireConnection } from "../../../core/io/wire.ts";
-import type { Access } from "../model/connection.ts";
-import { ModelConnection } from "../model/connection.ts";
+import { type Access, ModelConnection } from "../model/connection.ts";
 import { difference } from "../model/fields.ts";
 import { pingXid, sessionName } from "../model/requests.ts";
 import type { ModelCommand } from "../model/state.ts";

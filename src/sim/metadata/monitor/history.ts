@@ -1,12 +1,8 @@
-import type { Micros } from "../../../core/base/units.ts";
-import { millisecond } from "../../../core/base/units.ts";
+import { type Micros, millisecond } from "../../../core/base/units.ts";
 import type { Command } from "../../../core/commitlog/application.ts";
-import type { MetadataEntry } from "../../../core/metadata/log-entry.ts";
-import { decodeEntry } from "../../../core/metadata/log-entry.ts";
-import type { Request } from "../model/requests.ts";
-import { sessionName } from "../model/requests.ts";
-import type { ModelCommand, ModelState } from "../model/state.ts";
-import { initialState, Step } from "../model/state.ts";
+import { decodeEntry, type MetadataEntry } from "../../../core/metadata/log-entry.ts";
+import { type Request, sessionName } from "../model/requests.ts";
+import { initialState, type ModelCommand, type ModelState, Step } from "../model/state.ts";
 import { SnapshotChecker } from "./snapshot-checker.ts";
 import type { Fail } from "./violations.ts";
 

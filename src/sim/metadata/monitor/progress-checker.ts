@@ -1,11 +1,9 @@
-import type { Micros } from "../../../core/base/units.ts";
-import { millisecond, second } from "../../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import type { Checker } from "../../checker/checker.ts";
 import type { ServiceWorld } from "../../service.ts";
 import { sessionName, znodeName } from "../model/requests.ts";
-import type { ModelZnode } from "../model/znodes.ts";
-import { isExpired } from "../model/znodes.ts";
+import { isExpired, type ModelZnode } from "../model/znodes.ts";
 import type { ServerMonitor } from "./server-monitor.ts";
 
 /** The time allowed for an entry to be committed and applied. */

@@ -1,14 +1,16 @@
 import type { NodeId } from "../../../core/base/brand.ts";
-import type { Micros } from "../../../core/base/units.ts";
-import { millisecond } from "../../../core/base/units.ts";
-import type { Application, Command, Restorer } from "../../../core/commitlog/application.ts";
-import { noOutcome } from "../../../core/commitlog/application.ts";
+import { type Micros, millisecond } from "../../../core/base/units.ts";
+import {
+  type Application,
+  type Command,
+  noOutcome,
+  type Restorer,
+} from "../../../core/commitlog/application.ts";
 import type { Roster } from "../../../core/commitlog/roster.ts";
 import type { Clock } from "../../../core/io/clock.ts";
 import type { AcceptedEvents, WireConnection, WireNetwork } from "../../../core/io/wire.ts";
 import type { MetadataLimits } from "../../../core/metadata/limits.ts";
-import type { MetadataEntry } from "../../../core/metadata/log-entry.ts";
-import { decodeEntry } from "../../../core/metadata/log-entry.ts";
+import { decodeEntry, type MetadataEntry } from "../../../core/metadata/log-entry.ts";
 import type { MetadataLog } from "../../../core/metadata/server.ts";
 import type { MetadataState } from "../../../core/metadata/state.ts";
 import type { Group } from "../../../core/node/group.ts";
@@ -16,10 +18,8 @@ import { providedAclFormatVersion } from "../../../core/storage/format/format.ts
 import { ModelConfig } from "../model/config.ts";
 import type { ServerView } from "../model/connection.ts";
 import { sessionName } from "../model/requests.ts";
-import type { ModelCommand, ModelState } from "../model/state.ts";
-import { initialState } from "../model/state.ts";
-import type { ClientProfile } from "./connection-monitor.ts";
-import { ConnectionMonitor } from "./connection-monitor.ts";
+import { initialState, type ModelCommand, type ModelState } from "../model/state.ts";
+import { type ClientProfile, ConnectionMonitor } from "./connection-monitor.ts";
 import type { MetadataHistory } from "./history.ts";
 import { inSmallChunks } from "./small-chunks.ts";
 import { stateDifference } from "./state-difference.ts";

@@ -1,6 +1,5 @@
 import { LogError } from "../../../core/base/errors.ts";
-import type { Command } from "../../../core/commitlog/application.ts";
-import { snapshotChunkBytesMax } from "../../../core/commitlog/application.ts";
+import { type Command, snapshotChunkBytesMax } from "../../../core/commitlog/application.ts";
 import { MetadataState } from "../../../core/metadata/state.ts";
 import type { Znode } from "../../../core/metadata/znode.ts";
 import { sameData } from "../model/fields.ts";

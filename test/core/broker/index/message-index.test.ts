@@ -1,12 +1,12 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import { runTask } from "#core/base/task";
-import { BrokerState } from "#core/broker/broker-state";
 import { defaultCapacity } from "#core/broker/capacity";
-import { deleteTopicEntry, messageEntry, upgradeEntry } from "#core/broker/entries";
 import { isIncomplete, MessageIndex } from "#core/broker/index/message-index";
 import { IndexScrubber } from "#core/broker/index/scrubber";
-import { encodeMessage, joinProperties } from "#core/broker/message";
+import { encodeMessage, joinProperties } from "#core/broker/protocol/message";
+import { BrokerState } from "#core/broker/state/broker-state";
+import { deleteTopicEntry, messageEntry, upgradeEntry } from "#core/broker/state/entries";
 import { calmSettings } from "#sim/settings";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
 import { World } from "#sim/world/world";

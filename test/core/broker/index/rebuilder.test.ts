@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
-import { requests } from "#core/broker/codes";
+import { requests } from "#core/broker/protocol/codes";
 import { InProcessBroker, textOf } from "../support/own-broker.ts";
 
 describe("a broker that has lost its index", () => {

@@ -1,9 +1,7 @@
-import type { LegacyLog } from "#core/broker/group-log";
-import type { LegacyTables } from "#core/broker/legacy-config";
-import { legacyConfigOf } from "#core/broker/legacy-config";
-import type { ImportedState } from "#core/broker/legacy-import";
-import { LegacyImport } from "#core/broker/legacy-import";
-import { encodeMessage, joinProperties, withOffsets } from "#core/broker/message";
+import { type LegacyTables, legacyConfigOf } from "#core/broker/import/apache-config";
+import { type ImportedState, LegacyImport } from "#core/broker/import/apache-import";
+import { encodeMessage, joinProperties, withOffsets } from "#core/broker/protocol/message";
+import type { LegacyLog } from "#core/broker/raft-log";
 import type { Clock } from "#core/io/clock";
 
 const host = { ip: "10.0.0.1", port: 10_911 };

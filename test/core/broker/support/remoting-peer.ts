@@ -1,6 +1,10 @@
 import { ByteWriter, concatBytes } from "#core/base/bytes";
-import type { RemotingCommand } from "#core/broker/remoting";
-import { decodeCommand, noBody, remotingProtocol } from "#core/broker/remoting";
+import {
+  decodeCommand,
+  noBody,
+  type RemotingCommand,
+  remotingProtocol,
+} from "#core/broker/protocol/remoting";
 import type { AcceptedEvents, WireConnection } from "#core/io/wire";
 import { WireStream } from "#core/wire/wire-stream";
 

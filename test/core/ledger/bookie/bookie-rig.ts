@@ -1,14 +1,14 @@
 import type { Clock } from "#core/io/clock";
 import { Bookie } from "#core/ledger/bookie/bookie";
-import { EntryStore } from "#core/ledger/bookie/entry-store";
-import type { CorruptData } from "#core/ledger/bookie/findings";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
+import { EntryStore } from "#core/ledger/bookie/store/entry-store";
+import type { CorruptData } from "#core/ledger/bookie/store/findings";
 import { digestOf } from "#core/ledger/protocol/digest";
 import { encodeEntry } from "#core/ledger/protocol/entry";
 import type { BookieRequest } from "#core/ledger/protocol/request";
 import type { BookieResponse } from "#core/ledger/protocol/response";
-import { listedIn } from "#sim/ledger/bookie-reads";
 import { measureVolume } from "#sim/ledger/measure-volume";
+import { listedIn } from "#sim/ledger/model/bookie-reads";
 import { calmSettings } from "#sim/settings";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
 import { World } from "#sim/world/world";

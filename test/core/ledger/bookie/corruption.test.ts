@@ -1,7 +1,6 @@
 import { expect } from "chai";
-import { Scrubber } from "#core/ledger/bookie/scrubber";
-import type { Region } from "#sim/ledger/entry-log-layout";
-import { regionsOf } from "#sim/ledger/entry-log-layout";
+import { Scrubber } from "#core/ledger/bookie/store/scrubber";
+import { type Region, regionsOf } from "#sim/ledger/faults/entry-log-layout";
 import { SimDisk } from "#sim/world/disk";
 import { BookieRig } from "./bookie-rig.ts";
 

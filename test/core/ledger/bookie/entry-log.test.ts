@@ -4,9 +4,8 @@ import { putU32 } from "#core/base/bytes";
 import { crc32c } from "#core/base/crc32c";
 import { runTask } from "#core/base/task";
 import type { DiskFile } from "#core/io/disk";
-import type { EntryLog } from "#core/ledger/bookie/entry-log";
-import { readEntryLog } from "#core/ledger/bookie/entry-log";
-import { ReadCache } from "#core/ledger/bookie/read-cache";
+import { type EntryLog, readEntryLog } from "#core/ledger/bookie/store/entry-log";
+import { ReadCache } from "#core/ledger/bookie/store/read-cache";
 
 const golden = new URL("../../../golden/storage/v1-entry-log.bin", import.meta.url);
 

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { Memtable } from "#core/ledger/bookie/memtable";
+import { Memtable } from "#core/ledger/bookie/store/memtable";
 
 describe("a memtable", () => {
   it("returns the last record of each entry, sorted, in whatever order the entries arrive", () => {

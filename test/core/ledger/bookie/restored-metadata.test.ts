@@ -2,7 +2,7 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { wait } from "#core/base/task";
 import { second } from "#core/base/units";
-import { recreateCookie } from "#core/ledger/bookie/identity";
+import { recreateCookie } from "#core/ledger/bookie/identity/identity";
 import { readWholeFile, removeFile, replaceFile } from "#core/ledger/bookie/small-file";
 import { advanceLedgerIds, newLedgerId } from "#core/ledger/metadata/ledger-ids";
 import { bookieIds } from "#core/ledger/metadata/registration";

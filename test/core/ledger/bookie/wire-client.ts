@@ -1,5 +1,5 @@
-import { BookieConnection } from "#core/ledger/bookie/bookie-connection";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
+import { BookieConnection } from "#core/ledger/bookie/serve/bookie-connection";
 import type { BookieRig } from "./bookie-rig.ts";
 
 /** A connection to a bookie without a network. */

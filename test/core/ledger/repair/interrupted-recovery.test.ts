@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import type { RepairPlan } from "#core/ledger/repair/ledger-repair";
-import { repairLedger } from "#core/ledger/repair/ledger-repair";
+import { type RepairPlan, repairLedger } from "#core/ledger/repair/ledger-repair";
 import { Listings } from "#core/ledger/repair/listings";
 import { OpenLedgers } from "#core/ledger/repair/open-ledgers";
 import { NodeCluster } from "../support/node-cluster.ts";

@@ -1,11 +1,8 @@
-import type { Done } from "#core/base/task";
-import { wait } from "#core/base/task";
-import type { EntryStreamOptions } from "#core/ledger/client/entry-stream";
-import { EntryStream } from "#core/ledger/client/entry-stream";
+import { type Done, wait } from "#core/base/task";
+import { EntryStream, type EntryStreamOptions } from "#core/ledger/client/entry-stream";
 import type { LedgerReader } from "#core/ledger/client/ledger-reader";
 import type { LedgerWriter } from "#core/ledger/client/ledger-writer";
-import type { CreateLedger } from "#core/ledger/client/ledgers";
-import { Ledgers } from "#core/ledger/client/ledgers";
+import { type CreateLedger, Ledgers } from "#core/ledger/client/ledgers";
 import type { LedgerClientLimits } from "#core/ledger/client/limits";
 import { formatCluster } from "#core/ledger/metadata/cluster";
 import type { LedgerMetadata } from "#core/ledger/metadata/ledger-metadata";

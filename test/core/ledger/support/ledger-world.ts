@@ -1,7 +1,5 @@
-import type { Task } from "#core/base/task";
-import { runTask } from "#core/base/task";
-import type { FaultSettings } from "#sim/settings";
-import { calmSettings } from "#sim/settings";
+import { runTask, type Task } from "#core/base/task";
+import { calmSettings, type FaultSettings } from "#sim/settings";
 import type { SimProcess } from "#sim/world/process";
 import { World } from "#sim/world/world";
 import { MemoryMetadata, MemoryTree } from "./memory-metadata.ts";

@@ -2,8 +2,12 @@ import { sameBytes } from "#core/base/bytes";
 import type { WireConnection } from "#core/io/wire";
 import { entryHeadOf } from "#core/ledger/protocol/entry";
 import { bookieProtocol, decodeRequest, encodeResponse } from "#core/ledger/protocol/frames";
-import type { AddRequest, BookieRequest, ReadRequest } from "#core/ledger/protocol/request";
-import { asksIdentity } from "#core/ledger/protocol/request";
+import {
+  type AddRequest,
+  asksIdentity,
+  type BookieRequest,
+  type ReadRequest,
+} from "#core/ledger/protocol/request";
 import type { BookieResponse } from "#core/ledger/protocol/response";
 import type { Status } from "#core/ledger/protocol/status";
 import type { SimProcess } from "#sim/world/process";

@@ -1,17 +1,17 @@
 import type { Done } from "#core/base/task";
 import type { Clock } from "#core/io/clock";
-import type {
-  Metadata,
-  MetadataFaultCode,
-  MetadataOperation,
-  MetadataResult,
-  NodeKind,
-  Watch,
-  WatchEvent,
-  Znode,
-  ZnodeStat,
+import {
+  type Metadata,
+  MetadataFault,
+  type MetadataFaultCode,
+  type MetadataOperation,
+  type MetadataResult,
+  type NodeKind,
+  type Watch,
+  type WatchEvent,
+  type Znode,
+  type ZnodeStat,
 } from "#core/io/metadata";
-import { MetadataFault } from "#core/io/metadata";
 
 interface Node {
   data: Uint8Array;

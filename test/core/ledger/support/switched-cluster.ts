@@ -3,8 +3,7 @@ import { Ledgers } from "#core/ledger/client/ledgers";
 import { RestoreRecords } from "#core/ledger/metadata/restore";
 import type { SimEnsemble } from "#sim/metadata/ensemble";
 import { SimMetadata } from "#sim/metadata/sim-metadata";
-import type { BookieHost } from "./node-cluster.ts";
-import { NodeCluster, password, root } from "./node-cluster.ts";
+import { type BookieHost, NodeCluster, password, root } from "./node-cluster.ts";
 
 export const collectInterval = 4 * second;
 export const rounds = 4 * collectInterval;

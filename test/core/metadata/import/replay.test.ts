@@ -1,8 +1,7 @@
 import { deepStrictEqual } from "node:assert";
 import { expect } from "chai";
 import fc from "fast-check";
-import type { ModelRequest } from "#bench/metadata/apache-model";
-import { ApacheModel, modelRequest } from "#bench/metadata/apache-model";
+import { ApacheModel, type ModelRequest, modelRequest } from "#bench/metadata/apache-model";
 import { concatBytes } from "#core/base/bytes";
 import { LogError } from "#core/base/errors";
 import { configPath } from "#core/metadata/ensemble-config";

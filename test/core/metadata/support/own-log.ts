@@ -1,20 +1,16 @@
 import { nodeId } from "#core/base/brand";
 import { ByteWriter } from "#core/base/bytes";
-import type { Micros } from "#core/base/units";
-import { second } from "#core/base/units";
+import { type Micros, second } from "#core/base/units";
 import type { Clock } from "#core/io/clock";
 import type { AcceptedEvents } from "#core/io/wire";
 import { digestIdentity } from "#core/metadata/acl";
 import type { AuthenticationPolicy } from "#core/metadata/authentication";
 import { zookeeperProtocol } from "#core/metadata/codes";
 import { EnsembleConfig } from "#core/metadata/ensemble-config";
-import type { MetadataLimits } from "#core/metadata/limits";
-import { defaultMetadataLimits } from "#core/metadata/limits";
-import type { MetadataLog } from "#core/metadata/server";
-import { MetadataServer } from "#core/metadata/server";
+import { defaultMetadataLimits, type MetadataLimits } from "#core/metadata/limits";
+import { type MetadataLog, MetadataServer } from "#core/metadata/server";
 import { MetadataState } from "#core/metadata/state";
-import type { BytePipe } from "#core/wire/wire-stream";
-import { WireStream } from "#core/wire/wire-stream";
+import { type BytePipe, WireStream } from "#core/wire/wire-stream";
 
 /** A log that commits each entry a moment after its append, and applies it to every state. */
 export class InProcessLog {

@@ -1,7 +1,5 @@
-import type { NodeId } from "#core/base/brand";
-import { groupId } from "#core/base/brand";
-import type { Micros } from "#core/base/units";
-import { second } from "#core/base/units";
+import { groupId, type NodeId } from "#core/base/brand";
+import { type Micros, second } from "#core/base/units";
 import type { Address } from "#core/io/network";
 import { zookeeperProtocol } from "#core/metadata/codes";
 import { defaultMetadataLimits } from "#core/metadata/limits";

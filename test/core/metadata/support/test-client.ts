@@ -1,14 +1,16 @@
 import { ByteReader, ByteWriter } from "#core/base/bytes";
 import { openAcl } from "#core/metadata/acl";
 import { operations } from "#core/metadata/codes";
-import type { ConnectResponse, ReplyHeader, Stat } from "#core/metadata/records";
 import {
+  type ConnectResponse,
   connectRequest,
   connectResponse,
   createRequest,
   pathVersion,
   pathWatch,
+  type ReplyHeader,
   replyHeader,
+  type Stat,
   setDataRequest,
   stat,
 } from "#core/metadata/records";

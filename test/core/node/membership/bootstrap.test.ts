@@ -1,9 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import type { NodeId } from "#core/base/brand";
-import { nodeId } from "#core/base/brand";
-import type { BootstrapPeer, BootstrapStep } from "#core/node/membership/bootstrap";
-import { bootstrapStep } from "#core/node/membership/bootstrap";
+import { type NodeId, nodeId } from "#core/base/brand";
+import { type BootstrapPeer, type BootstrapStep, bootstrapStep } from "#core/node/membership/bootstrap";
 import type { Stage } from "#core/storage/format/identity";
 
 const [n0, n1, n2] = [nodeId("n0"), nodeId("n1"), nodeId("n2")];

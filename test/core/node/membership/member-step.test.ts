@@ -2,8 +2,13 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { nodeId } from "#core/base/brand";
 import { majority } from "#core/base/quorum";
-import type { MemberContact, MembersView } from "#core/node/membership/member-step";
-import { changedMembers, nextMembers, whyNoVote } from "#core/node/membership/member-step";
+import {
+  changedMembers,
+  type MemberContact,
+  type MembersView,
+  nextMembers,
+  whyNoVote,
+} from "#core/node/membership/member-step";
 import type { Member } from "#core/raft/members";
 
 const self = nodeId("n0");

@@ -1,7 +1,6 @@
 import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
-import type { MembershipChangerOptions } from "#core/node/membership/membership-changer";
-import { MembershipChanger } from "#core/node/membership/membership-changer";
+import { MembershipChanger, type MembershipChangerOptions } from "#core/node/membership/membership-changer";
 
 const nodes = ["n0", "n1", "n2"] as NodeId[];
 

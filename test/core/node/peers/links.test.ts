@@ -4,10 +4,8 @@ import { second } from "#core/base/units";
 import type { Timer } from "#core/io/clock";
 import type { Address, Connection, ConnectionEvents, Service } from "#core/io/network";
 import { defaultLimits } from "#core/node/config";
-import type { LinkGroup } from "#core/node/peers/links";
-import { PeerLinks } from "#core/node/peers/links";
-import type { Hello } from "#core/node/peers/peer-frame";
-import { encodeHello, encodeRefusal } from "#core/node/peers/peer-frame";
+import { type LinkGroup, PeerLinks } from "#core/node/peers/links";
+import { encodeHello, encodeRefusal, type Hello } from "#core/node/peers/peer-frame";
 import type { NodePorts } from "#core/node/ports";
 import { FakeClock } from "../../metadata/support/fake-clock.ts";
 

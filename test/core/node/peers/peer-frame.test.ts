@@ -4,7 +4,6 @@ import { groupId, nodeId } from "#core/base/brand";
 import { ByteReader, ByteWriter } from "#core/base/bytes";
 import { emptyLogEnd, encodeEntries } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
-import type { Hello } from "#core/node/peers/peer-frame";
 import {
   decodeFetch,
   decodeHello,
@@ -12,6 +11,7 @@ import {
   encodeFetch,
   encodeHello,
   encodeRefusal,
+  type Hello,
   readFrameHeader,
 } from "#core/node/peers/peer-frame";
 import { decodeRecords, encodeRecords } from "#core/node/repair/repair";

@@ -1,12 +1,11 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { makeEntries } from "#bench/storage/log-script";
 import { groupId, nodeId } from "#core/base/brand";
 import { ByteReader } from "#core/base/bytes";
-import type { Entry, LogEnd } from "#core/base/entry";
-import { emptyLogEnd, endOf } from "#core/base/entry";
+import { type Entry, emptyLogEnd, endOf, type LogEnd } from "#core/base/entry";
 import { decodeFetch, readFrameHeader } from "#core/node/peers/peer-frame";
 import { Repair } from "#core/node/repair/repair";
+import { makeEntries } from "#soak/storage/log-script";
 
 const group = groupId("g0");
 const others = [nodeId("n1"), nodeId("n2")];

@@ -1,9 +1,8 @@
 import { expect } from "chai";
-import { identity, makeEntries, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { openStore } from "#core/storage/recovery/open-store";
+import { identity, makeEntries, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 const none = (): void => undefined;
 

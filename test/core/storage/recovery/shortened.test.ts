@@ -1,12 +1,11 @@
 import { expect } from "chai";
-import { everyChoice } from "#bench/storage/every-choice";
-import { endOfAll, identity, makeEntries, recordOf, smallOptions, TestLog } from "#bench/storage/log-script";
-import { MemoryDisk } from "#bench/storage/memory-disk";
-import type { Entry } from "#core/base/entry";
-import { emptyLogEnd } from "#core/base/entry";
+import { type Entry, emptyLogEnd } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import { directorySeed } from "#core/storage/format/batch";
 import { decodeSegmentHeader } from "#core/storage/format/segment";
+import { everyChoice } from "#soak/storage/every-choice";
+import { endOfAll, identity, makeEntries, recordOf, smallOptions, TestLog } from "#soak/storage/log-script";
+import { MemoryDisk } from "#soak/storage/memory-disk";
 
 const nameOf = (number: number): string => `g0/segment-000000000${number}`;
 

@@ -1,10 +1,16 @@
 import type { Reply } from "#bench/metadata/plain-client";
 import type { ByteReader } from "#core/base/bytes";
-import type { OperationName } from "#core/metadata/codes";
-import { errors, eventTypes, operations } from "#core/metadata/codes";
+import { errors, eventTypes, type OperationName, operations } from "#core/metadata/codes";
 import { buffer, ustring } from "#core/metadata/jute";
-import type { Stat, WatcherEvent } from "#core/metadata/records";
-import { aclVector, clientInfos, multiHeader, paths, stat } from "#core/metadata/records";
+import {
+  aclVector,
+  clientInfos,
+  multiHeader,
+  paths,
+  type Stat,
+  stat,
+  type WatcherEvent,
+} from "#core/metadata/records";
 
 /** What two servers call differently though they mean the same. */
 export interface Names {

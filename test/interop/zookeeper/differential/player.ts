@@ -1,12 +1,9 @@
-import type { Reply, ReplyCallback } from "#bench/metadata/plain-client";
-import { PlainClient } from "#bench/metadata/plain-client";
+import { PlainClient, type Reply, type ReplyCallback } from "#bench/metadata/plain-client";
 import type { ByteWriter } from "#core/base/bytes";
 import { openAcl } from "#core/metadata/acl";
 import { errors, operations } from "#core/metadata/codes";
-import type { ConnectResponse } from "#core/metadata/records";
-import { authPacket, createRequest, pathVersion } from "#core/metadata/records";
-import type { Names } from "./answers.ts";
-import { eventText, replyText } from "./answers.ts";
+import { authPacket, type ConnectResponse, createRequest, pathVersion } from "#core/metadata/records";
+import { eventText, type Names, replyText } from "./answers.ts";
 import type { Place, Request } from "./requests.ts";
 
 export type Action =

@@ -1,11 +1,10 @@
 import fc from "fast-check";
 import type { ByteWriter } from "#core/base/bytes";
 import { digestIdentity, openAcl } from "#core/metadata/acl";
-import type { OperationName } from "#core/metadata/codes";
-import { createFlags, operations, permissions } from "#core/metadata/codes";
+import { createFlags, type OperationName, operations, permissions } from "#core/metadata/codes";
 import { ustring } from "#core/metadata/jute";
-import type { Acl } from "#core/metadata/records";
 import {
+  type Acl,
   authPacket,
   createRequest,
   createTtlRequest,

@@ -1,7 +1,6 @@
 import fc from "fast-check";
 import type { Action, Turn } from "./player.ts";
-import type { Manner } from "./requests.ts";
-import { auths, watchingOn, watchingOnce } from "./requests.ts";
+import { auths, type Manner, watchingOn, watchingOnce } from "./requests.ts";
 
 function actionsOf({ requests, restored }: Manner): fc.Arbitrary<Action> {
   const lost = fc.constantFrom("break" as const, "break" as const, "take over" as const);

@@ -1,17 +1,15 @@
-import type { ChannelCredentials } from "@grpc/grpc-js";
-import { Client, credentials, Metadata } from "@grpc/grpc-js";
+import { type ChannelCredentials, Client, credentials, Metadata } from "@grpc/grpc-js";
 import type { AccessControl } from "#core/broker/access/acl";
-import { requests } from "#core/broker/codes";
-import { NameService } from "#core/broker/name-service";
-import { remotingProtocol } from "#core/broker/remoting";
+import { requests } from "#core/broker/protocol/codes";
+import { remotingProtocol } from "#core/broker/protocol/remoting";
 import type { Listener } from "#core/io/network";
 import type { WireNetwork, WireProtocol } from "#core/io/wire";
+import { NameService } from "#core/name-server/name-server";
 import { Turns } from "#prod/base/turn";
-import { GrpcProxy } from "#prod/broker/grpc-proxy";
+import { GrpcProxy } from "#prod/broker/proxy/grpc-proxy";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { loadService } from "#prod/grpc/service-definition";
-import type { WireTls } from "#prod/wire/wire-tcp";
-import { WireTcp } from "#prod/wire/wire-tcp";
+import { WireTcp, type WireTls } from "#prod/wire/wire-tcp";
 import { InProcessBroker } from "../../../core/broker/support/own-broker.ts";
 import { bytesOfJson } from "../../../core/broker/support/remoting-peer.ts";
 

@@ -7,8 +7,7 @@ import { gzipSync } from "node:zlib";
 import { expect } from "chai";
 import { ApacheModel } from "#bench/metadata/apache-model";
 import { LogError } from "#core/base/errors";
-import type { ImportOptions } from "#prod/metadata/import/import-zookeeper";
-import { importZookeeper } from "#prod/metadata/import/import-zookeeper";
+import { type ImportOptions, importZookeeper } from "#prod/metadata/import/import-zookeeper";
 import { skipLoudly } from "../../../support/skip.ts";
 import { projectRoot } from "../../../support/sources.ts";
 

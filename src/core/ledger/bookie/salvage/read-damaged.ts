@@ -1,8 +1,7 @@
-import type { Task } from "../../../base/task.ts";
-import { wait } from "../../../base/task.ts";
+import { type Task, wait } from "../../../base/task.ts";
 import { kibibyte, mebibyte } from "../../../base/units.ts";
 import type { Disk, DiskFile } from "../../../io/disk.ts";
-import { unlessUnreadable } from "../entry-log.ts";
+import { unlessUnreadable } from "../store/entry-log.ts";
 
 const chunkBytes = mebibyte;
 const sectorBytes = 4 * kibibyte;

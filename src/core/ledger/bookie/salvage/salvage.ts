@@ -1,33 +1,29 @@
-import type { Task } from "../../../base/task.ts";
-import { wait } from "../../../base/task.ts";
+import { type Task, wait } from "../../../base/task.ts";
 import type { Disk, DiskLock } from "../../../io/disk.ts";
 import type { Random } from "../../../io/random.ts";
 import { identityName } from "../../../storage/format/identity.ts";
 import { unfinishedNumber } from "../../../storage/format/segment.ts";
 import type { StoreLimits } from "../../../storage/options.ts";
-import { checkpointName, encodeCheckpoint, readCheckpoint } from "../checkpoint.ts";
-import type { BookieDirectories } from "../directories.ts";
 import {
+  type BookieDirectories,
   bindJournal,
   isJournalData,
   ledgerFiles,
   namesIn,
   refusal,
   replaceDiskRemedy,
-} from "../directories.ts";
-import type { MeasureVolume } from "../disk-space.ts";
-import { DiskSpace, defaultUsageLimits } from "../disk-space.ts";
-import { entryLogName } from "../entry-log.ts";
-import type { EntryLogWriter } from "../entry-log-writer.ts";
-import { addMemtable, writeFile } from "../entry-log-writer.ts";
-import { ExtraDirectories } from "../extra-directories.ts";
-import { Journal } from "../journal.ts";
-import { hasLostKey } from "../ledger-state.ts";
+} from "../identity/directories.ts";
+import { ExtraDirectories } from "../identity/extra-directories.ts";
+import { readWatermark, WatermarkFile } from "../identity/watermark.ts";
 import { defaultBookieLimits } from "../limits.ts";
 import { removeFile, replaceFile } from "../small-file.ts";
-import { readWatermark, WatermarkFile } from "../watermark.ts";
-import type { Problem, Progress } from "./inventory.ts";
-import { Inventory, isDamage } from "./inventory.ts";
+import { checkpointName, encodeCheckpoint, readCheckpoint } from "../store/checkpoint.ts";
+import { DiskSpace, defaultUsageLimits, type MeasureVolume } from "../store/disk-space.ts";
+import { entryLogName } from "../store/entry-log.ts";
+import { addMemtable, type EntryLogWriter, writeFile } from "../store/entry-log-writer.ts";
+import { Journal } from "../store/journal.ts";
+import { hasLostKey } from "../store/ledger-state.ts";
+import { Inventory, isDamage, type Problem, type Progress } from "./inventory.ts";
 import { readDamaged } from "./read-damaged.ts";
 import { scanEntryLog } from "./scan-entry-log.ts";
 

@@ -1,8 +1,7 @@
 import { getU32 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
-import type { EntryHead } from "../../protocol/entry.ts";
-import { entryHeadBytes, entryHeadOf, getInteger } from "../../protocol/entry.ts";
-import { indexRowBytes, recordHeadBytes } from "../entry-log.ts";
+import { type EntryHead, entryHeadBytes, entryHeadOf, getInteger } from "../../protocol/entry.ts";
+import { indexRowBytes, recordHeadBytes } from "../store/entry-log.ts";
 
 export interface FoundEntry extends EntryHead {
   readonly offset: number;

@@ -1,18 +1,15 @@
 import { getU32 } from "../../../base/bytes.ts";
-import type { Entry, LogEnd } from "../../../base/entry.ts";
-import { decodeEntry } from "../../../base/entry.ts";
+import { decodeEntry, type Entry, type LogEnd } from "../../../base/entry.ts";
 import { LogError } from "../../../base/errors.ts";
 import type { Task } from "../../../base/task.ts";
 import type { Disk } from "../../../io/disk.ts";
-import type { BatchHeader } from "../../../storage/format/batch.ts";
-import { decodeBatchHeader, directorySeed } from "../../../storage/format/batch.ts";
+import { type BatchHeader, decodeBatchHeader, directorySeed } from "../../../storage/format/batch.ts";
 import { batchHeaderBytes, frameAlignmentBytes, positionOf } from "../../../storage/format/format.ts";
 import { decodeIdentity, identityName } from "../../../storage/format/identity.ts";
 import { decodeSlot, latestSyncMarker, slotBytes } from "../../../storage/format/meta.ts";
 import { segmentName, segmentNumber } from "../../../storage/format/segment.ts";
 import { metaName } from "../../../storage/meta-file.ts";
-import type { BookieDirectories } from "../directories.ts";
-import { foreignJournal, namesIn, readJournalId } from "../directories.ts";
+import { type BookieDirectories, foreignJournal, namesIn, readJournalId } from "../identity/directories.ts";
 import { readDamaged } from "./read-damaged.ts";
 
 export interface ScannedJournal {

@@ -1,0 +1,118 @@
+import { type ChildProcess, fork } from "node:child_process";
+import * as fs from "node:fs";
+import { scenarios } from "#scenarios/index";
+import { count } from "../../explain/story/lines.ts";
+import { type Coverage, mergeInto } from "../../mutants/coverage/file-coverage.ts";
+import { byFolder, coverageTable, unexecuted, unexecutedText } from "../../mutants/coverage/report.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
+import type { RunResult } from "../../sim/scenario.ts";
+import type { Interrupt } from "../command/interrupt.ts";
+import { ProgressLine } from "../command/progress-line.ts";
+import type { CoverageRequest } from "./coverage-child.ts";
+import { parseSimArguments, type RawSimOptions, type SimArguments } from "./sim-args.ts";
+import { verdictExitCodes } from "./sim-report.ts";
+
+const singleRunOptions = ["trace", "decisions", "replay", "report", "settings", "shrinkRuns"] as const;
+
+/**
+ * `quorumlog sim --coverage`: runs seeds of some or all scenarios, and reports what they executed of
+ * `src/core`. @returns the exit code, or undefined if interrupted.
+ */
+export async function measureCoverage(raw: RawSimOptions, interrupt: Interrupt): Promise<number | undefined> {
+  for (const name of singleRunOptions)
+    if (raw[name] !== undefined)
+      throw new UsageError(`--${name.replace("Runs", "-runs")} cannot be used with --coverage`);
+  if (raw.shrink === true) throw new UsageError("--shrink cannot be used with --coverage");
+  const prefix = typeof raw.coverage === "string" ? checkedPrefix(raw.coverage) : undefined;
+  const names =
+    raw.scenario?.match(/[^,]+/g)?.map((name) => name.trim()) ?? scenarios.map(({ name }) => name);
+  const batches = await Promise.all(names.map((scenario) => parseSimArguments({ ...raw, scenario })));
+  const { coverage, runs, failed } = await runAll(batches, interrupt);
+  if (interrupt.requested) {
+    process.stderr.write(`interrupted after ${count(runs, "run")}, of which ${failed.length} failed\n`);
+    return undefined;
+  }
+  const folders = byFolder(coverage);
+  const missed = unexecuted(coverage, prefix ?? "");
+  const lines = [
+    ...coverageTable(folders),
+    "",
+    ...(prefix === undefined
+      ? ["To list what was not executed, name a folder: --coverage broker"]
+      : missed.map(unexecutedText)),
+    "",
+    ...failed.map(
+      ({ scenario, seed, violation }) =>
+        `FAILED: --scenario ${scenario} --seed ${seed}: ${violation?.message}`,
+    ),
+    `${count(runs, "run")}, ${failed.length} failed`,
+  ];
+  const json = { runs, failed, folders, unexecuted: missed };
+  process.stdout.write(`${raw.json === true ? JSON.stringify(json) : lines.join("\n")}\n`);
+  return verdictExitCodes[failed[0]?.verdict ?? "pass"];
+}
+
+/** @returns the path relative to `src/core`. */
+function checkedPrefix(path: string): string {
+  const prefix = path.replace(/^(\.\/)?src\/core\/?/, "");
+  if (!fs.existsSync(new URL(`../../core/${prefix.replace(/\.ts$/, ".js")}`, import.meta.url)))
+    throw new UsageError(`--coverage ${path}: src/core has no such folder or file`);
+  return prefix;
+}
+
+type Failed = Pick<RunResult, "scenario" | "seed" | "verdict"> & {
+  readonly violation: RunResult["violation"];
+};
+
+async function runAll(
+  batches: readonly SimArguments[],
+  interrupt: Interrupt,
+): Promise<{ readonly coverage: Coverage; readonly runs: number; readonly failed: readonly Failed[] }> {
+  const measured = { coverage: new Map() as Coverage, runs: 0, failed: [] as Failed[] };
+  const total = batches.reduce((sum, { firstSeed, lastSeed }) => sum + lastSeed - firstSeed + 1, 0);
+  const requests = requestsOf(batches);
+  const progress = new ProgressLine();
+  const children = Array.from({ length: Math.min(batches[0]?.jobs ?? 1, total) }, () =>
+    fork(new URL("./coverage-child.js", import.meta.url), { serialization: "advanced" }),
+  );
+  const stop = (): void => {
+    for (const child of children) child.kill();
+  };
+  const work = async (child: ChildProcess): Promise<void> => {
+    await responseOf(child);
+    for (const request of requests) {
+      const { scenario, seed, verdict, violation } = await responseOf<RunResult>(child, request);
+      if (verdict !== "pass") measured.failed.push({ scenario, seed, verdict, violation });
+      measured.runs += 1;
+      progress.showOnTerminal(() => `${measured.runs} of ${total} runs, ${measured.failed.length} failed`);
+    }
+    mergeInto(measured.coverage, await responseOf<Coverage>(child, "coverage"));
+  };
+  interrupt.onRequest(stop);
+  try {
+    await Promise.all(children.map(work));
+  } catch (error) {
+    if (!interrupt.requested) throw error;
+  } finally {
+    progress.stop();
+    stop();
+  }
+  return measured;
+}
+
+function* requestsOf(batches: readonly SimArguments[]): Generator<CoverageRequest> {
+  for (const { plan, firstSeed, lastSeed } of batches)
+    for (let seed = firstSeed; seed <= lastSeed; seed++) yield { plan, seed };
+}
+
+function responseOf<Response>(child: ChildProcess, request?: CoverageRequest): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    const exited = (): void => reject(new UsageError("--coverage: a process exited in the middle of a seed"));
+    child.once("exit", exited);
+    child.once("message", (response) => {
+      child.off("exit", exited);
+      resolve(response as Response);
+    });
+    if (request !== undefined) child.send(request);
+  });
+}

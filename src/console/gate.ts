@@ -1,0 +1,65 @@
+import { createHash, timingSafeEqual, X509Certificate } from "node:crypto";
+import type { IncomingHttpHeaders } from "node:http";
+import { isIP } from "node:net";
+import { isLoopback } from "../prod/base/address.ts";
+
+export interface Refusal {
+  readonly status: number;
+  readonly text: string;
+}
+
+export interface GateOptions {
+  /** The PEM certificate, if the console uses HTTPS. It is then reachable under the names in that certificate. */
+  readonly cert: string | undefined;
+  /** Passwords by user, if the console requires a login. */
+  readonly users: ReadonlyMap<string, string> | undefined;
+}
+
+const digestOf = (bytes: string | Buffer): Buffer => createHash("sha256").update(bytes).digest();
+
+/** Decides which requests the console answers. It holds the cluster's credentials, so other web pages must not use it. */
+export class Gate {
+  private readonly certificate: X509Certificate | undefined;
+  private readonly logins: readonly Buffer[] | undefined;
+
+  constructor({ cert, users }: GateOptions) {
+    this.certificate = cert === undefined ? undefined : new X509Certificate(cert);
+    this.logins = users && [...users].map(([user, password]) => digestOf(`${user}:${password}`));
+  }
+
+  /** @param isPage whether it asks for the start page, to which other sites may link. */
+  refusal(method: string, headers: IncomingHttpHeaders, isPage: boolean): Refusal | undefined {
+    const { host = "", origin, authorization = "", "sec-fetch-site": site = "none" } = headers;
+    // A foreign name that resolves to this address would make the attacker's page same-origin (DNS rebinding).
+    if (!this.isOwnHost(host)) {
+      const names = this.certificate === undefined ? "localhost or 127.0.0.1" : "a name in its certificate";
+      return { status: 403, text: `The console does not answer to this host name. Use ${names}.` };
+    }
+    const own = `${this.certificate === undefined ? "http" : "https"}://${host}`.toLowerCase();
+    const isForeign =
+      (origin !== undefined && origin !== own) || (!isPage && site !== "same-origin" && site !== "none");
+    if (isForeign) return { status: 403, text: "The console does not answer requests from other sites." };
+    if (method !== "GET") return { status: 405, text: "The console is read-only." };
+    return this.admits(authorization)
+      ? undefined
+      : { status: 401, text: "Log in with a user name and a password." };
+  }
+
+  /** Any port is accepted, because a tunnel may change it. */
+  private isOwnHost(header: string): boolean {
+    const [, bracketed, plain] =
+      /^(?:\[([\da-f:.]+)\]|([\w.-]+))(?::\d{1,5})?$/.exec(header.toLowerCase()) ?? [];
+    const host = bracketed ?? plain;
+    if (host === undefined) return false;
+    if (isLoopback(host)) return true;
+    return (
+      (isIP(host) === 0 ? this.certificate?.checkHost(host) : this.certificate?.checkIP(host)) !== undefined
+    );
+  }
+
+  private admits(authorization: string): boolean {
+    if (this.logins === undefined) return true;
+    const given = digestOf(Buffer.from(/^basic +(\S+)$/i.exec(authorization)?.[1] ?? "", "base64"));
+    return this.logins.filter((login) => timingSafeEqual(login, given)).length > 0;
+  }
+}

@@ -1,0 +1,125 @@
+import { concatBytes } from "../../base/bytes.ts";
+import { type Task, wait } from "../../base/task.ts";
+import { millisecond } from "../../base/units.ts";
+import { needsToRead, subscribe } from "../access/needs.ts";
+import { type BrokerContext, noTopic } from "../context.ts";
+import { orElse } from "../index/message-index.ts";
+import { propertyNames, requests, responseCodes } from "../protocol/codes.ts";
+import { readable } from "../protocol/long-properties.ts";
+import { addressOf, decodeMessage, propertiesOf } from "../protocol/message.ts";
+import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
+import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
+import type { Messages } from "../raft-log.ts";
+import { offsetAtTime } from "../state/store-times.ts";
+import { pause, respondAfter } from "../steps.ts";
+
+const foundMax = 64;
+
+/** Finds messages by time, by id and by key. */
+export class MessageQueries {
+  private readonly context: BrokerContext;
+
+  constructor(context: BrokerContext) {
+    this.context = context;
+  }
+
+  handle({ code, fields }: RemotingCommand, reply: Reply): void {
+    if (code === requests.viewMessageById)
+      return respondAfter(reply, this.view(Number(fields["offset"]), reply));
+    if (code === requests.queryMessage) return respondAfter(reply, this.search(fields, reply));
+    const { topic = "", queueId = "0" } = fields;
+    const { first, end, oldest } = this.context.state.queue(topic, Number(queueId));
+    if (code === requests.getMaxOffset) reply(offsetResponse(end));
+    else if (code === requests.getMinOffset) reply(offsetResponse(first));
+    else if (code === requests.searchOffsetByTime) respondAfter(reply, this.offsetAt(fields));
+    else reply({ fields: { timestamp: String(first < end ? oldest.storedAt : -1) } });
+  }
+
+  /** The first message at or after a time or, for the upper boundary, the last one at or before it. */
+  private *offsetAt({
+    topic = "",
+    queueId = "0",
+    timestamp = "0",
+    boundaryType,
+  }: Fields): Task<RemotingResponse> {
+    const { state, index, clock } = this.context;
+    const queue = state.queue(topic, Number(queueId));
+    const isUpper = boundaryType?.toUpperCase() === "UPPER";
+    const now = Math.floor(clock.wall() / millisecond);
+    const offset = yield* offsetAtTime(index, queue, { time: Number(timestamp) + Number(isUpper), now });
+    return offsetResponse(Math.max(queue.first, offset - Number(isUpper)));
+  }
+
+  private read(reply: Reply, commitLogOffsets: readonly number[], bytesMax: number): Task<Messages> {
+    return wait<Messages>((done) =>
+      this.context.log.readFor(reply, commitLogOffsets, bytesMax, (messages) => done(undefined, messages)),
+    );
+  }
+
+  private *view(commitLogOffset: number, reply: Reply): Task<RemotingResponse> {
+    const { state, index, log } = this.context;
+    let [message] = yield* this.read(reply, [commitLogOffset], 1);
+    if (message === undefined) {
+      const copy = yield* index.locate(commitLogOffset, log.firstRetained);
+      if (copy !== commitLogOffset) [message] = yield* this.read(reply, [copy], 1);
+    }
+    if (message === undefined)
+      return refuse(responseCodes.systemError, `there is no message at offset ${commitLogOffset}`);
+    const { topic, queue: id } = addressOf(message);
+    const denied = reply.refusalOf([subscribe(topic), ...needsToRead(topic, message)]);
+    if (denied !== undefined) return denied;
+    const queue = state.queue(topic, id);
+    const found = yield* index.firstWith(queue, "commitLogOffset", commitLogOffset);
+    return { body: readable(message, found?.offset ?? queue.end, commitLogOffset) };
+  }
+
+  private *search(fields: Fields, reply: Reply): Task<RemotingResponse> {
+    const { topic = "", key = "", maxNum, beginTimestamp, endTimestamp } = fields;
+    const { state, index, clock } = this.context;
+    if (!state.topics.has(topic)) return noTopic(topic);
+    const queues = state.queuesOf(topic);
+    const countMax = Math.min(foundMax, Math.max(1, Number(maxNum) || 32));
+    const times = { from: Number(beginTimestamp) || 0, to: Number(endTimestamp) || Number.MAX_SAFE_INTEGER };
+    const { responseBytesMax } = state.capacity;
+    const found: Uint8Array[] = [];
+    let bytes = 0;
+    // Earlier messages belong to a deleted topic of the same name.
+    const oldest = Math.min(
+      ...queues.flatMap((one) => (one.first < one.end ? one.oldest.commitLogOffset : [])),
+    );
+    for (let before = state.position + 1; before > oldest; yield* pause(clock, 0)) {
+      const query = index.withKey({ topic, key, times, before, countMax });
+      const candidates = yield* found.length === 0 ? query : orElse(query, []);
+      const messages = yield* this.read(reply, candidates, responseBytesMax);
+      for (const [at, message] of messages.entries()) {
+        before = candidates[at] as number;
+        const queue = message && hasKey(message, topic, key) ? queues[addressOf(message).queue] : undefined;
+        const entry = queue && (yield* index.firstWith(queue, "commitLogOffset", before));
+        if (message === undefined || entry?.commitLogOffset !== before) continue;
+        if (reply.refusalOf(needsToRead(topic, message)) !== undefined) continue;
+        bytes += message.length;
+        if (found.length > 0 && bytes > responseBytesMax) return searchResponse(found);
+        if (found.push(readable(message, entry.offset, before)) === countMax) return searchResponse(found);
+      }
+      if (messages.length === 0) break;
+    }
+    return searchResponse(found);
+  }
+}
+
+const offsetResponse = (offset: number): RemotingResponse => ({ fields: { offset: String(offset) } });
+
+const searchResponse = (found: readonly Uint8Array[]): RemotingResponse =>
+  found.length === 0
+    ? refuse(responseCodes.notFound, "can not find message, maybe time range not correct")
+    : { fields: { indexLastUpdateTimestamp: "0", indexLastUpdatePhyoffset: "0" }, body: concatBytes(found) };
+
+function hasKey(bytes: Uint8Array, topic: string, key: string): boolean {
+  const message = decodeMessage(bytes);
+  const properties = propertiesOf(message.properties);
+  const keys = [
+    properties.get(propertyNames.uniqueId),
+    ...(properties.get(propertyNames.keys) ?? "").split(" "),
+  ];
+  return message.topic === topic && keys.includes(key);
+}

@@ -1,0 +1,95 @@
+import { type Micros, millisecond } from "../../base/units.ts";
+import type { Timer } from "../../io/clock.ts";
+import { type BrokerContext, noTopic } from "../context.ts";
+import { isGroupName, responseCodes } from "../protocol/codes.ts";
+import type { Fields } from "../protocol/remoting.ts";
+import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
+import type { BrokerState } from "../state/broker-state.ts";
+import { type ConsumerOffset, offsetsEntry } from "../state/entries.ts";
+
+/** Offset commits that arrive within this time share one log entry. */
+const commitBatchDelay: Micros = 20 * millisecond;
+/** Offsets per entry. Names are bounded, so the entry stays below 400 KiB. */
+export const commitBatchMax = 1_024;
+/** The bit of a pull's `sysFlag` that marks its `commitOffset` as valid. */
+const pullCommitsFlag = 1;
+
+type Respond = (response: RemotingResponse) => void;
+
+export const tooManyOffsets = ({ capacity }: BrokerState): RemotingResponse =>
+  refuse(
+    responseCodes.forbidden,
+    `this broker group stores at most ${capacity.positionsMax} consumer offsets; delete unused topics and groups`,
+  );
+
+const positionOf = (fields: Fields): ConsumerOffset => ({
+  group: fields["consumerGroup"] ?? "",
+  topic: fields["topic"] ?? "",
+  queue: Number(fields["queueId"]),
+  offset: Number(fields["commitOffset"]),
+});
+
+/** Commits and returns the offsets of pull consumers. */
+export class ConsumerOffsets {
+  private readonly context: BrokerContext;
+  private pendingCommits: { readonly position: ConsumerOffset; readonly reply: Respond }[] = [];
+  private commitTimer: Timer | undefined;
+
+  constructor(context: BrokerContext) {
+    this.context = context;
+  }
+
+  query(fields: Fields, reply: Reply): void {
+    const { group, topic, queue } = positionOf(fields);
+    const { state, log } = this.context;
+    // Consumers commit one-way, and query immediately after a rebalance. The query must not overtake the
+    // commit.
+    this.flush();
+    // A deposed leader may not know the latest offset.
+    log.confirm(reply, () => {
+      // As in RocketMQ, a new group reads a young queue from its start, so that it gets the first messages of
+      // a new topic. Only after "not found" does the client apply its `ConsumeFromWhere`.
+      const { first, end } = state.queue(topic, queue);
+      const isYoung = first === 0 && end > 0 && end <= state.capacity.youngQueueMax;
+      const startsAtZero = isYoung && fields["setZeroIfNotFound"] !== "false";
+      const offset = state.consumed(group, topic, queue) ?? (startsAtZero ? 0 : undefined);
+      if (offset !== undefined) reply({ fields: { offset: String(offset) } });
+      else reply(refuse(responseCodes.notFound, `the group ${group} has no offset in this queue`));
+    });
+  }
+
+  update(fields: Fields, reply: Respond): void {
+    this.commit(positionOf(fields), reply);
+  }
+
+  /** Commits the offset that a pull carries. The pull does not wait: the next one carries an offset again. */
+  pulled(fields: Fields): void {
+    if ((Number(fields["sysFlag"]) & pullCommitsFlag) === 0) return;
+    const position = positionOf(fields);
+    const { group, topic, queue, offset } = position;
+    const isValid = isGroupName(group) && Number.isSafeInteger(offset) && offset >= 0;
+    if (isValid && offset !== this.context.state.consumed(group, topic, queue))
+      this.commit(position, () => undefined);
+  }
+
+  commit(position: ConsumerOffset, reply: Respond): void {
+    const { state, clock } = this.context;
+    if (!state.topics.has(position.topic)) return reply(noTopic(position.topic));
+    if (!state.admitsPosition(position)) return reply(tooManyOffsets(state));
+    this.pendingCommits.push({ position, reply });
+    if (this.pendingCommits.length === 1)
+      this.commitTimer = clock.at(clock.monotonic() + commitBatchDelay, () => this.flush());
+    else if (this.pendingCommits.length === commitBatchMax) this.flush();
+  }
+
+  /** Appends the pending commits. A consumer gets its response once its offset is replicated. */
+  private flush(): void {
+    const { pendingCommits } = this;
+    if (pendingCommits.length === 0) return;
+    this.commitTimer?.cancel();
+    this.pendingCommits = [];
+    this.context.log.append([offsetsEntry(pendingCommits.map(({ position }) => position))], (refusal) => {
+      for (const { reply } of pendingCommits) reply(refusal ?? {});
+    });
+  }
+}

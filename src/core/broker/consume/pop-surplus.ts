@@ -1,0 +1,28 @@
+import type { Delivery } from "../state/deliveries.ts";
+
+/**
+ * Messages that a pop took but its response could not hold. No consumer has seen their receipts, so the next
+ * pop of the consumer group gets them under the same attempt. Only the leader knows them: a new leader takes
+ * them again, as a further attempt.
+ */
+export class PopSurplus {
+  private readonly deliveries = new Map<string, readonly Delivery[]>();
+
+  add(group: string, topic: string, surplus: readonly Delivery[]): void {
+    const key = `${group}@${topic}`;
+    if (surplus.length > 0) this.deliveries.set(key, [...surplus, ...(this.deliveries.get(key) ?? [])]);
+  }
+
+  /** Removes and returns at most `countMax`. */
+  claim(group: string, topic: string, countMax: number): readonly Delivery[] {
+    const key = `${group}@${topic}`;
+    const all = this.deliveries.get(key) ?? [];
+    if (all.length > countMax) this.deliveries.set(key, all.slice(countMax));
+    else this.deliveries.delete(key);
+    return all.slice(0, countMax);
+  }
+
+  clear(): void {
+    this.deliveries.clear();
+  }
+}

@@ -1,0 +1,375 @@
+import { concatBytes } from "../../base/bytes.ts";
+import type { Task } from "../../base/task.ts";
+import { type Micros, millisecond } from "../../base/units.ts";
+import type { Timer } from "../../io/clock.ts";
+import type { WireConnection } from "../../io/wire.ts";
+import { needsToRead } from "../access/needs.ts";
+import { type BrokerContext, needsUpgrade, noTopic, notLeader, tooManyTopics } from "../context.ts";
+import { type Located, orElse } from "../index/message-index.ts";
+import { aboutSubscription } from "../objects.ts";
+import type { Sends } from "../produce/sends.ts";
+import { requests, responseCodes, retryTopicOf } from "../protocol/codes.ts";
+import { decodeMessage, withOffsets } from "../protocol/message.ts";
+import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
+import { outcomeUnknown, type RemotingResponse, type Reply } from "../protocol/remoting-server.ts";
+import type { BrokerState } from "../state/broker-state.ts";
+import type { Delivery, Receipt, Take } from "../state/deliveries.ts";
+import { receiptEntry, takeEntry, takenOf } from "../state/entries.ts";
+import { retains } from "../state/queues.ts";
+import { respondAfter } from "../steps.ts";
+import { everything, type Filter, filterOf, matches } from "./filter.ts";
+import { planTake } from "./pop-planner.ts";
+import { PopSizes, popMessagesMax } from "./pop-sizes.ts";
+import { PopSurplus } from "./pop-surplus.ts";
+
+interface PendingPop {
+  readonly connection: WireConnection;
+  readonly group: string;
+  readonly topic: string;
+  readonly countMax: number;
+  readonly invisibleMs: number;
+  readonly filter: Filter;
+  readonly until: Micros;
+  readonly reply: Reply;
+  /** Its last take skipped messages and delivered none. It waits for the next poll, so that skips share entries. */
+  hasSkipped?: boolean;
+}
+
+/** What the leader remembers about a group's takes of a topic. */
+interface Turns {
+  /** Each take starts one queue after the previous one, so that a backlog in one queue starves no other. */
+  firstQueue: number;
+  /** The most messages that the takes in flight deliver. A new take must look past them. */
+  claimed: number;
+}
+
+const plannedMax = 1_024;
+const subscriptionsMax = 65_536;
+const waitMax: Micros = 60_000 * millisecond;
+/** How often waiting pops are retried, because a message's invisible time may have expired. */
+const pollInterval: Micros = 100 * millisecond;
+const receiptText = ({ queue, offset, attempt }: Delivery): string => `${queue}:${offset}:${attempt}`;
+
+/** @param text `QUEUE:OFFSET:ATTEMPT`. */
+export function receiptOf(
+  { consumerGroup: group = "", topic = "", extraInfo = "" }: Fields,
+  { deletions }: BrokerState,
+): Receipt {
+  const [queue = -1, offset = -1, attempt = -1] = extraInfo.split(":").map(Number);
+  return { group, topic, queue, offset: offset - deletions.receiptBase(topic), attempt };
+}
+
+/** Delivers messages to pop consumers, which acknowledge each message. */
+export class Pops {
+  private readonly context: BrokerContext;
+  private readonly sends: Sends;
+  private readonly waiting = new Set<PendingPop>();
+  private readonly sizes = new PopSizes();
+  private readonly surplus = new PopSurplus();
+  private readonly turns = new Map<string, Turns>();
+  /** Counts the events that may make a message available. */
+  private changes = 0;
+  private pollTimer: Timer | undefined;
+  private isOpen = false;
+
+  constructor(context: BrokerContext, sends: Sends) {
+    this.context = context;
+    this.sends = sends;
+  }
+
+  private get now(): number {
+    return Math.floor(this.context.clock.wall() / millisecond);
+  }
+
+  handle(connection: WireConnection, { code, fields }: RemotingCommand, reply: Reply): void {
+    const {
+      consumerGroup: group = "",
+      topic = "",
+      maxMsgNums,
+      invisibleTime,
+      pollTime,
+      exp,
+      expType,
+    } = fields;
+    const invisibleMs = Number(invisibleTime);
+    if (code !== requests.popMessage)
+      return this.settleOrExtend(
+        receiptOf(fields, this.context.state),
+        code === requests.ackMessage ? undefined : this.now + invisibleMs,
+        reply,
+      );
+    if (!this.context.state.topics.has(topic)) return reply(noTopic(topic));
+    const filter = filterOf(exp, expType);
+    if (!("tags" in filter)) return reply(filter);
+    // In format 1, a take can skip messages only by their tags.
+    if (filter.sql !== undefined && this.context.state.format === 1) return reply(needsUpgrade);
+    if (!this.context.state.admitsTopic(retryTopicOf(group))) return reply(tooManyTopics);
+    const one: PendingPop = {
+      connection,
+      group,
+      topic,
+      countMax: Math.max(1, Number(maxMsgNums) || 1),
+      invisibleMs,
+      filter,
+      until: this.context.clock.monotonic() + Math.min(waitMax, (Number(pollTime) || 0) * millisecond),
+      reply,
+    };
+    this.serve(one, () => this.wait(one));
+  }
+
+  private settleOrExtend(
+    receipt: Receipt,
+    until: number | undefined,
+    reply: (answer: RemotingResponse) => void,
+  ): void {
+    const entry = receiptEntry({ ...receipt, ...(until === undefined ? {} : { until }) });
+    this.context.log.append([entry], (refusal, [applied]) => {
+      const counted = applied?.outcome?.[0] === 1;
+      // The next message of its message group can now be delivered.
+      if (counted) this.arrived(receipt.topic);
+      const stale = {
+        code: responseCodes.staleReceipt,
+        remark: "the receipt is stale: the message was redelivered or already acknowledged",
+      };
+      const failure =
+        applied?.outcome === undefined ? outcomeUnknown("its result is no longer known") : stale;
+      reply(refusal ?? (counted ? {} : failure));
+    });
+  }
+
+  /** @param unavailable is called if no message is available. */
+  private serve(one: PendingPop, unavailable: () => void): void {
+    respondAfter(one.reply, this.take(one, unavailable));
+  }
+
+  private turnsOf({ group, topic }: PendingPop): Turns {
+    const key = `${group}@${topic}`;
+    const turns = this.turns.get(key) ?? { firstQueue: 0, claimed: 0 };
+    if (this.turns.size === subscriptionsMax) this.turns.clear();
+    this.turns.set(key, turns);
+    return turns;
+  }
+
+  private *take(one: PendingPop, unavailable: () => void): Task<RemotingResponse | undefined> {
+    const { state } = this.context;
+    const { group, topic, filter } = one;
+    const turns = this.turnsOf(one);
+    // A new message, a reset, or the expiry of a waiting message can each make a message available.
+    const countChanges = (): number =>
+      state
+        .queuesOf(topic)
+        .reduce((sum, { first }) => sum + first, this.changes + state.deliveries.resetCount);
+    for (;;) {
+      const changes = countChanges();
+      const count = Math.min(plannedMax, Math.min(one.countMax, popMessagesMax) + turns.claimed);
+      const scans = yield* planTake(this.context, {
+        group,
+        topic,
+        filter,
+        count,
+        firstQueue: turns.firstQueue,
+      });
+      if (!this.isOpen) return notLeader;
+      const countMax = Math.min(one.countMax, this.sizes.countMax(group, topic));
+      // Serve the surplus first, because a take would count another attempt for these messages.
+      const surplus = this.surplus.claim(group, topic, countMax);
+      if (surplus.length > 0) return void this.serveSurplus(one, surplus);
+      if (scans.length > 0 || state.deliveries.hasExpired(group, topic, this.now))
+        return void this.propose(one, { countMax, scans });
+      // A change while the index was being read has woken no pop.
+      if (changes === countChanges()) return void unavailable();
+    }
+  }
+
+  private propose(one: PendingPop, { countMax, scans }: Required<Pick<Take, "countMax" | "scans">>): void {
+    const { state, log } = this.context;
+    const { group, topic, invisibleMs, reply, filter } = one;
+    const turns = this.turnsOf(one);
+    turns.firstQueue = scans[0] === undefined ? turns.firstQueue : scans[0].queue + 1;
+    turns.claimed += countMax;
+    const tags = filter.hashes === undefined ? {} : { tags: filter.hashes };
+    const take = {
+      group,
+      topic,
+      countMax,
+      now: this.now,
+      invisibleMs,
+      ...tags,
+      ...(state.format > 1 && { scans }),
+    };
+    log.append(
+      [takeEntry(take)],
+      reply.guard((refusal, [applied]) => {
+        turns.claimed -= countMax;
+        if (refusal !== undefined) return reply(refusal);
+        if (applied?.outcome === undefined)
+          return reply(outcomeUnknown("the result of the pop is no longer known"));
+        this.read(one, takenOf(applied.outcome));
+      }),
+    );
+  }
+
+  /** Extends the receipts of an earlier take for this consumer, and delivers those that are still valid. */
+  private serveSurplus(one: PendingPop, surplus: readonly Delivery[]): void {
+    const { group, topic, reply } = one;
+    const until = this.now + one.invisibleMs;
+    this.context.log.append(
+      surplus.map(({ queue, offset, attempt }) =>
+        receiptEntry({ group, topic, queue, offset, attempt, until }),
+      ),
+      reply.guard((refusal, applied) => {
+        if (refusal === undefined)
+          return this.read(
+            one,
+            surplus.filter((_, at) => applied[at]?.outcome?.[0] === 1),
+          );
+        if (this.isOpen) this.surplus.add(group, topic, surplus);
+        reply(refusal);
+      }),
+    );
+  }
+
+  private read(one: PendingPop, taken: readonly Delivery[]): void {
+    respondAfter(one.reply, this.deliver(one, taken));
+  }
+
+  /** @returns the commit log offset of each message; -1 if it has expired or is not indexed now. */
+  private *locate(topic: string, taken: readonly Delivery[]): Task<readonly number[]> {
+    const { state, index } = this.context;
+    const wanted = taken.map(({ queue, offset }) => ({ queue: state.queue(topic, queue), offset }));
+    const found: number[] = [];
+    let entries: readonly Located[] = [];
+    for (const [at, { queue, offset }] of wanted.entries()) {
+      if (queue.id !== wanted[at - 1]?.queue.id || !entries.some((entry) => entry.offset === offset)) {
+        entries = retains(queue, offset)
+          ? yield* orElse(index.entries(queue, offset, taken.length - at), [])
+          : [];
+      }
+      found.push(entries.find((entry) => entry.offset === offset)?.commitLogOffset ?? -1);
+    }
+    return found;
+  }
+
+  private *deliver(one: PendingPop, taken: readonly Delivery[]): Task<undefined> {
+    const { state, log } = this.context;
+    const { group, topic } = one;
+    const { responseBytesMax } = state.capacity;
+    if (taken.length > 0)
+      this.context.events?.emit({
+        action: taken.some(({ attempt }) => attempt > 1) ? "redelivers messages of" : "takes messages for",
+        about: [aboutSubscription(group, topic)],
+        values: { receipts: taken.map(receiptText).join(" "), invisibleMs: one.invisibleMs },
+      });
+    const receiptBase = state.deletions.receiptBase(topic);
+    const copies = taken.map(
+      ({ queue, offset }) => state.deliveries.find({ group, topic, queue, offset })?.copy,
+    );
+    const commitLogOffsets = (yield* this.locate(topic, taken)).map((own, at) => copies[at]?.at ?? own);
+    log.readFor(one.reply, commitLogOffsets, responseBytesMax, (messages) => {
+      this.sizes.record(group, topic, { taken: taken.length, fitted: messages.length });
+      // Make the messages that did not fit available to the next pop immediately, even under a new leader.
+      const surplus = taken.slice(messages.length);
+      if (this.isOpen) this.surplus.add(group, topic, surplus);
+      for (const { queue, offset, attempt } of surplus)
+        this.settleOrExtend({ group, topic, queue, offset, attempt }, this.now, () => undefined);
+      const delivered: { readonly receipt: string; readonly message: Uint8Array }[] = [];
+      let denied: RemotingResponse | undefined;
+      for (const [at, delivery] of taken.entries()) {
+        const message = messages[at];
+        // An unreadable message is redelivered once its invisible time expires.
+        if (message === undefined) continue;
+        // So is one that this account may not read.
+        const refusal = one.reply.refusalOf(needsToRead(topic, message));
+        denied ??= refusal;
+        if (refusal !== undefined) continue;
+        const encoded = withOffsets(message, delivery.offset, copies[at]?.id ?? commitLogOffsets[at] ?? -1);
+        if (this.shouldDeliver(one, delivery, encoded))
+          delivered.push({
+            receipt: receiptText({ ...delivery, offset: receiptBase + delivery.offset }),
+            message: encoded,
+          });
+      }
+      if (delivered.length === 0 && denied !== undefined) return one.reply(denied);
+      // Another consumer got there first, or nothing matched the filter.
+      one.hasSkipped = one.filter !== everything;
+      if (delivered.length === 0) return this.wait(one);
+      const body = concatBytes(delivered.map(({ message }) => message));
+      this.context.statistics.got(topic, group, delivered.length, body.length);
+      one.reply({ fields: { receipts: delivered.map(({ receipt }) => receipt).join(" ") }, body });
+    });
+  }
+
+  /**
+   * Settles the messages that this consumer must not receive: those that the take could not reject, and those
+   * out of retries.
+   */
+  private shouldDeliver(
+    { group, topic, filter }: PendingPop,
+    delivery: Delivery,
+    message: Uint8Array,
+  ): boolean {
+    const { queue, offset, attempt } = delivery;
+    const receipt = { group, topic, queue, offset, attempt };
+    // The message is either settled or redelivered, so the response does not matter.
+    const ignoreResponse = (): void => undefined;
+    if (!matches(filter, message)) {
+      this.settleOrExtend(receipt, undefined, ignoreResponse);
+      return false;
+    }
+    if (attempt <= this.context.groups.setting(group, "retryMaxTimes") + 1) return true;
+    // A message that cannot become a dead letter is still delivered, or it would block its message group
+    // forever.
+    return this.sends.sendToDeadLetter(decodeMessage(message), receipt, ignoreResponse) !== undefined;
+  }
+
+  private wait(one: PendingPop): void {
+    if (!this.isOpen) return one.reply(notLeader);
+    this.waiting.add(one);
+    this.pollTimer ??= this.context.clock.at(this.context.clock.monotonic() + pollInterval, () => {
+      this.pollTimer = undefined;
+      this.poll();
+    });
+  }
+
+  private poll(): void {
+    const now = this.context.clock.monotonic();
+    for (const one of [...this.waiting]) {
+      this.waiting.delete(one);
+      one.hasSkipped = false;
+      this.serve(one, () => {
+        if (now < one.until) this.wait(one);
+        else one.reply({ code: responseCodes.pullNotFound, remark: "no message is available" });
+      });
+    }
+  }
+
+  /** Wakes one waiting pop of each consumer group. */
+  arrived(topic: string): void {
+    this.changes += 1;
+    const groups = new Set<string>();
+    for (const one of this.waiting) {
+      if (one.topic !== topic || groups.has(one.group) || one.hasSkipped === true) continue;
+      groups.add(one.group);
+      this.waiting.delete(one);
+      this.context.clock.soon(() => this.serve(one, () => this.wait(one)));
+    }
+  }
+
+  gone(connection: WireConnection): void {
+    for (const one of this.waiting) if (one.connection === connection) this.waiting.delete(one);
+  }
+
+  open(): void {
+    this.isOpen = true;
+  }
+
+  /** Fails all waiting pops, so that their clients go to the new leader. */
+  close(): void {
+    this.isOpen = false;
+    this.surplus.clear();
+    this.pollTimer?.cancel();
+    this.pollTimer = undefined;
+    for (const { reply } of this.waiting) reply(notLeader);
+    this.waiting.clear();
+  }
+}

@@ -1,0 +1,244 @@
+import { concatBytes } from "../../base/bytes.ts";
+import type { Task } from "../../base/task.ts";
+import { type Micros, millisecond } from "../../base/units.ts";
+import type { Timer } from "../../io/clock.ts";
+import type { WireConnection } from "../../io/wire.ts";
+import { needsToRead } from "../access/needs.ts";
+import { type BrokerContext, noTopic, notLeader } from "../context.ts";
+import { orElse } from "../index/message-index.ts";
+import { BrokerProperties } from "../protocol/broker-properties.ts";
+import { responseCodes } from "../protocol/codes.ts";
+import type { Fields } from "../protocol/remoting.ts";
+import type { RemotingResponse, Reply } from "../protocol/remoting-server.ts";
+import { checkPulled } from "../state/invariants.ts";
+import { type Queue, queueKey } from "../state/queues.ts";
+import { respondAfter } from "../steps.ts";
+import { addsTags, type Filter, filterOfPull } from "./filter.ts";
+import { FilterScan } from "./filter-scan.ts";
+
+interface Pull {
+  readonly group: string;
+  readonly topic: string;
+  readonly queue: number;
+  readonly offset: number;
+  readonly countMax: number;
+  readonly bytesMax: number;
+  readonly filter: Filter;
+  currentFilter(): Filter | RemotingResponse;
+  readonly reply: Reply;
+}
+
+interface PendingPull extends Pull {
+  readonly connection: WireConnection;
+  readonly timeout: Timer;
+}
+
+const countMax = 1_024;
+const bytesMax = 4 * 1_024 * 1_024;
+const waitMax: Micros = 60_000 * millisecond;
+/** The bit of a pull's `sysFlag` that lets it wait for a message. */
+const suspends = 2;
+
+/** The header of the response to a pull. */
+export const pullFields = ({ first, end }: Queue, next: number): Fields => ({
+  suggestWhichBrokerId: "0",
+  nextBeginOffset: String(next),
+  minOffset: String(first),
+  maxOffset: String(end),
+  topicSysFlag: "0",
+  groupSysFlag: "0",
+});
+
+/** Serves pull requests, with long polling while no message is available. */
+export class Pulls {
+  private readonly context: BrokerContext;
+  private readonly properties: BrokerProperties;
+  private readonly waiting = new Map<string, Set<PendingPull>>();
+
+  constructor(context: BrokerContext) {
+    this.context = context;
+    this.properties = new BrokerProperties(context.messaging);
+  }
+
+  pull(connection: WireConnection, fields: Fields, reply: Reply): void {
+    const { clients, messaging } = this.context;
+    const { topic = "", consumerGroup = "", suspendTimeoutMillis } = fields;
+    const sysFlag = Number(fields["sysFlag"]);
+    const currentFilter = (): Filter | RemotingResponse =>
+      filterOfPull(messaging, fields, clients.subscriptionOf(connection, consumerGroup, topic));
+    const filter = currentFilter();
+    if (!("tags" in filter)) return reply(filter);
+    const pull: Pull = {
+      group: consumerGroup,
+      topic,
+      queue: Number(fields["queueId"]),
+      offset: Number(fields["queueOffset"]),
+      countMax: Math.min(countMax, Math.max(1, Number(fields["maxMsgNums"]) || 32)),
+      bytesMax: Math.min(bytesMax, Math.max(1, Number(fields["maxMsgBytes"]) || 262_144)),
+      filter,
+      currentFilter,
+      reply,
+    };
+    if (!this.context.state.topics.has(topic)) return reply(noTopic(topic));
+    const { first, end } = this.context.state.queue(topic, pull.queue);
+    if (!(pull.offset >= first && pull.offset <= end)) return this.redirectOffset(pull);
+    if (pull.offset < end) return this.deliver(pull);
+    this.context.statistics.missRate.add(1);
+    if ((sysFlag & suspends) === 0)
+      return reply({ code: responseCodes.pullNotFound, fields: this.offsetFields(pull, pull.offset) });
+    this.wait(connection, pull, Number(suspendTimeoutMillis) || 15_000);
+  }
+
+  /**
+   * Moves a consumer to a valid offset. Confirms leadership first: a consumer past the end may know more than
+   * a deposed leader.
+   */
+  private redirectOffset(pull: Pull): void {
+    this.context.log.confirm(pull.reply, () => {
+      const { first, end } = this.context.state.queue(pull.topic, pull.queue);
+      // A position past the end may be one in a deleted topic of the same name.
+      const { deletions, expired } = this.context.state;
+      const restart = deletions.isDeletedSince(pull.topic, expired - 1) ? first : end;
+      const next = pull.offset > end ? restart : Math.max(first, pull.offset);
+      pull.reply({
+        code: responseCodes.pullOffsetMoved,
+        fields: this.offsetFields(pull, next),
+      });
+    });
+  }
+
+  private wait(connection: WireConnection, pull: Pull, waitMs: number): void {
+    const { clock } = this.context;
+    const key = queueKey(pull.topic, pull.queue);
+    const all = this.waiting.get(key) ?? new Set();
+    this.waiting.set(key, all);
+    const one: PendingPull = {
+      ...pull,
+      connection,
+      timeout: clock.at(
+        clock.monotonic() + Math.min(waitMax, Math.max(0, waitMs) * millisecond),
+        pull.reply.guard(() => {
+          this.forget(one);
+          pull.reply({ code: responseCodes.pullNotFound, fields: this.offsetFields(pull, pull.offset) });
+        }),
+      ),
+    };
+    all.add(one);
+  }
+
+  private forget(one: PendingPull): void {
+    const key = queueKey(one.topic, one.queue);
+    const all = this.waiting.get(key);
+    one.timeout.cancel();
+    all?.delete(one);
+    if (all?.size === 0) this.waiting.delete(key);
+  }
+
+  private offsetFields({ topic, queue }: Pull, next: number): Fields {
+    return pullFields(this.context.state.queue(topic, queue), next);
+  }
+
+  /**
+   * The subscription may have changed while the pull waited, and the old one would skip wanted messages. Clients
+   * filter a response again, by the tags that they had when they sent the pull, so new tags need a new pull.
+   */
+  private resume(pull: Pull): void {
+    const filter = pull.currentFilter();
+    if (!("tags" in filter)) pull.reply(filter);
+    else if (addsTags(pull.filter, filter))
+      pull.reply({ code: responseCodes.pullAgain, fields: this.offsetFields(pull, pull.offset) });
+    else this.deliver({ ...pull, filter });
+  }
+
+  private deliver(pull: Pull): void {
+    const queue = this.context.state.queue(pull.topic, pull.queue);
+    pull.reply.paced((finished) => respondAfter(pull.reply, this.read(pull, queue), finished));
+  }
+
+  /** Continues past rejected messages, so that a rare match does not take many round trips. */
+  private *read(pull: Pull, queue: Queue): Task<RemotingResponse> {
+    const { offset, filter, countMax, bytesMax } = pull;
+    const scan = new FilterScan(this.context, filter);
+    const matching: Uint8Array[] = [];
+    let [next, bytes] = [offset, 0];
+    // The queue may have been trimmed or deleted while the pull waited.
+    while (offset >= queue.first && next < queue.end && scan.mayRead) {
+      const missing = countMax - matching.length;
+      const query = this.context.index.entries(queue, next, scan.stepFor(missing));
+      const entries = yield* next === offset ? query : orElse(query, []);
+      const wanted = entries.filter(({ tag }) => filter.hashes?.includes(tag) ?? true);
+      // Only an SQL filter rejects many of the messages that are read.
+      const inspected = yield* filter.sql === undefined
+        ? scan.inspect(wanted.slice(0, missing), Math.max(1, bytesMax - bytes))
+        : scan.inspect(wanted);
+      let at = 0;
+      for (const entry of entries) {
+        const one = entry === wanted[at] ? inspected[at++] : { isRejected: true, message: undefined };
+        if (one === undefined && filter.sql === undefined && inspected.length < missing)
+          return this.found(pull, next, matching);
+        if (one === undefined) break;
+        const denied = one.message && pull.reply.refusalOf(needsToRead(pull.topic, one.message));
+        if (denied !== undefined) return next === offset ? denied : this.found(pull, next, matching);
+        if (one.isRejected) scan.skip();
+        else if (one.message === undefined || (bytes > 0 && bytes + one.message.length > bytesMax))
+          return this.found(pull, next, matching);
+        else {
+          bytes += one.message.length;
+          matching.push(this.properties.addTo(one.message, next, entry.commitLogOffset));
+        }
+        next += 1;
+        if (matching.length === countMax) return this.found(pull, next, matching);
+      }
+      if (entries.length === 0) break;
+    }
+    return this.found(pull, next, matching);
+  }
+
+  private found(pull: Pull, next: number, messages: readonly Uint8Array[]): RemotingResponse {
+    checkPulled(pull, next, messages.length);
+    const fields = this.offsetFields(pull, next);
+    if (messages.length > 0) {
+      const body = concatBytes(messages);
+      this.context.statistics.got(pull.topic, pull.group, messages.length, body.length);
+      return { remark: "FOUND", fields, body };
+    }
+    if (next > pull.offset) return { code: responseCodes.pullAgain, fields };
+    return { code: responseCodes.systemError, remark: "the messages cannot be read now" };
+  }
+
+  arrived(topic: string, queue: number): void {
+    const all = this.waiting.get(queueKey(topic, queue));
+    if (all === undefined) return;
+    for (const one of all) {
+      this.forget(one);
+      this.context.clock.soon(one.reply.guard(() => this.resume(one)));
+    }
+  }
+
+  /** Sends the consumers that wait on a deleted topic to the start of its successor. */
+  deleted(topic: string): void {
+    for (const all of this.waiting.values())
+      for (const pull of all) {
+        if (pull.topic !== topic) break;
+        this.forget(pull);
+        const code = pull.offset === 0 ? responseCodes.pullNotFound : responseCodes.pullOffsetMoved;
+        const fields = this.offsetFields(pull, 0);
+        this.context.clock.soon(() => pull.reply({ code, fields }));
+      }
+  }
+
+  gone(connection: WireConnection): void {
+    for (const all of this.waiting.values())
+      for (const one of all) if (one.connection === connection) this.forget(one);
+  }
+
+  /** Fails all waiting pulls, so that their clients go to the new leader. */
+  close(): void {
+    for (const all of this.waiting.values())
+      for (const one of all) {
+        one.timeout.cancel();
+        one.reply(notLeader);
+      }
+    this.waiting.clear();
+  }
+}

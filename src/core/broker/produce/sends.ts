@@ -1,0 +1,450 @@
+import { ByteReader } from "../../base/bytes.ts";
+import { entryBodyBytesMax, recordOverheadBytes } from "../../base/entry.ts";
+import { LogError } from "../../base/errors.ts";
+import { millisecond } from "../../base/units.ts";
+import type { WireConnection } from "../../io/wire.ts";
+import { needsToRead, subscribe } from "../access/needs.ts";
+import { Rate } from "../admin/rate.ts";
+import type { Groups } from "../consume/consumer-groups.ts";
+import { type BrokerContext, noTopic, tooManyTopics } from "../context.ts";
+import {
+  batchEntryBytesMax,
+  batchMessagesMax,
+  bodyBytesMax,
+  messageEntryBytesMax,
+  propertiesBytesMax,
+} from "../limits.ts";
+import { aboutMessage, aboutTopic } from "../objects.ts";
+import { rememberingText } from "../protocol/buffers.ts";
+import {
+  deadLetterTopicOf,
+  defaultTopic,
+  permissions,
+  propertyNames,
+  requests,
+  responseCodes,
+  retryTopicOf,
+  sysFlags,
+} from "../protocol/codes.ts";
+import {
+  decodeMessage,
+  type Host,
+  hashOf,
+  joinProperties,
+  messageId,
+  type NewMessage,
+  propertiesOf,
+  type StoredMessage,
+} from "../protocol/message.ts";
+import type { RemotingCommand } from "../protocol/remoting.ts";
+import { outcomeUnknown, type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
+import { groupName, shortSendNames } from "../protocol/request-rules.ts";
+import { InvalidRequest, text } from "../protocol/shapes.ts";
+import type { Applied } from "../raft-log.ts";
+import type { Receipt } from "../state/deliveries.ts";
+import {
+  defaultQueueCount,
+  type MessageNote,
+  messageEntry,
+  noteFor,
+  queueOffsetOf,
+} from "../state/entries.ts";
+import { isGroupTopic } from "../state/origins.ts";
+import { halfOf, isHalf } from "../transactions/half-messages.ts";
+import { delayOfLevel, delayOfRetry, dueOf } from "./delay.ts";
+import { SendPacer } from "./send-pacer.ts";
+
+type SendFields = { readonly [name in keyof typeof shortSendNames]: string };
+
+const longSendNames = Object.fromEntries(
+  Object.keys(shortSendNames).map((name) => [name, name]),
+) as SendFields;
+
+function fieldsOf({ code, fields }: RemotingCommand): SendFields {
+  const names = code === requests.sendMessage ? longSendNames : shortSendNames;
+  return {
+    topic: fields[names.topic] ?? "",
+    defaultTopic: fields[names.defaultTopic] ?? "",
+    defaultTopicQueueNums: fields[names.defaultTopicQueueNums] ?? "",
+    queueId: fields[names.queueId] ?? "",
+    sysFlag: fields[names.sysFlag] ?? "",
+    bornTimestamp: fields[names.bornTimestamp] ?? "",
+    flag: fields[names.flag] ?? "",
+    properties: fields[names.properties] ?? "",
+    reconsumeTimes: fields[names.reconsumeTimes] ?? "",
+    maxReconsumeTimes: fields[names.maxReconsumeTimes] ?? "",
+    batch: fields[names.batch] ?? "",
+  };
+}
+
+const propertiesShape = text(propertiesBytesMax);
+const notWritable = refuse(
+  responseCodes.forbidden,
+  "brokerPermission does not let this broker accept messages",
+);
+const tooManyDelayed = refuse(responseCodes.notServing, "the limit of delayed messages has been reached");
+
+interface Part {
+  readonly flag: number;
+  readonly properties: string;
+  readonly body: Uint8Array;
+}
+
+const decoder = new TextDecoder();
+
+/** Its properties are decoded only when it is encoded, which for a large batch is in a later turn. */
+class BatchPart implements Part {
+  readonly flag: number;
+  readonly body: Uint8Array;
+  private readonly encoded: Uint8Array;
+
+  constructor(flag: number, body: Uint8Array, encoded: Uint8Array) {
+    this.flag = flag;
+    this.body = body;
+    this.encoded = encoded;
+  }
+
+  /** Checked after decoding: a byte that is not UTF-8 is stored as three. @throws InvalidRequest */
+  get properties(): string {
+    return propertiesShape(decoder.decode(this.encoded), "the properties of a message");
+  }
+}
+
+/** Accepts messages from producers, and those that consumers send back. */
+export class Sends {
+  private readonly context: BrokerContext;
+  /** The number of queues of each topic whose first message is in flight. */
+  private readonly creating = new Map<string, number>();
+  private readonly pacer: SendPacer;
+  private acceptedCount = 0;
+  readonly rate: Rate;
+
+  constructor(context: BrokerContext) {
+    this.context = context;
+    this.pacer = new SendPacer(context);
+    this.rate = new Rate(context.clock);
+  }
+
+  /** Messages accepted since this process started. */
+  get count(): number {
+    return this.acceptedCount;
+  }
+
+  private get levelsMs(): readonly number[] {
+    return this.context.consumerSettings.delayLevelsMs;
+  }
+
+  private get now(): number {
+    return Math.floor(this.context.clock.wall() / millisecond);
+  }
+
+  /** @throws InvalidRequest */
+  send(connection: WireConnection, request: RemotingCommand, reply: Reply): void {
+    const fields = fieldsOf(request);
+    if (request.body.length > bodyBytesMax)
+      throw new InvalidRequest(`the body has ${request.body.length} bytes; the limit is ${bodyBytesMax}`);
+    const { clock, disk, statistics, operation } = this.context;
+    if ((operation.permission & permissions.write) === 0) return reply(notWritable);
+    const diskFull = disk.refusal;
+    if (diskFull !== undefined) return reply(diskFull);
+    const queues = this.queuesFor(fields);
+    if (typeof queues !== "number") return reply(queues);
+    const { topic, isDeadLetter } = destinationOf(fields, this.context.groups);
+    if (!this.context.state.admitsTopic(topic)) return reply(tooManyTopics);
+    const parts =
+      request.code === requests.sendBatch || fields.batch === "true"
+        ? partsOf(request.body)
+        : [{ flag: Number(fields.flag), properties: fields.properties, body: request.body }];
+    const queue = this.queueFor(fields, queues, parts[0]?.properties ?? "");
+    if (typeof queue !== "number") return reply(queue);
+    const now = this.now;
+    const message = {
+      topic,
+      queue: isDeadLetter ? 0 : queue,
+      sysFlag: Number(fields.sysFlag) & (sysFlags.compressed | sysFlags.compression),
+      bornAt: Number(fields.bornTimestamp) || now,
+      bornHost: hostOf(connection),
+      storedAt: now,
+      storeHost: this.context.address,
+      reconsumed: Number(fields.reconsumeTimes),
+      flag: 0,
+      properties: "",
+      body: request.body,
+    };
+    const bodies: Uint8Array[] = [];
+    let uniqueId: string | undefined;
+    const encode = (at: number): RemotingResponse | undefined => {
+      const part = parts[at] as Part;
+      // Copying the object for each part would cost more than encoding it.
+      message.flag = part.flag;
+      message.properties = part.properties;
+      message.body = part.body;
+      const known = propertiesOf(message.properties);
+      uniqueId ??= known.get(propertyNames.uniqueId) ?? "";
+      if (isHalf(known, Number(fields.sysFlag), message.reconsumed)) {
+        const isPlain =
+          parts.length === 1 &&
+          !fields.topic.startsWith("%RETRY%") &&
+          dueOf(known, now, this.levelsMs) === undefined;
+        const note = halfOf(this.context, known, { now, isPlain });
+        if (!("half" in note)) return note;
+        const half = { ...message, sysFlag: message.sysFlag | sysFlags.prepared };
+        return void bodies.push(messageEntry(half, { ...noteFor(known), queues, ...note }));
+      }
+      const refusal = this.refusalOf(known);
+      if (refusal !== undefined) return refusal;
+      const due = isDeadLetter ? undefined : dueOf(known, now, this.levelsMs, this.context.delayMsMax);
+      if (due !== undefined && !(due > 0))
+        throw new InvalidRequest(`a message is delayed for at most ${this.context.delayMsMax} ms`);
+      const note = Object.assign(noteFor(known), due === undefined ? { queues } : { queues, due });
+      return void bodies.push(messageEntry(message, note));
+    };
+    const creates = !this.context.state.topics.has(topic) && !this.creating.has(topic);
+    const startedAt = clock.monotonic();
+    const accept = (): readonly Uint8Array[] => {
+      checkEntrySizes(bodies);
+      this.acceptedCount += parts.length;
+      if (creates) this.creating.set(topic, queues);
+      return bodies;
+    };
+    const stored = (refusal: RemotingResponse | undefined, applied: readonly Applied[]): void => {
+      if (creates) this.creating.delete(topic);
+      if (refusal === undefined) {
+        this.rate.add(parts.length);
+        statistics.put(
+          topic,
+          parts.length,
+          bodies.reduce((sum, { length }) => sum + length, 0),
+          startedAt,
+        );
+      }
+      reply(refusal ?? this.sent(message.queue, uniqueId ?? "", applied));
+    };
+    this.pacer.store(topic, message.queue, { count: parts.length, encode, accept, stored }, reply);
+  }
+
+  /** The queue that the producer specifies, or one that the broker picks if it specifies none. */
+  private queueFor(
+    { topic, queueId }: SendFields,
+    queues: number,
+    properties: string,
+  ): number | RemotingResponse {
+    const requested = queueId === "" ? -1 : Number(queueId);
+    const existing = Math.max(queues, this.context.state.topics.get(topic)?.readQueues ?? 0);
+    if (requested >= 0 && requested < existing) return requested;
+    // Retries are unordered, and a consumer that has no route for its retry topic yet specifies an arbitrary
+    // queue.
+    if (requested < 0 || topic.startsWith("%RETRY%")) return this.chooseQueue(queues, properties);
+    return refuse(
+      responseCodes.noTopic,
+      `topic ${topic} has no queue ${requested}; its queues are 0 to ${existing - 1}`,
+    );
+  }
+
+  /** Refuses delayed messages once their limit is reached. */
+  private refusalOf(properties: ReadonlyMap<string, string>): RemotingResponse | undefined {
+    if (!this.context.state.admitsDelayed && dueOf(properties, this.now, this.levelsMs) !== undefined)
+      return tooManyDelayed;
+    return undefined;
+  }
+
+  /** The number of queues that the topic has, or would be created with. */
+  private queuesFor({
+    topic,
+    defaultTopic: model,
+    defaultTopicQueueNums,
+  }: SendFields): number | RemotingResponse {
+    const known = this.context.state.topics.get(topic);
+    if (topic === defaultTopic)
+      return refuse(responseCodes.illegalMessage, `${topic} does not accept messages`);
+    if (known !== undefined)
+      return (known.permission & permissions.write) !== 0
+        ? known.writeQueues
+        : refuse(responseCodes.forbidden, `topic ${topic} does not accept messages`);
+    if (topic.startsWith("%RETRY%")) return 1;
+    if (model !== defaultTopic || !this.context.operation.createsTopics) return noTopic(topic);
+    const requested = Math.min(
+      defaultQueueCount,
+      Math.max(1, Number(defaultTopicQueueNums) || defaultQueueCount),
+    );
+    return this.creating.get(topic) ?? requested;
+  }
+
+  /** Messages of the same message group go to the same queue. */
+  private chooseQueue(queues: number, properties: string): number {
+    const group = hashOf(propertiesOf(properties).get(propertyNames.messageGroup));
+    return (group === 0 ? this.acceptedCount : group) % queues;
+  }
+
+  private sent(queue: number, transactionId: string, applied: readonly Applied[]): RemotingResponse {
+    const offset = queueOffsetOf(applied[0]?.outcome);
+    if (typeof offset !== "number") return outcomeUnknown("its queue offset is no longer known");
+    return {
+      fields: {
+        msgId: applied
+          .map(({ commitLogOffset }) => messageId(this.context.address, commitLogOffset))
+          .join(","),
+        queueId: String(queue),
+        queueOffset: String(offset),
+        transactionId,
+        MSG_REGION: this.context.messaging.region,
+        TRACE_ON: String(this.context.messaging.isTraceOn),
+      },
+    };
+  }
+
+  /** A consumer failed to process a message. */
+  sendBack({ fields }: RemotingCommand, reply: Reply): void {
+    const { offset = "-1", delayLevel = "0", maxReconsumeTimes } = fields;
+    const group = groupName(fields["group"], "header.group");
+    const max =
+      maxReconsumeTimes === undefined
+        ? this.context.groups.setting(group, "retryMaxTimes")
+        : Number(maxReconsumeTimes);
+    this.context.log.readFor(reply, [Number(offset)], 1, ([bytes]) => {
+      if (bytes === undefined)
+        return reply(refuse(responseCodes.systemError, "the message no longer exists"));
+      const message = decodeMessage(bytes);
+      // The copy would be readable in the group's retry topic.
+      const denied = reply.refusalOf([subscribe(message.topic), ...needsToRead(message.topic, bytes)]);
+      if (denied !== undefined) return reply(denied);
+      // A retry would deliver it, whatever its transaction's decision.
+      if ((message.sysFlag & sysFlags.transaction) === sysFlags.prepared)
+        return reply(refuse(responseCodes.systemError, "a half message cannot be sent back"));
+      const level = Number(delayLevel);
+      const isDeadLetter = level < 0 || message.reconsumed >= max;
+      // After an error, the client would send the retry itself.
+      if (!isDeadLetter && this.context.state.deletions.isOrphan(Number(offset), bytes)) return reply({});
+      const delay =
+        level > 0 ? delayOfLevel(this.levelsMs, level) : delayOfRetry(this.levelsMs, message.reconsumed);
+      const topic = isDeadLetter ? deadLetterTopicOf(group) : retryTopicOf(group);
+      if (!isDeadLetter && !this.context.state.admitsDelayed) return reply(tooManyDelayed);
+      const note = isDeadLetter
+        ? {}
+        : {
+            due: this.now + delay,
+            queues: Math.max(1, this.context.groups.setting(group, "retryQueueNums")),
+          };
+      const refusal = this.republish({ ...message, commitLogOffset: Number(offset) }, topic, note, reply);
+      if (refusal !== undefined) reply(refusal);
+      else this.context.statistics.sentBack(message.topic, group);
+    });
+  }
+
+  /**
+   * Atomically acknowledges a message in flight and moves it to the dead-letter queue.
+   * @returns why that is impossible, in which case `done` is not called.
+   */
+  sendToDeadLetter(
+    message: StoredMessage,
+    settles: Receipt,
+    done: (answer: RemotingResponse) => void,
+  ): RemotingResponse | undefined {
+    return this.republish(message, deadLetterTopicOf(settles.group), { settles }, done);
+  }
+
+  private republish(
+    message: StoredMessage,
+    topic: string,
+    note: MessageNote,
+    done: (answer: RemotingResponse) => void,
+  ): RemotingResponse | undefined {
+    if (!this.context.state.admitsTopic(topic)) return tooManyTopics;
+    const { retryTopic, originId, delayLevel } = propertyNames;
+    const properties = new Map(propertiesOf(message.properties));
+    // Permissions depend on this property, so a producer's value does not count.
+    if (!properties.has(retryTopic) || !isGroupTopic(message.topic))
+      properties.set(retryTopic, message.topic);
+    if (!properties.has(originId))
+      properties.set(originId, messageId(message.storeHost, message.commitLogOffset));
+    properties.delete(delayLevel);
+    const { readQueues = 1, writeQueues = 1 } = this.context.state.topics.get(topic) ?? {};
+    const next: NewMessage = {
+      ...message,
+      topic,
+      queue: note.due === undefined ? 0 : message.commitLogOffset % Math.min(readQueues, writeQueues),
+      properties: joinProperties(properties),
+      reconsumed: message.reconsumed + 1,
+      storedAt: this.now,
+      storeHost: this.context.address,
+    };
+    const entry = messageEntry(next, { ...noteFor(properties), queues: 1, ...note });
+    // Only a message from a legacy master or an earlier version can be this large.
+    if (entry.length > entryBodyBytesMax)
+      return refuse(responseCodes.illegalMessage, `the message is too large to be copied to ${topic}`);
+    this.context.events?.emit({
+      action: note.due === undefined ? "creates a dead letter from" : "schedules a retry of",
+      about: [aboutMessage(message.commitLogOffset), aboutTopic(topic)],
+      values: { retries: next.reconsumed },
+    });
+    this.context.log.append([entry], (refusal, [applied]) => {
+      if (refusal !== undefined) return done(refusal);
+      if (applied?.outcome === undefined) return done(outcomeUnknown("its result is no longer known"));
+      const isTaken = typeof queueOffsetOf(applied.outcome) === "number";
+      done(
+        isTaken
+          ? {}
+          : refuse(
+              responseCodes.staleReceipt,
+              "the receipt is stale: the message was redelivered or already acknowledged",
+            ),
+      );
+    });
+    return undefined;
+  }
+}
+
+/** The destination topic of a message. One that has been retried too often goes to the dead-letter queue. */
+function destinationOf(
+  { topic, reconsumeTimes, maxReconsumeTimes }: SendFields,
+  groups: Groups,
+): {
+  readonly topic: string;
+  readonly isDeadLetter: boolean;
+} {
+  if (!topic.startsWith("%RETRY%")) return { topic, isDeadLetter: false };
+  const group = topic.slice("%RETRY%".length);
+  const max = maxReconsumeTimes === "" ? groups.setting(group, "retryMaxTimes") : Number(maxReconsumeTimes);
+  const isDeadLetter = Number(reconsumeTimes) >= max;
+  return { topic: isDeadLetter ? deadLetterTopicOf(group) : topic, isDeadLetter };
+}
+
+/** The messages of a batch. @throws InvalidRequest */
+function partsOf(bytes: Uint8Array): readonly Part[] {
+  const r = new ByteReader(bytes);
+  const parts: Part[] = [];
+  try {
+    do {
+      if (parts.length === batchMessagesMax)
+        throw new InvalidRequest(`a batch has at most ${batchMessagesMax} messages`);
+      // Skip the size, the magic number and the checksum.
+      r.skip(12);
+      const flag = r.u32();
+      const body = r.raw(r.u32());
+      parts.push(new BatchPart(flag, body, r.raw(r.u16())));
+    } while (r.remaining > 0);
+  } catch (error) {
+    throw error instanceof LogError ? new InvalidRequest("the batch is empty or truncated") : error;
+  }
+  return parts;
+}
+
+/** Runs before anything is appended, so that a batch is never partly stored and then refused as too large. */
+function checkEntrySizes(entries: readonly Uint8Array[]): void {
+  let total = 0;
+  for (const { length } of entries) {
+    if (length > messageEntryBytesMax)
+      throw new InvalidRequest(
+        `a message takes ${length} bytes with its properties and headers; the limit is ${messageEntryBytesMax}`,
+      );
+    total += length + recordOverheadBytes;
+  }
+  if (total > batchEntryBytesMax)
+    throw new InvalidRequest(`the batch takes ${total} bytes in the log; the limit is ${batchEntryBytesMax}`);
+}
+
+const ipOf = rememberingText((host) => /(\d+\.\d+\.\d+\.\d+)$/.exec(host)?.[1] ?? "127.0.0.1");
+
+export function hostOf({ remote }: WireConnection): Host {
+  return { ip: ipOf(remote.host), port: remote.port };
+}

@@ -1,0 +1,144 @@
+import type { Task } from "../../base/task.ts";
+import { millisecond } from "../../base/units.ts";
+import type { BrokerContext } from "../context.ts";
+import { isIncomplete } from "../index/message-index.ts";
+import type { Scheduled } from "../index/run-builder.ts";
+import type { ScheduleKey } from "../state/delayed-messages.ts";
+import type { Receipt } from "../state/deliveries.ts";
+import type { Carried } from "../state/entries.ts";
+import { hasMessageBefore, type Queue, retains } from "../state/queues.ts";
+
+/** A message that waits, and the commit log offset of the entry that holds it. */
+export interface Owed {
+  readonly carried: Carried;
+  readonly location: number;
+}
+
+/** Messages that one page looks at. */
+const pageMax = 256;
+
+/**
+ * A search for the waiting messages whose entries are before a commit log offset: delayed messages and retries,
+ * half messages, and popped messages that are not acknowledged. The state may change between two pages.
+ */
+export class OwedMessages {
+  readonly before: number;
+  private readonly context: BrokerContext;
+  /** Undefined once the schedule has been searched. Postponing a message only moves it further back. */
+  private scheduleStart: ScheduleKey | undefined = { due: Number.MIN_SAFE_INTEGER, message: 0 };
+  /** The offsets of half messages, and then the messages in flight. */
+  private readonly others: Iterator<number | Omit<Receipt, "attempt">>;
+  private deferred: readonly Owed[] = [];
+
+  constructor(context: BrokerContext, before: number) {
+    this.context = context;
+    this.before = before;
+    this.others = this.halvesAndDeliveries();
+  }
+
+  /** @returns undefined at the end. An earlier page may be empty. */
+  *nextPage(): Task<readonly Owed[] | undefined> {
+    const { deferred, scheduleStart } = this;
+    this.deferred = [];
+    const page =
+      deferred.length > 0 ? deferred : yield* scheduleStart ? this.delayed(scheduleStart) : this.undelayed();
+    return page?.filter(({ location }) => location < this.before && this.isRetained(location));
+  }
+
+  /** An earlier version may have deleted the entry of a waiting message. */
+  private isRetained(location: number): boolean {
+    const { state, log } = this.context;
+    return location >= state.expired && (log.isLegacy(location) || location >= log.firstRetained);
+  }
+
+  /** Returns the end of a page to the search. Delayed messages are looked up again, because they may be released. */
+  defer(rest: readonly Owed[]): void {
+    const first = rest[0]?.carried;
+    if (first?.kind === "delayed") this.scheduleStart = { due: first.due, message: first.id };
+    else this.deferred = rest;
+  }
+
+  private *delayed(start: ScheduleKey): Task<readonly Owed[]> {
+    const { state, index, log } = this.context;
+    const { sweeps } = state.schedule;
+    let page: Scheduled[] = [];
+    // Nothing is copied in format 1, so the oldest message decides.
+    if (state.formatOne !== undefined)
+      page = state.formatOne.schedule
+        .oldest((at) => this.isRetained(at))
+        .map(([message, due]) => ({ due, message, entry: message }));
+    else
+      yield* index.waiting(
+        { from: state.expired, to: state.position, retainedFrom: log.firstRetained, start },
+        () => {
+          page = [];
+          return (scheduled) => page.push(scheduled) <= pageMax;
+        },
+      );
+    const old = page.slice(0, pageMax).filter(({ message }) => message < this.before);
+    const locations = yield* index.locateScheduled(old, log.firstRetained);
+    this.scheduleStart = page[pageMax];
+    return old.map(({ message: id, due }, at) => ({
+      carried: { kind: "delayed", id, due, sweeps },
+      location: locations[at] as number,
+    }));
+  }
+
+  private *halvesAndDeliveries(): Generator<number | Omit<Receipt, "attempt">> {
+    const { transactions, deliveries } = this.context.state;
+    yield* Array.from(transactions.pending.keys(), Number);
+    for (const { group, topic } of [...deliveries.subscriptions()])
+      for (const { queue, offset } of [...(deliveries.of(group, topic)?.open.values() ?? [])])
+        yield { group, topic, queue, offset };
+  }
+
+  private *undelayed(): Task<readonly Owed[] | undefined> {
+    const { transactions } = this.context.state;
+    const page: Owed[] = [];
+    for (let count = 0; count < pageMax; count++) {
+      const { done, value } = this.others.next();
+      if (done === true) return count === 0 ? undefined : page;
+      if (typeof value !== "number") page.push(...(yield* this.popped(value)));
+      else if (transactions.pending.has(String(value)))
+        page.push({ carried: { kind: "half", id: value }, location: transactions.locate(value) });
+    }
+    return page;
+  }
+
+  /** @returns undefined for a message that has left the log, but not yet its queue. Its records cannot be rebuilt. */
+  private *idAt(queue: Queue, offset: number): Task<number | undefined> {
+    const { state, index } = this.context;
+    const hasGap = (): boolean =>
+      state.index
+        .gaps({ from: state.expired, to: this.before - 1 })
+        .some(({ from, to }) => this.isRetained(from) || this.isRetained(to));
+    const hadGap = hasGap();
+    try {
+      return (yield* index.entries(queue, offset, 1))[0]?.commitLogOffset;
+    } catch (error) {
+      if (!isIncomplete(error) || hadGap || hasGap()) throw error;
+      return undefined;
+    }
+  }
+
+  /** Like a released message, one that is visible again gets one more retention period. */
+  private *popped(message: Omit<Receipt, "attempt">): Task<readonly Owed[]> {
+    const { state, clock } = this.context;
+    const { group, topic, offset } = message;
+    const delivery = state.deliveries.find(message);
+    if (delivery === undefined) return [];
+    const { until, copy } = delivery;
+    const isVisible = until * millisecond <= clock.wall();
+    if (isVisible && (copy?.lapsedAt === until || state.format < 3)) return [];
+    const queue = state.queue(topic, message.queue);
+    const mayBeOld = copy === undefined && retains(queue, offset) && hasMessageBefore(queue, this.before);
+    const id = mayBeOld ? yield* this.idAt(queue, offset) : copy?.id;
+    if (id === undefined) return [];
+    return [
+      {
+        carried: { kind: "popped", id, group, offset, ...(isVisible && { lapsedAt: until }) },
+        location: copy?.at ?? id,
+      },
+    ];
+  }
+}

@@ -1,0 +1,520 @@
+import { putU64 } from "../../base/bytes.ts";
+import { type Application, type Command, type DerivedFiles, noOutcome } from "../../commitlog/application.ts";
+import { type Capacity, defaultCapacity } from "../capacity.ts";
+import type { ImportedState } from "../import/apache-import.ts";
+import { IndexStore } from "../index/index-store.ts";
+import type { RunBuilder, Scheduled } from "../index/run-builder.ts";
+import { defaultTopic, permissions, retryTopicOf } from "../protocol/codes.ts";
+import { addressOf } from "../protocol/message.ts";
+import {
+  applySweep,
+  expireSchedule,
+  noProgress,
+  noteScheduled,
+  type ScheduleProgress,
+  type Sweep,
+} from "./delayed-messages.ts";
+import { Deliveries, type Receipt, type Take, windowOf } from "./deliveries.ts";
+import {
+  type Carried,
+  type ConsumerOffset,
+  defaultQueueCount,
+  fromJson,
+  kinds,
+  messageOf,
+  noteOf,
+  type Postponement,
+  refusals,
+  type Topic,
+  type Trim,
+  toJson,
+  topicWithDefaults,
+} from "./entries.ts";
+import { MemoryQueues } from "./format-1/memory-queues.ts";
+import { type GroupDeletion, GroupState, type GroupUpdate, type OffsetReset } from "./group-state.ts";
+import { type Queue, Queues, queueKey } from "./queues.ts";
+import { Readers } from "./readers.ts";
+import { StateTables, type Table } from "./state-tables.ts";
+import { TopicDeletions } from "./topic-deletions.ts";
+import { TransactionTable } from "./transaction-table.ts";
+
+/** The size of a topic in a registration, excluding its name, which appears twice. */
+const registeredTopicBytes = 90;
+
+/** The first line of a snapshot in format 2 or 3. */
+interface SnapshotHead {
+  readonly version: 2 | 3;
+  readonly expired: number;
+  readonly schedule: ScheduleProgress;
+}
+const formatOneStart = toJson({ version: 1 }).subarray(0, -1);
+
+const offsetKey = (group: string, topic: string, queue: number): string => `${group}@${topic}@${queue}`;
+
+/**
+ * The replicated state of a broker group: topics, the extents of queues, and the progress of consumers. Its
+ * size does not depend on the number of messages. They stay in the log, and each broker indexes them itself.
+ */
+export class BrokerState implements Application {
+  /** Only the leader that appended an entry asks for its outcome, as soon as it is applied. */
+  readonly keptOutcomesMax = 2_048;
+  readonly capacity: Capacity;
+  readonly tables: StateTables = new StateTables();
+  readonly topics: Table<Topic> = this.tables.define("topics");
+  readonly queues: Queues = new Queues(this.tables);
+  private readonly offsets = this.tables.define<number>("offsets");
+  readonly readers: Readers = new Readers();
+  readonly deliveries: Deliveries;
+  readonly groups: GroupState;
+  readonly transactions: TransactionTable = new TransactionTable(this.tables);
+  readonly deletions: TopicDeletions = new TopicDeletions(this.tables);
+  /** The format once `formatOne` is gone. */
+  private version: SnapshotHead["version"] = 2;
+  /** The size of the entries that this process has applied. It is not part of the replicated state. */
+  appliedBytes = 0;
+  /** From format 2. */
+  schedule: ScheduleProgress = noProgress();
+  /** Undefined once the group has upgraded to format 2. */
+  formatOne: MemoryQueues | undefined;
+  /** Total length of the topics' names. */
+  private topicNameBytes = 0;
+  /** Messages before this commit log offset have expired from the queues. */
+  expired = 0;
+  /**
+   * The commit log offset of the group's first entry. Lower offsets belong to messages imported from a legacy
+   * master.
+   */
+  readonly firstCommitLogOffset: number;
+  /** The commit log offset of the last entry that the state reflects. */
+  position: number;
+  /** This broker's index. It is not part of the replicated state. */
+  readonly index: IndexStore;
+  /** Receives what the entries add to the index. */
+  records: RunBuilder;
+  /**
+   * Reads the state that the group imported from a legacy master. It is large, so it is read only if no
+   * snapshot replaces it.
+   */
+  imported: (() => Iterable<Uint8Array>) | undefined;
+  private isInitialized = false;
+  /** Called for each message once it is readable. */
+  arrived: (topic: string, queue: number) => void = () => undefined;
+  /** Called with the due time of each message that is added to the schedule. */
+  scheduled: (due: number) => void = () => undefined;
+  topicsChanged: () => void = () => undefined;
+  topicDeleted: (topic: string) => void = () => undefined;
+  neededFrom: (starts: readonly number[]) => number = () => 0;
+  roleChanged: () => void = () => undefined;
+  /** Called with the commit log offset before which nothing will be read again. */
+  forgotten: (commitLogOffset: number) => void = () => undefined;
+
+  constructor(firstCommitLogOffset = 0, capacity: Capacity = defaultCapacity) {
+    this.capacity = capacity;
+    this.deliveries = new Deliveries(capacity, this.tables);
+    this.groups = new GroupState(this.tables, capacity.groupsMax);
+    this.formatOne = new MemoryQueues(capacity);
+    this.firstCommitLogOffset = firstCommitLogOffset;
+    this.position = firstCommitLogOffset - 1;
+    this.index = new IndexStore(firstCommitLogOffset, capacity);
+    this.records = this.index.live;
+    const permission = permissions.inherit | permissions.write | permissions.read;
+    this.putTopic({ ...topicWithDefaults(defaultTopic, defaultQueueCount), permission });
+  }
+
+  get derived(): DerivedFiles {
+    return this.index;
+  }
+
+  /** The format of the entries and snapshots that the group writes. */
+  get format(): 1 | 2 | 3 {
+    return this.formatOne === undefined ? this.version : 1;
+  }
+
+  /** Reads the imported state, unless a state has been restored. */
+  initialize(): void {
+    if (!this.isInitialized && this.imported !== undefined) this.restore(this.imported());
+    this.isInitialized = true;
+  }
+
+  /** Initializes the state from a legacy master's data. */
+  importLegacy({ topics, queues, offsets, delayed, held }: ImportedState): void {
+    const memory = new MemoryQueues(this.capacity);
+    this.formatOne = memory;
+    for (const topic of topics) this.putTopic(topic);
+    for (const [key, queue] of queues) memory.queues.set(key, queue);
+    memory.copyExtents(this.queues);
+    this.storeOffsets(offsets);
+    for (const one of delayed) memory.schedule.add(one);
+    for (const one of held) {
+      this.beginDeliveries(one);
+      this.deliveries.hold(one, queues.get(queueKey(one.topic, one.queue))?.at(one.offset)?.order);
+    }
+  }
+
+  private readQueuesOf(topic: string): number {
+    return this.topics.get(topic)?.readQueues ?? 0;
+  }
+
+  /** A group that has committed offsets resumes from them. */
+  private beginDeliveries({ group, topic }: { readonly group: string; readonly topic: string }): void {
+    const queues = this.readQueuesOf(topic);
+    this.deliveries.begin({ group, topic }, (queue) => this.consumed(group, topic, queue), queues);
+    this.readers.add(group, topic);
+  }
+
+  private storeOffsets(offsets: readonly ConsumerOffset[]): void {
+    for (const { group, topic, queue, offset } of offsets) {
+      if (!this.topics.has(topic) || !this.groups.acceptCommit({ group, topic, queue, offset })) continue;
+      this.offsets.set(offsetKey(group, topic, queue), offset);
+      this.readers.add(group, topic, queue + 1);
+      // Pull and pop consumers share their progress: `mqadmin cloneGroupOffset` moves a group by committing.
+      if (
+        this.format > 1 &&
+        this.deliveries.of(group, topic) !== undefined &&
+        queue < this.readQueuesOf(topic)
+      )
+        this.deliveries.reset({
+          group,
+          topic,
+          queue,
+          offset: Math.min(offset, this.queue(topic, queue).end),
+        });
+    }
+  }
+
+  apply({ index, body }: Command): Uint8Array {
+    this.initialize();
+    this.position = this.firstCommitLogOffset + index;
+    this.appliedBytes += body.length;
+    const outcome = this.execute(body) ?? noOutcome;
+    this.records.reached(this.position);
+    return outcome;
+  }
+
+  private execute(body: Uint8Array): Uint8Array | undefined {
+    if (body[0] === kinds.message) return this.add(body);
+    const content = body.subarray(1);
+    switch (body[0]) {
+      case kinds.topic:
+        return void this.setTopic(fromJson<Topic>(content));
+      case kinds.deleteTopic:
+        return void this.deleteTopic(fromJson<string>(content));
+      case kinds.offsets:
+        return void this.storeOffsets(fromJson<ConsumerOffset[]>(content));
+      case kinds.groups:
+        return void this.groups.update(fromJson<GroupUpdate>(content));
+      case kinds.deleteGroup:
+        return void this.deleteGroup(fromJson<GroupDeletion>(content));
+      case kinds.reset:
+        return void this.resetOffsets(fromJson<OffsetReset>(content));
+      case kinds.take:
+        return this.take(fromJson<Take>(content));
+      case kinds.receipt: {
+        const receipt = fromJson<Receipt & { readonly until?: number }>(content);
+        const { until } = receipt;
+        const counted =
+          until === undefined ? this.deliveries.acknowledge(receipt) : this.deliveries.extend(receipt, until);
+        return new Uint8Array([Number(counted)]);
+      }
+      case kinds.expire:
+        return void this.expireInMemory(fromJson<number>(content));
+      case kinds.upgrade:
+        return void this.upgrade();
+      case kinds.upgradeToThree:
+        this.version = 3;
+        return void this.upgrade();
+      case kinds.trim:
+        return void this.trim(fromJson<Trim>(content));
+      case kinds.postpone:
+        return void this.postpone(fromJson<Postponement>(content));
+      case kinds.abort:
+        return void this.transactions.abort(fromJson(content));
+      case kinds.checks:
+        return void this.transactions.countChecks(fromJson(content));
+      default:
+        return undefined;
+    }
+  }
+
+  private resetOffsets({ offsets, redirects }: OffsetReset): void {
+    for (const one of offsets) {
+      if (!this.topics.has(one.topic)) continue;
+      // The topic may have been deleted and created again. An offset past the end would skip future messages.
+      const position = { ...one, offset: Math.min(one.offset, this.queue(one.topic, one.queue).end) };
+      this.groups.setPendingReset(position, undefined);
+      this.storeOffsets([position]);
+      if (redirects) this.groups.setPendingReset(position, position.offset);
+    }
+  }
+
+  private deleteGroup({ name, cleansOffsets }: GroupDeletion): void {
+    this.groups.settings.delete(name);
+    if (cleansOffsets) for (const topic of this.readers.topicsOf(name).keys()) this.forgetReader(name, topic);
+    if (cleansOffsets) this.groups.dropResets(({ group }) => group === name);
+  }
+
+  private take(take: Take): Uint8Array {
+    const retryTopic = retryTopicOf(take.group);
+    // Admin tools discover consumer groups by their retry topics.
+    if (!this.topics.has(retryTopic)) this.setTopic(topicWithDefaults(retryTopic, 1));
+    this.beginDeliveries(take);
+    const { topic, scans = [] } = take;
+    const queues = this.readQueuesOf(topic);
+    this.groups.completeResets(take, queues);
+    const windows =
+      this.formatOne?.windows(take, queues) ??
+      scans
+        // A scan says nothing about a queue that was trimmed, or deleted and created again, in the meantime.
+        .filter(
+          ({ queue, commitLogOffset }) => queue < queues && holds(this.queue(topic, queue), commitLogOffset),
+        )
+        .map(windowOf);
+    const firstOf = (queue: number): number => (queue < queues ? this.queue(topic, queue).first : 0);
+    return toJson(this.deliveries.take(take, windows, firstOf, this.expired));
+  }
+
+  private expireInMemory(before: number): void {
+    this.formatOne?.expire(before);
+    this.formatOne?.copyExtents(this.queues);
+    if (this.formatOne !== undefined) this.expire(before);
+  }
+
+  private trim({ before, queues, lost }: Trim): void {
+    for (const queue of queues) this.queues.trim(queue, before);
+    if (lost === undefined || before <= this.expired) return;
+    expireSchedule(this.schedule, before, lost);
+    const { deletions, topics } = this;
+    deletions.expire(before, (topic) => topics.has(topic));
+    this.groups.dropResets(({ topic }) => !topics.has(topic) && !deletions.isDeletedSince(topic, -1));
+    this.expire(before);
+  }
+
+  private expire(before: number): void {
+    this.expired = before;
+    this.index.expire(before);
+    this.forgotten(before);
+  }
+
+  /** Moves the schedule to the index. The queues are there already. */
+  private upgrade(): void {
+    const waiting = this.formatOne?.schedule.save() ?? [];
+    this.formatOne = undefined;
+    for (const [message, due] of waiting) this.addToSchedule({ due, message });
+  }
+
+  private addToSchedule({ due, message }: Omit<Scheduled, "entry">): void {
+    if (this.formatOne !== undefined) this.formatOne.schedule.add({ commitLogOffset: message, due });
+    else {
+      noteScheduled(this.schedule, due);
+      this.records.scheduled({ due, message, entry: this.position });
+    }
+    this.scheduled(due);
+  }
+
+  /** @returns false if the message is not waiting. */
+  private takeOffSchedule(message: number, sweep: Sweep | undefined): boolean {
+    if (this.formatOne !== undefined) return this.formatOne.schedule.remove(message);
+    return sweep !== undefined && applySweep(this.schedule, sweep, { message, entry: this.position });
+  }
+
+  private postpone({ message, sweep, due }: Postponement): void {
+    if (this.takeOffSchedule(message, sweep) && due !== undefined) this.addToSchedule({ due, message });
+  }
+
+  /** The number of delayed messages that are waiting. */
+  get delayedCount(): number {
+    return this.formatOne?.schedule.size ?? this.schedule.size;
+  }
+
+  /** As `admitsTopic`, for a delayed message. Only format 1 limits them. */
+  get admitsDelayed(): boolean {
+    return this.formatOne === undefined || this.delayedCount < this.capacity.delayedMax;
+  }
+
+  private putTopic(topic: Topic): void {
+    if (!this.topics.has(topic.name)) this.topicNameBytes += topic.name.length;
+    this.topics.set(topic.name, topic);
+  }
+
+  /**
+   * Whether a topic exists or may be created. The leader checks this before it appends; applying an entry
+   * never does.
+   */
+  admitsTopic(name: string): boolean {
+    const { topicsMax, topicTableBytesMax } = this.capacity;
+    const { size } = this.topics;
+    const tableBytes = size * registeredTopicBytes + 2 * this.topicNameBytes;
+    return this.topics.has(name) || (size < topicsMax && tableBytes < topicTableBytesMax);
+  }
+
+  /** As `admitsTopic`, for a consumer offset. */
+  admitsPosition({ group, topic, queue }: ConsumerOffset): boolean {
+    const { positionsMax } = this.capacity;
+    return this.offsets.size < positionsMax || this.consumed(group, topic, queue) !== undefined;
+  }
+
+  private setTopic(topic: Topic): void {
+    this.putTopic(topic);
+    this.topicsChanged();
+  }
+
+  private deleteTopic(name: string): void {
+    if (this.format === 3 && this.topics.has(name)) this.deletions.record(name, this.position);
+    if (this.topics.delete(name)) this.topicNameBytes -= name.length;
+    this.queues.forgetTopic(name);
+    this.formatOne?.forgetTopic(name);
+    for (const group of this.readers.groupsOf(name).keys())
+      this.forgetReader(group, name, this.format === 3 ? 0 : undefined);
+    this.topicDeleted(name);
+    this.topicsChanged();
+  }
+
+  /** Deletes a group's offsets and deliveries on a topic. @param resetTo where its running consumers must continue. */
+  private forgetReader(group: string, topic: string, resetTo?: number): void {
+    const queues = this.readers.groupsOf(topic).get(group) ?? 0;
+    for (let queue = 0; queue < queues; queue++) {
+      if (this.offsets.delete(offsetKey(group, topic, queue)))
+        this.groups.setPendingReset({ group, topic, queue }, resetTo);
+    }
+    this.deliveries.forget(group, topic);
+    this.readers.remove(group, topic);
+  }
+
+  private add(body: Uint8Array): Uint8Array {
+    const message = messageOf(body) ?? noOutcome;
+    const { topic, queue, storedAt } = addressOf(message);
+    const note = noteOf(body);
+    const { queues, tag = 0, order = 0, due, released, sweep, settles, half } = note;
+    const commitLogOffset = this.position;
+    if (note.carries !== undefined) return this.carry(note.carries, message);
+    const original = released ?? note.commits;
+    const isOrphan = original !== undefined && this.deletions.isOrphan(original, message);
+    if (released !== undefined && !this.takeOffSchedule(released, sweep)) return refusals.stale;
+    if (!this.transactions.admit(note, this.topics.has(topic) && !isOrphan)) return refusals.stale;
+    if (isOrphan) return refusals.noTopic;
+    if (!this.topics.has(topic)) {
+      if (queues === undefined) return refusals.noTopic;
+      this.setTopic(topicWithDefaults(topic, queues));
+    }
+    if (settles !== undefined && !this.deliveries.acknowledge(settles)) return refusals.stale;
+    const outcome = new Uint8Array(8);
+    if (half !== undefined) {
+      this.transactions.begin(commitLogOffset, topic, half);
+      return outcome;
+    }
+    if (due !== undefined) {
+      this.addToSchedule({ due, message: commitLogOffset });
+      return outcome;
+    }
+    const { topicId, end, newest } = this.queues.append(
+      topic,
+      queue,
+      { commitLogOffset, storedAt },
+      this.format === 3,
+    );
+    const entry = { commitLogOffset, storedAt: newest.storedAt, tag, order };
+    this.formatOne?.add(topic, queue, entry);
+    this.records.enqueued({ topic: topicId, queue, offset: end - 1 }, entry, message);
+    putU64(outcome, 0, end - 1);
+    this.arrived(topic, queue);
+    return outcome;
+  }
+
+  /** Makes this entry the one that holds a waiting message, which keeps its id. */
+  private carry(carried: Carried, message: Uint8Array): Uint8Array {
+    const { id } = carried;
+    const { position } = this;
+    const { topic, queue } = addressOf(message);
+    if (carried.kind === "popped") {
+      const { group, offset, lapsedAt } = carried;
+      if (this.deletions.isDeletedSince(topic, id)) return refusals.noTopic;
+      const copy = { id, at: position, ...(lapsedAt !== undefined && { lapsedAt }) };
+      if (!this.deliveries.carry({ group, topic, queue, offset }, copy)) return refusals.stale;
+    } else if (this.deletions.isOrphan(id, message)) return refusals.noTopic;
+    else if (carried.kind === "delayed") {
+      if (carried.sweeps !== this.schedule.sweeps) return refusals.stale;
+      this.schedule.lastCopy = position;
+      this.records.scheduled({ due: carried.due, message: id, entry: position });
+    } else if (!this.transactions.carry(id, position)) return refusals.stale;
+    this.records.carried(id, position);
+    return new Uint8Array(8);
+  }
+
+  queue(topic: string, queue: number): Queue {
+    return this.queues.get(topic, queue);
+  }
+
+  /** A topic's read queues. */
+  queuesOf(topic: string): readonly Queue[] {
+    const queues = this.readQueuesOf(topic);
+    return Array.from({ length: queues }, (_, queue) => this.queue(topic, queue));
+  }
+
+  /** The store time of the oldest retained message. */
+  get oldestAt(): number | undefined {
+    let oldestAt: number | undefined;
+    for (const { first, end, oldest } of this.queues.all())
+      if (first < end) oldestAt = Math.min(oldest.storedAt, oldestAt ?? oldest.storedAt);
+    return oldestAt;
+  }
+
+  consumed(group: string, topic: string, queue: number): number | undefined {
+    return this.offsets.get(offsetKey(group, topic, queue));
+  }
+
+  /** All committed consumer offsets. */
+  *positions(): Generator<ConsumerOffset> {
+    for (const [key, offset] of this.offsets) {
+      const [queue = "", topic = "", ...group] = key.split("@").reverse();
+      yield { group: group.reverse().join("@"), topic, queue: Number(queue), offset };
+    }
+  }
+
+  snapshot(): Iterator<Uint8Array> {
+    this.initialize();
+    const { expired, schedule, formatOne } = this;
+    if (formatOne === undefined)
+      return this.tables.snapshot({ version: this.version, expired, schedule } satisfies SnapshotHead);
+    const [topics, offsets] = [[...this.topics.values()], [...this.offsets]];
+    return formatOne.snapshot({ expired, topics, offsets, deliveries: this.deliveries.save() });
+  }
+
+  restore(parts: Iterable<Uint8Array>, index = -1): void {
+    const chunks = [...parts];
+    this.isInitialized = true;
+    this.tables.clear();
+    if (formatOneStart.every((byte, at) => chunks[0]?.[at] === byte)) this.restoreFormatOne(chunks);
+    else {
+      ({
+        version: this.version,
+        expired: this.expired,
+        schedule: this.schedule,
+      } = this.tables.restore<SnapshotHead>(chunks));
+      this.formatOne = undefined;
+    }
+    this.topicNameBytes = 0;
+    for (const name of this.topics.keys()) this.topicNameBytes += name.length;
+    this.readers.clear();
+    for (const { group, topic, queue } of this.positions()) this.readers.add(group, topic, queue + 1);
+    for (const { group, topic } of this.deliveries.subscriptions()) this.readers.add(group, topic);
+    this.position = this.firstCommitLogOffset + index;
+    this.index.live.seal(this.position + 1);
+    this.index.expire(this.expired);
+    this.topicsChanged();
+  }
+
+  private restoreFormatOne(chunks: readonly Uint8Array[]): void {
+    this.formatOne = new MemoryQueues(this.capacity);
+    const { expired, topics, offsets, deliveries } = this.formatOne.restore(chunks);
+    this.version = 2;
+    this.expired = expired;
+    this.schedule = noProgress();
+    for (const topic of topics) this.topics.set(topic.name, topic);
+    for (const [key, offset] of offsets) this.offsets.set(key, offset);
+    this.deliveries.load(deliveries);
+    this.formatOne.copyExtents(this.queues);
+  }
+}
+
+const holds = ({ oldest, newest }: Queue, commitLogOffset: number): boolean =>
+  oldest.commitLogOffset <= commitLogOffset && commitLogOffset <= newest.commitLogOffset;

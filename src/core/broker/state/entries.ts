@@ -1,0 +1,195 @@
+import { getU16, getU64, putU16 } from "../../base/bytes.ts";
+import { borrowingUtf8 } from "../../base/utf8.ts";
+import { noOutcome } from "../../commitlog/application.ts";
+import { remembering, transientBytes } from "../protocol/buffers.ts";
+import { permissions, propertyNames } from "../protocol/codes.ts";
+import { encodeMessage, hashOf, type NewMessage } from "../protocol/message.ts";
+import type { Sweep } from "./delayed-messages.ts";
+import type { Delivery, DeliveryCopy, Receipt, Take } from "./deliveries.ts";
+import type { GroupDeletion, GroupUpdate, OffsetReset } from "./group-state.ts";
+import type { QueueStart } from "./queues.ts";
+import type { Abort, Checks, Half } from "./transaction-table.ts";
+
+export interface Topic {
+  readonly name: string;
+  readonly readQueues: number;
+  readonly writeQueues: number;
+  readonly permission: number;
+  /** These two are stored for tools, in format 2. */
+  readonly order?: true;
+  readonly attributes?: { readonly [name: string]: string };
+}
+
+/** The number of queues of a topic for which none is specified. */
+export const defaultQueueCount = 8;
+export const topicWithDefaults = (name: string, queues: number): Topic => ({
+  name,
+  readQueues: queues,
+  writeQueues: queues,
+  permission: permissions.read | permissions.write,
+});
+
+export interface ConsumerOffset {
+  readonly group: string;
+  readonly topic: string;
+  readonly queue: number;
+  readonly offset: number;
+}
+
+/** What the state machine needs to know about a message, besides the message itself. */
+export interface MessageNote {
+  /** If the topic does not exist, create it with this many queues. */
+  readonly queues?: number;
+  readonly tag?: number;
+  readonly order?: number;
+  /**
+   * When the message is due, in milliseconds since the Unix epoch. A second entry then adds it to its queue.
+   */
+  readonly due?: number;
+  /** Marks the second entry of a delayed message, and holds the commit log offset of the first. */
+  readonly released?: number;
+  /** Accompanies `released` in format 2. */
+  readonly sweep?: Sweep;
+  /** Acknowledges the message in flight that this one, a retry or a dead letter, replaces. */
+  readonly settles?: Receipt;
+  /** Marks a half message, which starts a transaction and is not added to its queue. */
+  readonly half?: Half;
+  /** Marks the copy that decides a transaction, and holds the commit log offset of the half message. */
+  readonly commits?: number;
+  readonly discards?: number;
+  /** Marks a copy that replaces an entry which retention is about to delete. In format 3. */
+  readonly carries?: Carried;
+}
+
+/** A message that the group still owes. `id` is the commit log offset of its first entry. */
+export type Carried = { readonly id: number } & (
+  | { readonly kind: "half" }
+  /** `sweeps` is their number when the leader found the message waiting. */
+  | { readonly kind: "delayed"; readonly due: number; readonly sweeps: number }
+  | ({ readonly kind: "popped" } & Omit<Receipt, "attempt" | "topic" | "queue"> &
+      Pick<DeliveryCopy, "lapsedAt">)
+);
+
+/** The hashes by which queues and consumers select a message without reading it. */
+export function noteFor(properties: ReadonlyMap<string, string>): MessageNote {
+  const tag = hashOf(properties.get(propertyNames.tag));
+  const order = hashOf(properties.get(propertyNames.messageGroup));
+  if (order === 0) return tag === 0 ? {} : { tag };
+  return tag === 0 ? { order } : { tag, order };
+}
+
+/** The first byte of an entry. */
+export const kinds = {
+  barrier: 0,
+  message: 1,
+  topic: 2,
+  offsets: 3,
+  take: 4,
+  receipt: 5,
+  deleteTopic: 6,
+  expire: 7,
+  upgrade: 8,
+  trim: 9,
+  postpone: 10,
+  upgradeToThree: 11,
+  groups: 16,
+  deleteGroup: 17,
+  reset: 18,
+  abort: 20,
+  checks: 21,
+} as const;
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+const noteUtf8 = borrowingUtf8();
+
+export const toJson = (value: unknown): Uint8Array => encoder.encode(JSON.stringify(value));
+export const fromJson = <T>(bytes: Uint8Array): T => JSON.parse(decoder.decode(bytes)) as T;
+
+function entry(kind: number, content: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(1 + content.length);
+  bytes[0] = kind;
+  bytes.set(content, 1);
+  return bytes;
+}
+
+/** A no-op. Once a leader has applied it, it has applied all entries from earlier terms. */
+export const barrier: Uint8Array = entry(kinds.barrier, noOutcome);
+
+/** @param message is encoded in place, unless it is encoded already. */
+export function messageEntry(message: Uint8Array | NewMessage, note: MessageNote): Uint8Array {
+  const head = noteUtf8(JSON.stringify(note));
+  let bytes = noOutcome;
+  const allocate = (length: number): Uint8Array => {
+    bytes = transientBytes(3 + head.length + length);
+    bytes[0] = kinds.message;
+    putU16(bytes, 1, head.length);
+    bytes.set(head, 3);
+    return bytes.subarray(3 + head.length);
+  };
+  if (message instanceof Uint8Array) allocate(message.length).set(message);
+  else encodeMessage(message, allocate);
+  return bytes;
+}
+const messageStart = (body: Uint8Array): number => 3 + getU16(body, 1);
+const noteAt = remembering(fromJson<MessageNote>);
+export const noteOf = (body: Uint8Array): MessageNote => noteAt(body, 3, messageStart(body));
+/** @returns undefined for an entry without a message. */
+export const messageOf = (body: Uint8Array): Uint8Array | undefined =>
+  body[0] === kinds.message ? body.subarray(messageStart(body)) : undefined;
+
+export const topicEntry = (topic: Topic): Uint8Array => entry(kinds.topic, toJson(topic));
+export const deleteTopicEntry = (topic: string): Uint8Array => entry(kinds.deleteTopic, toJson(topic));
+export const offsetsEntry = (offsets: readonly ConsumerOffset[]): Uint8Array =>
+  entry(kinds.offsets, toJson(offsets));
+export const groupsEntry = (update: GroupUpdate): Uint8Array => entry(kinds.groups, toJson(update));
+export const deleteGroupEntry = (group: GroupDeletion): Uint8Array => entry(kinds.deleteGroup, toJson(group));
+export const resetEntry = (reset: OffsetReset): Uint8Array => entry(kinds.reset, toJson(reset));
+/** Delivers messages to a pop consumer. */
+export const takeEntry = (take: Take): Uint8Array => entry(kinds.take, toJson(take));
+export const takenOf = (outcome: Uint8Array): readonly Delivery[] => fromJson<Delivery[]>(outcome);
+/**
+ * Acknowledges a message by its receipt or, with `until`, changes its invisible time. The outcome is 1 if the
+ * receipt was valid.
+ */
+export const receiptEntry = (receipt: Receipt & { readonly until?: number }): Uint8Array =>
+  entry(kinds.receipt, toJson(receipt));
+/**
+ * Drops the messages before this commit log offset from the queues, because retention has deleted them from
+ * the log. It has no effect in format 2.
+ */
+export const expireEntry = (commitLogOffset: number): Uint8Array =>
+  entry(kinds.expire, toJson(commitLogOffset));
+
+/** Switches the group to format 2. */
+export const upgradeEntry: Uint8Array = entry(kinds.upgrade, noOutcome);
+/** Switches the group to format 3, from either earlier format. */
+export const upgradeToThreeEntry: Uint8Array = entry(kinds.upgradeToThree, noOutcome);
+
+/** One step of an expiry in format 2, in which only the leader can find each queue's new start. */
+export interface Trim {
+  readonly before: number;
+  readonly queues: readonly QueueStart[];
+  /** Marks the last step: the number of delayed messages that expire without having been released. */
+  readonly lost?: number;
+}
+export const trimEntry = (trim: Trim): Uint8Array => entry(kinds.trim, toJson(trim));
+
+/** Gives a delayed message a later due time. Without one, the message has expired and is dropped. */
+export interface Postponement {
+  readonly message: number;
+  readonly sweep: Sweep;
+  readonly due?: number;
+}
+export const postponeEntry = (one: Postponement): Uint8Array => entry(kinds.postpone, toJson(one));
+
+export const abortEntry = (abort: Abort): Uint8Array => entry(kinds.abort, toJson(abort));
+export const checksEntry = (checks: Checks): Uint8Array => entry(kinds.checks, toJson(checks));
+
+/** The outcomes of a message entry other than an offset. */
+export const refusals: { readonly noTopic: Uint8Array; readonly stale: Uint8Array } = {
+  noTopic: new Uint8Array([1]),
+  stale: new Uint8Array([2]),
+};
+/** @returns the message's queue offset, or why it was rejected. */
+export const queueOffsetOf = (outcome: Uint8Array | undefined): number | "no-topic" | "stale" =>
+  outcome?.length === 8 ? getU64(outcome, 0) : outcome?.[0] === 1 ? "no-topic" : "stale";

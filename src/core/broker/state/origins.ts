@@ -1,0 +1,34 @@
+import { deadLetterTopicOf, propertyNames, retryTopicOf } from "../protocol/codes.ts";
+import { decodeMessage, propertiesOf } from "../protocol/message.ts";
+
+/** Receives the half messages that no producer has decided after the last check. */
+export const discardTopic = "TRANS_CHECK_MAX_TIME_TOPIC";
+/** A legacy master keeps its delayed and half messages in these. */
+export const scheduleTopic = "SCHEDULE_TOPIC_XXXX";
+export const timerTopic = "rmq_sys_wheel_timer";
+export const halfTopic = "RMQ_SYS_TRANS_HALF_TOPIC";
+
+const holdingTopics: ReadonlySet<string> = new Set([discardTopic, scheduleTopic, timerTopic, halfTopic]);
+const [retryPrefix, deadLetterPrefix] = [retryTopicOf(""), deadLetterTopicOf("")];
+
+export const isRetryTopic = (topic: string): boolean => topic.startsWith(retryPrefix);
+/** Whether a topic holds the retries or the dead letters of a consumer group. */
+export const isGroupTopic = (topic: string): boolean =>
+  isRetryTopic(topic) || topic.startsWith(deadLetterPrefix);
+
+function originPropertyOf(topic: string): string | undefined {
+  if (isGroupTopic(topic)) return propertyNames.retryTopic;
+  return holdingTopics.has(topic) ? propertyNames.realTopic : undefined;
+}
+
+/** The topics from which a message came into a system topic, the latest first. Empty for any other topic. */
+export function originsOf(topic: string, message: Uint8Array): readonly string[] {
+  const origins: string[] = [];
+  for (let property = originPropertyOf(topic); property !== undefined; ) {
+    const origin = propertiesOf(decodeMessage(message).properties).get(property);
+    if (origin === undefined || origins.includes(origin)) break;
+    origins.push(origin);
+    property = originPropertyOf(origin);
+  }
+  return origins;
+}

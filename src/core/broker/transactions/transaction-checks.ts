@@ -1,0 +1,133 @@
+import { type Micros, millisecond, second } from "../../base/units.ts";
+import type { Timer } from "../../io/clock.ts";
+import type { BrokerContext } from "../context.ts";
+import { aboutMessage } from "../objects.ts";
+import { requests } from "../protocol/codes.ts";
+import { readable } from "../protocol/long-properties.ts";
+import { messageId } from "../protocol/message.ts";
+import { abortEntry, checksEntry } from "../state/entries.ts";
+import type { Pending } from "../state/transaction-table.ts";
+import { proxyProducerGroup } from "./half-messages.ts";
+import { ProxyChecks } from "./proxy-checks.ts";
+import type { Transactions } from "./transactions.ts";
+
+type Due = readonly (readonly [offset: number, Pending])[];
+
+/** The pause between sweeps, with and without undecided transactions. */
+const sweepInterval: Micros = 200 * millisecond;
+const idleInterval: Micros = second;
+/** Transactions that one step looks at, and that it acts on. */
+const scannedMax = 10_000;
+const dueMax = 64;
+
+/** The leader's sweep over undecided transactions: it asks their producers, and gives up after the last check. */
+export class TransactionChecks {
+  private readonly context: BrokerContext;
+  private readonly transactions: Transactions;
+  readonly proxy: ProxyChecks;
+  private sweep: Iterator<[string, Pending]> | undefined;
+  private timer: Timer | undefined;
+  private isRunning = false;
+  private isBusy = false;
+
+  constructor(context: BrokerContext, transactions: Transactions) {
+    this.context = context;
+    this.transactions = transactions;
+    this.proxy = new ProxyChecks(context);
+  }
+
+  start(): void {
+    this.isRunning = true;
+    if (!this.isBusy) this.schedule();
+  }
+
+  stop(): void {
+    this.isRunning = false;
+    this.sweep = undefined;
+    this.timer?.cancel();
+    this.proxy.close();
+  }
+
+  private get now(): number {
+    return Math.floor(this.context.clock.wall() / millisecond);
+  }
+
+  private schedule(): void {
+    const { clock, state } = this.context;
+    const interval = state.transactions.pending.size > 0 ? sweepInterval : idleInterval;
+    const wait = this.sweep === undefined ? interval : millisecond;
+    this.isBusy = false;
+    if (this.isRunning) this.timer = clock.at(clock.monotonic() + wait, () => this.step());
+  }
+
+  private step(): void {
+    const { state, messaging, log } = this.context;
+    const due = this.nextDue();
+    const expired = due.flatMap(([offset, { copy = offset }]) => (copy < state.expired ? [offset] : []));
+    const retained = due.filter(([offset, { copy = offset }]) => copy >= state.expired);
+    const isSpent = ([, { checks }]: Due[number]): boolean => checks >= messaging.transactionChecksMax;
+    this.isBusy = true;
+    this.transactions.discard(retained.filter(isSpent).map(([offset]) => offset));
+    log.append(expired.length > 0 ? [abortEntry({ offsets: expired, decision: "discarded" })] : [], () =>
+      this.check(retained.filter((one) => !isSpent(one))),
+    );
+  }
+
+  private nextDue(): Due {
+    const { state } = this.context;
+    const { now } = this;
+    const sweep = this.sweep ?? state.transactions.pending.entries();
+    const due: Due[number][] = [];
+    this.sweep = sweep;
+    for (let scanned = 0; scanned < scannedMax && due.length < dueMax; scanned++) {
+      const next = sweep.next();
+      if (next.done === true) {
+        this.sweep = undefined;
+        break;
+      }
+      const [key, pending] = next.value;
+      if (pending.checkAt <= now || (pending.copy ?? Number(key)) < state.expired)
+        due.push([Number(key), pending]);
+    }
+    return due;
+  }
+
+  /** Asks first and counts afterwards, so that a failover may repeat a check but cannot use one up. */
+  private check(due: Due): void {
+    const { log, messaging, releaseBytesMax } = this.context;
+    const offsets = due.map(([offset]) => this.context.state.transactions.locate(offset));
+    log.read(offsets, releaseBytesMax, (messages) => {
+      const asked = due.flatMap(([offset, pending], at) => {
+        const half = messages[at];
+        if (half === undefined || !this.isRunning) return [];
+        this.ask(offset, pending, half);
+        return [[offset, pending.checks] as const];
+      });
+      const nextAt = this.now + messaging.transactionCheckIntervalMs;
+      log.append(asked.length > 0 ? [checksEntry({ due: asked, nextAt })] : [], () => this.schedule());
+    });
+  }
+
+  /** As in RocketMQ, a check counts even if no producer is connected. */
+  private ask(offset: number, { group, id, topic, checks }: Pending, half: Uint8Array): void {
+    const { clients, address, name, events, state } = this.context;
+    if (!state.transactions.pending.has(String(offset))) return;
+    events?.emit({ action: "checks back", about: [aboutMessage(offset)], values: { checks } });
+    if (group === proxyProducerGroup) return this.proxy.add(topic, offset);
+    const fields = {
+      topic,
+      bname: name,
+      commitLogOffset: String(offset),
+      tranStateTableOffset: "0",
+      offsetMsgId: messageId(address, offset),
+      msgId: id,
+      transactionId: id,
+    };
+    const request = { code: requests.checkTransaction, fields, body: readable(half, 0, offset) };
+    // Each check starts with the next producer, because one of them may be unable to decide.
+    const producers = clients.producers(group);
+    const first = (offset + checks) % producers.length;
+    for (const producer of [...producers.slice(first), ...producers.slice(0, first)])
+      if (clients.notify(producer, request)) return;
+  }
+}

@@ -1,0 +1,237 @@
+import { assert } from "../../../base/assert.ts";
+import { LogError } from "../../../base/errors.ts";
+import { type Task, wait } from "../../../base/task.ts";
+import type { Disk } from "../../../io/disk.ts";
+import {
+  anyVersion,
+  isMetadataFault,
+  type Metadata,
+  type MetadataOperation,
+  type MetadataResult,
+  type Znode,
+  type ZnodeStat,
+} from "../../../io/metadata.ts";
+import { identityName } from "../../../storage/format/identity.ts";
+import { readInstanceId } from "../../metadata/cluster.ts";
+import { type Cookie, decodeCookie, encodeCookie } from "../../metadata/cookie.ts";
+import { createBelow, ensureNode } from "../../metadata/ledger-ids.ts";
+import type { BookieId } from "../../metadata/ledger-metadata.ts";
+import { bookieIds } from "../../metadata/registration.ts";
+import { readWholeFile, replaceFile } from "../small-file.ts";
+import { ledgerFiles, replaceDiskRemedy } from "./directories.ts";
+import type { Limbo } from "./limbo.ts";
+import { isReplaced, readEvidence, replacedDisk, whyUnknown } from "./metadata-verdict.ts";
+import { WatermarkFile } from "./watermark.ts";
+
+export interface BookieIdentity {
+  readonly id: BookieId;
+  readonly root: string;
+  /** The directories as the operator configured them. The cookie records these names. */
+  readonly journalDirectory: string;
+  readonly ledgerDirectory: string;
+}
+
+interface IdentityPorts {
+  readonly disk: Disk;
+  readonly metadata: Metadata;
+}
+
+/** What ties a bookie's directory to its cluster. */
+export interface Enrolment {
+  readonly instanceId: string;
+  /** The zxid that created the cluster's copy of the cookie. */
+  readonly born: bigint;
+}
+
+/**
+ * Checks that the directories belong to this bookie. From the first start on, the directory and the cluster
+ * hold the same cookie. Without this check, a bookie with an empty disk would report lost entries as "no such
+ * entry", and recovery would believe it.
+ * @returns undefined if the disk is empty or was salvaged. The bookie then serves only after `finishRejoin`, even if it is
+ * new.
+ * @throws LogError wrong-directory, wrong-cluster.
+ */
+export function* checkIdentity(
+  ports: IdentityPorts,
+  directory: string,
+  identity: BookieIdentity,
+  { hasJournal, limbo }: { readonly hasJournal: boolean; readonly limbo: Limbo },
+): Task<Enrolment | undefined> {
+  const { disk, metadata } = ports;
+  const { id, root } = identity;
+  const read = (file: string): Task<Uint8Array | undefined> => readWholeFile(disk, `${directory}/${file}`);
+  const own = yield* read(ledgerFiles.cookie);
+  const cookie = own === undefined ? undefined : ownCookie(own, identity);
+  const isRejoining = !(yield* limbo.load());
+  const born = yield* read(ledgerFiles.born);
+  if (isRejoining || (cookie === undefined && !hasJournal)) {
+    if (cookie !== undefined && (born !== undefined || (yield* read(ledgerFiles.watermark)) !== undefined))
+      yield* checkBeforeRejoin(ports, directory, { id, root, instanceId: cookie.instanceId ?? "" });
+    const bytes = cookieFor(identity, yield* instanceOf(metadata, root));
+    // Write the marker first: a cookie without it would look like a bookie that has lost nothing.
+    yield* limbo.beginRejoin();
+    yield* replaceFile(disk, directory, ledgerFiles.cookie, bytes);
+    return undefined;
+  }
+  if (cookie === undefined || (!hasJournal && born !== undefined)) {
+    const missing = hasJournal
+      ? `ledger directory ${identity.ledgerDirectory}`
+      : `journal directory ${identity.journalDirectory}`;
+    const text = `the ${missing} of bookie ${id} is empty or lacks its file "${hasJournal ? ledgerFiles.cookie : identityName}", but its other directory is in use. Mount the volume, or correct the setting`;
+    throw new LogError("wrong-directory", `${text}. ${replaceDiskRemedy}`);
+  }
+  const instanceId = cookie.instanceId ?? "";
+  const evidence = yield* readEvidence(metadata, root, id);
+  const unknown = whyUnknown({ id, root, instanceId }, evidence);
+  if (unknown !== undefined || evidence.cookie === undefined)
+    throw new LogError("wrong-cluster", unknown ?? "");
+  return {
+    instanceId,
+    born: yield* checkCookieZxid(ports, directory, identity, { born, known: evidence.cookie }),
+  };
+}
+
+/** @throws LogError wrong-directory, damaged. */
+function ownCookie(
+  bytes: Uint8Array,
+  { id, ledgerDirectory }: Pick<BookieIdentity, "id" | "ledgerDirectory">,
+): Cookie {
+  let cookie: Cookie;
+  try {
+    cookie = decodeCookie(bytes);
+  } catch (cause) {
+    const text = `${ledgerDirectory}/${ledgerFiles.cookie} is corrupt (the znode cookies/${id} holds a copy)`;
+    throw new LogError("damaged", text, { retry: "never", cause });
+  }
+  if (cookie.bookieHost !== id)
+    throw new LogError("wrong-directory", `the directory belongs to bookie ${cookie.bookieHost}, not ${id}`);
+  return cookie;
+}
+
+/**
+ * Recreates the cookie of a bookie that may have lost data, which marks it as newer than all existing ledgers.
+ */
+export function* finishRejoin(
+  ports: IdentityPorts,
+  directory: string,
+  identity: BookieIdentity,
+): Task<Enrolment> {
+  const { disk, metadata } = ports;
+  const { id, root } = identity;
+  const instanceId = yield* instanceOf(metadata, root);
+  const bytes = cookieFor(identity, instanceId);
+  yield* replaceFile(disk, directory, ledgerFiles.cookie, bytes);
+  const path = `${root}/cookies/${id}`;
+  yield* ensureNode(metadata, root, "cookies");
+  const exists = (yield* wait<ZnodeStat | undefined>((done) => metadata.exists(path, done))) !== undefined;
+  const operations: readonly MetadataOperation[] = [
+    ...(exists ? [{ type: "remove" as const, path, version: anyVersion }] : []),
+    { type: "create", path, data: bytes, kind: "persistent" },
+    // Older versions, which do not record the cookie's zxid, never modify a cookie. `checkCookieZxid` uses this
+    // write to distinguish their disks from ours.
+    { type: "set", path, data: bytes, version: anyVersion },
+  ];
+  const last = (yield* wait<readonly MetadataResult[]>((done) => metadata.multi(operations, done))).at(-1);
+  assert(last?.type === "set", "a multi has a result for each operation");
+  const { createdIn, modifiedIn: zxid, version, modifiedAt: writtenAt } = last.stat;
+  yield* saveCookieZxid(disk, directory, createdIn);
+  // A salvaged bookie has a watermark of its former cookie and journal.
+  const file = new WatermarkFile(disk, directory);
+  yield* file.open();
+  if (file.mark !== undefined) yield* file.save({ ...file.mark, zxid, version, writtenAt, journalIndex: -1 });
+  yield* file.close();
+  return { instanceId, born: createdIn };
+}
+
+/**
+ * A rejoin replaces the evidence that the metadata is current. So a bookie that has kept entries checks it first:
+ * afterwards it would delete every ledger that the metadata lacks.
+ * @throws LogError wrong-cluster.
+ */
+function* checkBeforeRejoin(
+  { disk, metadata }: IdentityPorts,
+  directory: string,
+  expected: { readonly id: BookieId; readonly root: string; readonly instanceId: string },
+): Task<void> {
+  const evidence = yield* readEvidence(metadata, expected.root, expected.id);
+  const unknown = whyUnknown(expected, evidence);
+  if (unknown !== undefined) throw new LogError("wrong-cluster", unknown);
+  const file = new WatermarkFile(disk, directory);
+  yield* file.open();
+  yield* file.close();
+  const { zxid = 0n } = file.mark ?? {};
+  // A cookie that `restorecookie` has recreated was never written.
+  const { modifiedIn = 0n, version = 0 } = evidence.cookie?.stat ?? {};
+  if (modifiedIn >= zxid || version === 0) return;
+  const text = `bookie ${expected.id} was salvaged, and the metadata is older than its entries`;
+  const remedy =
+    "Switch back to the current metadata. To accept a restore instead, run `dlog bkshell restorecookie`: " +
+    "the bookie then deletes the ledgers that the metadata does not know";
+  throw new LogError("wrong-cluster", `${text}. ${remedy}`);
+}
+
+/**
+ * Lets an operator force the cluster to accept a directory. The bookie then treats the metadata as restored,
+ * and copies any entries of older ledgers that it lacks.
+ * @param bytes the directory's cookie.
+ * @throws LogError if the bookie is registered, or the directory belongs to another cluster.
+ */
+export function* recreateCookie(
+  metadata: Metadata,
+  identity: Pick<BookieIdentity, "id" | "root" | "ledgerDirectory">,
+  bytes: Uint8Array,
+): Task<void> {
+  const { id, root } = identity;
+  const { instanceId = "" } = ownCookie(bytes, identity);
+  const found = yield* readEvidence(metadata, root, id);
+  if (found.instanceId !== instanceId)
+    throw new LogError("wrong-cluster", whyUnknown({ id, root, instanceId }, found) ?? "");
+  const { writable } = yield* bookieIds(metadata, root);
+  if (writable.includes(id)) throw new LogError("directory-in-use", `bookie ${id} is running. Stop it first`);
+  if (found.cookie !== undefined)
+    yield* wait<void>((done) => metadata.remove(`${root}/cookies/${id}`, anyVersion, done));
+  yield* createBelow(metadata, root, `cookies/${id}`, bytes, "persistent");
+}
+
+/** A disk that has since been replaced lacks the entries and fences that its successor acknowledged. */
+function* checkCookieZxid(
+  { disk }: IdentityPorts,
+  directory: string,
+  identity: BookieIdentity,
+  { born, known }: { readonly born: Uint8Array | undefined; readonly known: Znode },
+): Task<bigint> {
+  const text = born === undefined ? "" : new TextDecoder().decode(born);
+  const since = /^\d{1,20}$/.test(text) ? BigInt(text) : undefined;
+  if (isReplaced(since ?? -1n, known)) throw new LogError("wrong-directory", replacedDisk(identity.id));
+  if (since === undefined) yield* saveCookieZxid(disk, directory, known.stat.createdIn);
+  return since ?? known.stat.createdIn;
+}
+
+export function* saveCookieZxid(disk: Disk, directory: string, createdIn: bigint): Task<void> {
+  yield* replaceFile(disk, directory, ledgerFiles.born, new TextEncoder().encode(String(createdIn)));
+}
+
+function cookieFor(identity: BookieIdentity, instanceId: string | undefined): Uint8Array {
+  return encodeCookie({
+    bookieHost: identity.id,
+    journalDir: identity.journalDirectory,
+    ledgerDirs: `1\t${identity.ledgerDirectory}`,
+    instanceId,
+  });
+}
+
+function* instanceOf(metadata: Metadata, root: string): Task<string> {
+  // The server may be a follower that has not applied the format yet.
+  yield* wait<void>((done) => metadata.sync(root, done));
+  try {
+    return yield* readInstanceId(metadata, root);
+  } catch (fault) {
+    if (isMetadataFault(fault, "no-node")) {
+      const remedy = "create one with `quorumlog ledger format` or `bkshell metaformat`";
+      throw new LogError("wrong-cluster", `there is no cluster of bookies at ${root}; ${remedy}`, {
+        cause: fault,
+      });
+    }
+    throw fault;
+  }
+}

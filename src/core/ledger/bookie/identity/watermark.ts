@@ -1,0 +1,154 @@
+import { ByteReader, ByteWriter } from "../../../base/bytes.ts";
+import { LogError } from "../../../base/errors.ts";
+import { type Task, wait } from "../../../base/task.ts";
+import type { Disk, DiskFile } from "../../../io/disk.ts";
+import { isSealed, readWholeFile, replaceFile, sealed } from "../small-file.ts";
+import { getId, putId } from "../store/ledger-state.ts";
+import { ledgerFiles } from "./directories.ts";
+
+/** "QLBW" */
+const magic = 0x51_4c_42_57;
+const formatVersion = 1;
+/** One sector: it is overwritten atomically, and needs no free space. */
+const headBytes = 512;
+const textBytesMax = 128;
+
+/** The latest state of the metadata that a bookie has seen: its own last write to its cookie. */
+export interface Watermark {
+  readonly zxid: bigint;
+  /** Version of the cookie's znode. */
+  readonly version: number;
+  /** Milliseconds since the Unix epoch, by the metadata server's clock. */
+  readonly writtenAt: number;
+  /** The highest ledger id that the bookie had stored by then; -1 for none. */
+  readonly highestLedgerId: bigint;
+  readonly layout: string;
+  /** The journal was synced up to this record, so a shorter one is an old copy. */
+  readonly journalIndex: number;
+}
+
+/** Ledgers without metadata that an operator chose to keep after a restore. */
+export interface KeptLedgers {
+  /** Identifies that restore. */
+  readonly token: string;
+  readonly ids: ReadonlySet<bigint>;
+}
+
+export const noneKept: KeptLedgers = { token: "", ids: new Set() };
+
+/**
+ * The file `watermark`: one sector with the watermark, then the kept ledgers. They share a file so that the list cannot be lost
+ * unnoticed. The file stays open, which also lets the disk port notice when the ledger directory disappears.
+ */
+export class WatermarkFile {
+  /** Undefined if the file is missing or corrupt. */
+  mark: Watermark | undefined;
+  kept: KeptLedgers = noneKept;
+  private readonly disk: Disk;
+  private readonly directory: string;
+  private file: DiskFile | undefined;
+
+  constructor(disk: Disk, directory: string) {
+    this.disk = disk;
+    this.directory = directory;
+  }
+
+  private get path(): string {
+    return `${this.directory}/${ledgerFiles.watermark}`;
+  }
+
+  /** @throws LogError wrong-version. */
+  *open(): Task<void> {
+    const saved = yield* readWatermark(this.disk, this.directory);
+    if (saved === undefined) return;
+    const { mark } = saved;
+    this.kept = saved.kept;
+    this.file = yield* wait<DiskFile>((done) => this.disk.open(this.path, "existing", done));
+    // A killed process may have left its last write in the page cache only.
+    yield* this.save(mark);
+  }
+
+  *save(mark: Watermark): Task<void> {
+    const { file } = this;
+    if (file === undefined) return yield* this.replace(mark, this.kept);
+    yield* wait<void>((done) => file.writeSynced(0, [encodeMark(mark)], done));
+    this.mark = mark;
+  }
+
+  /** Changes both parts atomically. */
+  *replace(mark: Watermark, kept: KeptLedgers): Task<void> {
+    const tail = encodeKept(kept);
+    const bytes = new Uint8Array(headBytes + tail.length);
+    bytes.set(encodeMark(mark));
+    bytes.set(tail, headBytes);
+    yield* replaceFile(this.disk, this.directory, ledgerFiles.watermark, bytes);
+    this.mark = mark;
+    this.kept = kept;
+    yield* this.close();
+    this.file = yield* wait<DiskFile>((done) => this.disk.open(this.path, "existing", done));
+  }
+
+  *close(): Task<void> {
+    const { file } = this;
+    this.file = undefined;
+    if (file !== undefined) yield* wait<void>((done) => file.close(done));
+  }
+}
+
+/** @returns undefined if the file is missing or corrupt. @throws LogError wrong-version. */
+export function* readWatermark(
+  disk: Disk,
+  directory: string,
+): Task<{ readonly mark: Watermark; readonly kept: KeptLedgers } | undefined> {
+  const bytes = yield* readWholeFile(disk, `${directory}/${ledgerFiles.watermark}`);
+  if (bytes === undefined) return undefined;
+  const [head, tail] = [bytes.subarray(0, headBytes), bytes.subarray(headBytes)];
+  if (!isSealed(head) || !isSealed(tail)) return undefined;
+  return { mark: decodeMark(new ByteReader(head)), kept: decodeKept(new ByteReader(tail)) };
+}
+
+function encodeMark({
+  zxid,
+  version,
+  writtenAt,
+  highestLedgerId,
+  layout,
+  journalIndex,
+}: Watermark): Uint8Array {
+  const w = new ByteWriter().u32(magic).u32(formatVersion);
+  putId(w, zxid);
+  putId(w, highestLedgerId);
+  w.u32(version)
+    .u64(writtenAt)
+    .u64(journalIndex + 1)
+    .bytes(new TextEncoder().encode(layout));
+  const head = new Uint8Array(headBytes);
+  head.set(w.finish());
+  return sealed(head);
+}
+
+function decodeMark(r: ByteReader): Watermark {
+  if (r.u32() !== magic || r.u32() !== formatVersion)
+    throw new LogError("wrong-version", `the file "${ledgerFiles.watermark}" was written by a later version`);
+  const [zxid, highestLedgerId] = [getId(r), getId(r)];
+  const [version, writtenAt, journalIndex] = [r.u32(), r.u64(), r.u64() - 1];
+  return {
+    zxid,
+    highestLedgerId,
+    version,
+    writtenAt,
+    journalIndex,
+    layout: new TextDecoder().decode(r.bytes(textBytesMax)),
+  };
+}
+
+function encodeKept({ token, ids }: KeptLedgers): Uint8Array {
+  const w = new ByteWriter().bytes(new TextEncoder().encode(token)).u32(ids.size);
+  for (const id of ids) putId(w, id);
+  return sealed(w.u32(0).finish());
+}
+
+function decodeKept(r: ByteReader): KeptLedgers {
+  const token = new TextDecoder().decode(r.bytes(textBytesMax));
+  return { token, ids: new Set(Array.from({ length: r.u32() }, () => getId(r))) };
+}

@@ -1,0 +1,232 @@
+import { LogError } from "../../../base/errors.ts";
+import { kibibyte } from "../../../base/units.ts";
+import type { CloseReason } from "../../../io/network.ts";
+import type { AcceptedEvents, WireConnection } from "../../../io/wire.ts";
+import { reportUnlessFatal } from "../../../wire/containment.ts";
+import { decodeRequest, encodeResponse } from "../../protocol/frames.ts";
+import { decodeV2Request, type V2Request } from "../../protocol/frames-v2.ts";
+import { asksIdentity } from "../../protocol/request.ts";
+import type { Status } from "../../protocol/status.ts";
+import { type Bookie, refusal } from "../bookie.ts";
+import type { BookieLimits } from "../limits.ts";
+import { readBatch } from "./batch-read.ts";
+import { permissionOf } from "./permissions.ts";
+import { ReadQueue, type ScheduleRead } from "./read-queue.ts";
+
+/**
+ * Size limit for a request, excluding its entry. Apache's clients can attach a logging context of a few
+ * hundred bytes.
+ */
+const overheadBytesMax: number = 16 * kibibyte;
+
+function refusalFrame(v2Request: V2Request, status: Status): Uint8Array {
+  return v2Request.type === "batch"
+    ? v2Request.encode(status, [])
+    : v2Request.encode(refusal(v2Request.request, status));
+}
+
+/**
+ * One client's connection. Responses are sent as they become ready, in any order. If the client stops reading
+ * responses, the bookie stops reading its requests.
+ */
+export class BookieConnection implements AcceptedEvents {
+  readonly connection: WireConnection;
+  readonly bookie: Bookie;
+  private readonly limits: BookieLimits;
+  private readonly forget: () => void;
+  private readonly unsent: Uint8Array[] = [];
+  readonly reads: ReadQueue;
+  private outstanding = 0;
+  private isV2 = false;
+  private open = true;
+  /** The client has half-closed the connection and is waiting for its responses. */
+  private ending = false;
+
+  constructor(connection: WireConnection, bookie: Bookie, limits: BookieLimits, forget: () => void) {
+    this.forget = forget;
+    this.connection = connection;
+    this.bookie = bookie;
+    this.limits = limits;
+    this.reads = new ReadQueue(limits.connectionReadsMax, () => !this.open || this.unsent.length > 0);
+  }
+
+  frame(frame: Uint8Array): void {
+    let v2Request: V2Request;
+    try {
+      v2Request = this.read(frame);
+    } catch (error) {
+      if (!(error instanceof LogError)) throw error;
+      // Close the connection, as BookKeeper does: a malformed frame has no transaction id to respond to.
+      this.noteRefusal("frame", "EBADREQ", error.message);
+      return this.end();
+    }
+    const status = this.refusalOf(v2Request, frame.length);
+    if (status !== undefined) {
+      // A denial, too, counts only if it comes from the right bookie.
+      if (v2Request.type === "single" && asksIdentity(v2Request.request)) {
+        const { txnId } = v2Request.request;
+        this.send(v2Request.encode({ type: "bookie-info", txnId, status, identity: this.bookie.identity }));
+      } else this.send(refusalFrame(v2Request, status));
+      // A client that may not even read must not keep a connection.
+      if (this.connection.refusal("read") !== undefined) this.end();
+      return;
+    }
+    this.outstanding += 1;
+    new Call(this, v2Request).serve();
+  }
+
+  private refusalOf(v2Request: V2Request, frameBytes: number): Status | undefined {
+    const request = v2Request.type === "batch" ? v2Request.batch.first : v2Request.request;
+    const denied = this.connection.refusal(permissionOf(request));
+    if (denied !== undefined) {
+      this.noteRefusal(request.type, "EUA", denied);
+      return "EUA";
+    }
+    if (this.outstanding >= this.limits.connectionRequestsMax) {
+      this.noteRefusal(request.type, "ETOOMANYREQUESTS", `${this.outstanding} requests are in flight`);
+      return "ETOOMANYREQUESTS";
+    }
+    // A request keeps its whole frame in memory while it waits, and only entries count towards the limits in bytes.
+    const overhead = frameBytes - (request.type === "add" ? request.body.length : 0);
+    if (request.type === "auth" || overhead <= overheadBytesMax) return undefined;
+    this.noteRefusal(
+      request.type,
+      "EBADREQ",
+      `${overhead} bytes besides the entry; the limit is ${overheadBytesMax}`,
+    );
+    return "EBADREQ";
+  }
+
+  private noteRefusal(operation: string, status: Status, why: string): void {
+    this.bookie.noteRefusal(operation, status, `client ${this.connection.remote.host}: ${why}`);
+  }
+
+  /**
+   * A connection uses protocol version 3 until a frame fails to decode as such, and version 2 from then on.
+   */
+  private read(frame: Uint8Array): V2Request {
+    if (!this.isV2) {
+      try {
+        return { type: "single", request: decodeRequest(frame), encode: encodeResponse };
+      } catch (error) {
+        if (!(error instanceof LogError)) throw error;
+      }
+    }
+    const v2Request = decodeV2Request(frame);
+    this.isV2 = true;
+    return v2Request;
+  }
+
+  /** Sends the response to an outstanding request. */
+  answer(frame: Uint8Array): void {
+    this.outstanding -= 1;
+    this.send(frame);
+    if (this.ending) this.endWhenAnswered();
+  }
+
+  private send(frame: Uint8Array): void {
+    if (!this.open) return;
+    if (this.unsent.length === 0 && this.connection.send(frame)) return;
+    if (this.unsent.length === 0) this.connection.pause();
+    this.unsent.push(frame);
+  }
+
+  drained(): void {
+    let sent = 0;
+    for (const frame of this.unsent) {
+      if (!this.connection.send(frame)) break;
+      sent += 1;
+    }
+    this.unsent.splice(0, sent);
+    if (this.unsent.length > 0) return;
+    this.connection.resume();
+    this.reads.advance();
+    if (this.ending) this.endWhenAnswered();
+  }
+
+  ended(): void {
+    this.ending = true;
+    this.endWhenAnswered();
+  }
+
+  private endWhenAnswered(): void {
+    if (this.outstanding === 0 && this.unsent.length === 0) this.end();
+  }
+
+  private end(): void {
+    if (!this.open) return;
+    this.open = false;
+    this.connection.close();
+    this.forget();
+  }
+
+  closed(reason: CloseReason, why?: string): void {
+    if (reason === "protocol" && why !== undefined) this.noteRefusal("frame", "EBADREQ", why);
+    this.open = false;
+    this.unsent.length = 0;
+    this.forget();
+  }
+}
+
+/** One request, which gets exactly one response even if serving it throws. */
+class Call {
+  private readonly owner: BookieConnection;
+  private readonly decoded: V2Request;
+  private isAnswered = false;
+
+  constructor(owner: BookieConnection, decoded: V2Request) {
+    this.owner = owner;
+    this.decoded = decoded;
+  }
+
+  serve(): void {
+    const { decoded } = this;
+    const { bookie } = this.owner;
+    const schedule: ScheduleRead = (read) => this.schedule(read);
+    try {
+      if (decoded.type === "single")
+        return bookie.handle(decoded.request, (response) => this.respond(decoded.encode, response), schedule);
+      // A batch counts as one read until it is complete, because it holds its entries until then.
+      schedule((finished) =>
+        readBatch(bookie.handle.bind(bookie), decoded.batch, (status, entries) => {
+          this.respond((found) => decoded.encode(status, found), entries);
+          finished();
+        }),
+      );
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  private schedule(read: Parameters<ScheduleRead>[0]): void {
+    this.owner.reads.schedule((finished) => {
+      try {
+        read(finished);
+      } catch (error) {
+        this.fail(error);
+        finished();
+      }
+    });
+  }
+
+  /** Most responses are encoded in a later turn, outside the guard of the stream. */
+  private respond<T>(encode: (response: T) => Uint8Array, response: T): void {
+    try {
+      this.answer(encode(response));
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  /** EIO leaves open whether the request took effect. */
+  private fail(error: unknown): void {
+    reportUnlessFatal(this.owner.connection, error);
+    this.answer(refusalFrame(this.decoded, "EIO"));
+  }
+
+  private answer(frame: Uint8Array): void {
+    if (this.isAnswered) return;
+    this.isAnswered = true;
+    this.owner.answer(frame);
+  }
+}

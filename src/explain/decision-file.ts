@@ -1,0 +1,101 @@
+import type { Micros } from "../core/base/units.ts";
+import type { MachineCounts, RunResult } from "../sim/scenario.ts";
+import { calmSettings, type FaultSettings, knobPaths } from "../sim/settings.ts";
+import type { Decision } from "../sim/world/decisions.ts";
+
+const decisionFormat = 1;
+/** Per kind, because their addresses share a subnet. */
+const machinesMax = 250;
+
+/** A replayable run: its settings, and every random decision that departed from the default. */
+export interface DecisionFile {
+  readonly format: number;
+  /** A scenario name, or the path of a module relative to this file. */
+  readonly scenario: string;
+  /** Identifies the `simulate` call that made the run, if a test did. */
+  readonly call?: string | undefined;
+  readonly seed: number;
+  readonly nodes: number;
+  /** Machines of a service. For files that predate this field, the seed picks the counts. */
+  readonly roles?: MachineCounts;
+  readonly durationMicros: Micros;
+  /** That of the recorded run. */
+  readonly traceHash?: string;
+  readonly settings: FaultSettings;
+  readonly decisions: readonly Decision[];
+}
+
+/** JSON with one decision per line, so that deleting a line removes a decision. */
+export function formatDecisionFile(
+  result: Pick<RunResult, "seed" | "nodes" | "roles" | "traceHash" | "settings" | "decisions">,
+  { scenario, call, durationMicros }: Pick<DecisionFile, "scenario" | "call" | "durationMicros">,
+): string {
+  const head = [
+    `"format": ${decisionFormat}`,
+    `"scenario": ${JSON.stringify(scenario)}`,
+    ...(call === undefined ? [] : [`"call": ${JSON.stringify(call)}`]),
+    `"seed": ${result.seed}`,
+    `"nodes": ${result.nodes}`,
+    ...(Object.keys(result.roles).length === 0 ? [] : [`"roles": ${JSON.stringify(result.roles)}`]),
+    `"durationMicros": ${durationMicros}`,
+    `"traceHash": ${JSON.stringify(result.traceHash)}`,
+    `"settings": ${JSON.stringify(result.settings)}`,
+  ];
+  const lines = (result.decisions ?? []).map((decision) => `    ${JSON.stringify(decision)}`);
+  const list = lines.length === 0 ? "[]" : `[\n${lines.join(",\n")}\n  ]`;
+  return `{\n  ${head.join(",\n  ")},\n  "decisions": ${list}\n}\n`;
+}
+
+/**
+ * @returns the file, or a description of what is wrong with it. Tolerates a trailing comma left by an edit.
+ */
+export function parseDecisionFile(text: string): DecisionFile | string {
+  let value: unknown;
+  try {
+    value = JSON.parse(text.replace(/^\uFEFF/, "").replace(/,(\s*)\]/g, "$1]"));
+  } catch (error) {
+    return `it is not JSON: ${(error as Error).message}`;
+  }
+  if (typeof value !== "object" || value === null) return "it is not a list of decisions";
+  const file = value as { readonly [field in keyof DecisionFile]?: unknown };
+  if (file.format !== decisionFormat)
+    return `its format is ${JSON.stringify(file.format)}, but this program reads format ${decisionFormat}`;
+  if (typeof file.scenario !== "string") return "scenario is missing";
+  for (const field of ["seed", "nodes", "durationMicros"] as const) {
+    if (!Number.isSafeInteger(file[field])) return `${field} is missing`;
+  }
+  if (!Array.isArray(file.decisions)) return "decisions is missing";
+  for (const decision of file.decisions as Partial<Decision>[]) {
+    if (typeof decision?.kind !== "string" || typeof decision.key !== "string") {
+      return `a decision needs a kind and a key: ${JSON.stringify(decision)}`;
+    }
+  }
+  if (file.roles !== undefined && !isCounts(file.roles))
+    return `roles must be machine counts from 0 to ${machinesMax}`;
+  const settings = settingsOf(file.settings);
+  if (typeof settings === "string") return settings;
+  return { ...(file as DecisionFile), settings };
+}
+
+function isCounts(value: unknown): value is MachineCounts {
+  if (typeof value !== "object" || value === null) return false;
+  return Object.values(value).every(
+    (count) => Number.isSafeInteger(count) && count >= 0 && count <= machinesMax,
+  );
+}
+
+function settingsOf(value: unknown): FaultSettings | string {
+  if (typeof value !== "object" || value === null) return "settings is missing";
+  const found = value as Readonly<Record<string, unknown>>;
+  const settings = calmSettings();
+  for (const path of knobPaths) {
+    // A file that predates a setting was written by a run without it.
+    const setting = found[path] ?? settings[path];
+    if (typeof setting !== "number") return `the setting ${path} is not a number`;
+    settings[path] = setting;
+  }
+  return settings;
+}
+
+/** Where failing runs are saved, relative to the working directory. */
+export const failuresDirectory = "failures";

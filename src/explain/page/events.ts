@@ -1,0 +1,102 @@
+import type { TraceKind } from "../../core/io/trace.ts";
+import { concerns } from "../story/object-events.ts";
+import { type Moment, sentencesOf } from "../story/sentences.ts";
+import { isCause } from "../story/steps.ts";
+import { NodeStates } from "./node-states.ts";
+import { escaped, seconds } from "./text.ts";
+
+/** One line of the list of a run's events. */
+export interface Listed {
+  readonly id: number;
+  readonly at: number;
+  readonly node: string;
+  readonly kind: string;
+  readonly fault: boolean;
+  readonly text: string;
+  /** What it changed on its node. */
+  readonly changed: string;
+}
+
+/**
+ * These occur for every entry and would hide all other events. Only the last ones are shown, because they may
+ * explain the ending.
+ */
+const routineKinds: ReadonlySet<TraceKind> = new Set([
+  "append",
+  "sync",
+  "match",
+  "commit",
+  "apply",
+  "read",
+  "session",
+  "duplicate",
+]);
+const routineKept = 200;
+
+/**
+ * A page holds this many characters of full events, and as many again of older events reduced to time, node
+ * and kind.
+ */
+const bytesMax = 350_000;
+
+/** The events of a run, in the order of time. @param objects those that broke, whose events are all kept. */
+export function listedEvents(
+  moments: readonly Moment[],
+  several: boolean,
+  objects: readonly string[] = [],
+): Listed[] {
+  const states = new NodeStates();
+  const changes = new Map(moments.map(({ event }) => [event, states.listen(event)]));
+  const isRoutine = ({ event }: Moment): boolean =>
+    event.kind === "service"
+      ? event.isHandOver !== true && !concerns(event, objects)
+      : routineKinds.has(event.kind);
+  const last = new Set(moments.filter(isRoutine).slice(-routineKept));
+  const kept = moments.filter((one) => (!isRoutine(one) || last.has(one)) && !isAdopting(one));
+  return sentencesOf(kept, several).map(({ at, event, text }, id) => ({
+    id,
+    at,
+    node: event.node,
+    kind: event.kind === "fault" ? event.fault : event.kind,
+    fault: isCause(event),
+    text,
+    changed: several ? "" : (changes.get(event) ?? []).join("; "),
+  }));
+}
+
+/** Every new cluster begins with these state changes. */
+function isAdopting({ event }: Moment): boolean {
+  return event.kind === "standing" && /adopted/.test(event.reason);
+}
+
+/** The list as HTML: the newest events in full, and older ones abbreviated. */
+export function eventList(events: readonly Listed[]): string {
+  const lines: string[] = [];
+  let bytes = 0;
+  let short = 0;
+  let left = 0;
+  for (const one of [...events].reverse()) {
+    const whole = bytes < bytesMax;
+    const line = whole
+      ? fullLine(one)
+      : `<li data-e="${one.id}"><time>${seconds(one.at)}</time> ${escaped(`${one.node} ${one.kind}`)}</li>`;
+    if (bytes + line.length > 2 * bytesMax) {
+      left += 1;
+      continue;
+    }
+    if (!whole) short += 1;
+    bytes += line.length;
+    lines.push(line);
+  }
+  const notes = [
+    short === 0 ? "" : `The oldest ${short} events show only time, node and kind. `,
+    left === 0 ? "" : `${left} older events are omitted. `,
+    "--trace FILE writes all of them.",
+  ];
+  return `${short + left === 0 ? "" : `<p class="note">${notes.join("")}</p>`}<ol id="events">${lines.reverse().join("\n")}</ol>`;
+}
+
+function fullLine({ id, at, text, changed, fault }: Listed): string {
+  const change = changed === "" ? "" : ` data-changed="${escaped(changed)}"`;
+  return `<li data-e="${id}"${change}${fault ? ' class="fault"' : ""} tabindex="0"><time>${seconds(at)}</time> ${escaped(text)}</li>`;
+}

@@ -1,0 +1,146 @@
+import * as fs from "node:fs";
+import * as path from "node:path";
+import { root } from "../../prod/base/invocation.ts";
+import type { History } from "../../sim/history/history.ts";
+import type { RunResult, RunViolation } from "../../sim/scenario.ts";
+import { formatKnob, knobPaths, knobs } from "../../sim/settings.ts";
+import { happened } from "../story/failure.ts";
+import { focusOf } from "../story/focus.ts";
+import { count } from "../story/lines.ts";
+import { objectsOf } from "../story/object-events.ts";
+import { propertyOf } from "../story/properties.ts";
+import type { RunTimeline } from "../story/run-timeline.ts";
+import type { Moment } from "../story/sentences.ts";
+import { longerThan, stallsOf } from "../story/stalls.ts";
+import { omittedText, stepsOf, withoutText } from "../story/steps.ts";
+import { diagram } from "./diagram.ts";
+import { eventList, listedEvents } from "./events.ts";
+import { lanes } from "./lanes.ts";
+import type { CapturedMessage } from "./messages.ts";
+import { NodeStates } from "./node-states.ts";
+import { style } from "./style.ts";
+import { escaped } from "./text.ts";
+
+/** A run as its listener observed it. */
+export interface ObservedRun {
+  readonly result: RunResult;
+  readonly moments: readonly Moment[];
+  readonly course: RunTimeline;
+  readonly histories: readonly History[];
+}
+
+/** The same failure after shrinking. */
+export interface ShortRun {
+  readonly violation: RunViolation;
+  readonly nodes: readonly string[];
+  readonly moments: readonly Moment[];
+  readonly messages: readonly CapturedMessage[];
+  readonly faults: number;
+  /** How many of them are known to be needed. */
+  readonly needed: number;
+  /** Whether shrinking finished. False if it spent its budget or was interrupted. */
+  readonly minimal: boolean;
+}
+
+export interface PageOptions {
+  readonly run: ObservedRun;
+  readonly short?: ShortRun | undefined;
+  readonly summary: string;
+  /** The command that repeats the run. */
+  readonly command: string;
+  readonly nodes: readonly string[];
+  /** The number of failed seeds, if several were run. */
+  readonly seeds?: { readonly failed: number; readonly of: number } | undefined;
+}
+
+const stallMin = 100_000;
+export const searchField: string = `<input id="search" type="search" placeholder="Search" aria-label="Search the events"> <span id="found" class="soft"></span>`;
+
+/** One self-contained HTML file: first the violation, then its cause, then the whole run. */
+export function page(options: PageOptions): string {
+  const { run, short, summary, command, nodes, seeds } = options;
+  const { result, moments, course, histories } = run;
+  const groups = histories.map(({ group }) => group as string).filter((group) => group !== "");
+  const events = listedEvents(
+    moments,
+    groups.length > 1,
+    result.violation && objectsOf(result.violation, moments),
+  );
+  const standstills = longerThan(histories.flatMap(stallsOf), stallMin);
+  const title = `${result.scenario}, seed ${result.seed}`;
+  const of = seeds === undefined ? "" : ` ${count(seeds.failed, "seed")} of ${seeds.of} failed.`;
+  const overview = lanes({ nodes, groups, course, standstills, events, until: result.simulatedMicros });
+  const changed = settingsRows(result.settings);
+  const body = `${headline(short?.violation ?? result.violation, result.acked)}
+<p class="soft">${escaped(`${title}: ${summary}.${of}`)}</p>
+${commandField(command)}
+${short === undefined ? "" : story(short)}
+${overview === "" ? "" : `<h2>The whole run</h2><div class="wide">${overview}</div>`}
+${events.length === 0 ? "" : `<h2>Events</h2>${searchField}${eventList(events)}`}
+${changed === "" ? "" : `<h2>Settings</h2><table>${changed}</table>`}`;
+  return htmlDocument(title, body);
+}
+
+/** A page with the style and the script that all reports share. */
+export function htmlDocument(title: string, body: string): string {
+  const script = fs
+    .readFileSync(path.join(root, "dist/page/page.js"), "utf8")
+    .replace(/^\/\/# source.*$/m, "");
+  return `<!doctype html>
+<html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1">
+<title>${escaped(title)}</title><style>${style}</style></head><body>
+${body}
+<script type="module">${script}</script></body></html>
+`;
+}
+
+export function commandField(command: string): string {
+  return `<div class="command"><code id="command">${escaped(command)}</code><button id="copy">Copy</button></div>`;
+}
+
+/** @param violation that of the shrunk run if there is one, because the steps below are its own. */
+function headline(violation: RunViolation | undefined, acked: number): string {
+  if (violation === undefined)
+    return `<h1><b class="good">Passed.</b> ${count(acked, "client operation")} acknowledged; no invariant was violated.</h1>`;
+  const { sentence } = propertyOf(violation);
+  const what = happened(violation, focusOf(violation, []));
+  return `<h1><b>Violated:</b> ${escaped(sentence)}</h1><p>${escaped(what)}</p>`;
+}
+
+/** The failure step by step. */
+function story({ violation, nodes, moments, messages, needed, faults, minimal }: ShortRun): string {
+  const focus = focusOf(violation, moments);
+  const { steps, omitted } = stepsOf(moments, focus);
+  const states = new NodeStates(focus.group ?? (nodes.includes("n0") ? "g0" : undefined));
+  const changed = new Map(moments.map(({ event }) => [event, states.listen(event)]));
+  const isOfService = focus.objects.length > 0;
+  const counts = `${faults === 0 ? "no faults" : count(faults, "fault")} and ${count(nodes.length, "machine")}`;
+  const size = minimal
+    ? `The shrunk run has ${counts}.`
+    : `Shrinking was stopped early. The smallest failing run found has ${counts}; a smaller one may exist.`;
+  return `<h2>Step by step</h2>
+<p class="soft">${escaped(size)}${needed > 0 ? ` ${withoutText(needed)}` : ""} <button id="save">Save the picture</button></p>
+<div class="picture">${diagram({
+    nodes: isOfService
+      ? [...new Set(steps.flatMap((step) => step.nodes))].filter((node) => node !== "").sort()
+      : nodes,
+    steps,
+    changes: new Map(steps.map((step) => [step, changed.get(step.event) ?? []])),
+    // The events of a service say more than its binary frames.
+    messages: isOfService ? [] : messages,
+    broken: happened(violation, focus),
+    brokenAt: violation.atMicros,
+    stateOf: isOfService ? undefined : (node) => states.of(node),
+  })}</div>${isOfService && omitted > 0 ? `<p class="note">${escaped(omittedText(omitted))}</p>` : ""}`;
+}
+
+/** Table rows for the settings that differ from those of a run without faults. */
+export function settingsRows(settings: RunResult["settings"]): string {
+  return knobPaths
+    .filter((name) => settings[name] !== knobs[name].calm)
+    .map(
+      (name) =>
+        `<tr><td>${name}</td><td>${formatKnob(name, settings[name])}</td><td class="soft">${escaped(knobs[name].about)}</td></tr>`,
+    )
+    .join("\n");
+}

@@ -1,0 +1,520 @@
+import type { RunViolation } from "../../sim/scenario.ts";
+
+/** Which events explain a violation of the property. */
+export type Subject = "votes" | "entries" | "clients" | "service";
+
+export interface Property {
+  /** What must hold, as a plain sentence. */
+  readonly sentence: string;
+  readonly subject: Subject;
+}
+
+/** The property of each checker. Source: each checker's doc comment in `src/sim/checker`. */
+export const properties: { readonly [checker: string]: Property } = {
+  "metadata-responses": {
+    subject: "service",
+    sentence: "A metadata server sends exactly the responses and watch events that ZooKeeper would.",
+  },
+  "metadata-state": {
+    subject: "service",
+    sentence: "Every metadata server has the znodes and sessions that its log entries produce.",
+  },
+  "metadata-snapshots": {
+    subject: "service",
+    sentence: "A metadata snapshot restores exactly the state at which it began.",
+  },
+  "metadata-connections": {
+    subject: "service",
+    sentence: "A metadata server accepts, throttles and closes connections according to its limits.",
+  },
+  "metadata-status": {
+    subject: "service",
+    sentence: "The four-letter words report the server's true state.",
+  },
+  "metadata-transport": {
+    subject: "service",
+    sentence: "Frames within the size limit arrive unchanged and in order, and larger ones are refused.",
+  },
+  "metadata-progress": {
+    subject: "service",
+    sentence: "A metadata server that reaches a healthy majority responds in bounded time.",
+  },
+  "metadata-expiry": {
+    subject: "service",
+    sentence: "Silent sessions, empty containers and expired TTL znodes are removed in bounded time.",
+  },
+  "sessions-last": {
+    subject: "service",
+    sentence: "A session lasts for a full timeout after each request that was answered.",
+  },
+  "progress-during-faults": {
+    subject: "service",
+    sentence: "Every call completes while a connected, healthy majority exists.",
+  },
+  "retention-keeps-enough": {
+    subject: "entries",
+    sentence: "An entry is deleted only if it has expired or an operator has trimmed it.",
+  },
+  "trim-result": {
+    subject: "service",
+    sentence: "A trim moves the log's start as far as its snapshots allow.",
+  },
+  "catches-up": { subject: "service", sentence: "A node catches up soon after its fault ends." },
+  "boundary-sizes": {
+    subject: "service",
+    sentence: "Entries from zero bytes to the limit are stored and delivered, and larger ones are refused.",
+  },
+  "election-safety": {
+    subject: "votes",
+    sentence: "A term has at most one leader, with the votes of a majority.",
+  },
+  "vote-durability": {
+    subject: "votes",
+    sentence: "A node votes for at most one candidate per term, even across crashes.",
+  },
+  "lawful-campaign": {
+    subject: "votes",
+    sentence: "A node campaigns only if it has lost its leader, or for a leadership transfer.",
+  },
+  "lawful-transfer": {
+    subject: "votes",
+    sentence: "A leader transfers leadership only to a node that has its whole log.",
+  },
+  "deposed-steps-down": {
+    subject: "votes",
+    sentence: "A leader steps down when a majority has moved to a newer term.",
+  },
+  "keeps-leading": { subject: "votes", sentence: "A leader keeps leading while a majority responds to it." },
+  "last-resort": {
+    subject: "votes",
+    sentence: "A node that rejects appends leads only if no better node can.",
+  },
+  "hands-over": {
+    subject: "votes",
+    sentence: "A leader that rejects appends transfers leadership to a node that accepts them.",
+  },
+  "wiped-is-silent": {
+    subject: "votes",
+    sentence: "A directory votes and leads only once the log gives it the vote.",
+  },
+  "lawful-members": {
+    subject: "votes",
+    sentence:
+      "A leader changes the membership by one vote at a time, and commits each change before the next.",
+  },
+  "obeys-its-members": {
+    subject: "votes",
+    sentence: "A node uses the latest membership in its own log, committed or not.",
+  },
+  "neither-of-two": {
+    subject: "votes",
+    sentence: "While two directories respond under one node id, neither gains nor loses a vote.",
+  },
+  "leader-append-only": { subject: "entries", sentence: "A leader only appends to its own log." },
+  "log-matching": {
+    subject: "entries",
+    sentence: "Logs that agree on one entry agree on all entries before it.",
+  },
+  "leader-completeness": { subject: "entries", sentence: "Every new leader has every committed entry." },
+  "state-machine-safety": {
+    subject: "entries",
+    sentence: "All nodes apply the same entry at the same index.",
+  },
+  "committed-immutable": {
+    subject: "entries",
+    sentence: "A committed entry never changes and is never truncated.",
+  },
+  "commits-what-was-told": {
+    subject: "entries",
+    sentence: "A leader commits only entries that a majority has acknowledged.",
+  },
+  "committed-durable-on-quorum": {
+    subject: "entries",
+    sentence: "An entry commits only once a majority has it on disk.",
+  },
+  "honest-sync": { subject: "entries", sentence: "Data that a node reports as synced is on its disk." },
+  "synced-files-have-names": { subject: "entries", sentence: "A synced file can be found after a restart." },
+  "true-match": {
+    subject: "entries",
+    sentence: "A follower acknowledges an entry only if it has the leader's entry there.",
+  },
+  monotonic: { subject: "entries", sentence: "The terms and indexes of a running node never decrease." },
+  "damaged-vouches-not": {
+    subject: "entries",
+    sentence: "A node acknowledges nothing after an entry that it cannot read, and does not vote or lead.",
+  },
+  "sound-start": {
+    subject: "entries",
+    sentence: "A log deletes its oldest entries only once a snapshot covers them.",
+  },
+  "sound-standing": {
+    subject: "service",
+    sentence: "A node reports corruption or failure only after a real disk fault.",
+  },
+  "undisturbed-leader": {
+    subject: "votes",
+    sentence: "No node campaigns against a leader that it can reach.",
+  },
+  "gives-up-with-cause": {
+    subject: "service",
+    sentence: "A node fails only after a failed write or sync, or after reads have failed for a long time.",
+  },
+  "failed-is-silent": {
+    subject: "service",
+    sentence: "A node whose disk has failed acknowledges nothing more.",
+  },
+  "broker-response": {
+    subject: "service",
+    sentence: "Every response of a broker equals the reference model's.",
+  },
+  "broker-entry": {
+    subject: "service",
+    sentence: "A broker appends exactly the entries that its requests and timers call for.",
+  },
+  "broker-state": {
+    subject: "service",
+    sentence: "Every broker has the state of the reference model after each entry.",
+  },
+  "broker-index": { subject: "service", sentence: "A broker's index finds every retained message." },
+  "broker-snapshot": {
+    subject: "service",
+    sentence: "A broker's state is the same after a snapshot is restored.",
+  },
+  "broker-leadership": {
+    subject: "service",
+    sentence: "A broker serves only as the leader, after it has applied all earlier entries.",
+  },
+  "broker-registration": {
+    subject: "service",
+    sentence: "A broker keeps its registration at every name server up to date.",
+  },
+  "broker-progress": {
+    subject: "service",
+    sentence: "A broker responds, releases delayed messages and expires old ones without needless delay.",
+  },
+  "broker-availability": {
+    subject: "service",
+    sentence: "A broker group serves its clients while no fault affects it.",
+  },
+  "broker-transaction": {
+    subject: "service",
+    sentence: "A committed transaction enters its queue exactly once, and any other one never.",
+  },
+  "rebalance-notification": {
+    subject: "service",
+    sentence: "The members of a consumer group are notified when one joins or leaves.",
+  },
+  "name-server-response": {
+    subject: "service",
+    sentence: "A name server's routes follow from the registrations of connected brokers.",
+  },
+  "read-only": { subject: "entries", sentence: "A read-only node accepts no appends." },
+  reserve: { subject: "entries", sentence: "A disk's reserved space is used only for internal entries." },
+  "session-order": {
+    subject: "clients",
+    sentence: "All nodes open and evict the same client sessions, as the log determines.",
+  },
+  "append-once": {
+    subject: "clients",
+    sentence: "Every acknowledged append is in the log exactly once, at the index returned to its client.",
+  },
+  "linearizable-log": {
+    subject: "clients",
+    sentence: "A read shows everything that was acknowledged before it began.",
+  },
+  "tail-integrity": {
+    subject: "clients",
+    sentence: "A tail delivers every entry once, in order.",
+  },
+  "tails-go-on": { subject: "service", sentence: "Every tail reaches the end of the log." },
+  "sound-refusal": {
+    subject: "service",
+    sentence: "A client's call is rejected only for a valid reason, and only temporarily.",
+  },
+  "needless-refusal": {
+    subject: "service",
+    sentence: "Appends are rejected as disk-full only while a disk is full.",
+  },
+  "bounded-backlog": { subject: "clients", sentence: "Every backlog on a node stays within its limit." },
+  "acknowledged-is-there": {
+    subject: "service",
+    sentence: "An acknowledged entry or record stays at the position that was returned.",
+  },
+  "refused-is-not-there": { subject: "service", sentence: "A record that was refused is not in its stream." },
+  "written-once": { subject: "service", sentence: "A record is written at most once, and has one result." },
+  "clients-keep-their-order": {
+    subject: "service",
+    sentence: "The records of one client are stored in call order.",
+  },
+  "one-owner-acknowledges": { subject: "service", sentence: "A stream has at most one segment in progress." },
+  "txids-rise": {
+    subject: "service",
+    sentence: "A record has the chosen transaction id or its writer's time, and these never decrease.",
+  },
+  "readers-agree": {
+    subject: "service",
+    sentence: "A read delivers exactly the stored records from where it was asked to start.",
+  },
+  "segments-are-right": { subject: "service", sentence: "A segment's metadata matches its records." },
+  "counts-are-right": {
+    subject: "service",
+    sentence: "Record counts and sequence ids match the stream's records.",
+  },
+  "end-is-final": { subject: "service", sentence: "Nothing is written after the end of a stream." },
+  "truncation-is-exact": {
+    subject: "service",
+    sentence: "Truncation hides exactly the requested records, permanently.",
+  },
+  "retention-is-exact": {
+    subject: "service",
+    sentence: "Only empty, truncated or expired segments are deleted, and never the newest completed one.",
+  },
+  "namespace-is-right": {
+    subject: "service",
+    sentence: "Creating, listing and deleting streams have exactly their documented results.",
+  },
+  "stream-refusals": {
+    subject: "service",
+    sentence: "A call on a stream is refused only for a valid reason, with the right code.",
+  },
+  "stream-limits": {
+    subject: "service",
+    sentence: "Writers and their clients enforce their limits exactly.",
+  },
+  "segment-keeps-its-quorums": {
+    subject: "service",
+    sentence:
+      "A new segment has the configured quorums, an ack quorum of registered bookies, and no bookie that is being decommissioned.",
+  },
+  "stream-progress": {
+    subject: "service",
+    sentence: "An undisturbed proxy keeps acknowledging records, and every write has a result in time.",
+  },
+  "stream-resources-are-released": {
+    subject: "service",
+    sentence: "An operation on a stream releases what it has acquired.",
+  },
+  "owner-holds-the-lock": {
+    subject: "service",
+    sentence: "A proxy takes a stream over only with its oldest lock.",
+  },
+  "proxy-stops-cleanly": {
+    subject: "service",
+    sentence: "A stopping proxy responds to its writes and closes its segments.",
+  },
+  "reference-outcomes": {
+    subject: "service",
+    sentence: "A program's outcomes are those of its reference model.",
+  },
+  "store-matches-model": {
+    subject: "service",
+    sentence: "A log's storage returns what was written, keeps what it synced, and can be repaired.",
+  },
+  "snapshot-is-exact": {
+    subject: "service",
+    sentence: "A program that is restored from a snapshot continues as the original does.",
+  },
+  "one-snapshot-at-a-time": {
+    subject: "service",
+    sentence: "A node writes one copy of its program's state at a time.",
+  },
+  "answered-calls": {
+    subject: "service",
+    sentence: "Every call gets a prompt response after the faults end.",
+  },
+  convergence: { subject: "service", sentence: "All nodes converge on the same log after the faults end." },
+  liveness: { subject: "service", sentence: "Appends resume after the faults end." },
+  "majority-goes-on": {
+    subject: "service",
+    sentence: "A majority serves its clients without the other nodes.",
+  },
+  "bookie-response": {
+    subject: "service",
+    sentence: "A bookie's response has the status and the fields that its model expects.",
+  },
+  "bookie-responds": {
+    subject: "service",
+    sentence: "An undisturbed bookie answers each request in time, and before it closes the connection.",
+  },
+  "bookie-refuses-with-cause": {
+    subject: "service",
+    sentence: "A bookie refuses valid requests exactly when a limit, its disk or its metadata requires it.",
+  },
+  "reader-is-woken": {
+    subject: "service",
+    sentence:
+      "A bookie reports its tailing readers to the writer, which confirms its last entry there without delay.",
+  },
+  "bookie-lac": {
+    subject: "service",
+    sentence:
+      "A bookie reports the highest last add confirmed that it has acknowledged, and none that it never received.",
+  },
+  "master-key": {
+    subject: "service",
+    sentence: "A bookie accepts a write or a fence only with the ledger's master key.",
+  },
+  "long-poll-waits": {
+    subject: "service",
+    sentence: "A long poll returns before its timeout only if the ledger has advanced or is fenced.",
+  },
+  "batch-read": {
+    subject: "service",
+    sentence: "A batch read returns as many consecutive entries as its limits allow, and no more.",
+  },
+  "fence-stays": {
+    subject: "service",
+    sentence: "A fence survives restarts of its bookie, and the loss of its disk.",
+  },
+  "fenced-takes-nothing": { subject: "service", sentence: "A fenced ledger accepts only recovery adds." },
+  "stored-entry-stays": {
+    subject: "service",
+    sentence: "A bookie keeps every entry that it has acknowledged or served.",
+  },
+  "told-once-synced": {
+    subject: "service",
+    sentence: "A bookie confirms a write, a fence or a force only after the sync.",
+  },
+  "deletes-only-on-proof": {
+    subject: "service",
+    sentence: "A bookie deletes a ledger only if verified metadata shows that it was deleted.",
+  },
+  "refuses-wrong-files": {
+    subject: "service",
+    sentence: "A bookie does not start from old, empty or swapped directories.",
+  },
+  "restore-report": {
+    subject: "service",
+    sentence: "After a restore, a bookie reports only true orphans, and no id is issued again.",
+  },
+  "no-ledger-on-wrong-metadata": {
+    subject: "service",
+    sentence: "A bookie does not register as writable in foreign or restored metadata.",
+  },
+  "entry-as-written": {
+    subject: "service",
+    sentence: "An entry is read and copied exactly as it was appended.",
+  },
+  "acknowledged-in-order": {
+    subject: "service",
+    sentence: "Appends are acknowledged in the order of their ids.",
+  },
+  "acknowledged-keeps-its-ensemble": {
+    subject: "service",
+    sentence: "A new ensemble starts after the last acknowledged entry.",
+  },
+  "stored-on-ack-quorum": {
+    subject: "service",
+    sentence: "A confirmed entry is durable on an ack quorum of the bookies on which readers look for it.",
+  },
+  "replacement-is-locked": {
+    subject: "service",
+    sentence: "A bookie replaces another in a fragment only under the ledger's under-replication lock.",
+  },
+  "copy-is-read-back": {
+    subject: "service",
+    sentence: "A copy is read back before the metadata names it, and again before a decommission succeeds.",
+  },
+  "replacement-has-its-copies": {
+    subject: "service",
+    sentence: "A bookie replaces another in a fragment only after it has received the entries.",
+  },
+  "each-copy-elsewhere": { subject: "service", sentence: "The bookies of an ensemble are distinct." },
+  "reads-what-is-confirmed": {
+    subject: "service",
+    sentence: "A reader of an open ledger sees only confirmed entries.",
+  },
+  "reader-finds-the-end": {
+    subject: "service",
+    sentence: "A reader reaches the end of its range or of the ledger, and stops there.",
+  },
+  "what-was-read-stays": { subject: "service", sentence: "An entry that was read is never lost." },
+  "closed-ledger-stays": {
+    subject: "service",
+    sentence: "A closed ledger never changes its last entry or its length.",
+  },
+  "recovery-is-alone": { subject: "service", sentence: "A ledger in recovery changes only by being closed." },
+  "length-is-that-of-the-entries": {
+    subject: "service",
+    sentence: "The length of a closed ledger is the size of its entries.",
+  },
+  "ledgers-stay-whole": { subject: "service", sentence: "Every confirmed entry has an intact copy." },
+  "ledger-metadata": {
+    subject: "service",
+    sentence: "Calls on ledgers return what the ledger's model expects.",
+  },
+  "ledger-errors": {
+    subject: "service",
+    sentence: "A call on a ledger fails exactly when it must, with the right code and advice on retrying.",
+  },
+  "ledger-progress": {
+    subject: "service",
+    sentence: "A call on a ledger completes while a quorum of its bookies is undisturbed.",
+  },
+  "ready-has-its-copies": {
+    subject: "service",
+    sentence: "A bookie is ready only when it has all of its entries.",
+  },
+  "none-lacking-is-true": {
+    subject: "service",
+    sentence: "No bookie reports full replication while a lost entry has not been copied.",
+  },
+  "lost-entry-is-not-denied": {
+    subject: "service",
+    sentence: "A bookie that has lost an entry with its disk never reports that the entry does not exist.",
+  },
+  "decommissioned-holds-nothing": {
+    subject: "service",
+    sentence: "Once a bookie is decommissioned, no entry depends on it.",
+  },
+  "private-sessions": {
+    subject: "service",
+    sentence: "A client cannot reach another client's session by guessing its id.",
+  },
+  "right-server": {
+    subject: "service",
+    sentence:
+      "A request is served only by the server that it is meant for, whichever has that server's address.",
+  },
+  "no-needless-copy": {
+    subject: "service",
+    sentence: "Repair replaces only lost bookies, and copies only the entries that a bookie lacks.",
+  },
+  "no-needless-fence": {
+    subject: "service",
+    sentence: "Repair fences a writer only if one of its bookies is lost and a spare is available.",
+  },
+  determinism: { subject: "service", sentence: "Two runs of the same seed are identical." },
+};
+
+/**
+ * Core's assertions that state the same property as a checker. Any other assertion is shown as its own text.
+ */
+export const assertedProperties: { readonly [invariant: string]: string } = {
+  "a vote is never changed within its term (§5.2)": "vote-durability",
+  "a term has at most one leader (§5.2, Election Safety)": "election-safety",
+  "a leader never truncates its own log (§5.3, Leader Append-Only)": "leader-append-only",
+  "a leader only appends to its own log (§5.3, Leader Append-Only)": "leader-append-only",
+  "a committed entry is never truncated (§5.4, Leader Completeness)": "committed-immutable",
+  "only entries of the leader's own term commit by counting (§5.4.2)": "committed-durable-on-quorum",
+  "a term never goes backwards": "monotonic",
+  "the commit index never goes backwards": "monotonic",
+  "the commit index never goes back": "monotonic",
+  "entries are applied in log order, each once": "monotonic",
+};
+
+/** The violated property, which is the same whether a checker or an assertion detected it. */
+export function propertyOf({ checker, message }: Pick<RunViolation, "checker" | "message">): Property {
+  if (checker === "exception") return { subject: "service", sentence: "No node throws an error." };
+  if (checker === "assertion")
+    return (
+      properties[assertedProperties[message] ?? ""] ?? { subject: "entries", sentence: asSentence(message) }
+    );
+  // A custom service has its own checkers.
+  return properties[checker] ?? { subject: "service", sentence: checker };
+}
+
+function asSentence(invariant: string): string {
+  const plain = invariant.replace(/ \(§[^)]*\)$/, "");
+  return `${plain.charAt(0).toUpperCase()}${plain.slice(1)}.`;
+}

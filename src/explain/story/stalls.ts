@@ -1,0 +1,59 @@
+import type { GroupId } from "../../core/base/brand.ts";
+import { type Micros, millisecond } from "../../core/base/units.ts";
+import type { AppendOperation, History } from "../../sim/history/history.ts";
+
+/** An interval in which clients waited for appends and none was acknowledged. */
+export interface Stall {
+  readonly group: GroupId;
+  readonly from: Micros;
+  readonly to: Micros;
+}
+
+/**
+ * All gaps between two acknowledgements of one group, as clients saw them. Idle time does not count: a stall
+ * begins only once a client is waiting.
+ */
+export function stallsOf({ group, operations }: History): Stall[] {
+  const appends = operations.filter((one): one is AppendOperation => one.kind === "append");
+  const acknowledged = appends
+    .filter(({ outcome }) => outcome === "ok")
+    .sort((a, b) => a.returnedAt - b.returnedAt);
+  const found: Stall[] = [];
+  let next = appends.length - 1;
+  let waitsSince = Number.POSITIVE_INFINITY;
+  for (let i = acknowledged.length - 1; i > 0; i--) {
+    const { invokedAt, returnedAt: to } = acknowledged[i] as AppendOperation;
+    const { returnedAt: before } = acknowledged[i - 1] as AppendOperation;
+    waitsSince = Math.min(waitsSince, invokedAt);
+    // Unsuccessful calls also show that clients were waiting.
+    for (; next >= 0 && (appends[next] as AppendOperation).invokedAt >= before; next--)
+      waitsSince = Math.min(waitsSince, (appends[next] as AppendOperation).invokedAt);
+    const from = Math.max(waitsSince, before);
+    if (to > from) found.push({ group, from, to });
+  }
+  return found.reverse();
+}
+
+const sameWithin: Micros = 10 * millisecond;
+
+/** The long stalls. Two that are separated by only a brief success are merged. */
+export function longerThan(all: readonly Stall[], min: Micros): Stall[] {
+  const long: Stall[] = [];
+  for (const one of all) {
+    if (lengthOf(one) < min) continue;
+    const last = long.at(-1);
+    if (last?.group === one.group && one.from - last.to < sameWithin)
+      long[long.length - 1] = { ...last, to: one.to };
+    else long.push(one);
+  }
+  return long;
+}
+
+/** The stall around a given time, such as an election. Undefined if no client was waiting. */
+export function stallAt(all: readonly Stall[], group: string, at: Micros): Stall | undefined {
+  return all.find((one) => one.group === group && one.to > at && one.from <= at);
+}
+
+export function lengthOf({ from, to }: Stall): Micros {
+  return to - from;
+}

@@ -1,0 +1,64 @@
+import type { FaultEvent, TraceEvent } from "../../core/io/trace.ts";
+import { type Focus, momentsThatMatter } from "./focus.ts";
+import { count, timeHead, wrapped } from "./lines.ts";
+import { byRelevance } from "./object-events.ts";
+import { type Moment, type Sentence, sentencesOf } from "./sentences.ts";
+
+/** More steps than this are hard to follow. */
+const stepsMax = 15;
+/** A service has more actors. */
+const serviceStepsMax = 24;
+/** However many faults are left, they never crowd out all other events. */
+const otherStepsMin = 8;
+
+/** Fault events that result from another fault, or end it. */
+const consequences: ReadonlySet<string> = new Set([
+  ...["restart", "resume", "heal", "free-disk", "writable", "readable", "healed"],
+  ...["failed-start", "left-alone", "queue-full", "io-failed"],
+]);
+
+/** Whether the event is an injected fault, and not a consequence of one. */
+export function isCause(event: TraceEvent): event is FaultEvent {
+  if (event.kind !== "fault" || consequences.has(event.fault)) return false;
+  return event.fault !== "slow-disk" || event.detail !== "1";
+}
+
+export interface Steps {
+  readonly steps: readonly Sentence[];
+  /** The number of relevant events that did not fit. */
+  readonly omitted: number;
+}
+
+/** Every fault of a shrunk run, and as many of the events that are relevant to its failure as fit. */
+export function stepsOf(moments: readonly Moment[], focus: Focus): Steps {
+  const matters = new Set(momentsThatMatter(moments, focus));
+  const shown = moments.filter((one) => one.at <= focus.until && (matters.has(one) || isCause(one.event)));
+  const all = sentencesOf(shown, false);
+  const others = all.filter(({ event }) => !isCause(event));
+  const isOfService = focus.objects.length > 0;
+  const room = (isOfService ? serviceStepsMax : stepsMax) - (all.length - others.length);
+  const ranked = isOfService ? byRelevance(others) : others.toReversed();
+  const omitted = new Set(ranked.slice(Math.max(room, otherStepsMin)));
+  return { steps: all.filter((one) => !omitted.has(one)), omitted: omitted.size };
+}
+
+/**
+ * The same as lines of text. @param needed the number of faults, if removing any single one is known to make
+ * the run pass.
+ */
+export function stepLines(moments: readonly Moment[], focus: Focus, needed: number): string[] {
+  const { steps, omitted } = stepsOf(moments, focus);
+  const lines = steps.flatMap(({ at, event, text }) =>
+    wrapped(isCause(event) && needed > 0 ? `*${timeHead(at).slice(1)}` : timeHead(at), text),
+  );
+  if (omitted > 0 && focus.objects.length > 0) lines.push(omittedText(omitted));
+  return needed === 0 ? lines : [...lines, `* ${withoutText(needed)}`];
+}
+
+export function withoutText(needed: number): string {
+  return needed === 1 ? "Without this the run passes." : "Without any one of these the run passes.";
+}
+
+export function omittedText(omitted: number): string {
+  return `${count(omitted, "related event is", "related events are")} omitted; --trace FILE writes all events.`;
+}

@@ -1,0 +1,116 @@
+import { clientAddressOf, type Server, type Snapshot, serversOf } from "../snapshot.ts";
+import { isStalled, mayServe, unfit } from "./condition.ts";
+import { groupProblems, hasQuorum } from "./group-problems.ts";
+import { critical, note, type Problem, warning } from "./problem.ts";
+import { routingProblems } from "./routing-problems.ts";
+import { clusterProblems, namespaceProblems } from "./stream-problems.ts";
+import { bytesText, called, counted, listed } from "./wording.ts";
+
+const severities = ["critical", "warning", "note"] as const;
+const diskShareMax = 0.85;
+const certificateDaysMin = 30;
+const renewAdvice = "Run `quorumlog certs --renew`, and restart the servers one at a time.";
+
+/** What is wrong with a cluster, the most severe first. */
+export function problemsOf(snapshot: Snapshot): readonly Problem[] {
+  const { groups, bookieClusters, namespaces, gaps } = snapshot;
+  const servers = serversOf(snapshot);
+  const all = [
+    ...groups.flatMap((group) => [...groupProblems(group)]),
+    ...gaps.map(({ text, advice }) => critical("not-examined", text, advice)),
+    ...namespaces.flatMap((namespace) => [...namespaceProblems(namespace, bookieClusters)]),
+    ...routingProblems(snapshot),
+    ...servers.flatMap((server) => [...serverProblems(server, snapshot)]),
+    ...bookieClusters.flatMap((cluster) => [...clusterProblems(cluster, snapshot)]),
+  ];
+  const versions = [...new Set(servers.flatMap(({ report }) => report?.version ?? []))].sort();
+  if (versions.length > 1)
+    all.push(note("mixed-versions", `The servers run versions ${listed(versions)}.`, "Finish the upgrade."));
+  return severities.flatMap((severity) => all.filter((one) => one.severity === severity));
+}
+
+function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> {
+  const { report, failure, addresses, name } = server;
+  const who = called(server);
+  if (report === undefined) {
+    const port = clientAddressOf(server) ?? `peer port ${addresses[0]}`;
+    const where = addresses[0] === undefined || port === name ? who : `${who} (${port})`;
+    if (failure?.code === "certificate")
+      return yield warning(
+        "certificate",
+        `No client can connect to ${where}: ${failure.why}.`,
+        renewAdvice,
+        server,
+      );
+    const { kind, why } = failure ?? { kind: "silent", why: "it was not asked" };
+    const advice = {
+      down: `Start it. ${ifLost(server, snapshot)}`,
+      silent: "Check whether its process is paused or overloaded, and whether its machine can be reached.",
+      refused: "Check --tls-ca, --tls-cert, --cluster-tls and the access keys.",
+      "no-report": "Check it with its own tools, or upgrade it.",
+    }[kind];
+    const text = kind === "down" && failure?.code === undefined ? "is down" : `${unfit(server)}: ${why}`;
+    return yield warning(kind, `${where} ${text}.`, advice.trim(), server);
+  }
+  const { notReady, notReadyCodes = [], disk, certificateDays, broker, failingTasks = [] } = report;
+  // The group's own problem says that it has no leader.
+  const reasons = notReady.filter(
+    (_, at) => notReadyCodes[at] !== "no-leader" && notReadyCodes[at] !== "no-quorum",
+  );
+  if (reasons.length > 0)
+    yield warning("not-ready", `${who} is not ready: ${reasons.join("; ")}.`, readyAdvice(server), server);
+  if (disk !== undefined && isStalled(server)) {
+    const text = `The disk of ${who} has not completed an operation for ${Math.round(disk.stalledSeconds)} s.`;
+    yield warning("disk-stalled", text, "Check the disk and the kernel's log.", server);
+  }
+  const share = disk === undefined || disk.totalBytes === 0 ? 0 : 1 - disk.freeBytes / disk.totalBytes;
+  const space = "Enlarge the disk, or delete data or shorten its retention.";
+  if (broker?.diskShortage !== undefined) {
+    const severity = report.raft?.role === "leader" ? critical : warning;
+    yield severity(
+      "disk-full",
+      `The disk of ${who} is too full for sends: ${broker.diskShortage}.`,
+      space,
+      server,
+    );
+  } else if (share > diskShareMax) {
+    const text = `The disk of ${who} is ${Math.round(100 * share)}% full; ${bytesText(disk?.freeBytes ?? 0)} is free.`;
+    yield warning("disk-space", text, space, server);
+  }
+  if (certificateDays !== undefined && certificateDays < certificateDaysMin) {
+    const when = certificateDays < 0 ? "has expired" : `expires in ${counted(certificateDays, "day")}`;
+    yield warning("certificate", `The certificate of ${who} ${when}.`, renewAdvice, server);
+  }
+  for (const { task, failures, code, message } of failingTasks) {
+    const text = `The task ${task} of ${who} has failed ${counted(failures, "time")} in a row: ${message} (${code}).`;
+    yield warning(
+      "task-failing",
+      text,
+      "Remove the cause; the task retries automatically. The server's log has details.",
+      server,
+    );
+  }
+}
+
+function ifLost(server: Server, { groups, namespaces }: Snapshot): string {
+  const { role } = server;
+  const isIn = ({ servers }: { readonly servers: readonly Server[] }): boolean => servers.includes(server);
+  if (role === "bookie") return "If it is gone for good, run `dlog bkshell decommissionbookie` for it.";
+  if (role === "broker-proxy") return "If it is gone for good, this clears within 10 minutes.";
+  if (role === "write-proxy") {
+    const hasOthers = namespaces.find(isIn)?.servers.some(mayServe) === true;
+    return hasOthers ? "Other proxies take over its streams when its session expires." : "";
+  }
+  const group = groups.find(isIn);
+  if (group !== undefined && !hasQuorum(group))
+    return "Keep its directory: without a quorum, it cannot fetch its data from the others.";
+  return role === "name-server" ? "" : "If its disk is lost, start it with an empty directory.";
+}
+
+function readyAdvice({ report }: Server): string {
+  const standing = report?.raft?.standing;
+  if (standing === "failed") return "Read its log. Repair or replace the disk, and restart it.";
+  if (standing === "damaged") return "It fetches intact records from its peers. Check its disk.";
+  if (standing === "wiped") return "Wait until it has caught up, and stop no other member meanwhile.";
+  return "If this lasts, read its log.";
+}

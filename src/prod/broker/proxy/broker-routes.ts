@@ -1,0 +1,180 @@
+import { setTimeout as pause } from "node:timers/promises";
+import { LogError } from "../../../core/base/errors.ts";
+import { proxyFields } from "../../../core/broker/access/signatures.ts";
+import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
+import type { Fields, RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
+import { isOutcomeUnknown } from "../../../core/broker/protocol/remoting-server.ts";
+import type { WireTls } from "../../wire/wire-tcp.ts";
+import type { FromCaller } from "../access/grpc-access.ts";
+import { addressedTo } from "../addressees.ts";
+import { queryRoutes, type TopicRoute } from "../name-servers.ts";
+import { RemotingClient } from "../remoting-client.ts";
+
+/** Selects the group with this name, or any group if no name is given. */
+export const routeNamed =
+  (name: string | undefined) =>
+  (routes: readonly TopicRoute[]): TopicRoute | undefined =>
+    routes.find((one) => !name || one.name === name);
+
+/**
+ * Whether a response is valid regardless of what an earlier attempt did. Messages taken by a lost pop are
+ * redelivered anyway.
+ */
+const isFinal = (request: number, answer: number): boolean =>
+  answer === responseCodes.success || request === requests.popMessage || request === requests.pullMessage;
+
+const cacheTtlMs = 5_000;
+const retryMs = 50;
+/** How long a broker group may be missing from the name servers before its message groups move to others. */
+const missingMsMax = 60_000;
+
+interface CachedRoute extends TopicRoute {
+  readonly missingSince?: number;
+}
+
+/**
+ * Message groups are assigned by index into a topic's routes. The list must therefore keep its order, and its
+ * length while a broker group or a name server restarts.
+ */
+function stableRoutes(
+  found: readonly TopicRoute[],
+  known: readonly CachedRoute[],
+  now: number,
+): CachedRoute[] {
+  const missing = known
+    .filter(({ name }) => !found.some((route) => route.name === name))
+    .map((route) => ({ missingSince: now, ...route, leader: undefined }))
+    .filter(({ missingSince }) => now - missingSince < missingMsMax);
+  return [...found, ...missing].sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** Finds the leader of a topic's broker group, and follows leader changes. */
+export class BrokerRoutes {
+  private readonly client: RemotingClient;
+  private readonly services: readonly string[];
+  private isClosed = false;
+  private readonly cached = new Map<
+    string,
+    { readonly routes: readonly CachedRoute[]; readonly at: number }
+  >();
+  /** When each broker last failed to act as a leader, unless it has succeeded since. */
+  private readonly failedAt = new Map<string, number>();
+
+  /** @param tls for servers that use TLS. */
+  constructor(services: readonly string[], tls?: WireTls) {
+    this.client = new RemotingClient(tls);
+    this.services = services;
+  }
+
+  /**
+   * Falls back on the cached routes while no name server provides any, because the brokers may still be
+   * running.
+   * @returns an empty list if no broker has the topic.
+   * @throws LogError unavailable if no name server provides routes and nothing is cached.
+   */
+  async routes(topic: string, isFresh = false): Promise<readonly TopicRoute[]> {
+    const cached = this.cached.get(topic);
+    if (!isFresh && cached !== undefined && performance.now() - cached.at < cacheTtlMs) return cached.routes;
+    const found = await this.lookUp(topic, cached?.routes).catch((error: unknown) => {
+      // A concurrent lookup may have succeeded in the meantime.
+      const known = this.cached.get(topic);
+      if (known === undefined) throw error;
+      return known.routes;
+    });
+    if (found.length === 0) {
+      this.cached.delete(topic);
+      return found;
+    }
+    const at = performance.now();
+    const routes = stableRoutes(found, this.cached.get(topic)?.routes ?? [], at);
+    this.cached.set(topic, { routes, at });
+    return routes;
+  }
+
+  /**
+   * Asks all name servers and merges their responses, because any of them may be unreachable, or cut off from
+   * the brokers and out of date. Returns early once every known group has a leader that has not failed.
+   */
+  private lookUp(topic: string, known: readonly TopicRoute[] = []): Promise<readonly TopicRoute[]> {
+    const found = new Map<string, TopicRoute>();
+    const faults: Error[] = [];
+    const failedAt = (route: TopicRoute | undefined): number =>
+      route?.leader === undefined ? Infinity : (this.failedAt.get(route.leader) ?? -Infinity);
+    // A name server of another cluster, at a reused address, may list a group with a known name.
+    const namesakes = new Map<string, TopicRoute>();
+    const isNamesake = ({ name, groupId }: TopicRoute): boolean =>
+      groupId !== undefined &&
+      known.some((other) => other.name === name && (other.groupId ?? groupId) !== groupId);
+    return new Promise((resolve, reject) => {
+      const queries = this.services.map(async (service) => {
+        try {
+          for (const route of await queryRoutes(this.client, service, topic))
+            if (isNamesake(route)) namesakes.set(route.name, route);
+            else if (failedAt(route) <= failedAt(found.get(route.name))) found.set(route.name, route);
+        } catch (error) {
+          faults.push(error as Error);
+        }
+        const isGood = ({ name }: TopicRoute): boolean => failedAt(found.get(name)) === -Infinity;
+        if (found.size > 0 && [...known, ...found.values()].every(isGood)) resolve([...found.values()]);
+      });
+      void Promise.all(queries).then(() => {
+        // A group has been recreated or recovered if no name server lists the former one any more.
+        for (const [name, route] of namesakes) if (!found.has(name)) found.set(name, route);
+        if (faults.length < queries.length) return resolve([...found.values()]);
+        const why = faults.map(({ message }) => message).join("; ");
+        reject(new LogError("unavailable", `no name server provides the routes of ${topic}: ${why}`));
+      });
+    });
+  }
+
+  /**
+   * Sends a request to the leader of a topic's group, retrying until the timeout while there is no leader.
+   * @param choose selects one of the groups that host the topic; called for each attempt.
+   * @throws LogError unavailable if the request had no effect, outcome-unknown if it may have taken effect.
+   */
+  async sendToLeader(
+    topic: string,
+    choose: (routes: readonly TopicRoute[]) => TopicRoute | undefined,
+    request: { readonly code: number; readonly fields: Fields; readonly body?: Uint8Array } & FromCaller,
+    { msMax, responseMsMax }: { readonly msMax: number; readonly responseMsMax: number },
+  ): Promise<RemotingCommand> {
+    const until = performance.now() + msMax;
+    let why = `no broker group has the topic ${topic}`;
+    /** Why an attempt may have taken effect. A later rejection does not prove that it did not. */
+    let uncertain: string | undefined;
+    for (let isFresh = false; performance.now() < until && !this.isClosed; isFresh = true) {
+      const routes = await this.routes(topic, isFresh);
+      const route = choose(routes);
+      if (route?.leader !== undefined) {
+        const { leader } = route;
+        try {
+          // Even without a caller, the request must not get the rights of the proxy's address.
+          const { code, body, caller = { [proxyFields.client]: "unknown" } } = request;
+          const fields = { ...request.fields, ...caller, ...addressedTo(route.name, route.groupId) };
+          const answer = await this.client.send(leader, code, fields, body, responseMsMax);
+          why = answer.remark ?? why;
+          if (answer.code === responseCodes.notServing) this.failedAt.set(leader, performance.now());
+          else this.failedAt.delete(leader);
+          if (isOutcomeUnknown(answer)) uncertain = `${leader} could not confirm it`;
+          else if (answer.code !== responseCodes.notServing) {
+            if (uncertain === undefined || isFinal(request.code, answer.code)) return answer;
+            break;
+          }
+        } catch (error) {
+          if (!(error instanceof LogError)) throw error;
+          why = error.message;
+          this.failedAt.set(leader, performance.now());
+          if (error.retry === "unknown") uncertain = why;
+        }
+      } else if (routes.length > 0) why = "the group currently has no leader";
+      await pause(retryMs);
+    }
+    if (uncertain === undefined) throw new LogError("unavailable", why);
+    throw new LogError("outcome-unknown", `the request may or may not have taken effect: ${uncertain}`);
+  }
+
+  close(): Promise<void> {
+    this.isClosed = true;
+    return this.client.close();
+  }
+}

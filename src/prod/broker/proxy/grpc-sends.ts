@@ -1,0 +1,180 @@
+import { gunzipSync } from "node:zlib";
+import { LogError } from "../../../core/base/errors.ts";
+import { mebibyte } from "../../../core/base/units.ts";
+import { bodyBytesMax, propertiesBytesMax } from "../../../core/broker/limits.ts";
+import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
+import { commitLogOffsetOf, hashOf } from "../../../core/broker/protocol/message.ts";
+import { bytesOf } from "../../../core/broker/protocol/shapes.ts";
+import type { FromCaller } from "../access/grpc-access.ts";
+import type { TopicRoute } from "../name-servers.ts";
+import type { BrokerRoutes } from "./broker-routes.ts";
+import {
+  codes,
+  faultOf,
+  leaderTimeouts,
+  ok,
+  overall,
+  refusal,
+  runConcurrently,
+  type Status,
+  statusOf,
+} from "./grpc-status.ts";
+import { type GrpcTransactions, transactionIdOf } from "./grpc-transactions.ts";
+import { type ClientMessage, encodings, messageTypes, msOf, storedProperties } from "./message-format.ts";
+
+/** The limit on the total size of a request's bodies, after decompression. */
+const requestBytesMax = 16 * mebibyte;
+
+interface Prepared {
+  readonly message: ClientMessage;
+  readonly body: Uint8Array;
+  readonly properties: string;
+}
+
+interface Sent {
+  readonly status: Status;
+  readonly messageId?: string;
+  readonly transactionId?: string;
+  readonly offset?: number;
+}
+
+/** Forwards messages from gRPC producers to the leaders of broker groups. */
+export class GrpcSends {
+  private readonly routes: BrokerRoutes;
+  private readonly transactions: GrpcTransactions;
+  private sends = 0;
+
+  constructor(routes: BrokerRoutes, transactions: GrpcTransactions) {
+    this.transactions = transactions;
+    this.routes = routes;
+  }
+
+  /** Each message gets its own status. If any message is invalid, none is sent. */
+  async send(
+    { messages, caller }: { readonly messages: readonly ClientMessage[] } & FromCaller,
+    client: string,
+  ): Promise<object> {
+    const prepared: Prepared[] = [];
+    let bytes = 0;
+    for (const message of messages) {
+      const one = prepare(message, requestBytesMax - bytes);
+      if ("code" in one) return { status: one, entries: messages.map(() => ({ status: one })) };
+      bytes += one.body.length;
+      prepared.push(one);
+      if (message.systemProperties.messageType === messageTypes.transaction)
+        this.transactions.began(client, message.topic.name);
+    }
+    // Send the messages of a message group one at a time, so that a retry cannot reorder them.
+    const sequences = new Map<string | number, Prepared[]>();
+    for (const [at, one] of prepared.entries()) {
+      const key = one.message.systemProperties.messageGroup || at;
+      const sequence = sequences.get(key) ?? [];
+      sequences.set(key, sequence);
+      sequence.push(one);
+    }
+    const results = new Map<Prepared, Sent>();
+    await runConcurrently([...sequences.values()], async (sequence) => {
+      for (const one of sequence) {
+        const sent = await this.sendOne(one, caller);
+        results.set(one, sent);
+        if (sent.status.code !== codes.ok) return sent.status;
+      }
+      return ok;
+    });
+    const skipped = {
+      status: refusal(codes.unavailable, "not sent, because an earlier message of the request failed"),
+    };
+    const entries = prepared.map((one) => results.get(one) ?? skipped);
+    return { status: overall(entries), entries };
+  }
+
+  private async sendOne(
+    { message, body, properties }: Prepared,
+    caller: FromCaller["caller"],
+  ): Promise<Sent> {
+    const { name: topic } = message.topic;
+    const { messageId, bornTimestamp, messageGroup, messageType } = message.systemProperties;
+    const fields = {
+      a: "grpc",
+      b: topic,
+      e: "-1",
+      f: "0",
+      g: String(msOf(bornTimestamp)),
+      h: "0",
+      i: properties,
+    };
+    try {
+      const routes = await this.routes.routes(topic);
+      if (routes.length === 0) return { status: refusal(codes.noTopic, `no broker has the topic ${topic}`) };
+      let chosen: TopicRoute | undefined;
+      const answer = await this.routes.sendToLeader(
+        topic,
+        (some) => {
+          chosen = this.choose(some, messageGroup);
+          return chosen;
+        },
+        { code: requests.sendMessageV2, fields, body, caller },
+        leaderTimeouts,
+      );
+      if (answer.code !== responseCodes.success) return { status: statusOf(answer) };
+      return {
+        status: ok,
+        messageId,
+        transactionId:
+          messageType === messageTypes.transaction
+            ? transactionIdOf(chosen?.name ?? "", commitLogOffsetOf(answer.fields["msgId"] ?? "") ?? 0)
+            : messageId,
+        offset: Number(answer.fields["queueOffset"]),
+      };
+    } catch (error) {
+      if (!(error instanceof LogError)) throw error;
+      return { status: faultOf(error) };
+    }
+  }
+
+  /**
+   * A message group always maps to the same broker group. Other messages go round-robin to the groups that
+   * have a leader.
+   */
+  private choose(routes: readonly TopicRoute[], messageGroup: string | undefined): TopicRoute | undefined {
+    if (messageGroup) return routes[hashOf(messageGroup) % routes.length];
+    const led = routes.filter(({ leader }) => leader !== undefined);
+    this.sends += 1;
+    return led[this.sends % led.length];
+  }
+}
+
+/** @returns the message in the broker's format, or the reason for rejecting it. */
+function prepare(message: ClientMessage, bytesLeft: number): Prepared | Status {
+  const { messageType } = message.systemProperties;
+  if (messageType > messageTypes.transaction)
+    return refusal(
+      codes.unsupported,
+      "only normal, ordered, delayed and transactional messages are supported",
+    );
+  const body = plainBody(message);
+  if (body === "corrupt") return refusal(codes.badRequest, "the body is marked as gzip, but is not");
+  if (body === "too-large" || body.length > Math.min(bodyBytesMax, bytesLeft))
+    return refusal(
+      codes.tooLarge,
+      `a message is limited to ${bodyBytesMax} bytes, and a request to ${requestBytesMax}`,
+    );
+  const properties = storedProperties(message);
+  if (properties === undefined)
+    return refusal(codes.badRequest, "properties must not contain the characters U+0001 and U+0002");
+  if (bytesOf(properties) > propertiesBytesMax)
+    return refusal(
+      codes.propertiesTooLarge,
+      `the properties, tag, keys and message group are limited to ${propertiesBytesMax} bytes in total`,
+    );
+  return { message, body, properties };
+}
+
+function plainBody({ body, systemProperties }: ClientMessage): Uint8Array | "too-large" | "corrupt" {
+  if (systemProperties.bodyEncoding !== encodings.gzip) return body;
+  try {
+    return gunzipSync(body, { maxOutputLength: bodyBytesMax });
+  } catch (error) {
+    return error instanceof RangeError ? "too-large" : "corrupt";
+  }
+}

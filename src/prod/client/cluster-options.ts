@@ -1,0 +1,28 @@
+// Public types. They must not depend on the types of Node.js.
+import type { TlsOptions } from "./client-options.ts";
+
+/** Which connections to a bookie cluster use TLS: those to the metadata servers, to the bookies, both or neither. */
+export type ClusterTls = "all" | "metadata" | "bookies" | "none";
+
+/** How a client of ledgers or streams authenticates. */
+export interface ClusterOptions {
+  /** The CA, and this client's certificate and key: paths of PEM files, or their contents. */
+  readonly tls?: TlsOptions;
+  /**
+   * Where `tls` applies. There is no fallback to plaintext. The default is `all` for a `LedgerClient`, and `none` for a
+   * `StreamClient`, which always uses `tls` for write proxies.
+   */
+  readonly clusterTls?: ClusterTls;
+  /** The SASL login for the metadata servers, or the path of a JAAS file with a section `Client`. */
+  readonly login?: string | { readonly user: string; readonly password: string };
+  /** Creates znodes that only the user of `login` may access. Default: false. */
+  readonly zkEnableSecurity?: boolean;
+}
+
+export const clusterOptionNames: readonly (keyof ClusterOptions)[] = [
+  "tls",
+  "clusterTls",
+  "login",
+  "zkEnableSecurity",
+];
+export const clusterTlsValues: readonly ClusterTls[] = ["all", "metadata", "bookies", "none"];

@@ -1,0 +1,254 @@
+import { sameBytes } from "../../../core/base/bytes.ts";
+import type { Bookie } from "../../../core/ledger/bookie/bookie.ts";
+import type { BookieNode } from "../../../core/ledger/bookie/bookie-node.ts";
+import type { EntryStore } from "../../../core/ledger/bookie/store/entry-store.ts";
+import type { CorruptData } from "../../../core/ledger/bookie/store/findings.ts";
+import { ledgerName } from "../../../core/ledger/events.ts";
+import type { BookieId } from "../../../core/ledger/metadata/ledger-metadata.ts";
+import { decodeLedgerMetadata } from "../../../core/ledger/metadata/metadata-codec.ts";
+import type { ZnodeView } from "../../../core/metadata/znode.ts";
+import { dataOf } from "../../metadata/outcomes.ts";
+import type { ServiceWorld } from "../../service.ts";
+import { BookieModel } from "../model/bookie-model.ts";
+import { isFence } from "../model/bookie-refusals.ts";
+import { type LedgerBounds, never } from "../model/bookie-state.ts";
+
+/** After a restart, this many of the newest entries of each ledger are read back. They are the most likely to be lost. */
+const checkedEntriesMax = 3;
+
+/**
+ * Follows one bookie across restarts and disks. It owns the bookie's model, and checks what responses do not
+ * show: that a write is synced before it is confirmed, that a restart restores the model's lower bounds, and
+ * that only deleted ledgers are garbage-collected.
+ */
+export class BookieMonitor {
+  model: BookieModel = this.newModel();
+  /** It has lost its disk, and has not served since. */
+  isLost = false;
+  /** The ledgers that it had fenced when it first served from a new disk. */
+  readonly fencedByRejoin: Set<bigint> = new Set();
+  hasLimbo: () => boolean = () => false;
+  /** An operator has begun to decommission it. */
+  isLeaving = false;
+  /** It has had a reason to distrust its metadata, so an operator may have accepted a restore. */
+  mayBeRestored = false;
+  /** Orphans that an operator has told it to keep. */
+  kept: readonly bigint[] = [];
+  private readonly world: ServiceWorld;
+  private readonly id: BookieId;
+  private readonly znodeOf: (ledgerId: bigint) => ZnodeView | undefined;
+  /** The models of the disks that it has lost. */
+  private readonly former: BookieModel[] = [];
+
+  constructor(world: ServiceWorld, id: BookieId, znodeOf: (ledgerId: bigint) => ZnodeView | undefined) {
+    this.world = world;
+    this.id = id;
+    this.znodeOf = znodeOf;
+  }
+
+  private newModel(): BookieModel {
+    return new BookieModel((ledgerId) => {
+      if (this.fencedByRejoin.has(ledgerId)) return true;
+      const znode = this.znodeOf(ledgerId);
+      if (znode === undefined) return this.mayBeRestored || this.former.length > 0;
+      return decodeLedgerMetadata(dataOf(znode)).state !== "OPEN";
+    });
+  }
+
+  /** Whether it has ever stored the entry durably. */
+  has(ledgerId: bigint, entryId: number): boolean {
+    const isIn = (model: BookieModel): boolean => model.ledgers.get(ledgerId)?.isDurable(entryId) === true;
+    return isIn(this.model) || this.former.some(isIn);
+  }
+
+  /** Whether it still has the entry. */
+  holds(ledgerId: bigint, entryId: number): boolean {
+    return this.model.ledgers.get(ledgerId)?.isDurable(entryId) === true;
+  }
+
+  /** Whether it still has the entry, and no fault has corrupted that copy. */
+  holdsIntact(ledgerId: bigint, entryId: number): boolean {
+    return this.holds(ledgerId, entryId) && !this.model.boundsOf(ledgerId).corrupt.has(entryId);
+  }
+
+  corrupted(ledgerId: bigint, entryIds: readonly number[]): void {
+    this.model.corrupted(ledgerId, entryIds);
+  }
+
+  /** @param hasCause its disk has returned errors or corrupt data. */
+  corruptionFound(data: CorruptData, hasCause: boolean): void {
+    if (!hasCause)
+      this.fail(
+        "bookie-refuses-with-cause",
+        `reports a corrupt ${data.part} in ${data.path}, which is intact`,
+      );
+    if (data.part === "footer") return;
+    const { entries, reported } = this.model.boundsOf(data.ledgerId);
+    for (const entryId of entries.keys())
+      if (entryId >= data.firstEntryId && entryId <= data.lastEntryId) reported.add(entryId);
+  }
+
+  /** Once a ledger is resolved, the bookie may drop the corrupt entries that repair has not replaced. */
+  private watchResolutions({ corrupt }: EntryStore): void {
+    const resolve = corrupt.resolve.bind(corrupt);
+    corrupt.resolve = (ledgerId, repaired) => {
+      const bounds = this.model.boundsOf(ledgerId);
+      if (corrupt.all.get(ledgerId) === repaired)
+        for (const entryId of bounds.reported) if (bounds.corrupt.has(entryId)) bounds.dropped.add(entryId);
+      resolve(ledgerId, repaired);
+    };
+  }
+
+  /** The disk was wiped, so the bookie's earlier responses no longer bind it. */
+  lostDisk(): void {
+    this.isLost = true;
+    this.kept = [];
+    this.former.push(this.model);
+    this.model = this.newModel();
+  }
+
+  /** A salvage voids the bookie's earlier responses, except for the entries that must survive it. */
+  salvaged(survives: (ledgerId: bigint, entryId: number) => boolean): void {
+    const { model } = this;
+    this.lostDisk();
+    for (const [ledgerId, bounds] of model.ledgers)
+      this.model.boundsOf(ledgerId).inherit(bounds, (entryId) => survives(ledgerId, entryId));
+  }
+
+  /** The bookie is about to serve, again or for the first time. */
+  started(node: BookieNode): void {
+    const { bookie, entries } = node;
+    if (bookie === undefined || entries === undefined) return;
+    if (this.isLost || node.limbo.all.size > 0)
+      for (const { id, fenced } of entries.ledgers.values()) if (fenced) this.fencedByRejoin.add(id);
+    this.isLost = false;
+    this.hasLimbo = () => node.limbo.all.size > 0;
+    this.model.restarted();
+    this.checkEntries(entries, checkedEntriesMax);
+    this.checkSyncs(bookie, entries);
+    this.watchDeletions(node, bookie);
+    this.watchResolutions(entries);
+  }
+
+  /** A bookie whose disk has failed keeps serving reads, so it must not have dropped anything. */
+  failed({ bookie, entries }: BookieNode): void {
+    if (bookie !== undefined && entries !== undefined) this.checkEntries(entries, checkedEntriesMax);
+  }
+
+  /** Reads back the entries that the bookie must have. @param entriesMax only the newest of each ledger. */
+  checkEntries(store: EntryStore, entriesMax: number = never): void {
+    for (const [ledgerId, bounds] of this.model.ledgers)
+      if (!bounds.isCollected) this.checkRecovered(store, ledgerId, bounds, entriesMax);
+  }
+
+  private checkRecovered(
+    store: EntryStore,
+    ledgerId: bigint,
+    bounds: LedgerBounds,
+    entriesMax: number,
+  ): void {
+    const { key, fencedAt, lastEntryId, lac, lacBody } = bounds.durable;
+    const state = store.ledgers.get(ledgerId);
+    const lost = (checker: string, what: string): void =>
+      this.fail(checker, `has lost ${what} of ledger ${ledgerId}`, ledgerId);
+    if (fencedAt < never && state?.fenced !== true) lost("fence-stays", "the fence");
+    if (key !== undefined && (state === undefined || !sameBytes(state.masterKey, key)))
+      lost("master-key", "the master key");
+    if (state === undefined) return;
+    if (state.lastEntryId < lastEntryId) lost("stored-entry-stays", `entry ${lastEntryId}`);
+    if (state.lac < lac || state.lac > bounds.possible.lac)
+      lost("bookie-lac", `the last add confirmed ${lac}`);
+    const { explicitLac = new Uint8Array(0) } = state;
+    if (bounds.lacBodies.findLastIndex((one) => sameBytes(one, explicitLac)) < lacBody)
+      lost("bookie-lac", "the explicit LAC");
+    const durableIds = [...bounds.entries.keys()].filter((entryId) => bounds.isDurable(entryId));
+    for (const entryId of durableIds.slice(-entriesMax)) {
+      const versions = bounds.entries.get(entryId) ?? [];
+      const oldest = versions.findLastIndex(({ isDurable }) => isDurable);
+      store.read(ledgerId, entryId, (error, body) => {
+        const isIntact =
+          body !== undefined && versions.slice(oldest).some((one) => sameBytes(one.body, body));
+        if (error === undefined && !isIntact && !bounds.isCollected && !bounds.dropped.has(entryId))
+          lost("stored-entry-stays", `entry ${entryId}`);
+      });
+    }
+  }
+
+  private watchDeletions(node: BookieNode, bookie: Bookie): void {
+    const forget = bookie.forget.bind(bookie);
+    bookie.forget = (ledgerId) => {
+      const fail = (why: string): void =>
+        this.fail("deletes-only-on-proof", `deletes ledger ${ledgerId}, although ${why}`, ledgerId);
+      if (this.znodeOf(ledgerId) !== undefined) fail("its metadata exists");
+      if (node.metadataProblem !== undefined) fail("the metadata is not verified");
+      if (this.kept.includes(ledgerId)) fail("an operator chose to keep it");
+      this.model.boundsOf(ledgerId).isCollected = true;
+      forget(ledgerId);
+    };
+  }
+
+  /** A crash reveals a premature response only if it comes before the sync, so watch the journal itself. */
+  private checkSyncs(bookie: Bookie, store: EntryStore): void {
+    const { journal } = store;
+    /** The journal index of the first write of each entry, and of each fence, since the restart. */
+    const indexes = new Map<string, number>();
+    const [add, fence, handle] = [store.add.bind(store), store.fence.bind(store), bookie.handle.bind(bookie)];
+    const written = (key: string, index: number): number => {
+      if (!indexes.has(key)) indexes.set(key, journal.lastIndex);
+      return index;
+    };
+    store.fence = (ledger) => written(`${ledger.id} fence`, fence(ledger));
+    let adding = "";
+    store.add = (ledger, entry) => written(adding, add(ledger, entry));
+    bookie.handle = (request, respond, reads) => {
+      if (!("ledgerId" in request)) return handle(request, respond, reads);
+      const { ledgerId, type } = request;
+      const entry = "entryId" in request ? `${ledgerId} ${request.entryId}` : "";
+      const arrivedAt = journal.lastIndex;
+      // A later add does not count: the read may already have found an earlier copy.
+      const addedAt = indexes.get(entry);
+      // An entry that an entry log holds is durable, whatever is written later.
+      adding = type === "add" && !this.holds(ledgerId, request.entryId) ? entry : "";
+      handle(
+        request,
+        (response) => {
+          const isDeferred = type === "add" && ((request.writeFlags ?? 0) & 1) !== 0;
+          const needed = [isFence(request) ? indexes.get(`${ledgerId} fence`) : undefined];
+          if (response.status === "EOK" && !isDeferred) {
+            if (type === "read" && entry !== "") needed.push(addedAt);
+            if (type === "add" || type === "write-lac") needed.push(arrivedAt + 1);
+            if (type === "force") needed.push(arrivedAt);
+          }
+          const isConfirmed = response.status === "EOK" || response.status === "ENOENTRY";
+          if (
+            isConfirmed &&
+            needed.some((index = -1) => index > journal.durable) &&
+            !this.isCollected(ledgerId)
+          )
+            this.fail(
+              "told-once-synced",
+              `answers a ${type} of ledger ${ledgerId} before the sync`,
+              ledgerId,
+            );
+          respond(response);
+        },
+        reads,
+      );
+      adding = "";
+    };
+  }
+
+  private isCollected(ledgerId: bigint): boolean {
+    return this.model.ledgers.get(ledgerId)?.isCollected === true;
+  }
+
+  fail(checker: string, what: string, ledgerId?: bigint): void {
+    this.world.fail({
+      checker,
+      kind: checker === "bookie-responds" ? "liveness" : "safety",
+      message: `bookie ${this.id} ${what}`,
+      explanation: "The bookie's earlier requests and responses show this.",
+      about: [ledgerId === undefined ? `bookie ${this.id}` : ledgerName(ledgerId)],
+    });
+  }
+}

@@ -1,0 +1,307 @@
+import { type Micros, second } from "../../../core/base/units.ts";
+import { ledgerName } from "../../../core/ledger/events.ts";
+import {
+  type BookieId,
+  type LedgerMetadata,
+  lastFragment,
+} from "../../../core/ledger/metadata/ledger-metadata.ts";
+import { ledgerIdOf } from "../../../core/ledger/metadata/ledger-path.ts";
+import { decodeLedgerMetadata } from "../../../core/ledger/metadata/metadata-codec.ts";
+import type { BookieRequest } from "../../../core/ledger/protocol/request.ts";
+import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
+import type { ServiceWorld } from "../../service.ts";
+import { type BookieObserver, type BookieProcess, repair } from "../bookies.ts";
+import { type LedgerCluster, sessionTimeout } from "../ledger-cluster.ts";
+import { never } from "../model/bookie-state.ts";
+import type { EntryRef, LedgerRegistry } from "../model/ledger-registry.ts";
+
+/**
+ * A bookie that is partitioned from the metadata notices it within its session timeout, by a clock that may
+ * drift.
+ */
+const noticedWithin: Micros = 1.25 * sessionTimeout;
+/** An auditor may be paused between its decision and its write. */
+const decisionAgeMax: Micros = 10 * second;
+
+/** An auditor may miss a change of a registration for this long. */
+const unobservedMax: Micros = 3 * repair.interval;
+
+/** A period in which a bookie was not registered. */
+interface Absence {
+  readonly bookie: BookieId;
+  readonly from: Micros;
+  until: Micros | undefined;
+  /** The most bookies that were writable at one time during it. */
+  writableMax: number;
+}
+
+/** The entries that a bookie lost with its disk. */
+interface Loss {
+  readonly entries: readonly EntryRef[];
+  /** The same, as `ledgerId entryId`. */
+  readonly held: ReadonlySet<string>;
+  /** The ledgers that it had fenced, and whose current ensemble contained it. */
+  readonly fenced: ReadonlySet<bigint>;
+  /** The closed ledgers that named it. */
+  readonly closed: readonly bigint[];
+  /** When its registration first changed afterwards. No other bookie can know of the loss before that. */
+  visibleAt: Micros | undefined;
+}
+
+/**
+ * Checks that statuses do not claim copies that do not exist, and that repair fences no writer needlessly.
+ *
+ * - `ready-has-its-copies`: a ready bookie stores every entry that it lost and that the metadata still places
+ *   on it.
+ * - `none-lacking-is-true`: no bookie reports 0 under-replicated ledgers while such an entry is missing on
+ *   any bookie, or while a ledger that is older than the last change of the registrations lacks any copy.
+ * - `no-needless-fence`: repair fences a ledger only if a bookie of its ensemble was lost while a spare one
+ *   was registered.
+ * - `no-needless-copy`: repair replaces a bookie only if it was absent for a long time.
+ * - `fence-stays`: a bookie that has lost its disk fences its closed ledgers again before it serves, and rejects
+ *   every writer that it had fenced.
+ * - `lost-entry-is-not-denied`: it does not report that an entry which it has lost does not exist.
+ */
+export class RepairMonitor implements BookieObserver {
+  private readonly world: ServiceWorld;
+  private readonly cluster: LedgerCluster;
+  private readonly register: LedgerRegistry;
+  private readonly losses = new Map<BookieId, Loss>();
+  private absences: Absence[] = [];
+  /** The last absence of each bookie, including earlier ones that an auditor may take for part of it. */
+  private readonly outages = new Map<BookieId, { readonly first: Micros; readonly last: Absence }>();
+  /** The changes of registrations after which no bookie has reported 0 under-replicated ledgers yet. */
+  private unaudited: Micros[] = [];
+  private readonly wereLost = new Set<BookieId>();
+
+  constructor(world: ServiceWorld, cluster: LedgerCluster, register: LedgerRegistry) {
+    this.world = world;
+    this.cluster = cluster;
+    this.register = register;
+    const available = `${cluster.root}/available/`;
+    cluster.ensemble.observe((path) => {
+      const bookie = path.slice(path.lastIndexOf("/") + 1);
+      if (path.startsWith(available) && bookie !== "readonly") this.registrationChanged(bookie);
+    });
+    cluster.onLostDisk = (bookie) => {
+      // It may lose its next disk before it has its entries back.
+      const earlier = this.losses.get(bookie)?.entries.filter((one) => this.isNeededOn(bookie, one)) ?? [];
+      const entries = [...earlier, ...register.heldBy(bookie)];
+      this.losses.set(bookie, {
+        entries,
+        held: new Set(entries.map(({ ledgerId, entryId }) => `${ledgerId} ${entryId}`)),
+        fenced: new Set(register.ids.filter((id) => this.isFencedOn(bookie, id))),
+        closed: register.ids.filter((id) => this.isClosedOn(bookie, id)),
+        visibleAt: undefined,
+      });
+    };
+  }
+
+  private get now(): Micros {
+    return this.world.world.scheduler.now;
+  }
+
+  private registrationChanged(bookie: BookieId): void {
+    const { ensemble, root } = this.cluster;
+    const { now } = this;
+    this.unaudited.push(now);
+    const loss = this.losses.get(bookie);
+    if (loss !== undefined) loss.visibleAt ??= now;
+    const writable = [...ensemble.tree.childrenOf(`${root}/available`)].filter((name) => name !== "readonly");
+    const isRegistered =
+      writable.includes(bookie) || ensemble.view(`${root}/available/readonly/${bookie}`) !== undefined;
+    this.absences = this.absences.filter(({ until = now }) => now - until <= decisionAgeMax);
+    const current = this.absences.find((one) => one.bookie === bookie && one.until === undefined);
+    if (this.mayHaveBeenLost(bookie)) this.wereLost.add(bookie);
+    if (current !== undefined && isRegistered) current.until = now;
+    if (current === undefined && !isRegistered) {
+      const absence = { bookie, from: now, until: undefined, writableMax: 0 };
+      const outage = this.outages.get(bookie);
+      const continues = outage !== undefined && now - (outage.last.until ?? now) <= unobservedMax;
+      this.outages.set(bookie, { first: continues ? outage.first : now, last: absence });
+      this.absences.push(absence);
+    }
+    for (const absence of this.absences)
+      if (absence.until === undefined) absence.writableMax = Math.max(absence.writableMax, writable.length);
+  }
+
+  private mayHaveBeenLost(bookie: BookieId): boolean {
+    const outage = this.outages.get(bookie);
+    const span = outage === undefined ? 0 : (outage.last.until ?? this.now) - outage.first;
+    return this.wereLost.has(bookie) || span >= repair.lostAfter - unobservedMax;
+  }
+
+  private isClosedOn(bookie: BookieId, ledgerId: bigint): boolean {
+    const metadata = this.register.of(ledgerId);
+    return metadata?.state === "CLOSED" && metadata.fragments.some(({ bookies }) => bookies.includes(bookie));
+  }
+
+  private isNeededOn(bookie: BookieId, entry: EntryRef): boolean {
+    const metadata = this.register.of(entry.ledgerId);
+    const isInLedger = metadata?.state !== "CLOSED" || entry.entryId <= metadata.lastEntryId;
+    return isInLedger && this.register.isPlacedOn(bookie, entry);
+  }
+
+  private isFencedOn(bookie: BookieId, ledgerId: bigint): boolean {
+    const { fencedAt = never } = this.cluster.watch(bookie).model.ledgers.get(ledgerId)?.durable ?? {};
+    const metadata = this.register.of(ledgerId);
+    return fencedAt < never && metadata !== undefined && lastFragment(metadata).bookies.includes(bookie);
+  }
+
+  sending(
+    { id, monitor }: BookieProcess,
+    _frame: Uint8Array,
+    request: BookieRequest,
+    { status }: BookieResponse,
+  ): undefined {
+    const loss = this.losses.get(id);
+    if (loss === undefined || (request.type !== "read" && request.type !== "add")) return;
+    const { ledgerId, entryId } = request;
+    if (!this.register.isPlacedOn(id, request)) return;
+    if (request.type === "add" && request.flag === undefined && status === "EOK" && loss.fenced.has(ledgerId))
+      monitor.fail("fence-stays", `accepts the writer of ledger ${ledgerId}, which it had fenced`, ledgerId);
+    const isDenial = request.type === "read" && (status === "ENOENTRY" || status === "ENOLEDGER");
+    if (isDenial && this.isNeededOn(id, request) && loss.held.has(`${ledgerId} ${entryId}`))
+      monitor.fail("lost-entry-is-not-denied", `denies entry ${entryId} of ledger ${ledgerId}`, ledgerId);
+  }
+
+  /** Notices when a serving bookie starts to recover a ledger, or replaces one of its bookies. */
+  booted(bookie: BookieProcess): void {
+    const { metadata } = bookie;
+    const set = metadata.set.bind(metadata);
+    const multi = metadata.multi.bind(metadata);
+    const writing = (path: string, data: Uint8Array, version: number): void => {
+      const ledgerId = ledgerIdOf("hierarchical", path.slice(this.cluster.root.length + 1));
+      if (ledgerId !== undefined && bookie.node.bookie !== undefined) {
+        const written = decodeLedgerMetadata(data);
+        const isMarking = written.state === "IN_RECOVERY" && this.register.of(ledgerId)?.state === "OPEN";
+        if (isMarking && !bookie.monitor.fencedByRejoin.has(ledgerId))
+          this.fences(bookie.id, ledgerId, written);
+        else if (this.cluster.ensemble.view(path)?.znode.version === version)
+          this.replaces(bookie.id, ledgerId, written);
+      }
+    };
+    metadata.multi = (operations, done) => {
+      for (const operation of operations)
+        if (operation.type === "set") writing(operation.path, operation.data, operation.version);
+      multi(operations, done);
+    };
+    metadata.set = (path, data, version, done) => {
+      writing(path, data, version);
+      set(path, data, version, done);
+    };
+  }
+
+  serving({ id, node, monitor }: BookieProcess): void {
+    const loss = this.losses.get(id);
+    if (loss === undefined || !monitor.isLost) return;
+    for (const ledgerId of loss.closed)
+      if (this.isClosedOn(id, ledgerId) && node.entries?.ledgers.get(ledgerId)?.fenced !== true)
+        this.fail(
+          "fence-stays",
+          ledgerId,
+          `${id} serves from a new disk without a fence on ledger ${ledgerId}`,
+        );
+  }
+
+  private missingOn(bookie: BookieId): (EntryRef & { readonly text: string }) | undefined {
+    const watch = this.cluster.watch(bookie);
+    const missing = this.losses
+      .get(bookie)
+      ?.entries.find((one) => !watch.holds(one.ledgerId, one.entryId) && this.isNeededOn(bookie, one));
+    return (
+      missing && {
+        ...missing,
+        text: `${bookie} lacks entry ${missing.entryId} of ledger ${missing.ledgerId}`,
+      }
+    );
+  }
+
+  status({ id: bookie, node }: BookieProcess): void {
+    const { underReplicatedLedgers } = node;
+    const isReady = node.notReady.length === 0;
+    const own = isReady || underReplicatedLedgers === 0 ? this.missingOn(bookie) : undefined;
+    if (own !== undefined && isReady)
+      this.fail("ready-has-its-copies", own.ledgerId, `${own.text}, but reports that it is ready`);
+    if (underReplicatedLedgers !== 0) return;
+    this.checkAudited(bookie);
+    this.checkAllRegistered(bookie);
+    for (const [other, { visibleAt = this.now }] of this.losses) {
+      const missing =
+        other === bookie || this.now - visibleAt > noticedWithin ? this.missingOn(other) : undefined;
+      if (missing !== undefined)
+        this.fail(
+          "none-lacking-is-true",
+          missing.ledgerId,
+          `${missing.text}, but ${bookie} reports that no ledger is under-replicated`,
+        );
+    }
+  }
+
+  /** Each change of the registrations invalidates the count until all ledgers have been audited. */
+  private checkAudited(reporter: BookieId): void {
+    const { now, register, cluster } = this;
+    const isNoticed = (at: Micros): boolean => now - at > noticedWithin;
+    const changedAt = this.unaudited.findLast(isNoticed);
+    if (changedAt === undefined || cluster.hadWrongMetadata) return;
+    this.unaudited = this.unaudited.filter((at) => !isNoticed(at));
+    const missing = register.missingCopy(
+      register.ids.filter((ledgerId) => register.changedAt(ledgerId) < changedAt),
+      (bookie, ledgerId, entryId) => {
+        const loss = this.losses.get(bookie);
+        const isLossUnknown = loss !== undefined && !isNoticed(loss.visibleAt ?? now);
+        return isLossUnknown || cluster.watch(bookie).holds(ledgerId, entryId);
+      },
+    );
+    if (missing === undefined) return;
+    const text = `${missing.text}, but ${reporter} reports that no ledger is under-replicated`;
+    this.fail("none-lacking-is-true", missing.ledgerId, text);
+  }
+
+  /** The copies on an unregistered bookie do not count. */
+  private checkAllRegistered(reporter: BookieId): void {
+    const { now, register } = this;
+    for (const { bookie, from, until } of this.absences) {
+      if (until !== undefined || now - from <= noticedWithin || this.cluster.hadWrongMetadata) continue;
+      const isOn = (id: bigint): boolean =>
+        register.of(id)?.fragments.some(({ bookies }) => bookies.includes(bookie)) === true;
+      const ledgerId = register.ids.find((id) => register.changedAt(id) < from && isOn(id));
+      if (ledgerId === undefined) continue;
+      const text = `${bookie} of ledger ${ledgerId} is not registered, but ${reporter} reports that no ledger is under-replicated`;
+      this.fail("none-lacking-is-true", ledgerId, text);
+    }
+  }
+
+  private replaces(auditor: BookieId, ledgerId: bigint, { state, fragments }: LedgerMetadata): void {
+    const before = this.register.of(ledgerId);
+    if (before?.state !== state || this.cluster.hadWrongMetadata) return;
+    for (const [at, { bookies }] of before.fragments.entries())
+      for (const bookie of bookies)
+        if (fragments[at]?.bookies.includes(bookie) === false && !this.mayHaveBeenLost(bookie))
+          this.fail(
+            "no-needless-copy",
+            ledgerId,
+            `${auditor} replaces ${bookie} in ledger ${ledgerId}, although it was never lost`,
+          );
+  }
+
+  private fences(auditor: BookieId, ledgerId: bigint, metadata: LedgerMetadata): void {
+    const { bookies } = lastFragment(metadata);
+    const { now } = this;
+    const isJustified = this.absences.some(
+      ({ bookie, from, until = now, writableMax }) =>
+        bookies.includes(bookie) &&
+        now - until <= decisionAgeMax &&
+        until - from >= 0.9 * (repair.lostAfter + repair.openLedgerGrace) &&
+        writableMax >= metadata.ensembleSize,
+    );
+    if (isJustified) return;
+    const text = `${auditor} fences ledger ${ledgerId}, although none of ${bookies.join(", ")} was lost while there was a spare bookie`;
+    this.fail("no-needless-fence", ledgerId, text);
+  }
+
+  private fail(checker: string, ledgerId: bigint, message: string): void {
+    const explanation = "Operators rely on this to replace the next disk, and writers to keep writing.";
+    this.world.fail({ checker, kind: "safety", message, explanation, about: [ledgerName(ledgerId)] });
+  }
+}

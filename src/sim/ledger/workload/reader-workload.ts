@@ -1,0 +1,186 @@
+import type { Task } from "../../../core/base/task.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
+import { EntryStream, type EntryStreamOptions } from "../../../core/ledger/client/entry-stream.ts";
+import type { LedgerReader } from "../../../core/ledger/client/ledger-reader.ts";
+import type { Entry } from "../../../core/ledger/protocol/entry.ts";
+import type { Draws } from "../draws.ts";
+import type { LedgerModel } from "../model/ledger-model.ts";
+import { callOf, type LedgerClient } from "./ledger-client.ts";
+
+/** Readers usually pick among this many of the newest ledgers. */
+const readWindow = 6;
+const all: number = Number.POSITIVE_INFINITY;
+
+/** Opens ledgers with and without recovery, and reads, scans and follows them. */
+export class ReaderWorkload {
+  private readonly client: LedgerClient;
+  private readonly draws: Draws;
+  /** Readers that are used again much later, when their metadata may be stale. */
+  private readonly kept: [LedgerModel, LedgerReader][] = [];
+
+  constructor(client: LedgerClient, draws: Draws) {
+    this.client = client;
+    this.draws = draws;
+  }
+
+  /**
+   * Opens a ledger as soon as it is created, when a metadata server may not know it yet, and looks for a missing
+   * entry as soon as the metadata is unreachable.
+   */
+  react(): void {
+    const { client, draws, kept } = this;
+    client.workload.onCreated.set(client.name, (model) => {
+      if (!client.isActive || draws.oneIn(2)) return;
+      client.ports.clock.soon(() => client.spawn(this.openNew(model)));
+    });
+    client.metadata.onSession((state) => {
+      if (state !== "connected" && kept.length > 0 && client.isActive)
+        client.spawn(this.readBeyondEnd(...draws.of(kept)));
+    });
+  }
+
+  /** Tails some new ledgers, so that their writers have readers to wake. */
+  private *openNew(model: LedgerModel): Task<void> {
+    const reader = yield* this.openAndKeep(model, false);
+    if (this.draws.oneIn(2)) yield* this.scan(model, reader, { from: 0, to: all, follow: true }, 3 * second);
+  }
+
+  private *openAndKeep(model: LedgerModel, recover: boolean): Task<LedgerReader> {
+    const { draws, kept } = this;
+    const reader = yield* this.open(model, recover);
+    kept[draws.below(Math.min(kept.length + 1, 6))] = [model, reader];
+    return reader;
+  }
+
+  *run(): Task<void> {
+    const { client, draws, kept } = this;
+    const { models } = client.workload;
+    if (models.length === 0) return;
+    const old = kept.length > 0 && draws.oneIn(4) ? kept[draws.below(kept.length)] : undefined;
+    const model =
+      old?.[0] ?? draws.of(draws.oneIn(5) ? models : models.slice(draws.oneIn(4) ? -1 : -readWindow));
+    if (model.isDeleted) return;
+    const reader = old?.[1] ?? (yield* this.openAndKeep(model, !model.isLeftOpen && draws.oneIn(3)));
+    const last = reader.lastAddConfirmed;
+    const from = draws.oneIn(2) ? Math.max(0, last + 1 - draws.below(4)) : draws.below(last + 2);
+    const to = draws.oneIn(3) ? from - 1 + draws.below(12) : all;
+    const kind = draws.below(6);
+    if (kind === 0) yield* this.readSome(model, reader);
+    else if (kind === 1 || (kind === 2 && !reader.isClosed)) yield* this.readEnd(model, reader);
+    else if (kind === 3 || reader.isClosed)
+      yield* this.scan(model, reader, { from, to, follow: draws.oneIn(2) && reader.isClosed });
+    else client.spawn(this.scan(model, reader, { from, to, follow: true }, draws.of([1, 3, 15]) * second));
+  }
+
+  *open(model: LedgerModel, recover: boolean): Task<LedgerReader> {
+    const { client } = this;
+    const options = { password: model.options.password, recover, isBrief: this.draws.oneIn(4) };
+    const reader = yield* client.retried<LedgerReader>(recover ? "recover" : "open", model, (done) =>
+      client.ledgers.open(model.ledgerId, options, done),
+    );
+    const { lastAddConfirmed, metadata } = reader;
+    client.emit(recover ? "has recovered" : "opens", model, { state: metadata.state, lastAddConfirmed });
+    model.checkMetadata(metadata);
+    model.checkVisible(lastAddConfirmed);
+    if (reader.isClosed ? lastAddConfirmed !== metadata.lastEntryId : recover)
+      client.fail(
+        "ledger-metadata",
+        model,
+        `it was opened as ${metadata.state} at entry ${lastAddConfirmed}`,
+      );
+    return reader;
+  }
+
+  private *readSome(model: LedgerModel, reader: LedgerReader): Task<void> {
+    const { client, draws } = this;
+    for (let left = Math.min(4, reader.lastAddConfirmed + 1); left > 0; left--) {
+      const entryId = draws.below(reader.lastAddConfirmed + 1);
+      model.checkEntry(
+        entryId,
+        yield* client.retried<Entry>(`read ${entryId}`, model, (done) => reader.read(entryId, done)),
+      );
+    }
+    yield* this.readBeyondEnd(model, reader);
+  }
+
+  private readBeyondEnd(model: LedgerModel, reader: LedgerReader): Task<void> {
+    return this.client.expectRefusal<Entry>("read beyond the end", model, "no-such-entry", (done) =>
+      reader.read(1_000_000, done),
+    );
+  }
+
+  /** Checks both bounds on the end of an open ledger. */
+  private *readEnd(model: LedgerModel, reader: LedgerReader): Task<void> {
+    const { client } = this;
+    const { confirmed, piggybackedLac } = model;
+    const before = reader.lastAddConfirmed;
+    const last = yield* client.retried(
+      "read the last entry",
+      model,
+      callOf(client, () => reader.readLastUnconfirmed()),
+    );
+    const lac = yield* client.retried<number>("read the last add confirmed", model, (done) =>
+      reader.update(done),
+    );
+    if (last !== undefined) model.checkEntry(last.entryId, last);
+    model.checkVisible(lac);
+    const upper = Math.max(lac, last?.entryId ?? -1);
+    // A bookie that has lost its disk serves again once the ledger is closed, which the reader may not know yet.
+    const isBinding = reader.isClosed || model.metadata?.state === "OPEN";
+    if (lac < before || (isBinding && (lac < piggybackedLac || upper < confirmed)))
+      client.fail(
+        "reader-finds-the-end",
+        model,
+        `it is confirmed up to ${lac} and stored up to ${upper}; expected at least ${Math.max(before, piggybackedLac)} and ${confirmed}`,
+      );
+  }
+
+  /** @param span the stream is ended after this long. */
+  *scan(model: LedgerModel, reader: LedgerReader, options: EntryStreamOptions, span?: Micros): Task<void> {
+    const { client } = this;
+    const { clock } = client.ports;
+    const stream = new EntryStream(reader, client.workload.limits, options);
+    let isEnded = false;
+    if (span !== undefined)
+      clock.at(clock.monotonic() + span, () => {
+        isEnded = true;
+        stream.end();
+      });
+    for (let next = options.from; ; next++) {
+      const calmSince = (): Micros =>
+        next <= reader.lastAddConfirmed ? client.calmSince(model) : this.dueSince(model, next);
+      const entry = yield* client.retried<Entry | undefined>(
+        `read ${next}`,
+        model,
+        (done) => stream.next(done),
+        { calmSince },
+      );
+      if (entry === undefined) {
+        const isAtEnd =
+          next > options.to || (next > reader.lastAddConfirmed && (!options.follow || reader.isClosed));
+        if (!isAtEnd && !isEnded && client.isRunning)
+          client.fail("reader-finds-the-end", model, `a scan ended before entry ${next}`);
+        client.emit("has read", model, { from: options.from, to: next - 1 });
+        return model.checkMetadata(reader.metadata);
+      }
+      if (next > options.to)
+        client.fail("reader-finds-the-end", model, `a scan up to entry ${options.to} returned entry ${next}`);
+      model.checkEntry(next, entry);
+      model.checkVisible(next);
+      if (this.draws.oneIn(40)) yield* client.pause(this.draws.below(100 * millisecond));
+    }
+  }
+
+  /** Since when a follower could have learned about an entry, or about the end of the ledger. */
+  private dueSince(model: LedgerModel, entryId: number): Micros {
+    const { disturbances, registry } = this.client.workload;
+    const { metadata, idleWriter, confirmedAt } = model;
+    if (metadata === undefined) return all;
+    const calmSince = disturbances.quorumCalmSince(this.client.name, metadata, true);
+    if (metadata.state === "CLOSED") return Math.max(calmSince, registry.changedAt(model.ledgerId));
+    if (metadata.state !== "OPEN" || entryId > model.confirmed || idleWriter?.isRunning !== true) return all;
+    // An explicit LAC is sent once, so a fault at that moment loses it.
+    const wasSent = disturbances.quorumCalmSince(idleWriter.name, metadata, true) < confirmedAt - second;
+    return wasSent ? Math.max(calmSince, confirmedAt) : all;
+  }
+}

@@ -1,0 +1,294 @@
+import { type Task, wait } from "../../../core/base/task.ts";
+import { kibibyte, type Micros, millisecond, second } from "../../../core/base/units.ts";
+import type { LedgerWriter } from "../../../core/ledger/client/ledger-writer.ts";
+import { LedgerFault, type LedgerFaultCode } from "../../../core/ledger/fault.ts";
+import type { Entry } from "../../../core/ledger/protocol/entry.ts";
+import type { Draws } from "../draws.ts";
+import type { LedgerModel } from "../model/ledger-model.ts";
+import { isFault, type LedgerClient } from "./ledger-client.ts";
+
+const thinkTimeMax: Micros = 500 * millisecond;
+const silentMax: Micros = 12 * second;
+const payloadBytesMax = 5_253_120;
+const digestBytes = { CRC32: 8, CRC32C: 4, HMAC: 20, DUMMY: 0 } as const;
+
+/** Writes one ledger in pipelined bursts, with invalid calls among them, and checks every result. */
+export class WriterWorkload {
+  private readonly client: LedgerClient;
+  private readonly draws: Draws;
+  private readonly writer: LedgerWriter;
+  private readonly model: LedgerModel;
+  private nextId = 0;
+  private inFlight = 0;
+  private hasFailed = false;
+  private hasGap = false;
+  private isClosing = false;
+  private onDrained: (() => void) | undefined;
+
+  constructor(client: LedgerClient, draws: Draws, writer: LedgerWriter, model: LedgerModel) {
+    this.client = client;
+    this.draws = draws;
+    this.writer = writer;
+    this.model = model;
+    client.wakes.watch(writer, model);
+  }
+
+  /** Some ledgers are left open, and their writer resumes after a silence in which they may have been recovered. */
+  *run(): Task<void> {
+    const { client, draws } = this;
+    const isAbandoned = draws.oneIn(3);
+    this.model.isLeftOpen = isAbandoned && draws.oneIn(2);
+    yield* this.appendBursts(draws.below(10));
+    if (!isAbandoned) return yield* this.close();
+    client.spawn(this.resume());
+  }
+
+  private *resume(): Task<void> {
+    const { client, draws } = this;
+    yield* client.pause(draws.below(silentMax));
+    yield* this.appendBursts(1 + draws.below(2));
+    if (client.isActive && !this.model.isLeftOpen && draws.oneIn(2)) yield* this.close();
+  }
+
+  private *appendBursts(count: number): Task<void> {
+    const { client, draws, model } = this;
+    for (let burst = 0; burst < count && client.isActive && !this.hasFailed; burst++) {
+      const size = draws.oneIn(25) ? 70 : 1 + draws.below(8);
+      const ids = Array.from({ length: size }, () => this.nextId++);
+      if (model.options.ownEntryIds && size <= 4 && draws.oneIn(2)) ids.reverse();
+      for (const entryId of ids)
+        yield* this.append(entryId, this.payloadOf(entryId, size <= 4 && model.options.ownEntryIds));
+      if (draws.oneIn(8)) this.appendInvalid();
+      if (draws.oneIn(2)) yield* this.drain();
+      if (model.options.deferredSync && draws.oneIn(16)) yield* this.forceAfterCrash();
+      else if (draws.oneIn(model.options.deferredSync ? 2 : 20)) client.spawn(this.force());
+      if (draws.oneIn(10)) client.spawn(this.readOwn());
+      if (burst + 1 < count || draws.oneIn(2))
+        yield* client.pause(draws.below(draws.oneIn(3) ? 5 * millisecond : thinkTimeMax));
+    }
+  }
+
+  private payloadOf(entryId: number, isSmall: boolean): Uint8Array {
+    const { draws, model } = this;
+    const largest =
+      Math.min(this.client.workload.entryBytesMax, 20 * kibibyte) -
+      32 -
+      digestBytes[model.options.digestType];
+    const bytes =
+      !isSmall && draws.oneIn(40) ? draws.of([0, 0, 1_500, 1_500, largest]) : 1 + draws.below(120);
+    return new Uint8Array(bytes).fill(1 + ((entryId + Number(model.ledgerId % 97n)) % 250));
+  }
+
+  private *append(entryId: number, payload: Uint8Array): Task<void> {
+    const { client, writer, model } = this;
+    const { pendingAddsMax, pendingBytesMax } = client.workload.limits;
+    while (!this.hasFailed) {
+      let completed = (_error: Error | undefined, _entryId: number): void =>
+        client.fail("ledger-errors", model, `append ${entryId} completed synchronously`);
+      try {
+        writer.append(
+          payload,
+          (error, id) => completed(error, id),
+          model.options.ownEntryIds ? entryId : undefined,
+        );
+      } catch (error) {
+        if (!isFault(error, "pending-full")) return this.refused(error);
+        const { appendedCount, appendedBytes } = model;
+        if (
+          appendedCount < pendingAddsMax &&
+          appendedBytes + 200 * appendedCount + payload.length <= pendingBytesMax
+        )
+          client.fail(
+            "ledger-errors",
+            model,
+            `append ${entryId} was refused below the limits on pending appends`,
+          );
+        yield* client.call<void>("wait for capacity", model, (done) => {
+          writer.onCapacity = () => {
+            writer.onCapacity = () => undefined;
+            client.ports.clock.soon(() => done(undefined, undefined));
+          };
+        });
+        continue;
+      }
+      if (this.inFlight++ >= pendingAddsMax)
+        client.fail("ledger-errors", model, `${this.inFlight} appends are pending`);
+      model.idleWriter = undefined;
+      model.appended(entryId, payload);
+      const startedAt = client.now;
+      const allowed: readonly LedgerFaultCode[] = this.hasGap ? ["ledger-closed"] : [];
+      completed = client.track<number>(
+        `append ${entryId}`,
+        model,
+        (error, id) => this.completed(entryId, startedAt, error, id),
+        { allowed },
+      );
+      return;
+    }
+  }
+
+  private refused(error: unknown): void {
+    this.hasFailed = true;
+    this.client.checkError("append", this.model, error);
+    if (error instanceof LedgerFault && error.retry !== "never")
+      this.client.fail(
+        "ledger-errors",
+        this.model,
+        `a failed writer refuses an append with retry=${error.retry}`,
+      );
+  }
+
+  private completed(entryId: number, startedAt: Micros, error: Error | undefined, id: number): void {
+    const { client, model, writer } = this;
+    this.inFlight -= 1;
+    if (error === undefined) {
+      if (id !== entryId)
+        client.fail("acknowledged-in-order", model, `append ${entryId} returned the id ${id}`);
+      model.acknowledge(entryId, client.now);
+      client.wakes.checkSoon(model.ledgerId);
+      if (this.inFlight === 0) client.emit("has acknowledgements for", model, { upTo: entryId });
+      const length = model.isOrdered ? model.lengthAt(model.confirmed) : writer.length;
+      if (writer.lastAddConfirmed !== model.confirmed || writer.length !== length)
+        client.fail(
+          "ledger-metadata",
+          model,
+          `the writer reports entry ${writer.lastAddConfirmed} and ${writer.length} bytes as confirmed; expected ${model.confirmed} and ${length}`,
+        );
+    } else {
+      this.hasFailed = true;
+      if (error instanceof LedgerFault && error.retry !== "unknown") model.refused(entryId);
+      const isNeedless =
+        isFault(error, "not-enough-bookies") &&
+        !model.options.deferredSync &&
+        client.calmSince(model) < startedAt - client.completesWithin;
+      if (isNeedless)
+        client.fail("ledger-progress", model, `the writer gave up without a cause: ${error.message}`);
+    }
+    if (this.inFlight > 0) return;
+    if (!this.hasFailed && !this.isClosing) model.idleWriter = client;
+    this.onDrained?.();
+  }
+
+  private *drain(): Task<void> {
+    if (this.inFlight === 0) return;
+    yield* wait<void>((done) => {
+      this.onDrained = () => {
+        this.onDrained = undefined;
+        this.client.ports.clock.soon(() => done(undefined, undefined));
+      };
+    });
+  }
+
+  private appendInvalid(): void {
+    const { draws, model } = this;
+    const { ownEntryIds } = model.options;
+    const small = new Uint8Array(1);
+    if (draws.oneIn(4))
+      this.expectRefusal(
+        "entry-too-large",
+        new Uint8Array(payloadBytesMax + 1),
+        ownEntryIds ? this.nextId : undefined,
+      );
+    else if (!ownEntryIds) this.expectRefusal("bad-arguments", small, this.nextId);
+    else if (draws.oneIn(2)) this.expectRefusal("duplicate-entry", small, draws.of([0, this.nextId - 1]));
+    else
+      this.expectRefusal(
+        "bad-arguments",
+        small,
+        draws.oneIn(2) ? undefined : draws.of([-1, this.nextId + 0.5]),
+      );
+  }
+
+  private expectRefusal(code: LedgerFaultCode, payload: Uint8Array, entryId: number | undefined): void {
+    if (this.hasFailed && code !== "ledger-closed") return;
+    try {
+      this.writer.append(payload, () => undefined, entryId);
+      this.client.fail("ledger-errors", this.model, `an append was accepted; expected ${code}`);
+    } catch (error) {
+      if (!isFault(error, code, "pending-full")) this.refused(error);
+    }
+  }
+
+  /** The writer is idle while one of its bookies restarts, so no append tells it about the restart. */
+  private *forceAfterCrash(): Task<void> {
+    const { client, draws, model } = this;
+    yield* this.drain();
+    const bookies = model.metadata?.fragments.at(-1)?.bookies;
+    if (bookies !== undefined) client.workload.crashes.crash(draws.of(bookies));
+    yield* client.pause(thinkTimeMax);
+    client.spawn(this.force());
+  }
+
+  private *force(): Task<void> {
+    const { client, model } = this;
+    const before = model.acknowledged;
+    const upTo = yield* client.call<number>("force", model, (done) => this.writer.force(done), {
+      allowed: ["ledger-closed"],
+    });
+    client.emit("has forced", model, { upTo });
+    if (upTo < before || upTo > model.acknowledged)
+      client.fail(
+        "ledger-metadata",
+        model,
+        `force returned ${upTo}; expected ${before} to ${model.acknowledged}`,
+      );
+    model.confirm(upTo, client.now);
+    client.wakes.checkSoon(model.ledgerId);
+  }
+
+  private *readOwn(): Task<void> {
+    const { client, model } = this;
+    const reader = this.writer.reader(true);
+    const entryId = reader.lastAddConfirmed;
+    if (!reader.isClosed && !this.isClosing && entryId !== model.confirmed)
+      client.fail(
+        "ledger-metadata",
+        model,
+        `the writer's reader ends at entry ${entryId}; expected ${model.confirmed}`,
+      );
+    if (entryId >= 0)
+      model.checkEntry(
+        entryId,
+        yield* client.retried<Entry>(`read ${entryId}`, model, (done) => reader.read(entryId, done)),
+      );
+  }
+
+  /** Closes the ledger, often with appends in flight, and sometimes with a gap in the caller's entry ids. */
+  private *close(): Task<void> {
+    const { client, draws, model, writer } = this;
+    // After a failed force, the entry beyond the gap would wait for the next close.
+    if (model.options.ownEntryIds && !model.options.deferredSync && draws.oneIn(3)) {
+      yield* this.drain();
+      this.hasGap = true;
+      yield* this.append(this.nextId + 1, Uint8Array.of(1));
+    }
+    this.isClosing = true;
+    model.idleWriter = undefined;
+    for (let attempt = draws.of([1, 1, 2]); attempt > 0; attempt--) {
+      const last = yield* client.call<number>("close", model, (done) => {
+        writer.close(done);
+        this.expectRefusal(
+          "ledger-closed",
+          Uint8Array.of(1),
+          model.options.ownEntryIds ? this.nextId : undefined,
+        );
+      });
+      const { metadata } = model;
+      if (metadata !== undefined && (metadata.state !== "CLOSED" || metadata.lastEntryId !== last))
+        client.fail(
+          "ledger-metadata",
+          model,
+          `close returned entry ${last}, but the ledger is ${metadata.state} at ${metadata.lastEntryId}`,
+        );
+      // A writer that has failed closes the ledger without a force.
+      if (!model.options.deferredSync || writer.lastAddConfirmed === model.acknowledged)
+        model.confirm(model.acknowledged, client.now);
+      else if (
+        !this.hasFailed &&
+        client.calmSince(model) < model.confirmedAt - client.completesWithin &&
+        metadata?.lastEntryId === writer.lastAddConfirmed
+      )
+        client.fail("acknowledged-is-there", model, `close did not force entry ${model.acknowledged}`);
+    }
+  }
+}

@@ -1,0 +1,109 @@
+import * as fs from "node:fs";
+import * as path from "node:path";
+import { deserialize, serialize } from "node:v8";
+import type { Plan } from "../guest/protocol.ts";
+import { parseFaults } from "./faults.ts";
+import { isDirectory, mountsFor, packageRoot } from "./mounts.ts";
+import type { Run, SimulateOptions } from "./options.ts";
+import type { Launch } from "./pool.ts";
+import { parseClient, parseEnvironment, parseHosts } from "./programs.ts";
+import {
+  type Fields,
+  fieldsOf,
+  flagOf,
+  integerOf,
+  invalid,
+  listOf,
+  OptionError,
+  pathOf,
+  secondsOf,
+  textOf,
+} from "./values.ts";
+
+/** Validated options. */
+export interface Config extends Launch {
+  readonly plan: Plan;
+  readonly check: ((value: unknown, run: Run) => unknown) | undefined;
+  readonly firstSeed: number;
+  readonly lastSeed: number;
+  /** 0 disables shrinking. */
+  readonly shrinkRuns: number;
+  readonly checkDeterminism: boolean;
+  /** 0 disables the watchdog. */
+  readonly turnMsMax: number;
+  readonly signal: AbortSignal;
+}
+
+const keys: readonly (keyof SimulateOptions)[] = [
+  ...(["hosts", "client", "data", "check", "env", "faults", "seed", "seeds", "seconds"] as const),
+  ...(["timeoutSeconds", "watchdogSeconds", "heapMiB", "metadata", "root", "mounts", "jobs"] as const),
+  ...(["shrink", "checkDeterminism", "signal", "name"] as const),
+];
+const daySeconds = 86_400;
+const shrinkRunsDefault = 30;
+
+/** @param file the file that holds the options. @throws OptionError for the first invalid option. */
+export async function parseOptions(value: unknown, file: string): Promise<Config> {
+  const options = fieldsOf("the options of simulate", value, keys);
+  const { check, seed, seeds, heapMiB, shrink = true, signal = new AbortController().signal } = options;
+  if (check !== undefined && typeof check !== "function") throw invalid("check", "a function", check);
+  if (typeof (signal as AbortSignal | null)?.throwIfAborted !== "function")
+    throw invalid("signal", "an AbortSignal", signal);
+  if (seed !== undefined && seeds !== undefined) throw new OptionError("Set either seed or seeds, not both.");
+  const only = seed === undefined ? undefined : integerOf("seed", seed, 0, Number.MAX_SAFE_INTEGER);
+  return {
+    check: check as Config["check"],
+    firstSeed: only ?? 1,
+    lastSeed: only ?? integerOf("seeds", seeds ?? 20, 1, 1_000_000),
+    jobs: integerOf("jobs", options["jobs"] ?? 1, 1, 256),
+    shrinkRuns:
+      shrink === true ? shrinkRunsDefault : integerOf("shrink", shrink === false ? 0 : shrink, 0, 999_999),
+    checkDeterminism: flagOf("checkDeterminism", options["checkDeterminism"] ?? false),
+    turnMsMax: Math.floor(secondsOf("watchdogSeconds", options["watchdogSeconds"] ?? 10, daySeconds) / 1_000),
+    flags:
+      heapMiB === undefined ? [] : [`--max-old-space-size=${integerOf("heapMiB", heapMiB, 64, 1_048_576)}`],
+    signal: signal as AbortSignal,
+    plan: await planOf(options, file),
+  };
+}
+
+async function planOf(options: Fields, file: string): Promise<Plan> {
+  const here = path.dirname(file);
+  const directoryOf = (option: string, value: unknown): string => {
+    const candidates = [
+      ...new Set([here, process.cwd()].map((base) => path.resolve(base, pathOf(option, value)))),
+    ];
+    const found = candidates.find(isDirectory);
+    if (found !== undefined) return fs.realpathSync(found);
+    throw new OptionError(`${option} is not a directory. Looked for ${candidates.join(" and ")}.`);
+  };
+  const root = directoryOf("root", options["root"] ?? packageRoot(here) ?? process.cwd());
+  const bases = options["root"] === undefined ? [here, root, process.cwd()] : [root, here, process.cwd()];
+  const project = { root, file, bases, env: parseEnvironment("env", options["env"] ?? {}) };
+  const metadata = integerOf("metadata", options["metadata"] ?? 0, 0, 7);
+  const hosts = parseHosts(options["hosts"], project, metadata);
+  const plan = {
+    name: textOf("name", options["name"] ?? path.basename(file).replace(/(\.(test|spec|sim))?\.\w+$/, "")),
+    hosts,
+    metadata,
+    duration: secondsOf("seconds", options["seconds"] ?? 10, daySeconds),
+    clientWithin: secondsOf("timeoutSeconds", options["timeoutSeconds"] ?? 120, 365 * daySeconds),
+    ...parseFaults(options["faults"] ?? {}, hosts.length + metadata),
+  };
+  const mounts = listOf("mounts", options["mounts"] ?? [], directoryOf);
+  const data = cloneable(options["data"]);
+  const client = { ...(await parseClient(options["client"], project)), data };
+  const entries = [...hosts, client].map(({ entry }) => path.dirname(entry));
+  return { ...plan, client, mounts: [...new Set([...mountsFor([root, ...entries]), ...mounts])] };
+}
+
+/** A copy, so that a `check` that changes the original cannot change later runs. */
+function cloneable(data: unknown): unknown {
+  try {
+    return deserialize(serialize(data));
+  } catch (error) {
+    throw new OptionError(
+      `data must be plain data that can be sent to the client: ${(error as Error).message}`,
+    );
+  }
+}

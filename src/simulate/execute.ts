@@ -1,0 +1,71 @@
+import type { DecisionFile } from "../explain/decision-file.ts";
+import { count } from "../explain/story/lines.ts";
+import type { Config } from "./config.ts";
+import { withDebugger } from "./debugging.ts";
+import { closeChildren } from "./pool.ts";
+import { type Origin, type Report, report } from "./report.ts";
+import { type Shrunk, shrinkTrial } from "./shrinking.ts";
+import { type Sweep, sweep } from "./sweep.ts";
+import { type FailedTrial, withTimeline } from "./trial.ts";
+
+/** A decision file, and the path that it was read from. */
+export interface Replay {
+  readonly path: string;
+  readonly file: DecisionFile;
+}
+
+export interface Result extends Omit<Sweep, "failed"> {
+  readonly failure: (Report & { readonly failed: FailedTrial; readonly shrunk: Shrunk }) | undefined;
+}
+
+interface Execution {
+  readonly replay: Replay | undefined;
+  /** False if the user is debugging another call. */
+  readonly mayDebug: boolean;
+  readonly progress?: (text: string) => void;
+}
+
+const replayDiffers =
+  "The replayed run passed, but differs from the recorded one, because the code, the file or Node.js has changed. Run all seeds to confirm a fix.";
+
+/** Runs the seeds or the replay, then shrinks and reports the first failure. */
+export async function execute(
+  given: Config,
+  origin: Origin,
+  { replay, mayDebug, progress }: Execution,
+): Promise<Result> {
+  const file = replay?.file;
+  const parameters = file && {
+    seed: file.seed,
+    duration: file.durationMicros,
+    settings: file.settings,
+    decisions: file.decisions,
+  };
+  const selected = file === undefined ? given : { ...given, firstSeed: file.seed, lastSeed: file.seed };
+  const config = mayDebug ? withDebugger(selected) : selected;
+  try {
+    const total = count(config.lastSeed - config.firstSeed + 1, "seed");
+    const { failed: lowest, ...rest } = await sweep(config, parameters, (seeds) =>
+      progress?.(`${seeds} of ${total} passed`),
+    );
+    if (lowest === undefined) {
+      const differs = file?.traceHash !== undefined && file.traceHash !== rest.first?.outcome?.traceHash;
+      return {
+        ...rest,
+        warnings: [...rest.warnings, ...(differs ? [replayDiffers] : [])],
+        failure: undefined,
+      };
+    }
+    const failed = await withTimeline(config, lowest);
+    const shrunk = await shrinkTrial(config, failed, (runs, faults) =>
+      progress?.(
+        `shrinking seed ${failed.parameters.seed}: ${count(faults, "fault")} after ${count(runs, "run")}`,
+      ),
+    );
+    const found = { failed, shrunk, replayed: replay?.path };
+    return { ...rest, failure: { failed, shrunk, ...report(config, origin, found) } };
+  } finally {
+    // Free the debugger's port.
+    if (config !== selected) closeChildren(config);
+  }
+}

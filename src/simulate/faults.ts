@@ -1,0 +1,174 @@
+import { millisecond, second } from "../core/base/units.ts";
+import type { Plan } from "../guest/protocol.ts";
+import type { Disturbance } from "../sim/nemesis/catalogue.ts";
+import type { NemesisPlan } from "../sim/nemesis/plan.ts";
+import { type FaultRanges, type KnobPath, knobPaths, knobs, parseKnob } from "../sim/settings.ts";
+import { fieldsOf, invalid, OptionError } from "./values.ts";
+
+/** Simulated time, such as `"250ms"` or `"3s"`. */
+export type Duration = `${number}${"us" | "ms" | "s" | "m" | "h"}` | 0;
+type Size = number | `${number}${"B" | "KiB" | "MiB" | "GiB"}`;
+/** A value, or a range from which each seed picks one. */
+type Ranged<T> = T | readonly [low: T, high: T];
+
+/** Faults that are injected repeatedly, each with its mean interval. */
+interface RepeatedFaults {
+  /** A host's process is killed, and restarts. What it wrote survives, even if it is not synced. */
+  readonly crashNode?: Duration;
+  /** All hosts lose power, and restart. Data that is not synced may be lost. */
+  readonly powerLoss?: Duration;
+  /** A host receives SIGTERM, and restarts after it has exited. */
+  readonly gracefulRestart?: Duration;
+  /** A host's process is paused for up to `process.pauseMax`. */
+  readonly pause?: Duration;
+  /** Hosts are partitioned from each other, or one from the client, for up to 3 s. */
+  readonly partition?: Duration;
+  /** Traffic from one host to another is delayed for up to 3 s. */
+  readonly clog?: Duration;
+  /** A disk is up to 100 times slower for up to 3 s. */
+  readonly slowDisk?: Duration;
+  /** Disks are full for up to 3 s. */
+  readonly fullDisk?: Duration;
+  /** All reads from a disk fail for up to 2.5 s. */
+  readonly readOutage?: Duration;
+  /** A bit on a disk is flipped. Usually the host also crashes. */
+  readonly bitFlip?: Duration;
+  /** A host crashes, and restarts with an empty disk. */
+  readonly wipe?: Duration;
+  /** A host's wall clock jumps by up to `clock.jumpMax`, in either direction. */
+  readonly clockJump?: Duration;
+}
+
+const repeated: { readonly [name in keyof RepeatedFaults]-?: Disturbance } = {
+  crashNode: "crashNode",
+  powerLoss: "powerLoss",
+  gracefulRestart: "orderlyRestart",
+  pause: "pause",
+  partition: "partition",
+  clog: "clog",
+  slowDisk: "slowDisk",
+  fullDisk: "fullDisk",
+  readOutage: "readOutage",
+  bitFlip: "rot",
+  wipe: "wipe",
+  clockJump: "clockJump",
+};
+
+/** Probabilities of faults of single network frames and disk operations. */
+const randomFaults = [
+  "network.slow",
+  "network.loss",
+  "network.reset",
+  "network.refuse",
+  "network.stall",
+  "disk.slow",
+  "disk.stall",
+  "disk.ioError",
+  "disk.readError",
+  "disk.writeError",
+  "disk.syncError",
+] as const;
+/** Probabilities that shape other faults. */
+const shares = ["network.halfOpen", "disk.survive", "process.powerLoss"] as const;
+const times = [
+  "network.latencyMin",
+  "network.latencyMax",
+  "network.slowMax",
+  "network.stallMax",
+  "network.timeout",
+  "disk.writeMin",
+  "disk.writeMax",
+  "disk.readMin",
+  "disk.readMax",
+  "disk.syncMin",
+  "disk.syncMax",
+  "disk.slowMax",
+  "disk.stallMax",
+  "clock.skewMax",
+  "clock.jumpMax",
+  "process.downMin",
+  "process.downMax",
+  "process.pauseMax",
+] as const;
+const sizes = ["network.bufferBytes", "network.bytesPerSecond", "disk.capacityBytes"] as const;
+const counts = ["network.bufferFrames", "clock.driftMax"] as const;
+const settings: readonly KnobPath[] = [...randomFaults, ...shares, ...times, ...sizes, ...counts];
+
+type Settings<Paths extends readonly string[], Value> = { readonly [path in Paths[number]]?: Ranged<Value> };
+
+export interface Faults
+  extends RepeatedFaults,
+    Settings<typeof randomFaults | typeof shares | typeof counts, number>,
+    Settings<typeof times, Duration>,
+    Settings<typeof sizes, Size> {}
+
+/** With these, each fault has an effect on its own, and hosts are up most of the time. */
+const defaults: FaultRanges = { "disk.survive": [0, 1], "process.downMax": 500 * millisecond };
+const clockJumpMax = 10 * second;
+
+/** @param machines hosts and metadata servers. @throws OptionError */
+export function parseFaults(value: unknown, machines: number): Pick<Plan, "faults" | "nemesis"> {
+  const given = fieldsOf("faults", value);
+  const foreign = knobPaths.find((path) => path in given && !settings.includes(path));
+  if (foreign !== undefined) {
+    const name = foreign.replace("nemesis.", "");
+    const why = name in repeated ? `: write it as ${name}` : ": it applies only to quorumlog's own scenarios";
+    throw new OptionError(`faults["${foreign}"] is not available here${why}.`);
+  }
+  for (const [group, nested] of Object.entries(given)) {
+    if (!settings.some((path) => path.startsWith(`${group}.`))) continue;
+    const [key = "…"] = Object.keys(Object(nested));
+    throw new OptionError(`Settings in faults are not nested: write "${group}.${key}" as one key.`);
+  }
+  fieldsOf("faults", given, [...Object.keys(repeated), ...settings]);
+  const nemesis: NemesisPlan = {};
+  // In a fixed order, so that reordering the options does not change the runs.
+  for (const [name, fault] of Object.entries(repeated)) {
+    const mean = knobOf(`faults.${name}`, `nemesis.${fault}`, given[name] ?? 0);
+    if (mean === 0) continue;
+    if (fault === "clog" && machines < 2) {
+      throw new OptionError(
+        `faults.${name} needs at least two hosts, because it never affects the client. To delay the client's traffic, use "network.stall".`,
+      );
+    }
+    const every = { min: Math.ceil(mean / 2), max: mean + Math.floor(mean / 2) };
+    Object.assign(nemesis, { [fault]: { ...every, ...detailsOf(fault, machines) } });
+  }
+  const ranges = settings.flatMap((path) =>
+    given[path] === undefined ? [] : [[path, rangeOf(path, given[path])]],
+  );
+  const jumps = "clockJump" in nemesis ? { "clock.jumpMax": clockJumpMax } : {};
+  return { faults: { ...defaults, ...jumps, ...Object.fromEntries(ranges) }, nemesis };
+}
+
+/** Whether the plan asks for any fault. */
+export function hasFaults({ faults, nemesis }: Plan): boolean {
+  return Object.keys(nemesis).length > 0 || randomFaults.some((path) => (faults[path] ?? 0) !== 0);
+}
+
+function detailsOf(fault: Disturbance, machines: number): object {
+  // A small service would never use up the default.
+  if (fault === "fullDisk") return { freeMax: 0 };
+  // In a ring of three, every machine reaches both others.
+  if (fault === "partition")
+    return { kinds: ["halves", "one-way", "deaf", ...(machines > 3 ? ["ring"] : [])] };
+  return {};
+}
+
+function rangeOf(path: KnobPath, value: unknown): number | readonly [number, number] {
+  const option = `faults["${path}"]`;
+  if (!Array.isArray(value)) return knobOf(option, path, value);
+  const [low, high] = value.map((end) => knobOf(option, path, end));
+  if (value.length !== 2 || low === undefined || high === undefined || low > high)
+    throw invalid(option, "one value or a range [low, high]", value);
+  return [low, high];
+}
+
+function knobOf(option: string, path: KnobPath, value: unknown): number {
+  // Small numbers print with an exponent, which `parseKnob` does not read.
+  const isProbability = knobs[path].unit === "probability" && typeof value === "number";
+  const text = isProbability ? value.toFixed(20) : typeof value === "object" ? "" : String(value);
+  const parsed = parseKnob(path, text);
+  if (typeof parsed === "string") throw invalid(option, parsed, value);
+  return parsed;
+}

@@ -1,0 +1,100 @@
+/** The public types of `simulate`. */
+import type { Simulation, TimelineEvent } from "../guest/protocol.ts";
+import type { Faults } from "./faults.ts";
+
+export interface ProgramOptions {
+  readonly args?: readonly string[];
+  /** Added to the `env` of the simulation. Nothing is inherited from the real environment. */
+  readonly env?: Environment;
+  /** The working directory on the simulated disk. A relative path is relative to `root`. Default: `/srv`. */
+  readonly cwd?: string;
+  /** Files that are on the disk before the first start, by path relative to `cwd` or absolute. */
+  readonly files?: Readonly<Record<string, string | Uint8Array>>;
+}
+
+export type Environment = Readonly<Record<string, string | number | undefined>>;
+
+export interface HostOptions extends ProgramOptions {
+  /** The main module. A relative path is tried next to the calling file, in `root`, and in the working directory. */
+  readonly entry: string | URL;
+  /** Whether to restart the process when it exits. If not, an exit fails the run. Default: false. */
+  readonly restart?: boolean;
+}
+
+/** Only its source is run, in the simulation, so it cannot use variables or imports from outside its body. */
+export type Client<Value, Data> = (sim: Simulation<Data>) => Value | Promise<Value>;
+
+export interface ClientOptions<Value, Data> extends ProgramOptions {
+  readonly entry: Client<Value, Data> | string | URL;
+}
+
+export interface SimulateOptions<Value = unknown, Data = undefined> {
+  /** The simulated machines, by host name. Each runs one Node.js process. */
+  readonly hosts: Readonly<Record<string, string | URL | HostOptions>>;
+  /** A function, or a module whose default export is one. It runs on a machine of its own, which never fails. */
+  readonly client: Client<Value, Data> | string | URL | ClientOptions<Value, Data>;
+  /** Cloned to `sim.data`. */
+  readonly data?: Data;
+  /** Throws if the client's result is wrong. It runs outside the simulation, also for each run of shrinking. */
+  readonly check?: (value: Value, run: Run<Value>) => unknown;
+  /** Environment variables of every process. */
+  readonly env?: Environment;
+  readonly faults?: Faults;
+  /** Runs only this seed. */
+  readonly seed?: number;
+  /** Runs the seeds from 1 to this. Default: 20. */
+  readonly seeds?: number;
+  /** Simulated seconds during which faults are injected and `sim.faulty` is true. Default: 10. */
+  readonly seconds?: number;
+  /** Simulated seconds that the client may run after the faults end. Default: 120. */
+  readonly timeoutSeconds?: number;
+  /** CPU seconds that a process may run without returning to its event loop. Default: 10. */
+  readonly watchdogSeconds?: number;
+  /** The heap limit of the real process that holds a run. Default: that of Node.js. */
+  readonly heapMiB?: number;
+  /** The number of ZooKeeper-compatible servers, `metadata0:2181` and so on. Default: 0. */
+  readonly metadata?: number;
+  /** The project's directory. Default: the nearest one above the calling file that has a package.json. */
+  readonly root?: string | URL;
+  /** More real directories that the processes can read, besides the project and its packages. */
+  readonly mounts?: readonly (string | URL)[];
+  /** How many seeds run in parallel. The result does not depend on it. Default: 1. */
+  readonly jobs?: number;
+  /** The most runs to spend on shrinking a failure, or false. Default: 30. */
+  readonly shrink?: boolean | number;
+  /** Runs each seed twice, and fails if the runs differ. */
+  readonly checkDeterminism?: boolean;
+  /** Stops the simulation, which then rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
+  /** Names the simulation in reports and their files. Default: the name of the calling file. */
+  readonly name?: string;
+}
+
+/** One run whose client returned. */
+export interface Run<Value = unknown> {
+  readonly seed: number;
+  /** What the client returned. */
+  readonly value: Value;
+  /** Identifies the run: the same seed, code and Node.js version produce the same hash. */
+  readonly traceHash: string;
+  readonly events: number;
+  readonly simulatedSeconds: number;
+  /** HTTP/1 requests that received a response. */
+  readonly requests: number;
+  /** Starts of hosts, including the first. */
+  readonly starts: number;
+  /** How often each kind of fault occurred. */
+  readonly faults: Readonly<Record<string, number>>;
+  /** Faults, printed lines and HTTP requests. A summary retains them for its first 20 runs. */
+  readonly timeline: readonly TimelineEvent[];
+  /** The printed lines of the timeline, each as `host: text`. */
+  readonly logs: readonly string[];
+}
+
+/** The result of a simulation that passed. */
+export interface Summary<Value = unknown> {
+  /** In the order of their seeds. */
+  readonly runs: readonly Run<Value>[];
+  /** Reasons why passing may prove little. Each is also emitted as a process warning. */
+  readonly warnings: readonly string[];
+}

@@ -1,0 +1,84 @@
+/** The child processes of all `simulate` calls. Idle ones are reused, and exit with this process. */
+import * as os from "node:os";
+import type { ChildRequest } from "../guest/protocol.ts";
+import { Child, type Reply } from "./child.ts";
+import { selfTestFailure, untestedVersion } from "./node-version.ts";
+
+export interface Launch {
+  /** For Node.js. A child is reused only with the same ones. */
+  readonly flags: readonly string[];
+  /** Raises the limit on concurrent runs, which is otherwise the number of cores. */
+  readonly jobs: number;
+}
+
+/** The simulator does not work on this version of Node.js. */
+export class SelfTestError extends Error {}
+
+const idle = new Map<string, Child[]>();
+const waiting = new Set<() => void>();
+let running = 0;
+let hasWarned = false;
+
+/** @throws if the self-test fails, or with the signal's reason. */
+export async function runInChild(request: ChildRequest, launch: Launch, signal: AbortSignal): Promise<Reply> {
+  while (running >= Math.max(launch.jobs, os.availableParallelism())) await vacancy(signal);
+  signal.throwIfAborted();
+  running += 1;
+  try {
+    const key = launch.flags.join(" ");
+    const children = idle.get(key) ?? [];
+    idle.set(key, children);
+    while (children.at(-1)?.isAlive === false) children.pop();
+    for (;;) {
+      const child = children.pop() ?? (await start(launch.flags, signal));
+      const reply = await child.reply(request, signal);
+      if (isReusable(reply)) children.push(child);
+      else child.kill();
+      if (reply.type !== "stale") return reply;
+    }
+  } finally {
+    running -= 1;
+    for (const wake of [...waiting]) wake();
+  }
+}
+
+function isReusable(reply: Reply): boolean {
+  if (reply.type !== "outcome") return false;
+  const { kind, detail = "" } = reply.outcome.failure ?? {};
+  // After a failure of the simulator itself, the state of its process is unknown. A module that is missing now
+  // would stay missing in its caches.
+  return kind !== "simulator" && !detail.includes("MODULE_NOT_FOUND");
+}
+
+/** Ends the idle children that have these flags. */
+export function closeChildren({ flags }: Launch): void {
+  for (const child of idle.get(flags.join(" "))?.splice(0) ?? []) child.kill();
+}
+
+function vacancy(signal: AbortSignal): Promise<void> {
+  signal.throwIfAborted();
+  return new Promise((resolve) => {
+    const wake = (): void => {
+      waiting.delete(wake);
+      signal.removeEventListener("abort", wake);
+      resolve();
+    };
+    waiting.add(wake);
+    signal.addEventListener("abort", wake);
+  });
+}
+
+async function start(flags: readonly string[], signal: AbortSignal): Promise<Child> {
+  const child = new Child(flags);
+  const reply = await child.reply(undefined, signal);
+  if (reply.type === "error" || reply.type === "death") {
+    child.kill();
+    const detail =
+      reply.type === "error" ? reply.detail : `Its process ended (${reply.how}).\n${reply.stderr}`;
+    throw new SelfTestError(selfTestFailure(process.versions.node, detail));
+  }
+  const warning = hasWarned ? undefined : untestedVersion(process.versions.node);
+  hasWarned = true;
+  if (warning !== undefined) process.emitWarning(warning, "SimulationWarning");
+  return child;
+}

@@ -1,0 +1,104 @@
+/** `quorumlog/simulate`: deterministic simulation of ordinary Node.js services. */
+
+import type { TimelineEvent } from "../guest/protocol.ts";
+import { nameCall, originOf, requestedReplay, requestedSeed } from "./call.ts";
+import { parseOptions } from "./config.ts";
+import { isInspected } from "./debugging.ts";
+import { execute, type Result } from "./execute.ts";
+import type { SimulateOptions, Summary } from "./options.ts";
+import { currentTest, joinTestRunner } from "./test-runner.ts";
+import { userFrames } from "./text.ts";
+import type { FailureKind } from "./trial.ts";
+
+export type { HttpExchange, Simulation, TimelineEvent } from "../guest/protocol.ts";
+export type { Duration, Faults } from "./faults.ts";
+export type { Client, ClientOptions, HostOptions, Run, SimulateOptions, Summary } from "./options.ts";
+export type { FailureKind } from "./trial.ts";
+
+type Failure = NonNullable<Result["failure"]>;
+
+/** A run failed. Its properties are accessors, because test runners print own properties after the message. */
+export class SimulationError extends Error {
+  readonly #failure: Failure;
+
+  /** @param stack that of the call. */
+  constructor(failure: Failure, stack: string) {
+    super(failure.text);
+    this.#failure = failure;
+    this.stack = [`${this.name}: ${this.message}`, ...userFrames(stack)].join("\n");
+  }
+
+  override get name(): string {
+    return "SimulationError";
+  }
+
+  /** The lowest seed that failed. */
+  get seed(): number {
+    return this.#failure.failed.parameters.seed;
+  }
+
+  get kind(): FailureKind {
+    return this.#failure.shrunk.trial.problem.kind;
+  }
+
+  /** The process that failed, or an empty string. */
+  get host(): string {
+    return this.#failure.shrunk.trial.problem.host;
+  }
+
+  /** What `check` threw in the shrunk run. */
+  get thrown(): unknown {
+    return this.#failure.shrunk.trial.problem.thrown;
+  }
+
+  /** The whole timeline of the shrunk run. */
+  get timeline(): readonly TimelineEvent[] {
+    return this.#failure.shrunk.trial.outcome?.timeline ?? [];
+  }
+
+  /** The path of the HTML report, if one was written. */
+  get page(): string | undefined {
+    return this.#failure.page;
+  }
+
+  /** The path of the shrunk run's decisions, for QUORUMLOG_REPLAY. Undefined if the run was not shrunk. */
+  get replay(): string | undefined {
+    return this.#failure.replay;
+  }
+}
+
+joinTestRunner(isInspected());
+
+/**
+ * Runs Node.js programs on simulated hosts, with a client and injected faults, once for each seed.
+ * @throws SimulationError for the lowest seed that fails, after shrinking it. TypeError for an invalid option.
+ */
+export async function simulate<Value = unknown, Data = undefined>(
+  options: SimulateOptions<Value, Data>,
+): Promise<Summary<Value>> {
+  const { stack = "" } = new Error();
+  const test = currentTest(stack, isInspected());
+  const call = nameCall(test, options?.name);
+  let config = await parseOptions(options, test.callingFile);
+  const seed = requestedSeed();
+  if (seed !== undefined) config = { ...config, firstSeed: seed, lastSeed: seed };
+  if (test.signal !== undefined)
+    config = { ...config, signal: AbortSignal.any([config.signal, test.signal]) };
+  const requested = requestedReplay();
+  const replay = requested?.file.call === call ? requested : undefined;
+  if (replay !== undefined) config = { ...config, shrinkRuns: 0 };
+  else if (requested !== undefined) {
+    process.emitWarning(
+      `Running "${call}" as usual: QUORUMLOG_REPLAY belongs to "${requested.file.call}".`,
+      "SimulationWarning",
+    );
+  }
+  const mayDebug = requested === replay;
+  const { failure, runs, warnings } = await execute(config, originOf(test, call, config), {
+    replay,
+    mayDebug,
+  });
+  if (failure !== undefined) throw new SimulationError(failure, stack);
+  for (const warning of warnings) process.emitWarning(warning, "SimulationWarning");
+  return { runs, warnings } as Summary<Value>;
+}

@@ -1,0 +1,41 @@
+import * as path from "node:path";
+import { stripVTControlCharacters } from "node:util";
+import { root } from "../prod/base/invocation.ts";
+
+/** The folders of the simulator and of `simulate`. With source maps, frames name `src`. */
+const ownFolders = ["dist", "src"].flatMap((tree) =>
+  ["guest/", "sim/", "cli/sim/", "explain/", "simulate/"].map((folder) => path.join(root, tree, folder)),
+);
+const runners = /node_modules[\\/](mocha|chai|vitest|@vitest)[\\/]/;
+
+/** Makes a user's text safe for a terminal: no escape sequences, control characters or changes of direction. */
+export function printable(text: string): string {
+  return stripVTControlCharacters(text)
+    .replace(/\r?\n/g, "\n")
+    .replaceAll("\t", "  ")
+    .replace(/(?!\n)[\p{Cc}\p{Bidi_Control}]/gu, "\ufffd");
+}
+
+export function truncated(text: string, charsMax: number): string {
+  return text.length > charsMax ? `${text.slice(0, charsMax - 1)}…` : text;
+}
+
+export function isFrame(line: string): boolean {
+  return /^\s+at /.test(line);
+}
+
+/** Whether a stack frame is in a file, and that file is not Node's, the test runner's or ours. */
+export function isUserFrame(line: string): boolean {
+  const isOwn = ownFolders.some((folder) => line.includes(folder));
+  return isFrame(line) && /:\d+:\d+/.test(line) && !/[( ]node:/.test(line) && !runners.test(line) && !isOwn;
+}
+
+export function userFrames(stack: string): string[] {
+  return stack.split("\n").filter(isUserFrame);
+}
+
+/** A path as short as it can be typed in the working directory. */
+export function shortPath(file: string): string {
+  const relative = path.relative(process.cwd(), file);
+  return relative.startsWith("..") ? file : relative;
+}

@@ -1,0 +1,181 @@
+/** One run, and the verdict on it. */
+import { inspect } from "node:util";
+import type { Micros } from "../core/base/units.ts";
+import type { Failure, RunOutcome, RunRequest, TimelineEvent } from "../guest/protocol.ts";
+import type { Death } from "./child.ts";
+import { closureHint } from "./client-source.ts";
+import type { Config } from "./config.ts";
+import type { Run } from "./options.ts";
+import { runInChild } from "./pool.ts";
+import { isFrame } from "./text.ts";
+
+/**
+ * Besides the kinds of `Failure`:
+ * - `check`: `check` threw.
+ * - `hang`: a process never returned to its event loop.
+ * - `abort`: the real process that held the run aborted or ran out of memory.
+ * - `nondeterminism`: two runs of one seed differ.
+ * - `idle`: the client reached no host in any seed.
+ */
+export type FailureKind = Failure["kind"] | "check" | "hang" | "abort" | "nondeterminism" | "idle";
+
+export interface Problem extends Omit<Failure, "kind"> {
+  readonly kind: FailureKind;
+  /** What to do about it. */
+  readonly hint?: string | undefined;
+  /** What `check` threw. */
+  readonly thrown?: unknown;
+}
+
+export type Parameters = Omit<RunRequest, "plan">;
+
+export interface Trial {
+  readonly parameters: Parameters;
+  /** Undefined if the child process died. */
+  readonly outcome: RunOutcome | undefined;
+  readonly problem: Problem | undefined;
+}
+
+export interface FailedTrial extends Trial {
+  readonly problem: Problem;
+}
+
+export function isFailed(trial: Trial): trial is FailedTrial {
+  return trial.problem !== undefined;
+}
+
+/** Runs a simulation and checks its result. */
+export async function runTrial(config: Config, parameters: Parameters): Promise<Trial> {
+  const first = await runOnce(config, parameters);
+  const { outcome } = first;
+  if (outcome === undefined) return first;
+  const again = config.checkDeterminism ? await runOnce(config, parameters) : first;
+  if (again.outcome === undefined) return again;
+  if (again.outcome.traceHash !== outcome.traceHash)
+    return { ...first, problem: difference(outcome, again.outcome) };
+  return { ...first, problem: first.problem ?? (await checked(config, outcome)) };
+}
+
+/** A run that ended its process left no timeline. This repeats it until just before that moment. */
+export async function withTimeline(config: Config, failed: FailedTrial): Promise<FailedTrial> {
+  const { outcome, parameters, problem } = failed;
+  if (outcome !== undefined || problem.at === 0) return failed;
+  return { ...failed, outcome: (await runOnce(config, { ...parameters, until: problem.at - 1 })).outcome };
+}
+
+async function runOnce(config: Config, parameters: Parameters): Promise<Trial> {
+  const { plan, turnMsMax, signal } = config;
+  const reply = await runInChild({ request: { ...parameters, plan }, turnMsMax }, config, signal);
+  if (reply.type === "death") return { parameters, outcome: undefined, problem: causeOf(reply, turnMsMax) };
+  if (reply.type !== "outcome") {
+    const detail = reply.type === "error" ? reply.detail : "";
+    const problem: Problem = { kind: "simulator", host: "", message: "The simulator failed.", detail, at: 0 };
+    return { parameters, outcome: undefined, problem };
+  }
+  const { failure } = reply.outcome;
+  const isOfFunction = failure?.kind === "client" && plan.client.source !== undefined;
+  const hint = isOfFunction ? closureHint(`${failure.message}\n${failure.detail}`) : undefined;
+  return { parameters, outcome: reply.outcome, problem: failure && { ...failure, hint } };
+}
+
+function causeOf({ how, stderr, position, hang }: Death, turnMsMax: number): Problem {
+  const { host, at } = position ?? { host: "", at: 0 };
+  const who = host === "" ? "the simulator" : host;
+  if (hang !== undefined) {
+    const message = `${who} did not return to its event loop within ${turnMsMax / 1_000} s of CPU time.`;
+    const hint =
+      "Look for an endless loop, a loop that lacks an `await`, or an endless chain of promises or ticks. If the work is only slow, raise `watchdogSeconds`.";
+    return { kind: "hang", host, at, message, detail: hang.stack, hint };
+  }
+  if (/out of memory/i.test(stderr)) {
+    const hint = "All simulated processes share one heap. Look for a leak, or raise `heapMiB`.";
+    return {
+      kind: "abort",
+      host,
+      at,
+      message: `The simulation ran out of memory while ${who} was running.`,
+      detail: "",
+      hint,
+    };
+  }
+  const message = `The process of the simulation ended (${how}) while ${who} was running.`;
+  return { kind: "abort", host, at, message, detail: stderr.trim() };
+}
+
+function difference(first: RunOutcome, second: RunOutcome): Problem {
+  const text = (event: TimelineEvent | undefined): string => JSON.stringify(event) ?? "nothing";
+  const longer = first.timeline.length < second.timeline.length ? second : first;
+  const i = longer.timeline.findIndex((_, n) => text(first.timeline[n]) !== text(second.timeline[n]));
+  return {
+    kind: "nondeterminism",
+    host: longer.timeline[i]?.host ?? "",
+    at: longer.timeline[i]?.at ?? first.simulatedMicros,
+    message: `Two runs of the same seed differ: their trace hashes are ${first.traceHash} and ${second.traceHash}.`,
+    detail: i === -1 ? "" : `First run:  ${text(first.timeline[i])}\nSecond run: ${text(second.timeline[i])}`,
+    hint: "Check whether a real file changed during the run. If none did, this is a bug in the simulator.",
+  };
+}
+
+async function checked({ check }: Config, outcome: RunOutcome): Promise<Problem | undefined> {
+  const at: Micros = outcome.returned?.at ?? outcome.simulatedMicros;
+  const problem = {
+    kind: "check",
+    host: "",
+    at,
+    message: "The check rejected the client's result.",
+  } as const;
+  try {
+    const run = runOf(outcome);
+    // A predicate would otherwise pass whatever it returns.
+    return (await check?.(run.value, run)) === false
+      ? { ...problem, detail: `check returned false for ${shown(run.value)}` }
+      : undefined;
+  } catch (thrown) {
+    return { ...problem, detail: errorText(thrown), thrown };
+  }
+}
+
+function shown(value: unknown): string {
+  return inspect(value, { depth: 4, maxArrayLength: 30, breakLength: 100 });
+}
+
+function errorText(thrown: unknown): string {
+  const { name, message, stack, code, actual, expected, cause } = Object(thrown) as Record<string, unknown>;
+  if (typeof stack !== "string") return inspect(thrown);
+  // Node's assertions have a diff in their message, unless it is the user's own. Chai and Vitest truncate values.
+  const hasDiff =
+    code === "ERR_ASSERTION" && (/\n\s*[+-] |!==|should loosely/.test(String(message)) || expected === true);
+  const values =
+    hasDiff || (actual === undefined && expected === undefined)
+      ? []
+      : [`actual:   ${shown(actual)}`, `expected: ${shown(expected)}`];
+  const frames = stack.split("\n").filter(isFrame);
+  const causes = cause === undefined ? [] : [`Caused by ${inspect(cause)}`];
+  return [`${name}: ${String(message).trimEnd()}`, ...values, ...frames, ...causes].join("\n");
+}
+
+/** The public view of a run. Its timeline is not enumerable, so that printing a summary stays short. */
+export function runOf(outcome: RunOutcome, hasTimeline = true): Run {
+  const { seed, traceHash, events, requests, starts, faults } = outcome;
+  const kept = hasTimeline ? outcome.timeline : undefined;
+  const timeline = (): readonly TimelineEvent[] => {
+    if (kept !== undefined) return kept;
+    throw new Error(
+      `The timeline of seed ${seed} was not retained. Read it in \`check\`, or run that seed alone.`,
+    );
+  };
+  const logs = (): string[] =>
+    timeline().flatMap((one) => (one.kind === "log" ? [`${one.host}: ${one.text}`] : []));
+  const simulatedSeconds = outcome.simulatedMicros / 1e6;
+  const run = {
+    seed,
+    value: outcome.returned?.value,
+    traceHash,
+    events,
+    simulatedSeconds,
+    requests,
+    starts,
+    faults,
+  };
+  return Object.defineProperties(run, { timeline: { get: timeline }, logs: { get: logs } }) as Run;
+}

@@ -1,0 +1,111 @@
+import { setTimeout as pause } from "node:timers/promises";
+import { MetadataSession } from "#inspect/collect/metadata-session";
+import { promised } from "#prod/base/promised";
+import { plainAccess } from "#prod/client/cluster-access";
+import { LogClient } from "#prod/client/log-client";
+import { StreamClient } from "#prod/stream/stream-client";
+import { BrokerSender } from "./broker-sender.ts";
+import type { Stack, WholeCluster } from "./whole-cluster.ts";
+
+/** One way of writing to a service. Each write has a number, which is also its content. */
+interface Writer {
+  write(number: number): Promise<unknown>;
+  /** The numbers that the service holds. */
+  stored(): Promise<readonly number[]>;
+  close(): Promise<void> | void;
+}
+
+const pauseMs = 10;
+const timeoutMs = 60_000;
+
+/** Writes continuously, and remembers what was acknowledged. */
+export class ServiceLoad {
+  readonly service: string;
+  readonly acknowledged: number[] = [];
+  /** When the latest acknowledged write was sent. */
+  servedFrom = 0;
+  private readonly writer: Writer;
+  private readonly running: Promise<void>;
+  private isStopped = false;
+
+  constructor(service: string, writer: Writer) {
+    this.service = service;
+    this.writer = writer;
+    this.running = this.run();
+  }
+
+  private async run(): Promise<void> {
+    for (let number = 1; !this.isStopped; number++) {
+      const sentAt = performance.now();
+      try {
+        await this.writer.write(number);
+        this.acknowledged.push(number);
+        this.servedFrom = sentAt;
+      } catch {
+        // A write that fails may or may not be stored.
+      }
+      await pause(pauseMs);
+    }
+  }
+
+  /** Stops writing. @returns the acknowledged writes that the service does not hold. */
+  async lost(): Promise<readonly number[]> {
+    this.isStopped = true;
+    await this.running;
+    const stored = new Set(await this.writer.stored());
+    return this.acknowledged.filter((number) => !stored.has(number));
+  }
+
+  async close(): Promise<void> {
+    this.isStopped = true;
+    await this.writer.close();
+  }
+}
+
+/** Creates what the writers need, and starts them. */
+export async function startLoads(cluster: WholeCluster, stack: Stack): Promise<readonly ServiceLoad[]> {
+  const { QUORUMLOG_PEERS: peers = "", QUORUMLOG_METADATA: servers = "" } = cluster.environment;
+  const read = async (...args: readonly string[]): Promise<number[]> =>
+    (await cluster.run(...args, "--json", "--timeout", "60s"))
+      .split("\n")
+      .filter(Boolean)
+      .map((line) => Number((JSON.parse(line) as { data: string }).data.replace("message ", "")));
+  if (stack === "log") {
+    const client = new LogClient({ peers, timeoutMs });
+    const stored = (): Promise<number[]> => read("log", "tail");
+    return [
+      new ServiceLoad("log", { write: (n) => client.append(`${n}`), stored, close: () => client.close() }),
+    ];
+  }
+  if (stack === "brokers") {
+    const loads: ServiceLoad[] = [];
+    for (const [n, { address }] of cluster.ofRole("broker-proxy").entries()) {
+      const topic = `load${n}`;
+      await cluster.run("topic", "create", topic);
+      const sender = new BrokerSender(address, topic);
+      const stored = (): Promise<number[]> => read("topic", "tail", topic);
+      loads.push(
+        new ServiceLoad("brokers", { write: () => sender.send(), stored, close: () => sender.stop() }),
+      );
+    }
+    return loads;
+  }
+  await cluster.run("stream", "create", "load");
+  const streams = new StreamClient({ namespace: cluster.environment["QUORUMLOG_NAMESPACE"] ?? "" });
+  const session = new MetadataSession(servers, plainAccess, timeoutMs);
+  const create = (path: string): Promise<string> =>
+    promised((done) => session.port.create(path, new Uint8Array(0), "persistent", done));
+  await create("/load");
+  return [
+    new ServiceLoad("metadata", {
+      write: (n) => create(`/load/${n}`),
+      stored: () => session.sync().then(async () => ((await session.children("/load")) ?? []).map(Number)),
+      close: () => session.close(),
+    }),
+    new ServiceLoad("streams", {
+      write: (n) => streams.append("load", `${n}`, { timeoutMs }),
+      stored: () => read("stream", "tail", "load"),
+      close: () => streams.close(),
+    }),
+  ];
+}
