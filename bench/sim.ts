@@ -3,7 +3,7 @@ import { memory } from "./sim/memory.ts";
 import { parseOptions, type SimBenchOptions, usage } from "./sim/options.ts";
 import { peers } from "./sim/peers.ts";
 import { Remote } from "./sim/remote.ts";
-import { jsonOf, loadNow, loadQuietMax, machineSince, textOf } from "./sim/report.ts";
+import { formatSimReport, jsonOf, loadNow, loadQuietMax, machineSince } from "./sim/report.ts";
 import { workOf } from "./sim/work.ts";
 
 const exitFailed = 1;
@@ -38,7 +38,7 @@ export async function benchmark(args: readonly string[]): Promise<number> {
     const { appendBytes: bytes, rounds, cpu } = options;
     const held = options.memory ? { memory: memory({ ...options, bytes }) } : {};
     const report = { machine: machineSince(loadBefore), rounds, cpu, rows, ...held, leftOut };
-    process.stdout.write(options.json ? jsonOf(report) : textOf(report));
+    process.stdout.write(options.json ? jsonOf(report) : formatSimReport(report));
     return 0;
   } catch (error) {
     process.stderr.write(`bench sim: ${(error as Error).message}\n`);

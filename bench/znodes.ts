@@ -106,7 +106,7 @@ export async function benchmark(args: readonly string[]): Promise<number> {
     );
   const title = `${count} znodes of ${bytes} bytes on ${servers} server(s)`;
   process.stdout.write(
-    `${options.json ? JSON.stringify({ count, bytes, servers, rows }) : `${title}\n${textOf(rows)}`}\n`,
+    `${options.json ? JSON.stringify({ count, bytes, servers, rows }) : `${title}\n${formatRows(rows)}`}\n`,
   );
   return 0;
 }
@@ -200,7 +200,7 @@ function highestOf<T extends object>(all: readonly T[]): T {
   return Object.fromEntries(keys.map((key) => [key, Math.max(...all.map((one) => Number(one[key])))])) as T;
 }
 
-function textOf(rows: readonly Row[]): string {
+function formatRows(rows: readonly Row[]): string {
   const head = [
     "system",
     "step",

@@ -4,7 +4,7 @@ import * as path from "node:path";
 import { parseArgs } from "node:util";
 import { ProgressLine } from "#cli/command/progress-line";
 import { UsageError } from "#prod/base/usage-error";
-import { textOf } from "./report.ts";
+import { formatReport } from "./report.ts";
 import { type Method, type Report, Session } from "./session.ts";
 
 const exitFailed = 1;
@@ -124,7 +124,7 @@ export async function inSession(
 }
 
 /** @returns the exit code. */
-export function printReport(options: Options, report: Report, text: string = textOf(report)): number {
+export function printReport(options: Options, report: Report, text: string = formatReport(report)): number {
   process.stdout.write(options.flag("json") ? `${JSON.stringify(report)}\n` : text);
   return report.failed.length > 0 ? exitFailed : 0;
 }

@@ -55,7 +55,7 @@ export function cellTable(cells: readonly Cell[]): string[] {
   ];
 }
 
-export function textOf(report: Report): string {
+export function formatReport(report: Report): string {
   const cells = report.cells.length > 0 ? cellTable(report.cells) : [];
   return `${[machineOf(report), "", ...cells, ...problemsOf(report)].join("\n")}\n`;
 }

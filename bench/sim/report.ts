@@ -37,7 +37,7 @@ export function jsonOf(report: SimBenchReport): string {
   return `${JSON.stringify(report)}\n`;
 }
 
-export function textOf({ machine, rounds, cpu, rows, memory, leftOut }: SimBenchReport): string {
+export function formatSimReport({ machine, rounds, cpu, rows, memory, leftOut }: SimBenchReport): string {
   const { processors, node, loadBefore, loadAfter } = machine;
   const lines = [
     `${processors} CPUs, one of them in use; Node.js ${node}; load average ${loadBefore} before, ${loadAfter} after`,

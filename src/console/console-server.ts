@@ -7,11 +7,11 @@ import type { TailEvent } from "../page/console/api.ts";
 import { joinAddress, originOf } from "../prod/base/address.ts";
 import { CommandFault, commandFaultOf } from "../prod/base/command-fault.ts";
 import { readAssets } from "./assets.ts";
-import { Clients } from "./browse/clients.ts";
+import { BrowserClients } from "./browse/clients.ts";
 import type { Visit } from "./browse/pages.ts";
 import { pages, tails } from "./browse/views.ts";
 import { Gate } from "./gate.ts";
-import { Watcher } from "./watcher.ts";
+import { ClusterWatcher } from "./watcher.ts";
 
 export interface ConsoleOptions {
   readonly sources: Sources;
@@ -43,8 +43,8 @@ export class ConsoleServer {
   private readonly scheme: "http" | "https";
   private readonly gate: Gate;
   private readonly assets = readAssets();
-  private readonly watcher: Watcher;
-  private readonly clients: Clients;
+  private readonly watcher: ClusterWatcher;
+  private readonly clients: BrowserClients;
   private readonly inFlight = { page: 0, tail: 0 };
 
   constructor({ sources, https, users }: ConsoleOptions) {
@@ -58,8 +58,8 @@ export class ConsoleServer {
     this.server.maxConnections = connectionsMax;
     this.scheme = https === undefined ? "http" : "https";
     this.gate = new Gate({ cert: https?.cert, users });
-    this.clients = new Clients(sources.credentials);
-    this.watcher = new Watcher(sources, reportBug);
+    this.clients = new BrowserClients(sources.credentials);
+    this.watcher = new ClusterWatcher(sources, reportBug);
   }
 
   /** @param port 0 for any. @returns the console's URL. @throws CommandFault unavailable. */

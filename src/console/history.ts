@@ -68,7 +68,10 @@ export class History {
           : traffic.operations / (elapsedMs - sampled.elapsedMs);
       return Number((1_000 * perMs).toPrecision(3));
     });
-    this.samples = [...this.samples.filter((one) => one.at > at - spanMs && one.at < at), { at, values }];
+    this.samples = [
+      ...this.samples.filter((earlier) => earlier.at > at - spanMs && earlier.at < at),
+      { at, values },
+    ];
   }
 
   /** An election is over in a moment, so the overview alone would not show that it happened. */

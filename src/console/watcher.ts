@@ -15,7 +15,7 @@ interface Round {
 }
 
 /** Polls the cluster for all open pages. */
-export class Watcher {
+export class ClusterWatcher {
   private readonly collector: Collector;
   private readonly history = new History();
   private readonly rounds = new EventEmitter().setMaxListeners(0);

@@ -144,7 +144,7 @@ export function clientAddressOf({
 }
 
 export function hasAddress(server: Pick<Server, "addresses">, address: string): boolean {
-  return server.addresses.some((one) => canonical(one) === canonical(address));
+  return server.addresses.some((own) => canonical(own) === canonical(address));
 }
 
 /** The bookies of a namespace: those with its root on its own metadata servers, or else on others. */
@@ -152,6 +152,6 @@ export function bookiesOf(
   { root, metadata }: Namespace,
   clusters: readonly BookieCluster[],
 ): BookieCluster | undefined {
-  const named = clusters.filter((one) => one.root === root);
-  return named.find((one) => one.metadata === metadata) ?? named[0];
+  const named = clusters.filter((cluster) => cluster.root === root);
+  return named.find((cluster) => cluster.metadata === metadata) ?? named[0];
 }

@@ -45,7 +45,9 @@ export function verdictOf(snapshot: Snapshot, names: readonly string[]): Verdict
 export async function collectFor(collector: Collector, names: readonly string[]): Promise<Snapshot> {
   const first = await collector.collect();
   const stopping = new Set(names.flatMap((name) => targetOf(first, name).servers));
-  const affected = first.bookieClusters.filter(({ servers }) => servers.some((one) => stopping.has(one)));
+  const affected = first.bookieClusters.filter(({ servers }) =>
+    servers.some((bookie) => stopping.has(bookie)),
+  );
   // Reading every ledger is wasted if the answer is no even without any.
   const withoutLedgers = first.bookieClusters.map((cluster) => ({ ...cluster, placements: [] }));
   const hopeful = { ...first, bookieClusters: withoutLedgers };

@@ -73,7 +73,7 @@ export function shrunkMedian(
   mutants: readonly MutantResult[],
 ): { readonly runs: number; readonly faults: number; readonly secondsMax: number } | undefined {
   const all = mutants.flatMap(({ shrunk }) => shrunk ?? []);
-  const faults = all.map((one) => one.faults).sort((a, b) => a - b)[all.length >>> 1];
+  const faults = all.map((result) => result.faults).sort((a, b) => a - b)[all.length >>> 1];
   if (faults === undefined) return undefined;
   return { runs: all.length, faults, secondsMax: Math.max(...all.map(({ seconds }) => seconds)) };
 }

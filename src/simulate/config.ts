@@ -8,6 +8,7 @@ import type { Run, SimulateOptions } from "./options.ts";
 import type { Launch } from "./pool.ts";
 import { parseClient, parseEnvironment, parseHosts } from "./programs.ts";
 import {
+  checkedString,
   type Fields,
   fieldsOf,
   flagOf,
@@ -17,7 +18,6 @@ import {
   OptionError,
   pathOf,
   secondsOf,
-  textOf,
 } from "./values.ts";
 
 /** Validated options. */
@@ -83,7 +83,10 @@ async function planOf(options: Fields, file: string): Promise<Plan> {
   const metadata = integerOf("metadata", options["metadata"] ?? 0, 0, 7);
   const hosts = parseHosts(options["hosts"], project, metadata);
   const plan = {
-    name: textOf("name", options["name"] ?? path.basename(file).replace(/(\.(test|spec|sim))?\.\w+$/, "")),
+    name: checkedString(
+      "name",
+      options["name"] ?? path.basename(file).replace(/(\.(test|spec|sim))?\.\w+$/, ""),
+    ),
     hosts,
     metadata,
     duration: secondsOf("seconds", options["seconds"] ?? 10, daySeconds),

@@ -8,7 +8,7 @@ function ancestors(directory: string): string[] {
 }
 
 export function packageRoot(directory: string): string | undefined {
-  return ancestors(directory).find((one) => fs.existsSync(path.join(one, "package.json")));
+  return ancestors(directory).find((ancestor) => fs.existsSync(path.join(ancestor, "package.json")));
 }
 
 export function isDirectory(file: string): boolean {
@@ -33,7 +33,7 @@ export function mountsFor(directories: readonly string[]): string[] {
     }
   };
   for (const directory of directories) add(packageRoot(directory) ?? directory);
-  return [...mounts].filter((one) => ![...mounts].some((other) => isInside(one, other))).sort();
+  return [...mounts].filter((mount) => ![...mounts].some((other) => isInside(mount, other))).sort();
 }
 
 function isInside(file: string, directory: string): boolean {

@@ -4,7 +4,16 @@ import * as path from "node:path";
 import { types } from "node:util";
 import type { ClientPlan, HostPlan, ProgramPlan } from "../guest/protocol.ts";
 import { clientModule } from "./client-source.ts";
-import { type Fields, fieldsOf, flagOf, invalid, listOf, OptionError, pathOf, textOf } from "./values.ts";
+import {
+  checkedString,
+  type Fields,
+  fieldsOf,
+  flagOf,
+  invalid,
+  listOf,
+  OptionError,
+  pathOf,
+} from "./values.ts";
 
 const programKeys = ["entry", "args", "env", "cwd", "files"];
 const hostsMax = 64;
@@ -47,8 +56,11 @@ export async function parseClient(value: unknown, project: Project): Promise<Cli
 
 export function parseEnvironment(option: string, value: unknown): Record<string, string> {
   const variables = Object.entries(value === process.env ? process.env : fieldsOf(option, value))
-    .filter(([, one]) => one !== undefined)
-    .map(([name, one]) => [name, typeof one === "number" ? String(one) : textOf(`${option}.${name}`, one)]);
+    .filter(([, setting]) => setting !== undefined)
+    .map(([name, setting]) => [
+      name,
+      typeof setting === "number" ? String(setting) : checkedString(`${option}.${name}`, setting),
+    ]);
   return Object.fromEntries(variables);
 }
 
@@ -74,7 +86,7 @@ function programOf(option: string, fields: Fields, { root, env }: Project): Omit
       throw invalid(`${option}.files["${name}"]`, "a string or a Uint8Array", contents);
   }
   return {
-    args: listOf(`${option}.args`, fields["args"] ?? [], textOf),
+    args: listOf(`${option}.args`, fields["args"] ?? [], checkedString),
     env: { ...env, ...parseEnvironment(`${option}.env`, fields["env"] ?? {}) },
     cwd: path.resolve(root, pathOf(`${option}.cwd`, fields["cwd"] ?? "/srv")),
     files: files as ProgramPlan["files"],

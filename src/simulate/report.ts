@@ -91,7 +91,7 @@ export function report(
       ? []
       : [
           "Files that were looked for and not found:",
-          ...missing.slice(0, 8).map((one) => `  ${printable(one)}`),
+          ...missing.slice(0, 8).map((path) => `  ${printable(path)}`),
         ],
     [
       ...(size === "" ? [] : [size]),

@@ -37,7 +37,7 @@ export async function shrinkTrial(
   const isShrinkable =
     outcome !== undefined && !["idle", "nondeterminism", "hang", "abort"].includes(problem.kind);
   if (!isShrinkable || config.shrinkRuns === 0) return { trial: failed, runs: 0, minimal: false };
-  return new Search({ ...config, checkDeterminism: false }, { ...failed, outcome }, onRun).run();
+  return new ShrinkSearch({ ...config, checkDeterminism: false }, { ...failed, outcome }, onRun).run();
 }
 
 type Found = FailedTrial & { readonly outcome: RunOutcome };
@@ -46,7 +46,7 @@ function faultCount({ outcome }: Found): number {
   return faultGroups(outcome.decisions).length;
 }
 
-class Search {
+class ShrinkSearch {
   private readonly config: Config;
   private readonly original: Found;
   private readonly onRun: ((runs: number, faults: number) => void) | undefined;
@@ -56,7 +56,7 @@ class Search {
   /** The shrinker sees each group of decisions as its first one. */
   private readonly groups = new WeakMap<Decision, readonly Decision[]>();
 
-  constructor(config: Config, original: Found, onRun: Search["onRun"]) {
+  constructor(config: Config, original: Found, onRun: ShrinkSearch["onRun"]) {
     this.config = config;
     this.original = original;
     this.best = original;

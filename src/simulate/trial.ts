@@ -165,7 +165,7 @@ export function runOf(outcome: RunOutcome, hasTimeline = true): Run {
     );
   };
   const logs = (): string[] =>
-    timeline().flatMap((one) => (one.kind === "log" ? [`${one.host}: ${one.text}`] : []));
+    timeline().flatMap((event) => (event.kind === "log" ? [`${event.host}: ${event.text}`] : []));
   const simulatedSeconds = outcome.simulatedMicros / 1e6;
   const run = {
     seed,

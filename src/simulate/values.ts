@@ -27,10 +27,10 @@ export function fieldsOf(option: string, value: unknown, known?: readonly string
 
 export function listOf<T>(option: string, value: unknown, item: (option: string, value: unknown) => T): T[] {
   if (!Array.isArray(value)) throw invalid(option, "an array", value);
-  return value.map((one, i) => item(`${option}[${i}]`, one));
+  return value.map((element, i) => item(`${option}[${i}]`, element));
 }
 
-export function textOf(option: string, value: unknown): string {
+export function checkedString(option: string, value: unknown): string {
   if (typeof value !== "string") throw invalid(option, "a string", value);
   return value;
 }

@@ -4,7 +4,7 @@ import { expect } from "chai";
 import { parseOptions } from "#bench/sim/options";
 import { pingPong } from "#bench/sim/ping-pong";
 import { raftBatch, raftCore } from "#bench/sim/raft-core";
-import { textOf } from "#bench/sim/report";
+import { formatSimReport } from "#bench/sim/report";
 import { decodeSmall, encodeSmall, smallMessageBytes } from "#bench/sim/small-message";
 import { ByteWriter } from "#core/base/bytes";
 import { projectRoot } from "../support/sources.ts";
@@ -58,7 +58,7 @@ describe("bench: sim @slow", () => {
       ofBare: 0.4,
       goal,
     } as const;
-    const text = textOf({ machine, rounds: 5, cpu: false, rows: [row], leftOut: ["madsim"] });
+    const text = formatSimReport({ machine, rounds: 5, cpu: false, rows: [row], leftOut: ["madsim"] });
     expect(text).to.match(/LOADED MACHINE/);
     expect(text).to.match(/\(b\) +ping-pong +12,345 +messages\/s +40 % +half of \(a\): NO/);
     expect(text).to.match(/!! SKIPPED: madsim/);

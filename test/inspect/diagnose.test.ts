@@ -62,7 +62,9 @@ describe("whether members of a group are safe to stop", () => {
     const group = groupOf(three);
     const changed = (change: (server, n: number) => object): Snapshot =>
       snapshotOf({
-        groups: [{ ...group, servers: group.servers.map((one, n) => withRaft(one, change(one, n))) }],
+        groups: [
+          { ...group, servers: group.servers.map((server, n) => withRaft(server, change(server, n))) },
+        ],
       });
     expect(
       reasons(
@@ -100,7 +102,7 @@ describe("whether bookies are safe to stop", () => {
   const subsets = <T>(items: readonly T[], size: number): T[][] =>
     size === 0
       ? [[]]
-      : items.flatMap((one, at) => subsets(items.slice(at + 1), size - 1).map((rest) => [one, ...rest]));
+      : items.flatMap((item, at) => subsets(items.slice(at + 1), size - 1).map((rest) => [item, ...rest]));
 
   it("is yes exactly if every entry keeps a copy wherever it was acknowledged, and every writer can continue", () => {
     const five = [0, 1, 2, 3, 4].map((n) => bookieOf(n));

@@ -96,27 +96,27 @@ interface RunConditions {
 
 function resultOf(pressed: readonly PressureResult[], circumstances: RunConditions): SoakResult {
   const failures: SoakFailure[] = [];
-  const fail = (what: string, one: PressureResult): void => {
-    failures.push({ what, replay: "npm run soak -- backpressure", details: { ...one } });
+  const fail = (what: string, result: PressureResult): void => {
+    failures.push({ what, replay: "npm run soak -- backpressure", details: { ...result } });
   };
-  for (const one of pressed) {
-    if (Math.max(...one.residentMiB) > residentMiBMax)
-      fail(`${one.name}: a node used more than ${residentMiBMax} MiB`, one);
-    if (one.flaw !== undefined) fail(`${one.name}: ${one.flaw}`, one);
-    if (one.perSecond === 0 || one.gapMaxMs > gapMsMax)
-      fail(`${one.name}: no append was acknowledged for ${one.gapMaxMs} ms`, one);
+  for (const result of pressed) {
+    if (Math.max(...result.residentMiB) > residentMiBMax)
+      fail(`${result.name}: a node used more than ${residentMiBMax} MiB`, result);
+    if (result.flaw !== undefined) fail(`${result.name}: ${result.flaw}`, result);
+    if (result.perSecond === 0 || result.gapMaxMs > gapMsMax)
+      fail(`${result.name}: no append was acknowledged for ${result.gapMaxMs} ms`, result);
   }
   const { seconds, inFlight, moved, faults } = circumstances;
   return {
     title: `Each kind of pressure for ${seconds} s, with ${inFlight} appends of 1 KiB in flight`,
     columns: ["pressure", "acked/s", "longest gap ms", "n0 MiB", "n1 MiB", "n2 MiB", "clients MiB", "note"],
-    rows: pressed.map((one) => [
-      one.name,
-      one.perSecond,
-      one.gapMaxMs,
-      ...one.residentMiB,
-      one.ownMiB,
-      one.note,
+    rows: pressed.map((result) => [
+      result.name,
+      result.perSecond,
+      result.gapMaxMs,
+      ...result.residentMiB,
+      result.ownMiB,
+      result.note,
     ]),
     notes: [
       `MiB: peak resident memory. Limits: ${residentMiBMax} MiB per node, ${gapMsMax} ms per gap.`,

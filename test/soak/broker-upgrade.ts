@@ -41,7 +41,7 @@ class Traffic {
   private ask(code: number, fields: Fields, bytes?: Uint8Array): Promise<RemotingCommand> {
     const attempt = async (): Promise<RemotingCommand> => {
       const response = await this.client.send(await this.group.leader(), code, fields, bytes);
-      if ([responseCodes.systemError, responseCodes.notServing].some((one) => one === response.code))
+      if ([responseCodes.systemError, responseCodes.notServing].some((code) => code === response.code))
         throw new Error(response.remark);
       return response;
     };

@@ -81,7 +81,7 @@ async function run({ values, short: brief, progress, onStop }: SoakContext): Pro
 }
 
 function sorted(all: readonly Failover[], part: keyof Failover): number[] {
-  return all.map((one) => one[part]).sort((a, b) => a - b);
+  return all.map((failover) => failover[part]).sort((a, b) => a - b);
 }
 
 function row(name: string, all: readonly Failover[]): (string | number)[] {

@@ -44,7 +44,10 @@ async function run(context: SoakContext): Promise<SoakResult> {
   return {
     title: "One metadata server and four bookies; closed ledgers of two entries, with quorums of 2, 2, 2",
     columns: ["ledgers", ...sizes.map(String)],
-    rows: Object.keys(reports[0] ?? {}).map((title) => [title, ...reports.map((one) => one[title] ?? "")]),
+    rows: Object.keys(reports[0] ?? {}).map((title) => [
+      title,
+      ...reports.map((report) => report[title] ?? ""),
+    ]),
     notes: [
       "Memory is resident memory. Figures of bookies are those of the busiest, which is the auditor.",
       `Noticing includes the session timeout of 10 s. Repair is timed from the kill; lostBookieRecoveryDelay is ${lostAfterSeconds} s.`,

@@ -54,7 +54,7 @@ export const soak: Soak = {
 
 async function startAll(cluster: WholeCluster, names: readonly Stack[]): Promise<void> {
   for (const stack of names) await cluster.plan(stack);
-  for (const one of cluster.processes) cluster.start(one);
+  for (const server of cluster.processes) cluster.start(server);
   if (names.includes("streams"))
     for (const command of [
       ["ledger", "format"],
@@ -65,11 +65,11 @@ async function startAll(cluster: WholeCluster, names: readonly Stack[]): Promise
 }
 
 async function allReady(cluster: WholeCluster): Promise<void> {
-  for (const one of cluster.processes) {
+  for (const server of cluster.processes) {
     const check = async (): Promise<void> => {
-      if (!(await cluster.isReady(one))) throw new Error("/readyz does not return 200");
+      if (!(await cluster.isReady(server))) throw new Error("/readyz does not return 200");
     };
-    await retry(`${one.role} ${one.name} is not ready`, check, waitMsMax);
+    await retry(`${server.role} ${server.name} is not ready`, check, waitMsMax);
   }
 }
 
@@ -83,9 +83,14 @@ async function restartAll(
   const rows: (string | number)[][] = [];
   progress.begin("restarts", rounds * cluster.processes.length);
   for (let round = 0; round < rounds; round++)
-    for (const [at, one] of cluster.processes.entries()) {
+    for (const [at, server] of cluster.processes.entries()) {
       const signal = (at + round) % 2 === 0 ? "SIGKILL" : "SIGTERM";
-      rows.push([one.role, one.name, signal, ...(await restart(cluster, loads, one, signal, problems))]);
+      rows.push([
+        server.role,
+        server.name,
+        signal,
+        ...(await restart(cluster, loads, server, signal, problems)),
+      ]);
       progress.step(rows.length);
       await progress.yieldToEventLoop();
     }
@@ -112,16 +117,16 @@ async function restartAll(
 async function restart(
   cluster: WholeCluster,
   loads: readonly ServiceLoad[],
-  one: Process,
+  server: Process,
   signal: NodeJS.Signals,
   problems: string[],
 ): Promise<readonly number[]> {
-  const what = `${one.role} ${one.name}`;
+  const what = `${server.role} ${server.name}`;
   const askedAt = performance.now();
   const verdict = await cluster.command([
     "status",
     "--safe-to-stop",
-    one.name,
+    server.name,
     "--watch",
     "--interval",
     "100ms",
@@ -131,15 +136,15 @@ async function restart(
       `${what} did not become safe to stop:\n${verdict.stdout}${verdict.stderr}${cluster.exits()}`,
     );
   // Each service has exactly one process to spare.
-  const others = cluster.ofRole(one.role).filter((other) => other !== one);
+  const others = cluster.ofRole(server.role).filter((other) => other !== server);
   for (const other of others)
     if (!(await cluster.isReady(other)))
       problems.push(`${what} was safe to stop while ${other.name} was not ready`);
   const safeAt = performance.now();
-  await cluster.signal(one, signal);
+  await cluster.signal(server, signal);
   const stoppedAt = performance.now();
   const served = async (): Promise<number> => {
-    const own = loads.filter(({ service }) => service === serviceOf[one.role]);
+    const own = loads.filter(({ service }) => service === serviceOf[server.role]);
     if (own.some(({ servedFrom }) => servedFrom > stoppedAt)) return performance.now();
     throw new Error("no write was acknowledged");
   };
@@ -151,6 +156,6 @@ async function restart(
     problems.push(
       `while ${what} was down, the answer for ${others[0]?.name} was: ${second.stdout}${second.stderr}`,
     );
-  cluster.start(one);
+  cluster.start(server);
   return [Math.round(safeAt - askedAt), Math.round(servedAt - stoppedAt)];
 }

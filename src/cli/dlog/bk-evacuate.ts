@@ -90,7 +90,7 @@ export const evacuationCommands: { readonly [name: string]: BkCommand } = {
 };
 
 /** Follows an evacuation for the operator. */
-class Watcher {
+class EvacuationWatcher {
   readonly options: EvacuationOptions;
   private readonly shell: BkShell;
   private latest: Progress | undefined;
@@ -153,7 +153,7 @@ async function decommissionbookie(tools: LedgerTools, shell: BkShell, args: Dash
     printError(wasSet ? `${id} takes writes again.` : `${id} is not being decommissioned.`);
     return wasSet;
   }
-  const watcher = new Watcher(shell, args);
+  const watcher = new EvacuationWatcher(shell, args);
   await tools.run(requireAccess(context));
   const unfinished = `${id} is not decommissioned, and may be read-only. Run this command again to continue, or add -cancel.`;
   const result = await withProgress(
@@ -175,7 +175,7 @@ async function recover(tools: LedgerTools, shell: BkShell, args: DashArguments):
   const ledgerId = options.has("l") ? ledgerIdOf(options.get("l"), shell.idFormat) : undefined;
   if (ledgerId !== undefined && (await tools.run(tools.versionOf(ledgerId))) === undefined)
     throw new LedgerFault("no-such-ledger", `there is no ledger ${ledgerIdText(ledgerId, shell.idFormat)}`);
-  const watcher = new Watcher(shell, args);
+  const watcher = new EvacuationWatcher(shell, args);
   const evacuation = new Evacuation(tools.context, bookies, {
     ...watcher.options,
     // The operator has declared the bookies lost, and writers have noticed that by now.

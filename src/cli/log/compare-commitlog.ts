@@ -23,7 +23,7 @@ export async function compareCommand(args: readonly string[]): Promise<number> {
   try {
     const warn = (text: string): void => void process.stderr.write(`${text}\n`);
     const comparison = await compareCommitLogs([a, b], warn);
-    process.stdout.write(`${textOf(comparison, [a, b]).join("\n")}\n`);
+    process.stdout.write(`${comparisonLines(comparison, [a, b]).join("\n")}\n`);
     const agree = comparison.next === undefined && (comparison.config ?? []).length === 0;
     return agree ? exitCodes.ok : exitCodes.failed;
   } catch (error) {
@@ -33,7 +33,10 @@ export async function compareCommand(args: readonly string[]): Promise<number> {
   }
 }
 
-function textOf({ same, to, next, config }: Comparison, names: readonly [string, string]): readonly string[] {
+function comparisonLines(
+  { same, to, next, config }: Comparison,
+  names: readonly [string, string],
+): readonly string[] {
   const lines =
     next === undefined
       ? [`the commit logs agree: ${same} messages, up to byte ${to}`]

@@ -1,4 +1,4 @@
-import { NameServer } from "../../prod/broker/name-server.ts";
+import { NameServerProcess } from "../../prod/broker/name-server.ts";
 import { loadNameServerSettings } from "../../prod/broker/port-config.ts";
 import { parseDash, portOption } from "../command/dash-command.ts";
 import { runService } from "../run-service.ts";
@@ -35,6 +35,6 @@ export async function runNameServer(name: string, { config, port }: NameServerAr
     const loaded = loadNameServerSettings(config);
     const settings = { ...loaded, port: port ?? loaded.port };
     const { logLevel, warnings } = settings;
-    return { logLevel, warnings, create: (logger) => new NameServer(settings, logger) };
+    return { logLevel, warnings, create: (logger) => new NameServerProcess(settings, logger) };
   });
 }

@@ -135,7 +135,7 @@ async function configure(
 function originOf(scenario: string, { plan }: Config, raw: RawSimOptions): Origin {
   const flags = [
     ...(raw.duration === undefined ? [] : ["--duration", raw.duration]),
-    ...(raw.override ?? []).flatMap((one) => ["--override", one]),
+    ...(raw.override ?? []).flatMap((override) => ["--override", override]),
     ...(raw.checkDeterminism === true ? ["--check-determinism"] : []),
   ];
   return {

@@ -24,7 +24,7 @@ export function summaryReport(summary: Summary, args: SimArguments, wallMs: numb
     "",
     ...(failed.length === 0 ? [] : failureGroups(failed, args)),
     `${verdictText(summary.verdict)}  ${count(summary.acked, "append")} acknowledged, ${count(summary.elections, "election")}`,
-    ...(args.plan.checkDeterminism ? [checkedText(summary)] : []),
+    ...(args.plan.checkDeterminism ? [checkedString(summary)] : []),
     `      ${(summary.simulatedMicros / 1e6).toFixed(0)} s simulated in ${seconds.toFixed(1)} s: ${(seeds / seconds).toFixed(1)} seeds/s, ${rate(summary.events, wallMs)} events/s`,
     `      The median seed: ${count(acked, "append")}, ${count(faults, "fault")}, ${(simulatedMs / 1e3).toFixed(1)} s`,
   ];
@@ -40,7 +40,7 @@ export function summaryReport(summary: Summary, args: SimArguments, wallMs: numb
   return `${lines.join("\n")}\n`;
 }
 
-function checkedText({ failed, seeds }: Summary): string {
+function checkedString({ failed, seeds }: Summary): string {
   const differ = failed.filter(({ verdict }) => verdict === "nondeterminism").length;
   return differ === 0
     ? "      Every seed ran twice, and both runs were identical, event by event"

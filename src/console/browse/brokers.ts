@@ -47,7 +47,7 @@ export class Brokers {
     const response = await this.visit.clients.remoting.send(address, code, fields, undefined, requestMsMax);
     const { success, noTopic, forbidden, pullNotFound, pullOffsetMoved, pullAgain } = responseCodes;
     if (response.code === success) return response;
-    if ([noTopic, pullNotFound, pullOffsetMoved, pullAgain].some((one) => one === response.code))
+    if ([noTopic, pullNotFound, pullOffsetMoved, pullAgain].some((code) => code === response.code))
       return undefined;
     const why = response.remark ?? `${address} returned code ${response.code}`;
     throw new CommandFault(response.code === forbidden ? "not-authorised" : "unavailable", why);
@@ -57,8 +57,8 @@ export class Brokers {
     const responses = await Promise.all(
       this.leaders.map(({ address }) => this.request(address, code, fields)),
     );
-    return responses.flatMap((one) =>
-      one === undefined ? [] : [looseJson<T>(new TextDecoder().decode(one.body))],
+    return responses.flatMap((response) =>
+      response === undefined ? [] : [looseJson<T>(new TextDecoder().decode(response.body))],
     );
   }
 
@@ -70,7 +70,8 @@ export class Brokers {
       );
       return sorted(
         lists.flatMap(
-          (one) => looseJson<{ topicList: string[] }>(new TextDecoder().decode(one?.body)).topicList,
+          (response) =>
+            looseJson<{ topicList: string[] }>(new TextDecoder().decode(response?.body)).topicList,
         ),
       );
     });
@@ -79,7 +80,7 @@ export class Brokers {
   consumerGroups(): Promise<readonly string[]> {
     return this.visit.clients.list("consumer groups", async () => {
       const tables = await this.fromAll<{ subscriptionGroupTable: object }>(requests.getAllConsumerGroups);
-      return sorted(tables.flatMap((one) => Object.keys(one.subscriptionGroupTable)));
+      return sorted(tables.flatMap((table) => Object.keys(table.subscriptionGroupTable)));
     });
   }
 

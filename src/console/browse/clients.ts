@@ -15,7 +15,7 @@ const bookieMsMax = 2_000;
 const [listKeptMs, keptLengthMin, listsMax] = [10_000, 1_000, 8];
 
 /** The browsers' connections to the cluster. All use the console's own credentials. */
-export class Clients {
+export class BrowserClients {
   readonly remoting: RemotingClient;
   readonly prober: Prober;
   private readonly credentials: Credentials;
@@ -82,6 +82,8 @@ export class Clients {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.logs, this.sessions, this.streams, this.remoting].map((one) => one.close()));
+    await Promise.all(
+      [this.logs, this.sessions, this.streams, this.remoting].map((client) => client.close()),
+    );
   }
 }

@@ -33,8 +33,8 @@ const comparedMax = 1_000_000;
 const confirmedAt = 16;
 
 const states = { OPEN: "open", IN_RECOVERY: "in recovery", CLOSED: "closed" } as const;
-const quorumsOf = (one: LedgerMetadata): string =>
-  `${one.ensembleSize} / ${one.writeQuorumSize} / ${one.ackQuorumSize}`;
+const quorumsOf = (metadata: LedgerMetadata): string =>
+  `${metadata.ensembleSize} / ${metadata.writeQuorumSize} / ${metadata.ackQuorumSize}`;
 
 async function clusterOf(visit: Visit) {
   const { chosen, tabs } = choose(visit, "bookie cluster", visit.snapshot.bookieClusters, ({ root }) => root);
@@ -63,9 +63,9 @@ export async function ledgersPage(visit: Visit): Promise<Page> {
   const describe = async (id: string): Promise<readonly Cell[]> => {
     const metadata = await read(BigInt(id));
     const { state, lastEntryId, length, fragments } = metadata;
-    const bookies = [...new Set(fragments.flatMap((one) => one.bookies))];
+    const bookies = [...new Set(fragments.flatMap((fragment) => fragment.bookies))];
     const absent = bookies.filter(
-      (bookie) => !cluster.servers.some((one) => one.name === bookie && one.report),
+      (bookie) => !cluster.servers.some((server) => server.name === bookie && server.report),
     );
     return [
       states[state],

@@ -2,12 +2,12 @@ import type { Snapshot } from "../../inspect/snapshot.ts";
 import type { Cell, Link, Page, Paging, RichCell } from "../../page/console/api.ts";
 import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
-import type { Clients } from "./clients.ts";
+import type { BrowserClients } from "./clients.ts";
 
 /** A request for a page. */
 export interface Visit extends Link {
   readonly snapshot: Snapshot;
-  readonly clients: Clients;
+  readonly clients: BrowserClients;
   /** Aborted when the request has ended. */
   readonly signal: AbortSignal;
 }
@@ -126,7 +126,7 @@ export function choose<T>(
   visit: Link,
   what: string,
   all: readonly T[],
-  nameOf: (one: T) => string,
+  nameOf: (item: T) => string,
 ): { readonly chosen: T; readonly tabs: readonly RichCell[] } {
   // Two services may have the same name.
   const names = all

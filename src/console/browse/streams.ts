@@ -70,7 +70,7 @@ export async function streamsPage(visit: Visit): Promise<Page> {
   const describe = async (name: string): Promise<readonly Cell[]> => {
     const base = `${chosen.path}/${name}`;
     const [own, segments, lock] = await Promise.all(
-      [base, `${base}/${partition}/ledgers`, `${base}/${partition}/lock`].map((one) => session.stat(one)),
+      [base, `${base}/${partition}/ledgers`, `${base}/${partition}/lock`].map((path) => session.stat(path)),
     );
     const nested = (own?.childrenCount ?? 0) - (segments === undefined ? 0 : 1);
     const folder = linkTo(visit, "streams", { name });

@@ -37,7 +37,7 @@ export async function topicsPage(visit: Visit): Promise<Page> {
       queues.length,
       sumOf(queues.map(retained)),
       groups.length,
-      latest(queues.map((one) => one.lastUpdateTimestamp)),
+      latest(queues.map((queue) => queue.lastUpdateTimestamp)),
     ];
   };
   const rows = await Promise.all(items.map((topic) => rowOr(topicCell(visit, topic), describe(topic))));
@@ -68,7 +68,7 @@ export async function topicPage(visit: Visit): Promise<Page> {
     const { items, paging } = pageOf(visit, groups);
     const describe = async (group: string): Promise<readonly Cell[]> => {
       const progress = await brokers.progress(group, topic);
-      return [lagOf(progress), latest(progress.map((one) => one.lastTimestamp))];
+      return [lagOf(progress), latest(progress.map((queue) => queue.lastTimestamp))];
     };
     const rows = await Promise.all(items.map((group) => rowOr(groupCell(visit, group), describe(group))));
     const head = ["Consumer group", "Lag", "Consumed up to"];
@@ -78,13 +78,13 @@ export async function topicPage(visit: Visit): Promise<Page> {
     };
   }
   const { items, paging } = pageOf(visit, queues);
-  const rows = items.map((one) => [
+  const rows = items.map((queue) => [
     named(
-      `${one.brokerName} / ${one.queueId}`,
-      linkTo(visit, "queue", { topic, broker: one.brokerName, queue: one.queueId }),
+      `${queue.brokerName} / ${queue.queueId}`,
+      linkTo(visit, "queue", { topic, broker: queue.brokerName, queue: queue.queueId }),
     ),
-    ...[retained(one), one.minOffset, one.maxOffset],
-    timeCell(one.lastUpdateTimestamp),
+    ...[retained(queue), queue.minOffset, queue.maxOffset],
+    timeCell(queue.lastUpdateTimestamp),
   ]);
   const head = ["Queue", "Messages", "First offset", "Next offset", "Last message"];
   return { ...page, tables: [{ title: "Queues", head, rows, empty: "", paging }] };
@@ -94,7 +94,9 @@ export async function queuePage(visit: Visit): Promise<Page> {
   const { topic = "", broker } = visit.query;
   const brokers = new Brokers(visit);
   const id = numberIn(visit, "queue");
-  const queue = (await brokers.queues(topic)).find((one) => one.brokerName === broker && one.queueId === id);
+  const queue = (await brokers.queues(topic)).find(
+    (queue) => queue.brokerName === broker && queue.queueId === id,
+  );
   if (queue === undefined) throw new CommandFault("no-such-queue", `The topic ${topic} has no such queue.`);
   const { minOffset: first, maxOffset: end } = queue;
   const wanted = numberIn(visit, "from") ?? end;
@@ -115,7 +117,7 @@ export async function queuePage(visit: Visit): Promise<Page> {
       rows.push([
         `${message.queueOffset}`,
         timeCell(message.storedAt),
-        ...labels.map((one) => named(one.slice(0, 100))),
+        ...labels.map((label) => named(label.slice(0, 100))),
         dataCell(await plainBody(message)),
       ]);
     }
@@ -152,7 +154,7 @@ export async function consumersPage(visit: Visit): Promise<Page> {
   const describe = async (group: string): Promise<readonly Cell[]> => {
     const progress = await brokers.progress(group);
     const topics = new Set(progress.map(({ topic }) => topic)).size;
-    return [topics, lagOf(progress), latest(progress.map((one) => one.lastTimestamp))];
+    return [topics, lagOf(progress), latest(progress.map((queue) => queue.lastTimestamp))];
   };
   const rows = await Promise.all(items.map((group) => rowOr(groupCell(visit, group), describe(group))));
   const head = ["Consumer group", "Topics", "Lag", "Consumed up to"];
@@ -170,13 +172,13 @@ export async function consumerPage(visit: Visit): Promise<Page> {
   const { group = "" } = visit.query;
   const progress = await new Brokers(visit).progress(group);
   const { items, paging } = pageOf(visit, progress);
-  const rows = items.map((one) => {
-    const { topic, brokerName: broker, queueId: queue, consumerOffset: from } = one;
+  const rows = items.map((row) => {
+    const { topic, brokerName: broker, queueId: queue, consumerOffset: from } = row;
     return [
       topicCell(visit, topic),
       named(`${broker} / ${queue}`, linkTo(visit, "queue", { topic, broker, queue, from })),
-      ...[lagOf([one]), from, one.brokerOffset],
-      timeCell(one.lastTimestamp),
+      ...[lagOf([row]), from, row.brokerOffset],
+      timeCell(row.lastTimestamp),
     ];
   });
   const head = ["Topic", "Queue", "Lag", "Consumer offset", "Next offset", "Consumed up to"];

@@ -5,12 +5,12 @@ import type { Clock, Timer } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
 import type { TaskHealth } from "../io/task-health.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
-import type { AccessControl } from "./access/acl.ts";
+import type { BrokerAcl } from "./access/acl.ts";
 import { AdminRequests } from "./admin/admin-requests.ts";
 import { MessageQueries } from "./admin/message-queries.ts";
 import { Statistics } from "./admin/statistics.ts";
 import { updatedTopic } from "./admin/topic-updates.ts";
-import { Clients } from "./consume/clients.ts";
+import { ClientRegistry } from "./consume/clients.ts";
 import { Groups } from "./consume/consumer-groups.ts";
 import { type ConsumerSettings, defaultConsumerSettings } from "./consume/consumer-settings.ts";
 import { ConsumerGroups } from "./consume/consumers.ts";
@@ -35,7 +35,7 @@ import { decodeMessage, type Host } from "./protocol/message.ts";
 import type { Fields, RemotingCommand } from "./protocol/remoting.ts";
 import { RemotingConnection, type Reply, refuse } from "./protocol/remoting-server.ts";
 import { brokerRules, receiptFields } from "./protocol/request-rules.ts";
-import { type BrokerGroup, GroupLog, type LegacyLog } from "./raft-log.ts";
+import { type BrokerGroup, BrokerLog, type LegacyLog } from "./raft-log.ts";
 import type { BrokerState } from "./state/broker-state.ts";
 import { deleteTopicEntry, toJson, topicEntry, topicWithDefaults } from "./state/entries.ts";
 import { retains } from "./state/queues.ts";
@@ -56,7 +56,7 @@ export interface BrokerOptions {
   readonly events?: Events | undefined;
   readonly state: BrokerState;
   /** Undefined unless `aclEnable` is set. */
-  readonly access?: AccessControl | undefined;
+  readonly access?: BrokerAcl | undefined;
   readonly messaging?: MessagingSettings | undefined;
   /** The longest delay of a message. */
   readonly delayMsMax: number;
@@ -118,12 +118,12 @@ export class Broker {
     this.disk = new DiskGuard(options);
     this.index = new MessageIndex(state);
     const { consumerSettings = defaultConsumerSettings } = options;
-    const log = new GroupLog(options.group, options.old);
+    const log = new BrokerLog(options.group, options.old);
     this.context = {
       ...options,
       log,
       index: this.index,
-      clients: new Clients(clock, options.events),
+      clients: new ClientRegistry(clock, options.events),
       consumerSettings,
       groups: new Groups(state, log, consumerSettings),
       operation: options.operation ?? defaultOperationSettings,

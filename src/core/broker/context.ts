@@ -1,7 +1,7 @@
 import type { Events } from "../io/events.ts";
 import type { TaskPorts } from "../io/periodic-task.ts";
 import type { Statistics } from "./admin/statistics.ts";
-import type { Clients } from "./consume/clients.ts";
+import type { ClientRegistry } from "./consume/clients.ts";
 import type { Groups } from "./consume/consumer-groups.ts";
 import type { ConsumerSettings } from "./consume/consumer-settings.ts";
 import type { DiskGuard } from "./disk-guard.ts";
@@ -11,7 +11,7 @@ import type { OperationSettings } from "./operation-settings.ts";
 import { responseCodes } from "./protocol/codes.ts";
 import type { Host } from "./protocol/message.ts";
 import { type RemotingResponse, refuse } from "./protocol/remoting-server.ts";
-import type { GroupLog } from "./raft-log.ts";
+import type { BrokerLog } from "./raft-log.ts";
 import type { BrokerState } from "./state/broker-state.ts";
 
 /** The response of a broker that is not the leader. The client then asks a name server for the leader. */
@@ -39,11 +39,11 @@ export interface BrokerContext extends TaskPorts {
   readonly events?: Events | undefined;
   /** The replicated state as of the last applied entry. It changes only through entries of `log`. */
   readonly state: BrokerState;
-  readonly log: GroupLog;
+  readonly log: BrokerLog;
   /** Finds messages in the log. */
   readonly index: MessageIndex;
   /** The clients that are connected to this broker. */
-  readonly clients: Clients;
+  readonly clients: ClientRegistry;
   readonly groups: Groups;
   readonly consumerSettings: ConsumerSettings;
   readonly operation: OperationSettings;

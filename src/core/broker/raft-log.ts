@@ -65,7 +65,7 @@ const unconfirmed = refuse(
 );
 
 /** The log of a broker group. Appends messages, and reads them by commit log offset. */
-export class GroupLog {
+export class BrokerLog {
   private readonly group: () => BrokerGroup | undefined;
   private readonly old: LegacyLog | undefined;
   /** The commit log offset of the group's first entry. */

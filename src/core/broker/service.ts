@@ -4,7 +4,7 @@ import type { Events } from "../io/events.ts";
 import type { Address, Listener } from "../io/network.ts";
 import type { TaskHealth } from "../io/task-health.ts";
 import type { WireNetwork } from "../io/wire.ts";
-import type { AccessControl } from "./access/acl.ts";
+import type { BrokerAcl } from "./access/acl.ts";
 import { Broker } from "./broker.ts";
 import type { Capacity } from "./capacity.ts";
 import type { ConsumerSettings } from "./consume/consumer-settings.ts";
@@ -40,7 +40,7 @@ export interface BrokerServiceOptions {
   readonly vipAddress?: Address | undefined;
   readonly wires: WireNetwork;
   /** Undefined unless `aclEnable` is set. */
-  readonly access?: AccessControl | undefined;
+  readonly access?: BrokerAcl | undefined;
   readonly messaging?: MessagingSettings | undefined;
   /** The longest delay of a message. */
   readonly delayMsMax: number;

@@ -1,11 +1,11 @@
 import type { Appended, ClientResponse } from "../commitlog/protocol.ts";
 import type { AppendCall } from "./append-queue.ts";
 import type { ClientEffect, Turn } from "./client-event.ts";
-import type { Link, Waiter } from "./link.ts";
+import type { NodeLink, Waiter } from "./link.ts";
 
 /** The callbacks of the appender that sent a frame. */
 export interface FrameOwner {
-  onFrameResponse(frame: AppendFrame, response: ClientResponse, link: Link, turn: Turn): void;
+  onFrameResponse(frame: AppendFrame, response: ClientResponse, link: NodeLink, turn: Turn): void;
   frameLost(frame: AppendFrame, turn: Turn): void;
 }
 
@@ -57,11 +57,11 @@ export class AppendFrame implements Waiter {
     }
   }
 
-  onResponse(response: ClientResponse, link: Link, turn: Turn): void {
+  onResponse(response: ClientResponse, link: NodeLink, turn: Turn): void {
     this.owner.onFrameResponse(this, response, link, turn);
   }
 
-  lost(_link: Link, turn: Turn): void {
+  lost(_link: NodeLink, turn: Turn): void {
     this.owner.frameLost(this, turn);
   }
 }

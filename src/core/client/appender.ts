@@ -7,7 +7,7 @@ import { type AppendCall, AppendQueue } from "./append-queue.ts";
 import { Backoff } from "./backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
 import type { Turn } from "./client-event.ts";
-import type { Link } from "./link.ts";
+import type { NodeLink } from "./link.ts";
 import { appendTimedOut } from "./reader.ts";
 import type { Router } from "./router.ts";
 import { SessionBinding } from "./session-binding.ts";
@@ -117,10 +117,10 @@ export class Appender {
     }
   }
 
-  private openSession(link: Link, turn: Turn): void {
+  private openSession(link: NodeLink, turn: Turn): void {
     if (!this.binding.beginOpening()) return;
     const waiter = {
-      onResponse: (response: ClientResponse, from: Link, then: Turn): void => {
+      onResponse: (response: ClientResponse, from: NodeLink, then: Turn): void => {
         const opened = response.type === "session-opened" && response.session >= 1;
         this.binding.endOpening(opened ? response.session : 0);
         if (opened) return this.onSuccess();
@@ -191,7 +191,7 @@ export class Appender {
     });
   }
 
-  onFrameResponse(frame: AppendFrame, response: ClientResponse, link: Link, turn: Turn): void {
+  onFrameResponse(frame: AppendFrame, response: ClientResponse, link: NodeLink, turn: Turn): void {
     this.ended(frame);
     if (response.type === "fault") {
       this.frameRefused(frame, response, link, turn);
@@ -250,7 +250,7 @@ export class Appender {
     this.drained(turn);
   }
 
-  private frameRefused(frame: AppendFrame, fault: Fault, link: Link, turn: Turn): void {
+  private frameRefused(frame: AppendFrame, fault: Fault, link: NodeLink, turn: Turn): void {
     if (fault.retry === "unknown") this.markUncertain(frame, turn);
     if (!this.counts(frame)) return;
     const error = errorOf(fault);
@@ -288,7 +288,7 @@ export class Appender {
   }
 
   /** Schedules the retry after a fault: immediately for a redirect, otherwise after a backoff. */
-  private delay(fault: Fault, link: Link, turn: Turn): void {
+  private delay(fault: Fault, link: NodeLink, turn: Turn): void {
     const hinted = fault.leader !== "" && fault.leader !== link.peer.node;
     if (!staysWithLeader(fault)) this.router.notLeader(link, fault);
     if (hinted && fault.code === "not-leader" && this.redirects < immediateRedirectsMax) {
@@ -304,7 +304,7 @@ export class Appender {
     this.router.clearLastError();
   }
 
-  private protocolBroken(response: ClientResponse, link: Link, turn: Turn): void {
+  private protocolBroken(response: ClientResponse, link: NodeLink, turn: Turn): void {
     this.router.drop(
       link,
       turn,

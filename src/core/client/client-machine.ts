@@ -14,7 +14,7 @@ import { Appender } from "./appender.ts";
 import type { ClientRandom } from "./backoff.ts";
 import { type ClientConfig, type ClientPeer, checkClientConfig } from "./client-config.ts";
 import type { ClientEffect, ClientEvent, Turn } from "./client-event.ts";
-import type { Link } from "./link.ts";
+import type { NodeLink } from "./link.ts";
 import { Reader } from "./reader.ts";
 import { Router } from "./router.ts";
 import { Tailer } from "./tailer.ts";
@@ -177,7 +177,7 @@ export class ClientMachine {
     if (handshake !== undefined) this.onHandshake(link, handshake, turn);
   }
 
-  private onHandshake(link: Link, handshake: ClientResponse, turn: Turn): void {
+  private onHandshake(link: NodeLink, handshake: ClientResponse, turn: Turn): void {
     const error = handshakeError(link, handshake, this.config.group, this.router);
     if (error === undefined && handshake.type === "server-hello") {
       link.onHandshake(handshake, turn.now);
@@ -209,7 +209,7 @@ export class ClientMachine {
   }
 }
 
-function describeLoss({ peer }: Link, reason: CloseReason): string {
+function describeLoss({ peer }: NodeLink, reason: CloseReason): string {
   if (reason === "no-host")
     return `there is no such host: ${peer.address.replace(/:\d+$/, "")} (its name does not resolve)`;
   return reason === "protocol"
@@ -217,17 +217,17 @@ function describeLoss({ peer }: Link, reason: CloseReason): string {
     : `connection ${reason}`;
 }
 
-function nameOf({ peer: { node, address } }: Link): string {
+function nameOf({ peer: { node, address } }: NodeLink): string {
   return node === "" ? address : `${node} at ${address}`;
 }
 
-function unavailable(link: Link, why: string): LogError {
+function unavailable(link: NodeLink, why: string): LogError {
   return new LogError("unavailable", `${nameOf(link)}: ${why}`);
 }
 
 /** Why the handshake response is not a hello from the expected node; undefined if it is. */
 function handshakeError(
-  link: Link,
+  link: NodeLink,
   handshake: ClientResponse,
   group: GroupId,
   router: Router,

@@ -18,9 +18,9 @@ import type { Turn } from "./client-event.ts";
 
 /** Waits for the response to a request. Exactly one of the two methods is called, once. */
 export interface Waiter {
-  onResponse(response: ClientResponse, link: Link, turn: Turn): void;
+  onResponse(response: ClientResponse, link: NodeLink, turn: Turn): void;
   /** The connection was lost, and the node may or may not have processed the request. */
-  lost(link: Link, turn: Turn): void;
+  lost(link: NodeLink, turn: Turn): void;
 }
 
 interface Outstanding {
@@ -94,7 +94,7 @@ export type LinkState = "down" | "connecting" | "ready";
 export type Unnumbered<T> = T extends unknown ? Omit<T, "requestId"> : never;
 
 /** The client's connection to one node: its in-flight requests, and failure detection. */
-export class Link {
+export class NodeLink {
   /** The configured peer or, while connected, the node found at its address, which may lead to several. */
   peer: ClientPeer;
   private configured: ClientPeer;

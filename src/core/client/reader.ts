@@ -6,7 +6,7 @@ import { type ClientRequest, type ClientResponse, errorOf, type Fault } from "..
 import { Backoff } from "./backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
 import type { CallRequest, CallResponse, Target, Turn } from "./client-event.ts";
-import type { Link, Unnumbered, Waiter } from "./link.ts";
+import type { NodeLink, Unnumbered, Waiter } from "./link.ts";
 import type { Router } from "./router.ts";
 
 /** When calls are retried, and at which node. */
@@ -174,7 +174,12 @@ export class Reader {
     };
   }
 
-  private onResponse(calls: readonly PendingCall[], response: ClientResponse, link: Link, turn: Turn): void {
+  private onResponse(
+    calls: readonly PendingCall[],
+    response: ClientResponse,
+    link: NodeLink,
+    turn: Turn,
+  ): void {
     const [first] = calls;
     if (first === undefined) return;
     if (response.type === "fault") {
@@ -203,7 +208,7 @@ export class Reader {
     first: PendingCall,
     calls: readonly PendingCall[],
     fault: Fault,
-    link: Link,
+    link: NodeLink,
     turn: Turn,
   ): void {
     const error = errorOf(fault);

@@ -5,18 +5,18 @@ import type { LeaderHint, ServerHello } from "../commitlog/protocol.ts";
 import { Backoff } from "./backoff.ts";
 import type { ClientConfig, ClientPeer } from "./client-config.ts";
 import type { Target, Turn } from "./client-event.ts";
-import { Link, type SharedLinkState } from "./link.ts";
+import { NodeLink, type SharedLinkState } from "./link.ts";
 
 /** Nodes that hints may add to those of the configuration. */
 const learnedPeersMax = 16;
 
 /** Tracks the nodes and the presumed leader, and picks the link for a call. */
 export class Router {
-  readonly links: Link[] = [];
+  readonly links: NodeLink[] = [];
   private readonly config: ClientConfig;
   private readonly random: () => number;
   private readonly shared: SharedLinkState;
-  private leader: Link | undefined = undefined;
+  private leader: NodeLink | undefined = undefined;
   /** The index of the link at which the search for a leader continues. */
   private probe: number;
   private hasHandshaken = false;
@@ -32,19 +32,19 @@ export class Router {
     this.probe = random() % this.links.length;
   }
 
-  private add(peer: ClientPeer): Link {
+  private add(peer: ClientPeer): NodeLink {
     const delays = { min: this.config.retryDelayMin, max: this.config.retryDelayMax };
-    const link = new Link(peer, this.config, this.shared, new Backoff(delays, this.random));
+    const link = new NodeLink(peer, this.config, this.shared, new Backoff(delays, this.random));
     this.links.push(link);
     return link;
   }
 
-  linkOf(node: NodeId): Link | undefined {
+  linkOf(node: NodeId): NodeLink | undefined {
     return this.links.find((link) => link.peer.node === node);
   }
 
   /** The link of a live connection; undefined when the connection is not the link's latest. */
-  linkOn(connection: number): Link | undefined {
+  linkOn(connection: number): NodeLink | undefined {
     return this.links.find((link) => link.connection === connection);
   }
 
@@ -52,7 +52,7 @@ export class Router {
    * A ready link to the presumed leader. If there is none, starts connecting where allowed and returns
    * undefined.
    */
-  leaderLink(turn: Turn): Link | undefined {
+  leaderLink(turn: Turn): NodeLink | undefined {
     const known = this.leader;
     const link =
       known !== undefined && usable(known, turn.now) ? known : this.firstUsable(this.probe, turn.now);
@@ -66,7 +66,7 @@ export class Router {
    * A ready link for a read; undefined while none is ready.
    * @param attempt the call's failures so far. Each one moves to the next node.
    */
-  readLink(target: Target, attempt: number, turn: Turn): Link | undefined {
+  readLink(target: Target, attempt: number, turn: Turn): NodeLink | undefined {
     if (target === "leader") return this.leaderLink(turn);
     if (typeof target === "object") {
       const named = this.linkOf(target.node);
@@ -85,16 +85,16 @@ export class Router {
     return link?.state === "ready" ? link : undefined;
   }
 
-  private firstUsable(start: number, now: Micros, skip?: Link): Link | undefined {
+  private firstUsable(start: number, now: Micros, skip?: NodeLink): NodeLink | undefined {
     for (let i = 0; i < this.links.length; i++) {
-      const link = this.links[(start + i) % this.links.length] as Link;
+      const link = this.links[(start + i) % this.links.length] as NodeLink;
       if (link !== skip && usable(link, now)) return link;
     }
     return undefined;
   }
 
   /** The presumed leader responded that it is not the leader, or cannot serve as one now. */
-  notLeader(from: Link, hint: LeaderHint): void {
+  notLeader(from: NodeLink, hint: LeaderHint): void {
     if (this.leader === from) this.leader = undefined;
     this.probe = (this.links.indexOf(from) + 1) % this.links.length;
     if (hint.leader !== from.peer.node) this.learn(hint);
@@ -159,7 +159,7 @@ export class Router {
   }
 
   /** Drops a connection and notifies its waiters. */
-  drop(link: Link, turn: Turn, error: LogError, disconnect: boolean): void {
+  drop(link: NodeLink, turn: Turn, error: LogError, disconnect: boolean): void {
     this.latestError = error;
     // The next call starts at another node, even if no call was waiting on this one.
     if (this.leader === link || this.links[this.probe] === link)
@@ -199,6 +199,6 @@ export class Router {
   }
 }
 
-function usable(link: Link, now: Micros): boolean {
+function usable(link: NodeLink, now: Micros): boolean {
   return link.state !== "down" || now >= link.retryAt;
 }

@@ -4,7 +4,7 @@ import { type ClientResponse, type Entries, errorOf } from "../commitlog/protoco
 import { Backoff } from "./backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
 import type { TailPlan, Turn } from "./client-event.ts";
-import type { Link, Waiter } from "./link.ts";
+import type { NodeLink, Waiter } from "./link.ts";
 import type { Router } from "./router.ts";
 
 /**
@@ -28,7 +28,7 @@ interface TailState extends Waiter {
   /** The size of the next request, at most the plan's. */
   bytesMax: number;
   /** The node that responded last. The tail stays with it. */
-  link: Link | undefined;
+  link: NodeLink | undefined;
   /** Whether a request is in flight. */
   inFlight: boolean;
   /** The tail has had a response. From then on, deleted entries are an error and are not skipped. */
@@ -127,7 +127,7 @@ export class Tailer {
     }
   }
 
-  private onResponse(tail: TailState, response: ClientResponse, link: Link, turn: Turn): void {
+  private onResponse(tail: TailState, response: ClientResponse, link: NodeLink, turn: Turn): void {
     if (this.tails.get(tail.call) !== tail) return;
     if (response.type === "fault") {
       const error = errorOf(response);

@@ -55,7 +55,7 @@ const w = new ByteWriter(64 * 1_024);
 const records = new ByteWriter(64 * 1_024);
 
 /** One client connection. Decodes its requests, and responds in request order. */
-export class ClientConnection implements AcceptedEvents, Watcher {
+export class ZooKeeperConnection implements AcceptedEvents, Watcher {
   heardAt: Micros;
   readonly openedAt: Micros;
   readonly openedAtMs: number;

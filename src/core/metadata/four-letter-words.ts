@@ -1,6 +1,6 @@
 import { mebibyte, millisecond } from "../base/units.ts";
 import { reportWord } from "./codes.ts";
-import type { ClientConnection } from "./connection.ts";
+import type { ZooKeeperConnection } from "./connection.ts";
 import { sessionText } from "./events.ts";
 import type { MetadataServer } from "./server.ts";
 import type { Watcher } from "./watches.ts";
@@ -181,7 +181,7 @@ function connectionLines(server: MetadataServer, full: boolean): string[] {
   });
 }
 
-function details({ attachment, lastXid, openedAtMs }: ClientConnection): string {
+function details({ attachment, lastXid, openedAtMs }: ZooKeeperConnection): string {
   const session = BigInt.asUintN(64, attachment?.session ?? 0n).toString(16);
   return `sid=0x${session},est=${openedAtMs},to=${attachment?.timeoutMs},lcxid=0x${(lastXid >>> 0).toString(16)}`;
 }

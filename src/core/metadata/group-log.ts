@@ -39,7 +39,7 @@ interface QueuedEntry {
  * One server's access to the metadata group's log. The leader appends to its own log directly. All other entries
  * go through a single session of a log client, which finds the leader and preserves their order across elections.
  */
-export class GroupLog implements MetadataLog {
+export class EnsembleLog implements MetadataLog {
   private readonly self: NodeId;
   private readonly group: () => LocalGroup | undefined;
   private readonly client: Client;

@@ -43,7 +43,7 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 /** For ASCII text up to this length, a loop is faster than TextDecoder. */
 const shortBytesMax = 64;
 
-function textOf(r: ByteReader, length: number): string {
+function readUtf8(r: ByteReader, length: number): string {
   const at = r.skip(length);
   const { buffer } = r;
   if (length > shortBytesMax) return decoder.decode(buffer.subarray(at, at + length));
@@ -73,7 +73,7 @@ export const ustring: Field<string | null> = {
   },
   get: (r) => {
     const length = lengthOf(r, 1);
-    return length < 0 ? null : textOf(r, length);
+    return length < 0 ? null : readUtf8(r, length);
   },
 };
 

@@ -5,7 +5,7 @@ import type { Events } from "../io/events.ts";
 import type { WireConnection } from "../io/wire.ts";
 import { providedAclFormatVersion } from "../storage/format/format.ts";
 import type { AuthenticationOptions } from "./authentication.ts";
-import { type Attachment, type Call, ClientConnection } from "./connection.ts";
+import { type Attachment, type Call, ZooKeeperConnection } from "./connection.ts";
 import { configPath, type EnsembleConfig } from "./ensemble-config.ts";
 import { changeEvent, sessionEvent, sessionText } from "./events.ts";
 import type { HostFacts } from "./four-letter-words.ts";
@@ -84,7 +84,7 @@ export class MetadataServer implements StateListener {
   /** Since when this server has been the leader, to a quarter of a tick. */
   leadingSince: Micros | undefined;
   readonly watches: Watches = new Watches();
-  readonly connections: Set<ClientConnection> = new Set();
+  readonly connections: Set<ZooKeeperConnection> = new Set();
   readonly counts: ServerCounts = {
     answered: 0,
     latencySum: 0,
@@ -94,7 +94,7 @@ export class MetadataServer implements StateListener {
   /** The requests since the start, which `resetStatistics` does not affect. */
   readonly totals: { answered: number; latencySum: Micros } = { answered: 0, latencySum: 0 };
   /** Connections by session id. */
-  private readonly attached = new Map<bigint, ClientConnection>();
+  private readonly attached = new Map<bigint, ZooKeeperConnection>();
   private readonly options: MetadataServerOptions;
   private readonly sessionTracker: SessionTracker;
   private readonly origin: number;
@@ -236,12 +236,12 @@ export class MetadataServer implements StateListener {
   // ---- Connections
 
   /** @returns undefined to refuse the connection, which the port then closes. */
-  accept(socket: WireConnection): ClientConnection | undefined {
+  accept(socket: WireConnection): ZooKeeperConnection | undefined {
     if (this.stopped) return undefined;
     const { host } = socket.remote;
     const [kind, why] = this.whyNotAccepted(host) ?? [];
     if (kind !== undefined) return void this.refused({ kind, host, message: `refused a connection: ${why}` });
-    const connection = new ClientConnection(socket, this);
+    const connection = new ZooKeeperConnection(socket, this);
     this.connections.add(connection);
     return connection;
   }
@@ -258,7 +258,7 @@ export class MetadataServer implements StateListener {
   }
 
   /** Called when a connection has closed. */
-  connectionClosed(connection: ClientConnection): void {
+  connectionClosed(connection: ZooKeeperConnection): void {
     if (!this.connections.delete(connection)) return;
     this.closedTotals.received += connection.received;
     this.closedTotals.sent += connection.responses.sent;
@@ -270,7 +270,7 @@ export class MetadataServer implements StateListener {
       this.sessionTracker.connectionClosed(connection);
   }
 
-  connect(connection: ClientConnection, request: ConnectRequest): void {
+  connect(connection: ZooKeeperConnection, request: ConnectRequest): void {
     if (this.sessionTracker.isLeaderlessTooLong) return connection.refuse("no-leader", noLeader);
     // Do not wait for the next tick: the first client of a new server may set an ACL at once.
     this.requireAclFormat();
@@ -299,7 +299,7 @@ export class MetadataServer implements StateListener {
       connection.end();
     });
   }
-  private connecting = new NumberMap<{ connection: ClientConnection; request: ConnectRequest }>();
+  private connecting = new NumberMap<{ connection: ZooKeeperConnection; request: ConnectRequest }>();
 
   private newSession(): bigint {
     const id = this.nextSession;
@@ -310,7 +310,7 @@ export class MetadataServer implements StateListener {
   // ---- Requests
 
   propose(
-    connection: ClientConnection,
+    connection: ZooKeeperConnection,
     call: Call,
     request: Omit<RequestEntry, "kind" | "time" | "origin" | "number" | "extended">,
   ): void {
@@ -336,14 +336,14 @@ export class MetadataServer implements StateListener {
     });
   }
 
-  sync(connection: ClientConnection, passed: () => void): void {
+  sync(connection: ZooKeeperConnection, passed: () => void): void {
     this.appendFor(connection, { kind: "sync", ...this.tag() }, () => {
       if (!connection.isClosed) passed();
     });
   }
 
   /** If the entry is lost, its outcome is unknown, so the client is disconnected. */
-  private appendFor(connection: ClientConnection, entry: MetadataEntry, waiting: Waiter): void {
+  private appendFor(connection: ZooKeeperConnection, entry: MetadataEntry, waiting: Waiter): void {
     this.append(entry, waiting, () => connection.end());
   }
 
@@ -371,7 +371,7 @@ export class MetadataServer implements StateListener {
     }
   }
 
-  hasLease(connection: ClientConnection): boolean {
+  hasLease(connection: ZooKeeperConnection): boolean {
     return this.sessionTracker.hasLease(connection);
   }
 

@@ -6,7 +6,7 @@ import type { Address, Listener } from "../io/network.ts";
 import type { WireNetwork } from "../io/wire.ts";
 import { zookeeperProtocol } from "./codes.ts";
 import { EnsembleConfig, type ServerLine } from "./ensemble-config.ts";
-import { GroupLog, type LocalGroup } from "./group-log.ts";
+import { EnsembleLog, type LocalGroup } from "./group-log.ts";
 import { type MetadataLog, MetadataServer, type MetadataServerOptions } from "./server.ts";
 import { MetadataState } from "./state.ts";
 
@@ -41,14 +41,14 @@ export class MetadataService {
   /** Undefined until the service has started. */
   server: MetadataServer | undefined;
   private readonly options: MetadataServiceOptions;
-  private readonly log: GroupLog;
+  private readonly log: EnsembleLog;
   private readonly listeners: Listener[] = [];
 
   constructor(options: MetadataServiceOptions) {
     this.options = options;
     const { self, group, peers, own, ports, limits } = options;
     const client = clientConfig({ group, peers, name: self });
-    this.log = new GroupLog({ self, group: own, client, ports, timeout: limits.leaderlessMax });
+    this.log = new EnsembleLog({ self, group: own, client, ports, timeout: limits.leaderlessMax });
   }
 
   /** Starts serving clients. The node must already be running. */

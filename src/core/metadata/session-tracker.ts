@@ -1,7 +1,7 @@
 import { type Micros, mebibyte, millisecond } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
-import type { ClientConnection } from "./connection.ts";
+import type { ZooKeeperConnection } from "./connection.ts";
 import { sessionEvent } from "./events.ts";
 import type { MetadataLimits } from "./limits.ts";
 import { type AliveEntry, encodeEntry, type Silence, type Tag } from "./log-entry.ts";
@@ -20,7 +20,7 @@ export interface SessionTrackerOptions {
   readonly clock: Clock;
   readonly limits: MetadataLimits;
   /** The connections of this server, by session. */
-  readonly connections: ReadonlyMap<bigint, ClientConnection>;
+  readonly connections: ReadonlyMap<bigint, ZooKeeperConnection>;
   readonly events?: Events;
   tag(): Tag;
   /** @param applied is called once the entry is applied; never if it is lost. */
@@ -84,7 +84,7 @@ export class SessionTracker {
    * Whether the session is guaranteed to survive for a full timeout from now, even if its client falls
    * silent.
    */
-  hasLease({ attachment, leaseConfirmedAt }: ClientConnection): boolean {
+  hasLease({ attachment, leaseConfirmedAt }: ZooKeeperConnection): boolean {
     if (this.options.log.leads || attachment === undefined) return true;
     return this.now <= leaseConfirmedAt + this.reportDelayMax(attachment.timeoutMs);
   }
@@ -142,7 +142,7 @@ export class SessionTracker {
   }
 
   /** A connection to this server has closed. Its session continues without one. */
-  connectionClosed(connection: ClientConnection): void {
+  connectionClosed(connection: ZooKeeperConnection): void {
     const { attachment } = connection;
     if (attachment === undefined) return;
     const heard = lastContactOn(connection);
@@ -203,7 +203,7 @@ export class SessionTracker {
   private reportToLeader(): void {
     const { connections, tag, append } = this.options;
     const silent = this.silences();
-    const active: ClientConnection[] = [];
+    const active: ZooKeeperConnection[] = [];
     let isUrgent = silent.length > 0;
     for (const connection of connections.values()) {
       const { attachment, heardAt, leaseRequestedAt } = connection;
@@ -252,6 +252,6 @@ export class SessionTracker {
  * A connect entry can reach the log long after the client abandoned that connection and continued on another
  * one. So until a resumed connection hears from the client, its silence proves nothing.
  */
-function lastContactOn({ heardAt, resumedAt }: ClientConnection): LastContact {
+function lastContactOn({ heardAt, resumedAt }: ZooKeeperConnection): LastContact {
   return { at: Math.max(heardAt, resumedAt), isLast: heardAt >= resumedAt, movedAt: resumedAt };
 }

@@ -62,7 +62,7 @@ interface Registered {
   readonly at: Micros;
 }
 
-export interface NameServiceOptions {
+export interface NameServerOptions {
   readonly clock: Pick<Clock, "monotonic">;
   readonly events?: Events | undefined;
   /** The keys and values that tools may read. */
@@ -79,7 +79,7 @@ const encoder = new TextEncoder();
  * The name server, which gives clients the routes to brokers. It persists nothing: every broker re-registers
  * periodically, and is dropped when its connection closes or it falls silent.
  */
-export class NameService {
+export class NameServer {
   private readonly brokers = new Map<string, Registered>();
   /**
    * The latest term in which a leader of each group registered. A registration from an earlier term is stale.
@@ -94,13 +94,13 @@ export class NameService {
   /** Groups whose routes `wipeWritePerm` has made read-only. */
   private readonly unwritable = new Set<string>();
   private readonly values = new NameServerValues();
-  private readonly clock: NameServiceOptions["clock"];
+  private readonly clock: NameServerOptions["clock"];
   private readonly events: Events | undefined;
   private readonly config: Fields;
-  private readonly extension: NameServiceOptions["extension"];
-  private readonly onRegistered: NameServiceOptions["onRegistered"];
+  private readonly extension: NameServerOptions["extension"];
+  private readonly onRegistered: NameServerOptions["onRegistered"];
 
-  constructor({ clock, events, config = {}, extension, onRegistered }: NameServiceOptions) {
+  constructor({ clock, events, config = {}, extension, onRegistered }: NameServerOptions) {
     this.extension = extension;
     this.onRegistered = onRegistered;
     this.clock = clock;

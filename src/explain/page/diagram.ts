@@ -101,13 +101,13 @@ function rowsOf(steps: readonly Sentence[], messages: readonly CapturedMessage[]
   const arrivals = messages.map((message) => ({ at: message.takenAt ?? message.sentAt, steps: [], message }));
   const instants = [...new Set(steps.map(({ at }) => at))].map((at) => ({
     at,
-    steps: steps.filter((one) => one.at === at),
+    steps: steps.filter((step) => step.at === at),
   }));
   const rows: Row[] = [];
   let y = headHeight;
   // The sort is stable, so a message precedes the steps that it causes.
-  for (const one of [...arrivals, ...instants].sort((a, b) => a.at - b.at)) {
-    const row = { ...one, y };
+  for (const instant of [...arrivals, ...instants].sort((a, b) => a.at - b.at)) {
+    const row = { ...instant, y };
     rows.push(row);
     y += heightOf(row);
   }
@@ -216,7 +216,7 @@ const shortNames: { readonly [part in keyof NodeState]: string } = {
 };
 
 function mostFrequent(values: readonly (string | number)[]): string | number | undefined {
-  const count = (value: string | number): number => values.filter((one) => one === value).length;
+  const count = (value: string | number): number => values.filter((other) => other === value).length;
   return [...values].sort((a, b) => count(b) - count(a))[0];
 }
 

@@ -2,7 +2,7 @@ import type { TraceKind } from "../../core/io/trace.ts";
 import { concerns } from "../story/object-events.ts";
 import { type Moment, sentencesOf } from "../story/sentences.ts";
 import { isCause } from "../story/steps.ts";
-import { NodeStates } from "./node-states.ts";
+import { NodeStateHistory } from "./node-states.ts";
 import { escaped, seconds } from "./text.ts";
 
 /** One line of the list of a run's events. */
@@ -45,14 +45,14 @@ export function listedEvents(
   several: boolean,
   objects: readonly string[] = [],
 ): Listed[] {
-  const states = new NodeStates();
+  const states = new NodeStateHistory();
   const changes = new Map(moments.map(({ event }) => [event, states.listen(event)]));
   const isRoutine = ({ event }: Moment): boolean =>
     event.kind === "service"
       ? event.isHandOver !== true && !concerns(event, objects)
       : routineKinds.has(event.kind);
   const last = new Set(moments.filter(isRoutine).slice(-routineKept));
-  const kept = moments.filter((one) => (!isRoutine(one) || last.has(one)) && !isAdopting(one));
+  const kept = moments.filter((moment) => (!isRoutine(moment) || last.has(moment)) && !isAdopting(moment));
   return sentencesOf(kept, several).map(({ at, event, text }, id) => ({
     id,
     at,
@@ -75,11 +75,11 @@ export function eventList(events: readonly Listed[]): string {
   let bytes = 0;
   let short = 0;
   let left = 0;
-  for (const one of [...events].reverse()) {
+  for (const listed of [...events].reverse()) {
     const whole = bytes < bytesMax;
     const line = whole
-      ? fullLine(one)
-      : `<li data-e="${one.id}"><time>${seconds(one.at)}</time> ${escaped(`${one.node} ${one.kind}`)}</li>`;
+      ? fullLine(listed)
+      : `<li data-e="${listed.id}"><time>${seconds(listed.at)}</time> ${escaped(`${listed.node} ${listed.kind}`)}</li>`;
     if (bytes + line.length > 2 * bytesMax) {
       left += 1;
       continue;

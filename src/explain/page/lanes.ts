@@ -23,7 +23,7 @@ function ticks(until: Micros): Micros[] {
   const steps = [
     0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 300, 600, 3_600,
   ];
-  const step = (steps.find((one) => until / 1e6 / one <= 10) ?? 36_000) * 1e6;
+  const step = (steps.find((seconds) => until / 1e6 / seconds <= 10) ?? 36_000) * 1e6;
   return Array.from({ length: Math.floor(until / step) + 1 }, (_, i) => i * step);
 }
 
@@ -56,7 +56,7 @@ function appendLanes({ groups, standstills }: Run): Lane[] {
     name: groups.length > 1 ? `stalls ${group}` : "stalls",
     faults: [],
     bars: standstills
-      .filter((one) => one.group === group)
+      .filter((stall) => stall.group === group)
       .map(({ from, to }) => {
         const title = `no append was acknowledged for ${((to - from) / 1e6).toFixed(2)} s`;
         return { from, to, title, kind: "still", margin: 2 };
@@ -66,20 +66,20 @@ function appendLanes({ groups, standstills }: Run): Lane[] {
 
 function nodeLane({ groups, course, events }: Run, node: string): Lane {
   const leads = course.leaderships
-    .filter((one) => one.node === node)
+    .filter((leadership) => leadership.node === node)
     .map(({ from, to, term, group }): Bar => {
       const title = `${node} leads${groups.length > 1 ? ` ${group}` : ""}, in term ${term}`;
       return { from, to, title, kind: "leads", margin: 2 };
     });
   const out = course.outages
-    .filter((one) => one.node === node)
+    .filter((outage) => outage.node === node)
     .map(({ from, to, why }): Bar => {
       return { from, to, title: `${node} ${outageNames[why]}`, kind: why, margin: 5 };
     });
   return {
     name: node,
     bars: [...leads, ...out],
-    faults: events.filter((one) => one.node === node && one.fault),
+    faults: events.filter((event) => event.node === node && event.fault),
   };
 }
 

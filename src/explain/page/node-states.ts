@@ -21,7 +21,7 @@ export const stateNames: { readonly [part in keyof NodeState]: string } = {
 const unknown: NodeState = { role: "down", term: 0, vote: "", commit: -1, end: -1 };
 
 /** Tracks the state of one group's nodes through a run. */
-export class NodeStates {
+export class NodeStateHistory {
   private readonly states = new Map<string, NodeState>();
   private readonly group: string | undefined;
 

@@ -17,7 +17,7 @@ import { diagram } from "./diagram.ts";
 import { eventList, listedEvents } from "./events.ts";
 import { lanes } from "./lanes.ts";
 import type { CapturedMessage } from "./messages.ts";
-import { NodeStates } from "./node-states.ts";
+import { NodeStateHistory } from "./node-states.ts";
 import { style } from "./style.ts";
 import { escaped } from "./text.ts";
 
@@ -111,7 +111,7 @@ function headline(violation: RunViolation | undefined, acked: number): string {
 function story({ violation, nodes, moments, messages, needed, faults, minimal }: ShortRun): string {
   const focus = focusOf(violation, moments);
   const { steps, omitted } = stepsOf(moments, focus);
-  const states = new NodeStates(focus.group ?? (nodes.includes("n0") ? "g0" : undefined));
+  const states = new NodeStateHistory(focus.group ?? (nodes.includes("n0") ? "g0" : undefined));
   const changed = new Map(moments.map(({ event }) => [event, states.listen(event)]));
   const isOfService = focus.objects.length > 0;
   const counts = `${faults === 0 ? "no faults" : count(faults, "fault")} and ${count(nodes.length, "machine")}`;

@@ -36,8 +36,8 @@ function precedingEvents(moments: readonly Moment[], focus: Focus): readonly Sen
   const ofObjects = all.filter(({ event }) => event.kind === "service");
   // Faults far outnumber the events of one object, so those are picked first.
   const kept = new Set(byRelevance(ofObjects).slice(0, objectEventsMax));
-  for (const one of all.toReversed()) if (kept.size < eventsMax) kept.add(one);
-  return all.filter((one) => kept.has(one));
+  for (const sentence of all.toReversed()) if (kept.size < eventsMax) kept.add(sentence);
+  return all.filter((sentence) => kept.has(sentence));
 }
 
 /** The same for a shrunk run. @param needed how many of its faults are known to be needed. */

@@ -96,7 +96,7 @@ export function faultText(equal: readonly FaultEvent[], sum?: FaultEvent): strin
     return `${listed(nodes)} ${nodes.length === 1 ? phrase[0] : phrase[1]}`;
   }
   if (fault in delayed) {
-    const { text } = linksText(equal.flatMap((one) => parseLinks(one.detail.split(" ")[0] ?? "")));
+    const { text } = linksText(equal.flatMap((event) => parseLinks(event.detail.split(" ")[0] ?? "")));
     return `${delayed[fault]} ${text} are delayed until ${(Number(untilOf(first)) / 1e6).toFixed(1)} s`;
   }
   return otherText(fault, sum === undefined ? equal : [sum]);
@@ -138,8 +138,8 @@ const conditions: { readonly [condition: string]: string } = {
 
 /** `n2 full, n3 down`. */
 function missingText(detail: string): string {
-  const clauses = detail.split(", ").map((one) => {
-    const [node = "", condition = ""] = one.split(" ");
+  const clauses = detail.split(", ").map((part) => {
+    const [node = "", condition = ""] = part.split(" ");
     return `${node} ${conditions[condition] ?? condition}`;
   });
   return listed(clauses);

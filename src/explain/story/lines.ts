@@ -14,7 +14,7 @@ export function wrapped(head: string, text: string, columns: number = columnsMax
       line = " ".repeat(head.length) + word;
     } else line += begins ? word : ` ${word}`;
   }
-  return [...lines, line].map((one) => one.replaceAll(nonBreakingSpace, " "));
+  return [...lines, line].map((text) => text.replaceAll(nonBreakingSpace, " "));
 }
 
 /** Keeps the words of a phrase on one line. */

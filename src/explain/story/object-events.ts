@@ -37,14 +37,14 @@ const latestKept = 4;
  * Orders the events of some objects by how much they explain: the latest few, then the last occurrence of each
  * action, then the last by each process, and then the repetitions. Each rank is ordered latest first.
  */
-export function byRelevance<One extends Moment>(moments: readonly One[]): One[] {
+export function byRelevance<Timed extends Moment>(moments: readonly Timed[]): Timed[] {
   const seen = new Set<string>();
   const isNew = (key: string): boolean => !seen.has(key) && seen.add(key).has(key);
-  const ranked = moments.toReversed().map((one, age) => {
-    const { event } = one;
+  const ranked = moments.toReversed().map((moment, age) => {
+    const { event } = moment;
     const what = event.kind === "service" ? event.action : event.kind;
     const firsts = [isNew(what), isNew(`${event.node} ${what}`)];
-    return { one, rank: age < latestKept ? 0 : firsts[0] ? 1 : firsts[1] ? 2 : 3 };
+    return { moment, rank: age < latestKept ? 0 : firsts[0] ? 1 : firsts[1] ? 2 : 3 };
   });
-  return ranked.sort((a, b) => a.rank - b.rank).map(({ one }) => one);
+  return ranked.sort((a, b) => a.rank - b.rank).map(({ moment }) => moment);
 }

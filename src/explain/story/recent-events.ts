@@ -41,6 +41,6 @@ function withoutBytes(event: TraceEvent): TraceEvent {
   if (event.kind !== "append" && event.kind !== "apply") return event;
   const [first, last] = [event.entries[0], event.entries.at(-1)];
   const ends = first === undefined || last === undefined || first === last ? [first] : [first, last];
-  const entries = ends.filter((one): one is Entry => one !== undefined);
-  return { ...event, entries: entries.map((one) => ({ ...one, block: noBytes, offset: 0 })) };
+  const entries = ends.filter((entry): entry is Entry => entry !== undefined);
+  return { ...event, entries: entries.map((entry) => ({ ...entry, block: noBytes, offset: 0 })) };
 }

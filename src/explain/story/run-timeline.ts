@@ -46,7 +46,7 @@ export class RunTimeline {
 
   /** The last leadership that had begun by then. It may have ended. */
   leadershipAt(group: string, at: Micros): Leadership | undefined {
-    return this.leaderships.findLast((one) => one.group === group && one.from <= at);
+    return this.leaderships.findLast((leadership) => leadership.group === group && leadership.from <= at);
   }
 
   /** The nodes that are unreachable at a given time. */
@@ -57,14 +57,16 @@ export class RunTimeline {
 
   /** For how much of an interval at least `nodesMin` nodes had such an outage. */
   timeOf({ from, to }: Span, reasons: readonly Outage["why"][], nodesMin: number): Micros {
-    const stopped = this.outages.filter((one) => reasons.includes(one.why) && one.from < to && one.to > from);
-    const bounds = stopped.flatMap((one) => [Math.max(from, one.from), Math.min(to, one.to)]);
+    const stopped = this.outages.filter(
+      (outage) => reasons.includes(outage.why) && outage.from < to && outage.to > from,
+    );
+    const bounds = stopped.flatMap((outage) => [Math.max(from, outage.from), Math.min(to, outage.to)]);
     const cuts = [...new Set([from, ...bounds, to])].sort((a, b) => a - b);
     let sum = 0;
     for (let i = 1; i < cuts.length; i++) {
       const [begin, end] = [cuts[i - 1] ?? from, cuts[i] ?? to];
       const down = new Set(
-        stopped.filter((one) => one.from <= begin && one.to >= end).map(({ node }) => node),
+        stopped.filter((outage) => outage.from <= begin && outage.to >= end).map(({ node }) => node),
       );
       if (down.size >= nodesMin) sum += end - begin;
     }
@@ -73,7 +75,7 @@ export class RunTimeline {
 
   private onRole(at: Micros, { node, group, role, term }: RoleEvent): void {
     // Only a group's newest leader counts. An older one may not have noticed its successor yet.
-    const leadership = this.leaderships.findLast((one) => one.group === group);
+    const leadership = this.leaderships.findLast((leadership) => leadership.group === group);
     const leaderships = leadership !== undefined && leadership.to > at;
     if (role === "leader") {
       if (leaderships) leadership.to = at;
@@ -97,18 +99,20 @@ export class RunTimeline {
     else if (fault === "cut") {
       // Each cut blocks one direction. The nodes on its smaller side count as partitioned.
       const [from = [], to = []] = detail.split(">").map((side) => side.split(","));
-      for (const one of from.length <= to.length ? from : to) this.begin(at, one, "apart");
+      for (const isolated of from.length <= to.length ? from : to) this.begin(at, isolated, "apart");
     } else if (fault === "heal") {
-      for (const [from, to] of parseLinks(detail)) for (const one of [from, to]) this.endOf(at, one, "apart");
-    } else if (fault === "healed") for (const one of this.outages) one.to = Math.min(one.to, at);
+      for (const [from, to] of parseLinks(detail))
+        for (const endpoint of [from, to]) this.endOf(at, endpoint, "apart");
+    } else if (fault === "healed") for (const outage of this.outages) outage.to = Math.min(outage.to, at);
   }
 
   private begin(at: Micros, node: string, why: Outage["why"]): void {
-    const known = this.outages.some((one) => one.node === node && one.why === why && one.to > at);
+    const known = this.outages.some((outage) => outage.node === node && outage.why === why && outage.to > at);
     if (!known) this.outages.push({ node, why, from: at, to: Number.POSITIVE_INFINITY });
   }
 
   private endOf(at: Micros, node: string, why: Outage["why"]): void {
-    for (const one of this.outages) if (one.node === node && one.why === why) one.to = Math.min(one.to, at);
+    for (const outage of this.outages)
+      if (outage.node === node && outage.why === why) outage.to = Math.min(outage.to, at);
   }
 }

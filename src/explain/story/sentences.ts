@@ -31,7 +31,7 @@ export function sentencesOf(moments: readonly Moment[], several: boolean): Sente
     for (const event of events) {
       if (reported.has(event)) continue;
       const equal = event.kind === "fault" ? faultsLike(event, faults, sum) : [];
-      for (const one of equal) reported.add(one);
+      for (const similar of equal) reported.add(similar);
       const nodes = [...new Set([event, ...equal].map(({ node }) => node))];
       if (event.kind === "fault")
         sentences.push({ at, event: sum ?? event, nodes, text: faultText(equal, sum) });
@@ -48,5 +48,5 @@ function faultsLike(
   faults: readonly FaultEvent[],
   sum: FaultEvent | undefined,
 ): readonly FaultEvent[] {
-  return sum === undefined ? faults.filter((one) => sameFault(fault, one)) : faults;
+  return sum === undefined ? faults.filter((other) => sameFault(fault, other)) : faults;
 }

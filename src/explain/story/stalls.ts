@@ -14,7 +14,7 @@ export interface Stall {
  * begins only once a client is waiting.
  */
 export function stallsOf({ group, operations }: History): Stall[] {
-  const appends = operations.filter((one): one is AppendOperation => one.kind === "append");
+  const appends = operations.filter((operation): operation is AppendOperation => operation.kind === "append");
   const acknowledged = appends
     .filter(({ outcome }) => outcome === "ok")
     .sort((a, b) => a.returnedAt - b.returnedAt);
@@ -39,19 +39,19 @@ const sameWithin: Micros = 10 * millisecond;
 /** The long stalls. Two that are separated by only a brief success are merged. */
 export function longerThan(all: readonly Stall[], min: Micros): Stall[] {
   const long: Stall[] = [];
-  for (const one of all) {
-    if (lengthOf(one) < min) continue;
+  for (const stall of all) {
+    if (lengthOf(stall) < min) continue;
     const last = long.at(-1);
-    if (last?.group === one.group && one.from - last.to < sameWithin)
-      long[long.length - 1] = { ...last, to: one.to };
-    else long.push(one);
+    if (last?.group === stall.group && stall.from - last.to < sameWithin)
+      long[long.length - 1] = { ...last, to: stall.to };
+    else long.push(stall);
   }
   return long;
 }
 
 /** The stall around a given time, such as an election. Undefined if no client was waiting. */
 export function stallAt(all: readonly Stall[], group: string, at: Micros): Stall | undefined {
-  return all.find((one) => one.group === group && one.to > at && one.from <= at);
+  return all.find((stall) => stall.group === group && stall.to > at && stall.from <= at);
 }
 
 export function lengthOf({ from, to }: Stall): Micros {

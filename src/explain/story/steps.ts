@@ -32,14 +32,16 @@ export interface Steps {
 /** Every fault of a shrunk run, and as many of the events that are relevant to its failure as fit. */
 export function stepsOf(moments: readonly Moment[], focus: Focus): Steps {
   const matters = new Set(momentsThatMatter(moments, focus));
-  const shown = moments.filter((one) => one.at <= focus.until && (matters.has(one) || isCause(one.event)));
+  const shown = moments.filter(
+    (moment) => moment.at <= focus.until && (matters.has(moment) || isCause(moment.event)),
+  );
   const all = sentencesOf(shown, false);
   const others = all.filter(({ event }) => !isCause(event));
   const isOfService = focus.objects.length > 0;
   const room = (isOfService ? serviceStepsMax : stepsMax) - (all.length - others.length);
   const ranked = isOfService ? byRelevance(others) : others.toReversed();
   const omitted = new Set(ranked.slice(Math.max(room, otherStepsMin)));
-  return { steps: all.filter((one) => !omitted.has(one)), omitted: omitted.size };
+  return { steps: all.filter((sentence) => !omitted.has(sentence)), omitted: omitted.size };
 }
 
 /**

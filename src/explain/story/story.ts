@@ -114,14 +114,15 @@ export class Story {
   }
 
   private hasLed(node: string, at: Micros): boolean {
-    return this.course.leaderships.some((one) => one.node === node && one.to === at);
+    return this.course.leaderships.some((leadership) => leadership.node === node && leadership.to === at);
   }
 
   /** How long appends stalled around an election. Reported with the last election of the stall. */
   private waitText(group: string, at: Micros, stalls: readonly Stall[]): string {
     const stall = stallAt(stalls, group, at);
     const again = this.course.leaderships.some(
-      (one) => one.group === group && one.from > at && one.from < (stall?.to ?? 0),
+      (leadership) =>
+        leadership.group === group && leadership.from > at && leadership.from < (stall?.to ?? 0),
     );
     if (again || at < (stalls[0]?.from ?? at + 1)) return "";
     return stall === undefined ? "; no append waited" : `; appends stalled for ${took(lengthOf(stall))}`;
@@ -132,21 +133,24 @@ export class Story {
     { nodes, several }: { readonly nodes: number; readonly several: boolean },
   ): string[] {
     if (long.length === 0) return ["Appends never stalled for 0.1 s or more."];
-    const total = long.reduce((sum, one) => sum + lengthOf(one), 0);
+    const total = long.reduce((sum, stall) => sum + lengthOf(stall), 0);
     const blocks = new Map<Stall, string[]>();
     let remaining = longestLinesMax;
-    for (const one of [...long].sort((a, b) => lengthOf(b) - lengthOf(a))) {
-      const why = causesOf(one, this.moments, { course: this.course, nodes });
-      const where = several ? `${one.group}: ` : "";
-      const block = wrapped(`${timeHead(one.from)}${took(lengthOf(one)).padStart(7)}  `, `${where}${why}`);
+    for (const stall of [...long].sort((a, b) => lengthOf(b) - lengthOf(a))) {
+      const why = causesOf(stall, this.moments, { course: this.course, nodes });
+      const where = several ? `${stall.group}: ` : "";
+      const block = wrapped(
+        `${timeHead(stall.from)}${took(lengthOf(stall)).padStart(7)}  `,
+        `${where}${why}`,
+      );
       if (block.length > remaining) break;
       remaining -= block.length;
-      blocks.set(one, block);
+      blocks.set(stall, block);
     }
-    const others = long.filter((one) => !blocks.has(one));
+    const others = long.filter((stall) => !blocks.has(stall));
     return [
       `Appends stalled ${count(long.length, "time")}, ${took(total)} in total:`,
-      ...long.flatMap((one) => blocks.get(one) ?? []),
+      ...long.flatMap((stall) => blocks.get(stall) ?? []),
       ...(others.length === 0 ? [] : shorterLines(others)),
     ];
   }
@@ -158,8 +162,8 @@ function shorterLines(others: readonly Stall[]): string[] {
   for (let kept = others.length; ; kept--) {
     const named = new Set(byLength.slice(0, kept));
     const items = others
-      .filter((one) => named.has(one))
-      .map((one) => together(`${took(lengthOf(one))} at ${(one.from / 1e6).toFixed(1)} s`));
+      .filter((stall) => named.has(stall))
+      .map((stall) => together(`${took(lengthOf(stall))} at ${(stall.from / 1e6).toFixed(1)} s`));
     if (kept < others.length) items.push(together(`and ${others.length - kept} shorter ones`));
     const lines = wrapped("  also ", items.join(", "));
     if (lines.length <= othersLinesMax || kept === 0) return lines;

@@ -34,12 +34,14 @@ export function timelineLines({ course, stalls, groups, nodes, until }: Timeline
   ];
   for (const group of groups) {
     const of = groups.length === 1 ? "" : ` ${group}`;
-    const reigns = course.leaderships.filter((one) => one.group === group);
+    const reigns = course.leaderships.filter((leadership) => leadership.group === group);
     lines.push(row(`leader${of}`, (column) => longest(reigns, column)?.node.replace(/^\D+/, "") ?? "-"));
-    const waits = stalls.filter((one) => one.group === group);
+    const waits = stalls.filter((stall) => stall.group === group);
     lines.push(
       row(`appends${of}`, (column) =>
-        waits.reduce((sum, one) => sum + overlap(one, column), 0) * 2 > column.to - column.from ? "-" : "+",
+        waits.reduce((sum, stall) => sum + overlap(stall, column), 0) * 2 > column.to - column.from
+          ? "-"
+          : "+",
       ),
     );
   }
@@ -53,8 +55,8 @@ function rulerLine(columns: number, width: Micros): string {
   return `  ${"second".padEnd(labelWidth)}${ruler}`;
 }
 
-function overlap(one: Span, other: Span): Micros {
-  return Math.max(0, Math.min(one.to, other.to) - Math.max(one.from, other.from));
+function overlap(span: Span, other: Span): Micros {
+  return Math.max(0, Math.min(span.to, other.to) - Math.max(span.from, other.from));
 }
 
 /** The span that covers most of a column. Undefined if the uncovered part is longer. */

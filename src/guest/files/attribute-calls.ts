@@ -4,7 +4,14 @@ import { type Binding, errno } from "../internals.ts";
 import { type Context, onDescriptor } from "./descriptor-calls.ts";
 import { fail } from "./errors.ts";
 import type { Call, Request } from "./requests.ts";
-import { checkInteger, numberArray, type PathArgument, statFields, statFsFields, textOf } from "./values.ts";
+import {
+  checkInteger,
+  numberArray,
+  type PathArgument,
+  pathText,
+  statFields,
+  statFsFields,
+} from "./values.ts";
 import type { Inode } from "./volume.ts";
 
 /** The errors that `throwIfNoEntry: false` suppresses. */
@@ -32,7 +39,7 @@ export function attributeCalls(context: Context): Binding {
     work: Call["work"],
     run: (inode: Inode) => unknown,
   ): Call => {
-    const path = textOf(name);
+    const path = pathText(name);
     // lstat, lchown and lutime act on a symbolic link itself.
     return { syscall, path, work, run: () => run(files.lookUp(path, !syscall.startsWith("l")).inode) };
   };

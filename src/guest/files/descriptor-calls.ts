@@ -6,7 +6,7 @@ import type { Descriptor } from "./descriptors.ts";
 import { fail } from "./errors.ts";
 import type { FileSystem } from "./file-system.ts";
 import { type Call, type Request, type Requests, usePromises } from "./requests.ts";
-import { bytesOf, checkInteger, type PathArgument, positionOf, textOf } from "./values.ts";
+import { bytesOf, checkInteger, type PathArgument, pathText, positionOf } from "./values.ts";
 import { sizeOf } from "./volume.ts";
 
 const { O_CREAT, O_TRUNC } = constants;
@@ -34,7 +34,7 @@ export function descriptorCalls(context: Context): Binding {
   const { guest, files, requests } = context;
 
   const open = (name: PathArgument, flags: number, mode: number): Call<number> => {
-    const path = textOf(name);
+    const path = pathText(name);
     const changes = (flags & O_TRUNC) !== 0 || ((flags & O_CREAT) !== 0 && files.find(path) === undefined);
     return {
       syscall: "open",
@@ -120,7 +120,7 @@ export function descriptorCalls(context: Context): Binding {
         if (inode?.kind === "device" && (inode.device === "zero" || inode.device === "random"))
           guest.refuse("reading an endless device to its end");
         const bytes = new Uint8Array(inode === undefined ? 0 : sizeOf(inode));
-        return textOf(
+        return pathText(
           bytes.subarray(
             0,
             requests.now(() => read(fd, [bytes], undefined)),

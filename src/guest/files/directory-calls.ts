@@ -4,7 +4,7 @@ import type { Binding } from "../internals.ts";
 import type { Context } from "./descriptor-calls.ts";
 import { fail } from "./errors.ts";
 import type { Call, Request } from "./requests.ts";
-import { checkInteger, direntType, type Encoding, encoded, type PathArgument, textOf } from "./values.ts";
+import { checkInteger, direntType, type Encoding, encoded, type PathArgument, pathText } from "./values.ts";
 
 export function directoryCalls({ guest, files, requests }: Context): Binding {
   const onPath = (
@@ -14,7 +14,7 @@ export function directoryCalls({ guest, files, requests }: Context): Binding {
     request: Request,
     run: (path: string) => unknown,
   ): unknown => {
-    const path = textOf(name);
+    const path = pathText(name);
     return requests.perform(request, () => ({ syscall, path, work, run: () => run(path) }));
   };
   const onPaths = (
@@ -24,7 +24,7 @@ export function directoryCalls({ guest, files, requests }: Context): Binding {
     request: Request,
     run: (path: string, dest: string) => void,
   ): unknown => {
-    const [path, dest] = [textOf(from), textOf(to)];
+    const [path, dest] = [pathText(from), pathText(to)];
     return requests.perform(request, () => ({
       syscall,
       path,
@@ -40,8 +40,8 @@ export function directoryCalls({ guest, files, requests }: Context): Binding {
         isRecursive ? files.mkdirRecursive(path, mode) : files.mkdir(path, mode),
       ),
     mkdtemp: (prefix: PathArgument, encoding: Encoding, request: Request) =>
-      onPath("mkdtemp", "write", `${textOf(prefix)}XXXXXX`, request, () => {
-        const path = files.temporaryPath(textOf(prefix));
+      onPath("mkdtemp", "write", `${pathText(prefix)}XXXXXX`, request, () => {
+        const path = files.temporaryPath(pathText(prefix));
         files.mkdir(path, 0o700);
         return encoded(guest, path, encoding);
       }),
@@ -106,7 +106,7 @@ export function directoryHandleCalls({ guest, files, requests }: Context): Bindi
     };
   };
   const opendir = (name: PathArgument, _encoding?: Encoding, request?: Request): unknown => {
-    const path = textOf(name);
+    const path = pathText(name);
     return requests.perform(request, () => ({
       syscall: "opendir",
       path,

@@ -7,7 +7,7 @@ import { posix } from "node:path";
 import type { Binding } from "../internals.ts";
 import type { Context } from "./descriptor-calls.ts";
 import { isWithin } from "./mounts.ts";
-import { type PathArgument, textOf } from "./values.ts";
+import { type PathArgument, pathText } from "./values.ts";
 
 export function recursiveCalls({ guest, files, requests }: Context): Binding {
   const fs = (): typeof NodeFs => guest.builtin("fs");
@@ -30,10 +30,10 @@ export function recursiveCalls({ guest, files, requests }: Context): Binding {
   };
 
   return {
-    rmSync: (path: PathArgument) => remove(textOf(path)),
+    rmSync: (path: PathArgument) => remove(pathText(path)),
 
     cpSyncCheckPaths(from: PathArgument, to: PathArgument, dereference: boolean, isRecursive: boolean): void {
-      const [src, dest] = [textOf(from), textOf(to)];
+      const [src, dest] = [pathText(from), pathText(to)];
       const isDirectory = (dereference ? fs().statSync(src) : fs().lstatSync(src)).isDirectory();
       const source = files.find(src, dereference);
       const target = files.find(dest, dereference);

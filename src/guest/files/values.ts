@@ -35,7 +35,7 @@ export function bytesOf(view: ArrayBufferView): Uint8Array {
   return new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
 }
 
-export function textOf(text: PathArgument): string {
+export function pathText(text: PathArgument): string {
   return typeof text === "string"
     ? text
     : Buffer.from(text.buffer, text.byteOffset, text.byteLength).toString();

@@ -66,7 +66,7 @@ export function walkPattern(
   } else other(node);
 }
 
-class Scanner {
+class SourceScanner {
   readonly candidates: { readonly reference: Reference; readonly scope: Scope }[] = [];
   readonly reassigned = new Set<string>();
   readonly dynamicImports: AnyNode[] = [];
@@ -228,7 +228,7 @@ class Scanner {
 
 /** @param imported the local names of the module's imports. */
 export function scan(program: Program, imported: ReadonlySet<string>): Findings {
-  const scanner = new Scanner(imported);
+  const scanner = new SourceScanner(imported);
   scanner.visit(program, { parent: undefined, holdsVars: true, inFunction: false });
   const { candidates, reassigned, dynamicImports, importMetas, hasAwait, hasEval } = scanner;
   // Declarations are hoisted, so a reference can be resolved only after the whole pass.

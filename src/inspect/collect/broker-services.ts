@@ -43,7 +43,7 @@ export async function collectBrokers(
         ),
       ),
     ];
-    await Promise.all(next.map(async (one) => visit(await one)));
+    await Promise.all(next.map(async (pending) => visit(await pending)));
   };
   await Promise.all(first.map(visit));
   const all = [...answers.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
@@ -68,12 +68,17 @@ export async function collectBrokers(
     if (groups.some((group) => group.name === name)) continue;
     const own = all.filter(
       ({ protocol, address }) =>
-        protocol === "broker" && registered.some((one) => one.group === name && one.address === address),
+        protocol === "broker" &&
+        registered.some((broker) => broker.group === name && broker.address === address),
     );
     const servers = own
       .map((answer) => onlyFrom(answer, ({ broker }) => broker?.group === name))
       .map((answer) => ({ ...serverOf("broker", answer), node: answer.address }));
-    groups.push({ role: "broker", name, servers: servers.map((one) => ({ ...one, membership: "voter" })) });
+    groups.push({
+      role: "broker",
+      name,
+      servers: servers.map((server) => ({ ...server, membership: "voter" })),
+    });
   }
   const gaps: Gap[] = [];
   if (nameServers.length > 0 && nameServers.every(({ brokers }) => brokers === undefined))
@@ -91,13 +96,13 @@ function distinct<T extends Server>(servers: readonly T[]): readonly T[] {
   const kept: T[] = [];
   for (const server of servers) {
     const { report, addresses } = server;
-    const at = kept.findIndex((one) => report !== undefined && one.report?.instance === report.instance);
+    const at = kept.findIndex((other) => report !== undefined && other.report?.instance === report.instance);
     const first = kept[at];
     if (first === undefined) kept.push(server);
     else
       kept[at] = {
         ...first,
-        addresses: [...first.addresses, ...addresses.filter((one) => !hasAddress(first, one))],
+        addresses: [...first.addresses, ...addresses.filter((address) => !hasAddress(first, address))],
       };
   }
   return kept;

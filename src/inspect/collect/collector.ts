@@ -141,7 +141,9 @@ export class Collector {
     followed.add(answer);
     const { brokers = [], report } = answer;
     const hadReport = (address: string): boolean =>
-      last.groups.some(({ servers }) => servers.some((one) => one.report && hasAddress(one, address)));
+      last.groups.some(({ servers }) =>
+        servers.some((server) => server.report && hasAddress(server, address)),
+      );
     const members = report?.role === "log" || prober.mayAskPeerPorts ? (report?.raft?.members ?? []) : [];
     const peers = members.filter(({ node, address }) => node !== report?.raft?.node && !hadReport(address));
     const next = [
@@ -151,7 +153,7 @@ export class Collector {
       ...(report?.proxies ?? []).map((address) => prober.ask("grpc", address)),
     ];
     // A failure is reported by the step that needs the answer.
-    for (const one of next) one.then((found) => this.lookAhead(found)).catch(() => undefined);
+    for (const pending of next) pending.then((found) => this.lookAhead(found)).catch(() => undefined);
     return answer;
   }
 
@@ -172,9 +174,9 @@ export class Collector {
     if (known !== undefined) return await this.prober.ask(known, address);
     const likely = protocolOfPort[address.split(":").at(-1) ?? ""] ?? "grpc";
     let refusal: Answer | undefined;
-    for (const one of new Set<Protocol>([likely, "grpc", "metadata", "name-server", "broker"])) {
-      const answer = await this.prober.ask(one, address);
-      if (isResponse(answer)) this.detected.set(address, one);
+    for (const candidate of new Set<Protocol>([likely, "grpc", "metadata", "name-server", "broker"])) {
+      const answer = await this.prober.ask(candidate, address);
+      if (isResponse(answer)) this.detected.set(address, candidate);
       if (isResponse(answer) || (refusal === undefined && answer.failure?.kind !== "refused")) return answer;
       const isVague = refusal?.failure?.code === "closed" || refusal?.failure?.code === "other-protocol";
       if (refusal === undefined || (isVague && answer.failure?.kind === "refused")) refusal = answer;
@@ -193,7 +195,7 @@ export class Collector {
     // Servers without a report do not list their members.
     const protocol = role === "log" ? "grpc" : role;
     const servers = answers
-      .filter((one) => one.protocol === protocol && one.failure?.kind === "no-report")
+      .filter((answer) => answer.protocol === protocol && answer.failure?.kind === "no-report")
       .filter(({ address }) => this.sources.seeds.some((seed) => seed.address === address))
       .map(({ address, failure }): RaftServer => {
         return { role, name: address, node: address, addresses: [address], membership: "voter", failure };
@@ -248,14 +250,16 @@ export class Collector {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.streams.map((one) => one.close()));
+    await Promise.all(this.streams.map((services) => services.close()));
   }
 }
 
 /** A namespace may keep its bookies on other metadata servers. */
 function missingBookies({ namespaces, bookieClusters }: Snapshot): readonly Gap[] {
   return namespaces
-    .filter(({ root, servers }) => servers.length > 0 && !bookieClusters.some((one) => one.root === root))
+    .filter(
+      ({ root, servers }) => servers.length > 0 && !bookieClusters.some((cluster) => cluster.root === root),
+    )
     .map(({ path }) => ({
       roles: ["bookie"],
       text: `The bookies of the namespace ${path} were not found.`,

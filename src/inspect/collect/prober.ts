@@ -192,8 +192,8 @@ async function askBookie(to: Exchange): Promise<Result> {
 
 function brokersIn(body: Uint8Array): readonly RegisteredBroker[] {
   const table = looseJson<Partial<Cluster> | null>(decoder.decode(body))?.brokerAddrTable ?? {};
-  return Object.entries(table).flatMap(([group, one]) =>
-    Object.entries(one?.brokerAddrs ?? {}).map(([id, address]) => ({
+  return Object.entries(table).flatMap(([group, brokerData]) =>
+    Object.entries(brokerData?.brokerAddrs ?? {}).map(([id, address]) => ({
       group,
       address: String(address),
       isLeader: id === "0",

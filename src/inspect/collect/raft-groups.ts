@@ -29,7 +29,7 @@ function best(answers: readonly Answer[]): Answer | undefined {
 function isSameGroup(a: RaftReport, b: RaftReport): boolean {
   if (a.group !== b.group) return false;
   if (a.cluster !== "" && b.cluster !== "") return a.cluster === b.cluster;
-  return a.members.some((one) => b.members.some(({ address }) => address === one.address));
+  return a.members.some((member) => b.members.some(({ address }) => address === member.address));
 }
 
 /**
@@ -46,7 +46,7 @@ export async function collectGroups(
   for (const answer of answers) {
     const raft = raftOf(answer);
     if (raft === undefined || answer.report?.role !== role) continue;
-    const own = groups.find((group) => group.some((one) => isSameGroup(raftOf(one) as RaftReport, raft)));
+    const own = groups.find((group) => group.some((other) => isSameGroup(raftOf(other) as RaftReport, raft)));
     if (own === undefined) groups.push([answer]);
     else own.push(answer);
   }
@@ -152,7 +152,9 @@ class GroupSurvey {
       for (const address of [...addresses, ...guesses]) asked.push(prober.ask(role, address));
     }
     try {
-      const mine = asked.map(async (one) => (this.isMember(await one, member.node) ? one : Promise.reject()));
+      const mine = asked.map(async (pending) =>
+        this.isMember(await pending, member.node) ? pending : Promise.reject(),
+      );
       this.found.set(member.node, await Promise.any(mine));
     } catch {
       this.failures.set(member.node, failureAmong(await Promise.all(asked), role));
@@ -188,8 +190,8 @@ class GroupSurvey {
     const { role, roster } = this;
     const answer = this.found.get(node);
     const report = answer?.report;
-    const member = roster.members.find((one) => one.node === node);
-    const own = report?.raft?.members.find((one) => one.node === node);
+    const member = roster.members.find((candidate) => candidate.node === node);
+    const own = report?.raft?.members.find((candidate) => candidate.node === node);
     const peer = (member ?? own)?.address;
     const clients = [
       ...(answer !== undefined && (answer.protocol !== "grpc" || peer === undefined) ? [answer.address] : []),
@@ -205,7 +207,7 @@ class GroupSurvey {
       node,
       name: role === "broker" ? `${group}/${node}` : node,
       addresses: all.filter(
-        (one, at) => all.findIndex((first) => canonical(first) === canonical(one)) === at,
+        (address, at) => all.findIndex((first) => canonical(first) === canonical(address)) === at,
       ),
       membership: member !== undefined && roster.voters.includes(node) ? "voter" : withoutVote,
       peerAddress: role === "log" ? undefined : peer,

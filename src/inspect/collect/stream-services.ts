@@ -127,7 +127,7 @@ export class StreamServices {
         text: `Bookies and write proxies may be missing, because access to ${hidden[0]} is denied.`,
         advice: "Pass the cluster's login with --login.",
       });
-    for (const path of missing.filter((one) => !denied.includes(one)))
+    for (const path of missing.filter((candidate) => !denied.includes(candidate)))
       gaps.push({
         roles,
         text: `There is no bookie cluster or namespace at ${path}.`,
@@ -144,11 +144,11 @@ export class StreamServices {
       session.stat(`${root}/${autoRecoveryDisabledPath}`),
       session.get(`${root}/INSTANCEID`),
     ]);
-    const earlier = this.last.bookieClusters.find((one) => one.root === root)?.servers;
+    const earlier = this.last.bookieClusters.find((cluster) => cluster.root === root)?.servers;
     const bookieOf = async (name: string): Promise<Bookie> => {
       const address =
         (await session.run(readBookie(session.port, root, name)))?.address ??
-        earlier?.find((one) => one.name === name)?.addresses[0] ??
+        earlier?.find((bookie) => bookie.name === name)?.addresses[0] ??
         (/:\d+$/.test(name) ? name : undefined);
       return {
         role: "bookie",
@@ -174,7 +174,7 @@ export class StreamServices {
   private withoutMetadata(why: string, isDenied = false): StreamParts {
     const bookieClusters = this.last.bookieClusters.map((cluster) => ({
       ...cluster,
-      servers: cluster.servers.map((one): Bookie => ({ ...one, registration: "unknown" })),
+      servers: cluster.servers.map((bookie): Bookie => ({ ...bookie, registration: "unknown" })),
     }));
     const text = `Bookies and write proxies cannot be listed: ${why}.`;
     const advice = isDenied ? "Check the credentials." : "Restore the metadata service.";
@@ -199,9 +199,9 @@ export class StreamServices {
       services: readonly T[],
     ) =>
       Promise.all(
-        services.map(async (one) => ({
-          ...one,
-          servers: await Promise.all(one.servers.map((server) => ask(server, one.clusterId))),
+        services.map(async (service) => ({
+          ...service,
+          servers: await Promise.all(service.servers.map((server) => ask(server, service.clusterId))),
         })),
       );
     const [clusters, spaces] = await Promise.all([askAll(bookieClusters), askAll(namespaces)]);

@@ -27,10 +27,11 @@ export function* bookieObstacles(
   stopping: ReadonlySet<Server>,
   proxies: readonly Server[],
 ): Iterable<string> {
-  const isGone = (one: Bookie): boolean => one.registration === "absent" && one.failure?.kind === "down";
-  const leaving = servers.filter((one) => stopping.has(one) && !isGone(one));
+  const isGone = (bookie: Bookie): boolean =>
+    bookie.registration === "absent" && bookie.failure?.kind === "down";
+  const leaving = servers.filter((bookie) => stopping.has(bookie) && !isGone(bookie));
   if (leaving.length === 0) return;
-  const others = servers.filter((one) => !stopping.has(one));
+  const others = servers.filter((bookie) => !stopping.has(bookie));
   for (const bookie of leaving.filter(({ isDecommissioning }) => isDecommissioning))
     yield `${called(bookie)} is being decommissioned, and its entries are still being copied.`;
   const lacking = underReplicated(servers);
@@ -39,7 +40,7 @@ export function* bookieObstacles(
   if (lacking > 0)
     return yield `${counted(lacking, "ledger")} of ${root} ${lacking === 1 ? "is" : "are"} under-replicated.`;
   // The audit does not notice a bookie that has failed but is still registered.
-  const failing = others.filter((one) => !isGone(one) && unfitBookie(one) !== undefined);
+  const failing = others.filter((bookie) => !isGone(bookie) && unfitBookie(bookie) !== undefined);
   for (const bookie of failing) yield `${called(bookie)} ${unfitBookie(bookie)}.`;
   if (failing.length > 0) return;
   const writable = new Set(others.filter(isWritable).map(({ name }) => name));
@@ -54,9 +55,11 @@ export function* bookieObstacles(
   }
   if (typeof placements !== "object")
     return yield `The ledgers of ${root} could not be read${placements === undefined ? "" : `: ${placements}`}.`;
-  const readable = new Set(others.filter((one) => unfitBookie(one) === undefined).map(({ name }) => name));
+  const readable = new Set(
+    others.filter((bookie) => unfitBookie(bookie) === undefined).map(({ name }) => name),
+  );
   const affected = placements.filter(({ bookies }) => leaving.some(({ name }) => bookies.includes(name)));
-  for (const why of affected.map((one) => placementObstacle(one, readable, writable)))
+  for (const why of affected.map((placement) => placementObstacle(placement, readable, writable)))
     if (why !== undefined) return yield why;
 }
 
@@ -76,9 +79,9 @@ function placementObstacle(
   if (lost >= writeQuorumSize) return `Entries of ledger ${ledgerId} have no copy on another bookie.`;
   if (lost >= copies)
     return `Recent entries of ledger ${ledgerId} may have no copy on another bookie: its ack quorum is ${ackQuorumSize}.`;
-  const usable = bookies.map((one) => writable.has(one));
+  const usable = bookies.map((bookie) => writable.has(bookie));
   if (state !== "open" || hasAckQuorums(placement, usable)) return undefined;
-  const spares = [...writable].filter((one) => !bookies.includes(one)).length;
+  const spares = [...writable].filter((bookie) => !bookies.includes(bookie)).length;
   if (spares >= usable.filter((is) => !is).length) return undefined;
   return `The open ledger ${ledgerId} would lose its ack quorum of ${ackQuorumSize}, and there is no spare bookie.`;
 }

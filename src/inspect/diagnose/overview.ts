@@ -57,7 +57,7 @@ const failureStates = {
 
 export function overviewOf(snapshot: Snapshot): Overview {
   const { groups, bookieClusters, namespaces, nameServers, brokerProxies } = snapshot;
-  const ofRole = (role: Role): ServiceRow[] => groups.filter((one) => one.role === role).map(groupRow);
+  const ofRole = (role: Role): ServiceRow[] => groups.filter((group) => group.role === role).map(groupRow);
   const stateless = (role: Role, name: string, title: string, servers: readonly Server[]): ServiceRow => {
     const rows = servers.map((server) => serverRow(server, "up"));
     return { role, name, title, summary: readyText(rows), leader: null, servers: rows };
@@ -79,7 +79,8 @@ export function overviewOf(snapshot: Snapshot): Overview {
     ...(brokerProxies.length > 0 ? [stateless("broker-proxy", "", "gRPC proxies", brokerProxies)] : []),
   ];
   const problems = problemsOf(snapshot);
-  const has = (severity: Problem["severity"]): boolean => problems.some((one) => one.severity === severity);
+  const has = (severity: Problem["severity"]): boolean =>
+    problems.some((problem) => problem.severity === severity);
   const isOut = has("critical") || services.length === 0;
   return { health: isOut ? "unavailable" : has("warning") ? "degraded" : "healthy", services, problems };
 }

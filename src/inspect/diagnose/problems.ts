@@ -26,7 +26,7 @@ export function problemsOf(snapshot: Snapshot): readonly Problem[] {
   const versions = [...new Set(servers.flatMap(({ report }) => report?.version ?? []))].sort();
   if (versions.length > 1)
     all.push(note("mixed-versions", `The servers run versions ${listed(versions)}.`, "Finish the upgrade."));
-  return severities.flatMap((severity) => all.filter((one) => one.severity === severity));
+  return severities.flatMap((severity) => all.filter((problem) => problem.severity === severity));
 }
 
 function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> {

@@ -23,7 +23,7 @@ export function* routingProblems({ groups, nameServers, brokerProxies }: Snapsho
     const leader = leaderOf(group);
     if (leader === undefined) continue;
     const unaware = listing.filter(
-      ({ brokers }) => !brokers?.some((one) => one.isLeader && hasAddress(leader, one.address)),
+      ({ brokers }) => !brokers?.some((broker) => broker.isLeader && hasAddress(leader, broker.address)),
     );
     for (const server of unaware) {
       const text = `${called(server)} does not list the leader of ${groupTitle(group)}.`;

@@ -35,11 +35,12 @@ export function targetOf(snapshot: Snapshot, given: string): Target {
   for (let known = 0; known < hosts.size; ) {
     known = hosts.size;
     for (const host of all.filter(isThere).flatMap(hostsOf))
-      if (!/^(127\.|::1$)/.test(host) || all.every((one) => isLocalTo(one, host, hosts))) hosts.add(host);
+      if (!/^(127\.|::1$)/.test(host) || all.every((server) => isLocalTo(server, host, hosts)))
+        hosts.add(host);
   }
   const there = all.filter(isThere);
   return {
-    servers: all.filter((one) => named.includes(one) || there.includes(one)),
+    servers: all.filter((server) => named.includes(server) || there.includes(server)),
     isMachine: there.length > 0,
   };
 }

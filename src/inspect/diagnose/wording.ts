@@ -22,8 +22,8 @@ export function groupTitle({ role, name }: RaftGroup): string {
   return role === "broker" ? `broker group ${name}` : name === "default" ? "the log" : `the log ${name}`;
 }
 
-export const counted = (count: number, one: string, many = `${one}s`): string =>
-  `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;
+export const counted = (count: number, singular: string, many = `${singular}s`): string =>
+  `${count.toLocaleString("en-US")} ${count === 1 ? singular : many}`;
 
 /** Such as `a, b and c`. */
 export function listed(items: readonly string[], listedMax = 8): string {

@@ -21,7 +21,7 @@ export function coverageOf(path: string, { functions }: Profiler.ScriptCoverage)
   const map = new SourceMap(JSON.parse(fs.readFileSync(`${path}.map`, "utf8")));
   const executed = new Uint8Array(text.length);
   // Inner ranges override the ranges that contain them.
-  const ranges = functions.flatMap((one) => one.ranges);
+  const ranges = functions.flatMap((covered) => covered.ranges);
   ranges.sort((a, b) => a.startOffset - b.startOffset || b.endOffset - a.endOffset);
   for (const { startOffset, endOffset, count } of ranges)
     executed.fill(Math.min(count, 1), startOffset, endOffset);
@@ -40,7 +40,7 @@ export function coverageOf(path: string, { functions }: Profiler.ScriptCoverage)
   }
   for (const { functionName, ranges: [whole] = [] } of functions) {
     if (whole === undefined || !/^\w/.test(functionName)) continue;
-    const line = starts.findLastIndex((one) => one <= whole.startOffset);
+    const line = starts.findLastIndex((start) => start <= whole.startOffset);
     const at = sourceLine(line, whole.startOffset - (starts[line] ?? 0));
     mark(found.functions, `${functionName}:${at}`, whole.count > 0);
   }

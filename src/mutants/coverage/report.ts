@@ -23,9 +23,11 @@ export interface Unexecuted {
 export function byFolder(coverage: Coverage): FolderCoverage[] {
   const folderOf = (file: string): string => file.split("/")[0] ?? "";
   return [...new Set([...coverage.keys()].map(folderOf))].sort().map((folder) => {
-    const files = [...coverage].filter(([file]) => folderOf(file) === folder).map(([, one]) => one);
-    const lines = files.flatMap((one) => [...one.lines.values()]);
-    const functionsCalled = files.flatMap((one) => [...one.functions.values()]).filter(Boolean).length;
+    const files = [...coverage].filter(([file]) => folderOf(file) === folder).map(([, coverage]) => coverage);
+    const lines = files.flatMap((coverage) => [...coverage.lines.values()]);
+    const functionsCalled = files
+      .flatMap((coverage) => [...coverage.functions.values()])
+      .filter(Boolean).length;
     return { folder, lines: { executed: lines.filter(Boolean).length, of: lines.length }, functionsCalled };
   });
 }

@@ -43,8 +43,8 @@ export function commandFrom(
   // npm adds `node_modules/.bin` to the PATH of its children, but the user's next command will not have it.
   const onPath = (environment["PATH"] ?? "")
     .split(path.delimiter)
-    .filter((one) => environment["npm_command"] === undefined || !one.includes("node_modules"))
-    .map((one) => path.join(one, name))
+    .filter((folder) => environment["npm_command"] === undefined || !folder.includes("node_modules"))
+    .map((folder) => path.join(folder, name))
     .find((file) => fs.existsSync(file));
   const link = projectLink(directory, name);
   if (link !== undefined && environment["npm_command"] !== undefined) return `npx ${name}`;

@@ -2,7 +2,7 @@ import type { Logger } from "pino";
 import { type Fields, remotingProtocol } from "../../core/broker/protocol/remoting.ts";
 import type { Listener } from "../../core/io/network.ts";
 import type { WireConnection } from "../../core/io/wire.ts";
-import { NameService } from "../../core/name-server/name-server.ts";
+import { NameServer } from "../../core/name-server/name-server.ts";
 import { joinAddress } from "../base/address.ts";
 import { promised } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
@@ -20,9 +20,9 @@ import { ProxyDirectory } from "./proxy/proxy-directory.ts";
 const connectionsMax = 10_000;
 
 /** A name server in this process. It depends on nothing, so it is ready once it listens. */
-export class NameServer {
+export class NameServerProcess {
   private readonly settings: PortSettings;
-  private readonly service: NameService;
+  private readonly service: NameServer;
   private readonly monitor: Monitor;
   private readonly wires: WireTcp;
   private readonly proxies = new ProxyDirectory();
@@ -49,7 +49,7 @@ export class NameServer {
       listenPort: String(settings.port),
       logLevel: settings.logLevel,
     };
-    this.service = new NameService({
+    this.service = new NameServer({
       clock: new SystemClock(turns),
       config,
       extension: this.extension.bind(this),
@@ -104,7 +104,7 @@ export class NameServer {
   private async metrics(): Promise<ProcessMetrics> {
     const { ProcessMetrics } = await import("../metrics/process-metrics.ts");
     const metrics = new ProcessMetrics({ version, tls: this.settings.tls?.material });
-    const gauge = (name: string, field: keyof NameService["counts"]): void =>
+    const gauge = (name: string, field: keyof NameServer["counts"]): void =>
       metrics.registry.value(name, () => this.service.counts[field]);
     gauge("quorumlog_name_server_brokers", "brokers");
     gauge("quorumlog_name_server_groups", "groups");

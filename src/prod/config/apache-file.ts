@@ -1,7 +1,7 @@
 import { escapeControls } from "../base/escape-controls.ts";
 import { readSmallFile } from "../base/read-file.ts";
 import { type ConfigFile, type FileSetting, fileBytesMax, parseConfig } from "./config-file.ts";
-import { textOf } from "./file-text.ts";
+import { decodeFileText } from "./file-text.ts";
 
 /**
  * Reads the configuration file of an Apache server: Java properties, or a JSON object where `allowJson` is set.
@@ -12,7 +12,7 @@ export function readApacheFile(
   isKnown: (key: string) => boolean,
   allowJson: boolean,
 ): ConfigFile {
-  const text = textOf(readSmallFile(file, fileBytesMax));
+  const text = decodeFileText(readSmallFile(file, fileBytesMax));
   // Detect JSON even after a comment, which JSON does not allow. Read as properties, its keys would keep
   // their quotes.
   if (/^[ \t]*\{/m.test(text) && !/^[ \t]*[\w.-]+[ \t]*=/m.test(text)) {

@@ -1,6 +1,6 @@
 import { Properties } from "properties-file/parser";
 import { readSmallFile } from "../base/read-file.ts";
-import { textOf } from "./file-text.ts";
+import { decodeFileText } from "./file-text.ts";
 
 /** A line of the file that sets a key. */
 export interface FileSetting {
@@ -25,7 +25,7 @@ export const fileBytesMax: number = 64 * 1_024;
  * @throws the file system's error, or Error if it is not a regular text file or is too large.
  */
 export function readConfigFile(file: string, isKnown: (key: string) => boolean): ConfigFile {
-  return parseConfig(textOf(readSmallFile(file, fileBytesMax)), isKnown);
+  return parseConfig(decodeFileText(readSmallFile(file, fileBytesMax)), isKnown);
 }
 
 export function parseConfig(text: string, isKnown: (key: string) => boolean): ConfigFile {

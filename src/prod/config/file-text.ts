@@ -7,7 +7,7 @@ const newline = 0x0a;
  * editors and Java write. The fallback is per line, so that a pasted comment cannot change a path.
  * @throws Error if the file is UTF-16 or binary.
  */
-export function textOf(bytes: Uint8Array): string {
+export function decodeFileText(bytes: Uint8Array): string {
   const [first, second] = bytes;
   const hasBom = (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff);
   // In UTF-16 without a BOM, every other byte of ASCII text is zero.

@@ -37,7 +37,7 @@ type Headers = http2.IncomingHttpHeaders;
 type StreamListener = (stream: Stream, headers: Headers, flags: number) => void;
 
 /** A connection and its open calls. */
-class ClientConnection {
+class GrpcClientConnection {
   readonly streams = new Set<Stream>();
   readonly from: string;
   /** It has no permissions. */
@@ -74,8 +74,8 @@ function unsentBytesOf(streams: Iterable<Stream>): number {
  */
 export class GrpcAcceptor {
   private readonly options: GrpcAcceptorOptions;
-  private readonly connections = new WeakMap<http2.Http2Session, ClientConnection>();
-  private arriving: ClientConnection | undefined;
+  private readonly connections = new WeakMap<http2.Http2Session, GrpcClientConnection>();
+  private arriving: GrpcClientConnection | undefined;
   /** The accounting for the call that grpc-js is creating right now. */
   private currentCall: IncomingCall | undefined;
 
@@ -125,7 +125,10 @@ export class GrpcAcceptor {
   /** @param inject passes the connection to grpc-js, synchronously. */
   accept(socket: net.Socket, inject: (socket: net.Socket) => void): void {
     const { security, clients, onLimitExceeded } = this.options;
-    const connection = new ClientConnection(addressOf(socket), security.isUnauthenticated(addressOf(socket)));
+    const connection = new GrpcClientConnection(
+      addressOf(socket),
+      security.isUnauthenticated(addressOf(socket)),
+    );
     if (!connection.unauthorised && clients !== undefined) {
       connection.served = clients.connected(connection.from, () => connection.unsentBytes());
       if (connection.served === undefined) {
@@ -171,7 +174,7 @@ export class GrpcAcceptor {
   }
 
   private refusal(
-    { from, unauthorised, overLimit }: ClientConnection,
+    { from, unauthorised, overLimit }: GrpcClientConnection,
     headers: Headers,
   ): Refusal | undefined {
     if (overLimit) return tooManyClients;

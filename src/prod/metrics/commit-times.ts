@@ -10,7 +10,7 @@ const compactAfter = 1_024;
  * Commit latency: the time from a leader's append until a majority has synced it. Each proposal is one
  * observation, regardless of size. Appends that a deposed leader leaves uncommitted are not counted.
  */
-export class CommitTimes {
+export class CommitLatencies {
   readonly seconds: DurationHistogram = new DurationHistogram();
   /**
    * For each append, oldest first: its last index and its arrival time. The first `done` are already

@@ -1,5 +1,5 @@
 import type { Intake, TraceEvent } from "../../core/io/trace.ts";
-import { CommitTimes } from "./commit-times.ts";
+import { CommitLatencies } from "./commit-times.ts";
 import { LabelledCounts } from "./counters.ts";
 
 /** Plain counters of one group, updated from its trace events. */
@@ -13,7 +13,7 @@ export class GroupCounts {
   readonly transfers: LabelledCounts = new LabelledCounts();
   readonly sessions: LabelledCounts = new LabelledCounts();
   readonly snapshots: LabelledCounts = new LabelledCounts();
-  readonly commits: CommitTimes = new CommitTimes();
+  readonly commits: CommitLatencies = new CommitLatencies();
   votes = 0;
   appendedEntries = 0;
   appendedBytes = 0;

@@ -1,6 +1,6 @@
 import { crc32c } from "../../core/base/crc32c.ts";
 import { utf8 } from "../../core/base/utf8.ts";
-import { AccessControl, type Account, type Grant } from "../../core/broker/access/acl.ts";
+import { type Account, BrokerAcl, type Grant } from "../../core/broker/access/acl.ts";
 import type { Hmac } from "../../core/broker/access/signatures.ts";
 
 /** A checksum replaces HMAC-SHA1, which would take most of a run's time. */
@@ -31,7 +31,7 @@ const account = (accessKey: string, rest: Partial<Account>): [string, Account] =
 ];
 
 /** The access control of the brokers in runs that enable it. */
-export function accessControl(): AccessControl {
+export function accessControl(): BrokerAcl {
   const accounts = new Map([
     account(adminAccount, { admin: true }),
     account("producer", { topicPerms: grants({ orders: "PUB", bulk: "PUB|SUB" }) }),
@@ -46,5 +46,5 @@ export function accessControl(): AccessControl {
       groupPerms: grants({ "pull-b": "DENY", a: "DENY" }),
     }),
   ]);
-  return new AccessControl({ accounts, globalWhiteRemoteAddresses: [] }, keyedChecksum);
+  return new BrokerAcl({ accounts, globalWhiteRemoteAddresses: [] }, keyedChecksum);
 }

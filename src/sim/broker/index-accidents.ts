@@ -6,7 +6,7 @@ import { SimDirectory } from "../world/sim-directory.ts";
 import { SimFile } from "../world/sim-file.ts";
 import { aboutGroup, groupName } from "./describe.ts";
 import { Dice } from "./dice.ts";
-import type { Replica } from "./monitor/replica.ts";
+import type { ReplicaModel } from "./monitor/replica.ts";
 import { failureReporter } from "./monitor/violations.ts";
 
 /**
@@ -59,7 +59,7 @@ export class IndexAccidents {
   }
 
   /** Sometimes the operator deletes the index of a stopped broker. @param last the replica of its last process. */
-  beforeStart(node: NodeId, last: Replica | undefined): void {
+  beforeStart(node: NodeId, last: ReplicaModel | undefined): void {
     this.expired = Math.max(this.expired, last?.model.expired ?? 0);
     if (last?.hasSkippedEntries === true) this.excuse(node);
     if (!this.isActive || !this.dice.oneIn(5) || this.indexOf(node) === undefined) return;
@@ -68,7 +68,7 @@ export class IndexAccidents {
   }
 
   /** No crash leaves a gap among the entries that a broker had applied. A legacy log is indexed later. */
-  checkRecovered(node: NodeId, { broker, state }: BrokerService, last: Replica | undefined): void {
+  checkRecovered(node: NodeId, { broker, state }: BrokerService, last: ReplicaModel | undefined): void {
     const base = state.firstCommitLogOffset;
     const [from, applied] = [Math.max(base, this.expired), base + (last?.applied ?? -1)];
     const gap = broker.rebuilder.gaps.find(({ to }) => to >= from && to <= applied);

@@ -4,7 +4,7 @@ import { remotingProtocol } from "../../core/broker/protocol/remoting.ts";
 import type { BrokerGroup } from "../../core/broker/raft-log.ts";
 import { BrokerService } from "../../core/broker/service.ts";
 import type { Address, Listener } from "../../core/io/network.ts";
-import { NameService } from "../../core/name-server/name-server.ts";
+import { NameServer } from "../../core/name-server/name-server.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
 import { carryingFormatVersion } from "../../core/storage/format/format.ts";
 import { coreNode, simulatedLimits } from "../log/core-node.ts";
@@ -17,7 +17,7 @@ import type { ImportedLog } from "./legacy/import.ts";
 import { levelMs } from "./model/delays.ts";
 import { NameServerModel } from "./model/name-server.ts";
 import { BrokerMonitor } from "./monitor/broker-monitor.ts";
-import { Link } from "./monitor/link.ts";
+import { MonitoredLink } from "./monitor/link.ts";
 import { NameServerMonitor } from "./monitor/name-server-monitor.ts";
 import { clusterName } from "./monitor/registrations.ts";
 import type { History } from "./monitor/replica.ts";
@@ -144,7 +144,7 @@ export function nameServerRole({ world, setup, nameServers }: BrokerRun): Role {
       return {
         start: (done) => {
           const fast = fastClock(clock, setup.speed, world);
-          const service = new NameService({ clock: fast, events });
+          const service = new NameServer({ clock: fast, events });
           const monitor = new NameServerMonitor(
             service,
             new NameServerModel(fast),
@@ -154,7 +154,7 @@ export function nameServerRole({ world, setup, nameServers }: BrokerRun): Role {
           nameServers.set(node, monitor);
           listener = wire.listen(
             { address: servicePort(address, namePort), protocol: remotingProtocol, connectionsMax },
-            (connection) => new Link(monitor, connection, (tapped) => service.accept(tapped)).events,
+            (connection) => new MonitoredLink(monitor, connection, (tapped) => service.accept(tapped)).events,
             done,
           );
         },

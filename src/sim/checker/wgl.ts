@@ -61,7 +61,7 @@ export function linearizable<State, Call>(
   let unknown: string | undefined;
   // Check short parts first: they find a violation soonest.
   for (const [part, list] of [...parts].sort(([, a], [, b]) => a.length - b.length)) {
-    const holds = new Search(model, list, statesMax).run();
+    const holds = new LinearizationSearch(model, list, statesMax).run();
     if (holds === false) return { holds, part };
     if (holds === undefined) unknown ??= part;
   }
@@ -84,7 +84,7 @@ interface Taken<State> {
  * and event `calls.length + id` is its return. A call may be linearized next if no remaining call returned
  * before it was invoked.
  */
-class Search<State, Call> {
+class LinearizationSearch<State, Call> {
   private readonly model: SequentialModel<State, Call>;
   /** The calls that returned, in order of invocation, followed by those that never returned. */
   private readonly calls: readonly TimedCall<Call>[];

@@ -25,7 +25,7 @@ import { measureVolume } from "./measure-volume.ts";
 import { diskCapacity } from "./model/bookie-model.ts";
 import type { Conditions } from "./model/bookie-refusals.ts";
 import type { BookieMonitor } from "./monitor/bookie-monitor.ts";
-import { ConnectionMonitor, type MonitoredBookie } from "./monitor/connection-monitor.ts";
+import { BookieConnectionMonitor, type MonitoredBookie } from "./monitor/connection-monitor.ts";
 import { watchCopies } from "./monitor/copy-monitor.ts";
 
 const port = 3181;
@@ -150,7 +150,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   private readonly ports: MachinePorts;
   private readonly options: Required<BookieRoleOptions>;
   private readonly life: number;
-  private connections: ConnectionMonitor[] = [];
+  private connections: BookieConnectionMonitor[] = [];
   private isHanging = (): boolean => false;
   private slowedAt: Micros = 0;
   private hasFailed = false;
@@ -260,7 +260,11 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     const monitored: typeof accept = (connection) => {
       // Some of the probe's connections have a certificate with the role `read`.
       const { host, port } = connection.remote;
-      const monitor = new ConnectionMonitor(this, connection, host === cluster.probeHost && port % 8 === 3);
+      const monitor = new BookieConnectionMonitor(
+        this,
+        connection,
+        host === cluster.probeHost && port % 8 === 3,
+      );
       if (this.options.observers.length > 0) this.connections.push(monitor);
       const handlers = accept(connection);
       return handlers && monitor.around(handlers);

@@ -29,7 +29,7 @@ import { ReplacementMonitor } from "./monitor/replacement-monitor.ts";
 import { AdminWorkload } from "./workload/admin-workload.ts";
 import { BookieProbe } from "./workload/bookie-probe.ts";
 import { DecommissionOperator } from "./workload/decommission-operator.ts";
-import { LedgerClient, type Workload } from "./workload/ledger-client.ts";
+import { SimLedgerClient, type Workload } from "./workload/ledger-client.ts";
 import { ReaderWorkload } from "./workload/reader-workload.ts";
 import { RestoreOperator } from "./workload/restore-operator.ts";
 import { SalvageOperator } from "./workload/salvage-operator.ts";
@@ -73,7 +73,7 @@ class LedgerService implements SimService {
   private readonly operator: DecommissionOperator | undefined;
   private readonly salvages: SalvageOperator | undefined;
   private readonly volumes: SmallVolumes | undefined;
-  private readonly clients = new Map<string, LedgerClient>();
+  private readonly clients = new Map<string, SimLedgerClient>();
   private readonly unread = new Set<LedgerModel>();
   private readonly anonymous: AnonymousBookies | undefined;
   private readonly startProbe: () => void;
@@ -172,12 +172,12 @@ class LedgerService implements SimService {
     return this.workload.models.reduce((sum, { acknowledged }) => sum + acknowledged + 1, 0);
   }
 
-  private program(ports: MachinePorts, start: (client: LedgerClient) => void): SimNode {
-    let client: LedgerClient | undefined;
+  private program(ports: MachinePorts, start: (client: SimLedgerClient) => void): SimNode {
+    let client: SimLedgerClient | undefined;
     return {
       start: (done) =>
         this.workload.cluster.whenFormatted(ports.clock, () => {
-          client = new LedgerClient(this.workload, ports);
+          client = new SimLedgerClient(this.workload, ports);
           this.clients.set(client.name, client);
           start(client);
           done();
@@ -197,7 +197,7 @@ class LedgerService implements SimService {
   finish(): void {
     const { cluster, models } = this.workload;
     cluster.heal();
-    const client = new LedgerClient(this.workload, this.world.client());
+    const client = new SimLedgerClient(this.workload, this.world.client());
     this.clients.set(client.name, client);
     const reader = new ReaderWorkload(client, new Draws(client.ports, "read-back"));
     const { unread } = this;
@@ -254,7 +254,7 @@ class LedgerService implements SimService {
   }
 }
 
-function startWriter(client: LedgerClient): void {
+function startWriter(client: SimLedgerClient): void {
   const draws = new Draws(client.ports, "writer");
   const admin = new AdminWorkload(client, draws);
   function* write(): Task<void> {
@@ -267,7 +267,7 @@ function startWriter(client: LedgerClient): void {
   );
 }
 
-function startReader(client: LedgerClient): void {
+function startReader(client: SimLedgerClient): void {
   const draws = new Draws(client.ports, "reader");
   const reader = new ReaderWorkload(client, draws);
   reader.react();

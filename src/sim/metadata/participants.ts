@@ -7,7 +7,7 @@ import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { Dice } from "./clients/dice.ts";
 import type { ClientWorld } from "./clients/link.ts";
 import { Participant, type Temperament } from "./clients/participant.ts";
-import { Prober } from "./clients/prober.ts";
+import { MetadataProber } from "./clients/prober.ts";
 import { StrayLogClient } from "./clients/stray-log-client.ts";
 import { passwords, subjects, superDigest, superUsers } from "./model/acls.ts";
 import { sessionName } from "./model/requests.ts";
@@ -84,7 +84,7 @@ export const metadataClients: CreateService = (world): SimService => {
     const needsLogin = required.length > 0 && subject === undefined;
     return new Participant(shared, host, { temperament, hasLargeZnodes, tick: limits.tick, needsLogin });
   });
-  const prober = new Prober(
+  const prober = new MetadataProber(
     shared,
     client({ subject: subjects[0] }),
     client({ sendsOversized: true, subject: subjects[0] }),

@@ -15,7 +15,7 @@ export interface ConnectionClient {
  * One connection between a client and the ensemble. Messages arrive in order, after a delay. Once it breaks,
  * messages in flight are dropped.
  */
-export class SimConnection {
+export class SimMetadataConnection {
   private readonly ensemble: SimEnsemble;
   private readonly process: SimProcess;
   private readonly generation: number;

@@ -18,7 +18,7 @@ import type { Watcher, WatchKind } from "../../core/metadata/watches.ts";
 import type { SimProcess } from "../world/process.ts";
 import { isRefused, type SimEnsemble } from "./ensemble.ts";
 import { bytesOf, dataOf, faultOf, refusalOf, resultOf, statOf, writeOf } from "./outcomes.ts";
-import { SimConnection } from "./sim-connection.ts";
+import { SimMetadataConnection } from "./sim-connection.ts";
 
 const defaultTimeout: Micros = 6 * second;
 
@@ -58,7 +58,7 @@ export class SimMetadata implements Metadata {
   /** In call order. */
   private readonly calls = new Set<Call>();
   private readonly watching = new Set<Watching>();
-  private connection: SimConnection;
+  private connection: SimMetadataConnection;
   private session: bigint | undefined;
   private connected = false;
   private closed = false;
@@ -100,9 +100,9 @@ export class SimMetadata implements Metadata {
 
   // ---- Session
 
-  private dial(): SimConnection {
+  private dial(): SimMetadataConnection {
     this.dials += 1;
-    const connection = new SimConnection(this.ensemble, this.process, `${this.name}#${this.dials}`, {
+    const connection = new SimMetadataConnection(this.ensemble, this.process, `${this.name}#${this.dials}`, {
       isPartitioned: () => this.isPartitioned,
       reset: () => this.breakConnection(),
     });

@@ -75,7 +75,11 @@ export class AppliedCommands<P extends Application> {
       outcome = program.apply(command).slice();
     } catch (error) {
       const why = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      this.fail("program-fails", `the program failed at command ${command.index}`, `${textOf(body)}\n${why}`);
+      this.fail(
+        "program-fails",
+        `the program failed at command ${command.index}`,
+        `${previewBytes(body)}\n${why}`,
+      );
       throw error;
     }
     const first = this.byIndex.get(command.index);
@@ -84,11 +88,11 @@ export class AppliedCommands<P extends Application> {
       this.reference?.apply({ ...command, body }, outcome);
     } else if (!sameBytes(first.outcome, outcome)) {
       const earlier = first.by === by ? " before its restart" : "";
-      const details = `${first.by} returned ${textOf(first.outcome)}${earlier}, and ${by} returned ${textOf(outcome)}`;
+      const details = `${first.by} returned ${previewBytes(first.outcome)}${earlier}, and ${by} returned ${previewBytes(outcome)}`;
       this.fail(
         "same-outcomes",
         `nodes disagree on the outcome of command ${command.index}`,
-        `${textOf(body)}: ${details}. The program depends on more than its commands and its snapshots.`,
+        `${previewBytes(body)}: ${details}. The program depends on more than its commands and its snapshots.`,
       );
     }
     return outcome;
@@ -114,7 +118,7 @@ function* withIndex({ program, lastIndex }: Running<Application>): Generator<Uin
 }
 
 /** Commands and outcomes are usually text. Long ones are truncated. */
-export function textOf(bytes: Uint8Array): string {
+export function previewBytes(bytes: Uint8Array): string {
   const text = new TextDecoder().decode(bytes.subarray(0, 200));
   return bytes.length > 200 ? `${text}...` : text;
 }

@@ -12,7 +12,7 @@ import { coreNode } from "../log/core-node.ts";
 import type { ClientHost, Scenario } from "../scenario.ts";
 import type { Role, ServiceWorld, SimService } from "../service.ts";
 import { noWorkload } from "../workload/loads.ts";
-import { AppliedCommands, textOf } from "./applied.ts";
+import { AppliedCommands, previewBytes } from "./applied.ts";
 import { droppingResponses } from "./dropped-responses.ts";
 import { type ProgramReference, ReferenceCheck } from "./reference-check.ts";
 
@@ -162,14 +162,14 @@ class ProgramService<P extends Application> implements SimService {
       return this.fail(
         "acknowledged-commands",
         `command ${index} was acknowledged but not applied`,
-        textOf(body),
+        previewBytes(body),
       );
     if (sameBytes(carried.outcome, outcome)) return;
-    const details = `a client received ${textOf(outcome)}, but the program returned ${textOf(carried.outcome)}`;
+    const details = `a client received ${previewBytes(outcome)}, but the program returned ${previewBytes(carried.outcome)}`;
     this.fail(
       "first-outcome",
       `a client received the wrong outcome for command ${index}`,
-      `${textOf(body)}: ${details}`,
+      `${previewBytes(body)}: ${details}`,
     );
   }
 
@@ -183,7 +183,11 @@ class ProgramService<P extends Application> implements SimService {
       decoded = { refused: error instanceof Refusal ? error.message : undefined };
     }
     if (JSON.stringify(decoded) !== new TextDecoder().decode(outcome))
-      this.fail("first-outcome", `a client decodes ${textOf(outcome)} as ${JSON.stringify(decoded)}`, "");
+      this.fail(
+        "first-outcome",
+        `a client decodes ${previewBytes(outcome)} as ${JSON.stringify(decoded)}`,
+        "",
+      );
   }
 
   /** A read on any node reflects every command that was acknowledged before it. */
@@ -224,7 +228,7 @@ class ProgramService<P extends Application> implements SimService {
     for (const [key, { acked, uncertain }] of this.proposals) {
       const times = carried.get(key) ?? 0;
       if (times >= acked && times <= acked + uncertain) continue;
-      const text = textOf(Uint8Array.from(key.split(",").map(Number)));
+      const text = previewBytes(Uint8Array.from(key.split(",").map(Number)));
       const details = `${acked} were acknowledged, and ${uncertain} ended with an unknown outcome`;
       this.fail("once-each", `a command was applied ${times} times`, `${text}: ${details}`);
     }

@@ -14,7 +14,7 @@ import { StreamWriter } from "../../core/stream/stream-writer.ts";
 import { takeOver } from "../../core/stream/takeover.ts";
 import { bytesOf, foreignEntry, type Slot } from "./stream-formats.ts";
 import { recordName, startOf } from "./stream-model.ts";
-import { attempt, isFault, type StreamProcess, type Target } from "./stream-process.ts";
+import { attempt, hasFailed, type StreamProcess, type Target } from "./stream-process.ts";
 import { CheckedReader } from "./stream-readers.ts";
 import { namespace } from "./stream-settings.ts";
 import { endWrite, oversized, padding, payloadBytesMax } from "./stream-writers.ts";
@@ -40,7 +40,7 @@ export class DirectWriters {
     if (target.plan.weight === 0 && process.draw(4) === 0) yield* this.overtakeWriter(target);
     else if (process.draw(2) === 0)
       yield* this.write(target, process.pick(["close", "close", "die", "abort"]));
-    else isFault(target.model, yield* attempt(target.model.name, this.writeForeign(target)), lostCodes);
+    else hasFailed(target.model, yield* attempt(target.model.name, this.writeForeign(target)), lostCodes);
   }
 
   /**
@@ -70,7 +70,7 @@ export class DirectWriters {
       StreamWriter.open(ports, model.name, run.settings.config, done),
     );
     const writer = yield* attempt(model.name, opening);
-    if (isFault(model, writer, model.isEnded ? [...lostCodes, "end-of-stream"] : lostCodes)) {
+    if (hasFailed(model, writer, model.isEnded ? [...lostCodes, "end-of-stream"] : lostCodes)) {
       if (end !== "close") ledgers.close();
       return false;
     }
@@ -132,7 +132,7 @@ export class DirectWriters {
       burst.isClosing = true;
       append(count);
     });
-    if (isFault(model, yield* attempt(model.name, closing), lostCodes)) return false;
+    if (hasFailed(model, yield* attempt(model.name, closing), lostCodes)) return false;
     const newest = model.segments.findLast(({ entries }) =>
       entries.at(-1)?.some(({ text }) => text.startsWith(`${burst.name}#`)),
     );

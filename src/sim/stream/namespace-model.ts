@@ -6,7 +6,7 @@ import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
 import { dataOf } from "../metadata/outcomes.ts";
 import type { ServiceWorld } from "../service.ts";
 import { checkRemovable, startSegment, updateSegment } from "./segment-rules.ts";
-import { parseSegmentNode, type SegmentNode, textOf } from "./stream-formats.ts";
+import { decodeText, parseSegmentNode, type SegmentNode } from "./stream-formats.ts";
 import { type ModelSegment, StreamModel } from "./stream-model.ts";
 import { namespace } from "./stream-settings.ts";
 
@@ -75,7 +75,7 @@ export class NamespaceModel {
 
   private read(path: string): string | undefined {
     const seen = this.cluster.ensemble.view(path);
-    return seen && textOf(dataOf(seen));
+    return seen && decodeText(dataOf(seen));
   }
 
   noteWallTime(ms: number): void {

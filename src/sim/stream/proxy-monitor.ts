@@ -4,7 +4,7 @@ import type { StreamFault } from "../../core/stream/fault.ts";
 import type { WriteProxy } from "../../core/stream/write-proxy.ts";
 import { sessionTimeout } from "../ledger/ledger-cluster.ts";
 import { LockMonitor } from "./lock-monitor.ts";
-import { textOf } from "./stream-formats.ts";
+import { decodeText } from "./stream-formats.ts";
 import { recordName, type StreamModel } from "./stream-model.ts";
 import type { StreamProcess } from "./stream-process.ts";
 
@@ -67,7 +67,7 @@ export class ProxyMonitor {
     proxy.write = (stream, payload, txid, done) => {
       const model = models.streams.get(stream);
       if (model === undefined) return write(stream, payload, txid, done);
-      const one = { model, text: textOf(payload), since: world.now() };
+      const one = { model, text: decodeText(payload), since: world.now() };
       const ackedAt = this.ackedAt.get(model) ?? -1;
       let bytes = payload.length;
       for (const other of this.pending) if (other.model.name === stream) bytes += other.text.length;

@@ -1,6 +1,6 @@
 import type { Dlsn } from "../../core/stream/dlsn.ts";
 import type { ReadFrom, ReadRecord } from "../../core/stream/stream-reader.ts";
-import { textOf } from "./stream-formats.ts";
+import { decodeText } from "./stream-formats.ts";
 import { compare, type ModelRecord, positionText, recordName, type StreamModel } from "./stream-model.ts";
 
 /** Compares what one reader or scan delivers with the model, from its first record to its end. */
@@ -55,7 +55,7 @@ export class ReadCheck {
   deliver({ dlsn, txid, payload }: ReadRecord): ModelRecord | undefined {
     const { model } = this;
     const record = model.recordAt(dlsn);
-    const text = textOf(payload);
+    const text = decodeText(payload);
     if (record?.text !== text || record.txid !== txid || record.index >= model.stored) {
       const found = `${recordName(text)} with transaction id ${txid} at ${positionText(dlsn)}`;
       model.fail(

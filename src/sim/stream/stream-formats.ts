@@ -30,7 +30,7 @@ export const slotHeadBytes = 20;
 const flags = { record: 0, control: 1, end: 2, set: 4 } as const;
 
 export const bytesOf = (text: string): Uint8Array => encoder.encode(text);
-export const textOf = (bytes: Uint8Array): string => decoder.decode(bytes);
+export const decodeText = (bytes: Uint8Array): string => decoder.decode(bytes);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -60,7 +60,7 @@ export function parseEntry(entry: Uint8Array): Slot[] {
     const end = at + slotHeadBytes + view.getUint32(at + 16);
     slots.push({
       kind: flag === flags.record ? "record" : flag === flags.control ? "control" : "end",
-      text: textOf(entry.subarray(at + slotHeadBytes, end)),
+      text: decodeText(entry.subarray(at + slotHeadBytes, end)),
       txid: view.getBigInt64(at + 8),
       position: view.getUint32(at + 2),
     });

@@ -248,7 +248,7 @@ export function* attempt<T>(stream: string, task: Task<T>): Task<T | StreamFault
 }
 
 /** @returns whether the result is a fault. One that failed servers and links do not explain is a violation. */
-export function isFault(
+export function hasFailed(
   model: StreamModel,
   result: unknown,
   alsoAllowed: readonly string[] = [],

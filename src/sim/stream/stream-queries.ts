@@ -8,7 +8,7 @@ import { countRecords, lastRecordOf, scanStream } from "../../core/stream/stream
 import { OperationPorts } from "./operation-ports.ts";
 import { ReadCheck } from "./read-check.ts";
 import { compare, positionText, type StreamModel, startOf } from "./stream-model.ts";
-import { attempt, isFault, type StreamProcess } from "./stream-process.ts";
+import { attempt, hasFailed, type StreamProcess } from "./stream-process.ts";
 import { CheckedReader, pickScanStart } from "./stream-readers.ts";
 
 /** The operations of `dlog tool` on an existing stream, each compared with the model. */
@@ -34,7 +34,7 @@ export function* query(process: StreamProcess): Task<void> {
     model.hiddenBefore !== hiddenBefore ||
     newest?.entries.length === 0 ||
     model.segmentsStarted !== segmentsStarted;
-  isFault(model, result, mayBeDeleted ? ["stream-taken", "damaged"] : []);
+  hasFailed(model, result, mayBeDeleted ? ["stream-taken", "damaged"] : []);
 }
 
 function* scan(process: StreamProcess, model: StreamModel, ports: StreamPorts): Task<void> {
@@ -113,7 +113,7 @@ function* truncateBefore(process: StreamProcess, model: StreamModel, before: Dls
   const about = [`segment ${before.segment} of ${model.name}`, `stream ${model.name}`];
   process.events.emit({ action: "truncates", about, values: { before: positionText(before) } });
   const result = yield* attempt(model.name, truncateStream(process, model.name, before));
-  if (isFault(model, result)) return;
+  if (hasFailed(model, result)) return;
   const isAtOpenSegment =
     compare(result, startOf(result.segment)) === 0 &&
     result.segment > completedBefore &&

@@ -7,7 +7,7 @@ import type { ScanFrom } from "../../core/stream/stream-scan.ts";
 import { OperationPorts } from "./operation-ports.ts";
 import { ReadCheck } from "./read-check.ts";
 import { compare, positionText, recordName, type StreamModel, startOf } from "./stream-model.ts";
-import { attempt, isFault, type StreamProcess } from "./stream-process.ts";
+import { attempt, hasFailed, type StreamProcess } from "./stream-process.ts";
 
 const retryAfter: Micros = 200 * millisecond;
 
@@ -75,7 +75,7 @@ export class CheckedReader {
       if (this.isClosed && records !== undefined)
         model.fail("readers-agree", `${check.description} continues after it was closed`);
       if (this.isClosed || model.isDeleted) return false;
-      if (isFault(model, records, follow && model.isEnded ? ["end-of-stream"] : [])) {
+      if (hasFailed(model, records, follow && model.isEnded ? ["end-of-stream"] : [])) {
         if (records.code === "end-of-stream") check.end(model.records.length);
         return records.code === "end-of-stream";
       }

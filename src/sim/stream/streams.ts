@@ -18,7 +18,7 @@ import { drawSettings } from "./stream-settings.ts";
 import { StreamWriterClient } from "./stream-writers.ts";
 
 /** Streams fence so often that their bookies would hang for most of a run. */
-class StreamCluster extends LedgerCluster {
+class SimStreamCluster extends LedgerCluster {
   /** One fence in this many may make a bookie hang; 0 for none. */
   hangsOneIn = 0;
   private fenceCount = 0;
@@ -44,7 +44,7 @@ class Streams implements SimService {
   private final: FinalChecks | undefined;
 
   constructor(world: ServiceWorld, checksProgress: boolean) {
-    const cluster = new StreamCluster(world, function* (metadata) {
+    const cluster = new SimStreamCluster(world, function* (metadata) {
       yield* prepareNamespace(metadata);
       yield* addRetiredBookie(metadata, "/ledgers");
     });

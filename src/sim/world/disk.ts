@@ -6,7 +6,7 @@ import type { Contents } from "./contents.ts";
 import type { Decisions, Site } from "./decisions.ts";
 import { type DiskOperation, errorKnobs, latencyKnobs } from "./disk-operation.ts";
 import { FailedAllocations } from "./failed-allocations.ts";
-import { OpenFile } from "./open-file.ts";
+import { SimOpenFile } from "./open-file.ts";
 import type { SimProcess } from "./process.ts";
 import type { RandomStream, SeededRandom } from "./random.ts";
 import { callEvent, eventKinds, type Scheduler, turnInput } from "./scheduler.ts";
@@ -96,7 +96,7 @@ export class DiskWorld {
   private files = 0;
   private readonly locks = new Set<string>();
   /** Files that the process has open. */
-  readonly open: Map<OpenFile, SimFile> = new Map();
+  readonly open: Map<SimOpenFile, SimFile> = new Map();
   readonly refused: FailedAllocations = new FailedAllocations();
   private lost: ((fault: DiskFault) => void) | undefined;
   /** Files were deleted from outside while the process was running. */
@@ -377,7 +377,7 @@ export class SimDisk implements Disk {
         file = world.newFile();
         world.tree.create(path, file).stamp = ++world.completionCount;
       }
-      const opened = new OpenFile(world, file as SimFile, path);
+      const opened = new SimOpenFile(world, file as SimFile, path);
       world.open.set(opened, file as SimFile);
       return opened;
     });

@@ -4,7 +4,7 @@ import type { DiskWorld } from "./disk.ts";
 import type { SimFile } from "./sim-file.ts";
 
 /** An open file on a simulated disk. Valid until the process exits. */
-export class OpenFile implements DiskFile {
+export class SimOpenFile implements DiskFile {
   private readonly world: DiskWorld;
   private readonly file: SimFile;
   readonly path: string;

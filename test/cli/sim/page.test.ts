@@ -6,7 +6,7 @@ import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { diagram } from "#explain/page/diagram";
 import { eventList, listedEvents } from "#explain/page/events";
-import { NodeStates } from "#explain/page/node-states";
+import { NodeStateHistory } from "#explain/page/node-states";
 import { page } from "#explain/page/page";
 import { RunTimeline } from "#explain/story/run-timeline";
 import { type Moment, sentencesOf } from "#explain/story/sentences";
@@ -118,7 +118,7 @@ describe("the page of a run", () => {
       messages: [{ from: "<b>", to: "n0", sentAt: 0, takenAt: 1, frame: new TextEncoder().encode(evil) }],
       broken: evil,
       brokenAt: 3,
-      stateOf: (name) => new NodeStates().of(name),
+      stateOf: (name) => new NodeStateHistory().of(name),
     });
     for (const html of [picture, eventList(listedEvents(moments, false))]) {
       for (const raw of ["<img", "<b>", "\u0000"]) expect(html).to.not.contain(raw);

@@ -7,7 +7,7 @@ import { looseJson } from "#core/broker/protocol/loose-json";
 import { decodeMessages, propertiesBytesOf } from "#core/broker/protocol/message";
 import { brokerRules, nameServerRules } from "#core/broker/protocol/request-rules";
 import type { BrokerState } from "#core/broker/state/broker-state";
-import { NameService } from "#core/name-server/name-server";
+import { NameServer } from "#core/name-server/name-server";
 import { mutated, mutatedSequences, mutationsOf } from "./support/mutations.ts";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
 import { bytesOfJson, RemotingPeer } from "./support/remoting-peer.ts";
@@ -257,7 +257,7 @@ const nameSamples: readonly Sample[] = [
 
 describe("a name server that gets mutated requests", () => {
   function survives(samples: readonly Sample[]): void {
-    const service = new NameService({ clock: { monotonic: () => 0 } });
+    const service = new NameServer({ clock: { monotonic: () => 0 } });
     const peer = new RemotingPeer((connection) => service.accept(connection));
     const ask = ([code, request]: Sample) =>
       peer.answers.get(peer.post(code, request.fields, bodyOf(request)));
@@ -284,7 +284,7 @@ describe("a name server that gets mutated requests", () => {
   });
 
   it("routes the valid topics of a broker that also has an invalid one", () => {
-    const service = new NameService({ clock: { monotonic: () => 0 } });
+    const service = new NameServer({ clock: { monotonic: () => 0 } });
     const peer = new RemotingPeer((connection) => service.accept(connection));
     const valid = { readQueueNums: 4, writeQueueNums: 4, perm: 6 };
     const topicConfigTable = { odd: { ...valid, readQueueNums: 1.5 }, valid };

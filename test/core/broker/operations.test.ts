@@ -11,7 +11,7 @@ import { requests } from "#core/broker/protocol/codes";
 import { looseJson } from "#core/broker/protocol/loose-json";
 import { noBody } from "#core/broker/protocol/remoting";
 import { fromJson, toJson } from "#core/broker/state/entries";
-import { NameService } from "#core/name-server/name-server";
+import { NameServer } from "#core/name-server/name-server";
 import { shortageOf } from "#prod/broker/disk-usage";
 import { FakeClock } from "../metadata/support/fake-clock.ts";
 import { InProcessBroker } from "./support/own-broker.ts";
@@ -149,7 +149,7 @@ describe("a broker with a full disk", () => {
 describe("a name server", () => {
   function start() {
     const clock = new FakeClock(0);
-    const service = new NameService({ clock });
+    const service = new NameServer({ clock });
     const peer = new RemotingPeer(
       (connection) => service.accept(connection),
       (run) => clock.soon(run),

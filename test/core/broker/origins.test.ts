@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
-import { AccessControl } from "#core/broker/access/acl";
+import { BrokerAcl } from "#core/broker/access/acl";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { decodeMessages } from "#core/broker/protocol/message";
 import { discardTopic } from "#core/broker/state/origins";
@@ -49,7 +49,7 @@ for (const topic of [discardTopic, "%RETRY%g", "%DLQ%g"])
         account("producer", "SUB", { payroll: "PUB" }),
         account("denied-auditor", "DENY", { [topic]: "SUB", payroll: "DENY" }),
       ]);
-      broker.access = new AccessControl({ accounts, globalWhiteRemoteAddresses: [] }, () => "");
+      broker.access = new BrokerAcl({ accounts, globalWhiteRemoteAddresses: [] }, () => "");
       broker.restart();
     });
 

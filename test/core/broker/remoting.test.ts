@@ -4,7 +4,7 @@ import { requests } from "#core/broker/protocol/codes";
 import { propertiesOf } from "#core/broker/protocol/message";
 import { decodeCommand, encodeCommand, noBody } from "#core/broker/protocol/remoting";
 import type { WireConnection } from "#core/io/wire";
-import { NameService } from "#core/name-server/name-server";
+import { NameServer } from "#core/name-server/name-server";
 
 const bytes = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));
 
@@ -66,7 +66,7 @@ describe("RocketMQ's remoting protocol", () => {
   });
 
   it("keeps one leader per group, and unregisters brokers when their connections close", () => {
-    const service = new NameService({ clock: { monotonic: () => 0 } });
+    const service = new NameServer({ clock: { monotonic: () => 0 } });
     const open = () => {
       let output: Uint8Array = noBody;
       const connection = {

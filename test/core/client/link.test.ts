@@ -5,7 +5,7 @@ import { type Micros, mebibyte, millisecond, second } from "#core/base/units";
 import { Backoff } from "#core/client/backoff";
 import { clientConfig } from "#core/client/client-config";
 import type { Turn } from "#core/client/client-event";
-import { Link, type Waiter } from "#core/client/link";
+import { NodeLink, type Waiter } from "#core/client/link";
 import type { ServerLimits } from "#core/commitlog/protocol";
 
 const peer = { node: nodeId("n0"), address: "a:1" };
@@ -21,7 +21,7 @@ const tail = {
 } as const;
 
 class Silent {
-  readonly link = new Link(
+  readonly link = new NodeLink(
     peer,
     config,
     { connection: 0, request: 1, cluster: "" },
@@ -96,7 +96,7 @@ class Silent {
   }
 
   /** How long the client waits for a node that is silent after the handshake. */
-  patience(...requests: Parameters<Link["request"]>[0][]): Micros {
+  patience(...requests: Parameters<NodeLink["request"]>[0][]): Micros {
     const { link } = this;
     this.greet();
     for (const request of requests) link.request(request, ignoringWaiter, this.turn);
@@ -112,7 +112,7 @@ class Silent {
   }
 }
 
-const append = (bytes: number): Parameters<Link["request"]>[0] => {
+const append = (bytes: number): Parameters<NodeLink["request"]>[0] => {
   return { type: "append", session: 1, firstSequence: 1, bodies: [new Uint8Array(bytes)] };
 };
 

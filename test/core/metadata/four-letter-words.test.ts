@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { clientConfig } from "#core/client/client-config";
 import { runFourLetterWord } from "#core/metadata/four-letter-words";
-import { GroupLog } from "#core/metadata/group-log";
+import { EnsembleLog } from "#core/metadata/group-log";
 import { calmSettings } from "#sim/settings";
 import { World } from "#sim/world/world";
 import { InProcessLog, serverOn } from "./support/own-log.ts";
@@ -15,7 +15,7 @@ describe("the four-letter words of a metadata server that knows its leader", () 
     const clock = world.clock(machine);
     let standing = "member";
     const self = nodeId("n1");
-    const groupLog = new GroupLog({
+    const groupLog = new EnsembleLog({
       self,
       group: () => ({ leader: nodeId("n0"), status: () => ({ standing }), append: () => undefined }),
       client: clientConfig({

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { LogError } from "#core/base/errors";
 import { clientConfig } from "#core/client/client-config";
-import { GroupLog } from "#core/metadata/group-log";
+import { EnsembleLog } from "#core/metadata/group-log";
 import { calmSettings } from "#sim/settings";
 import { World } from "#sim/world/world";
 
@@ -24,7 +24,7 @@ describe("the log of a metadata server", () => {
         else done(this.refusal);
       },
     };
-    const log = new GroupLog({
+    const log = new EnsembleLog({
       self,
       group: () => group,
       client: clientConfig({

@@ -83,7 +83,9 @@ describe("the properties", () => {
     const topology = { nodes: [nodeId("n0")], groups: [group] };
     const disks = { recordAt: () => undefined } as unknown as Parameters<typeof allCheckers>[2];
     // Those without a report check nothing: they only collect data for other checkers.
-    const judges = allCheckers({ fail: () => {} }, topology, disks).all.filter((one) => "report" in one);
+    const judges = allCheckers({ fail: () => {} }, topology, disks).all.filter(
+      (checker) => "report" in checker,
+    );
     expect(judges.length).to.be.greaterThan(25);
     const missing = judges.map(({ name }) => name).filter((name) => properties[name] === undefined);
     expect(missing).to.deep.equal([]);
@@ -92,7 +94,7 @@ describe("the properties", () => {
   it("refer only to assertions that exist in core", () => {
     const core = sourcesUnder("src/core", (name) => name.endsWith(".ts")).map(({ text }) => text);
     const gone = Object.keys(assertedProperties).filter(
-      (one) => !core.some((text) => text.includes(`"${one}"`)),
+      (property) => !core.some((text) => text.includes(`"${property}"`)),
     );
     expect(gone).to.deep.equal([]);
     for (const name of Object.values(assertedProperties)) expect(properties).to.have.property(name);

@@ -5,11 +5,11 @@ import * as path from "node:path";
 import { credentials } from "@grpc/grpc-js";
 import { expect } from "chai";
 import fc from "fast-check";
-import { AccessControl } from "#core/broker/access/acl";
+import { BrokerAcl } from "#core/broker/access/acl";
 import { addressPattern } from "#core/broker/access/address-pattern";
 import { accessOf, joinGroup, publish, subscribe } from "#core/broker/access/needs";
 import { signedFields } from "#core/broker/access/signatures";
-import { Clients } from "#core/broker/consume/clients";
+import { ClientRegistry } from "#core/broker/consume/clients";
 import { requests } from "#core/broker/protocol/codes";
 import { noBody } from "#core/broker/protocol/remoting";
 import { readAclFile } from "#prod/broker/access/acl-file";
@@ -45,7 +45,7 @@ describe("access control of brokers", () => {
     fs.writeFileSync(file, text);
     return file;
   };
-  const controlOf = (text = accounts) => new AccessControl(readAclFile(write(text)), hmac);
+  const controlOf = (text = accounts) => new BrokerAcl(readAclFile(write(text)), hmac);
   const signed = (accessKey: string, fields = {}, body = noBody) => ({
     fields: signedFields(hmac, { accessKey, secretKey }, { fields, body }),
     body,
@@ -100,7 +100,7 @@ describe("access control of brokers", () => {
   });
 
   it("sends the check of a transaction only to a producer that may publish to its topic", () => {
-    const clients = new Clients(new FakeClock(0));
+    const clients = new ClientRegistry(new FakeClock(0));
     const connection = { send: () => true };
     const producer = clients.heartbeat(connection, { body: Buffer.from('{"clientID":"c"}') });
     clients.rights.set(connection, controlOf().authenticate(signed("app"), "10.9.9.9"));

@@ -7,7 +7,7 @@ import { remotingProtocol } from "#core/broker/protocol/remoting";
 import { RemotingConnection } from "#core/broker/protocol/remoting-server";
 import { nameServerRules } from "#core/broker/protocol/request-rules";
 import type { Listener } from "#core/io/network";
-import { NameService } from "#core/name-server/name-server";
+import { NameServer } from "#core/name-server/name-server";
 import { Turns } from "#prod/base/turn";
 import { BrokerRoutes, routeNamed } from "#prod/broker/proxy/broker-routes";
 import { RemotingClient } from "#prod/broker/remoting-client";
@@ -44,7 +44,7 @@ describe("the routes of a gRPC proxy", () => {
 
   /** A name server at which this leader, if any, has registered the topic `orders`. */
   async function nameServer(brokerAddr?: string) {
-    const service = new NameService({ clock: { monotonic: () => 0 } });
+    const service = new NameServer({ clock: { monotonic: () => 0 } });
     const { address, listener } = await listen((connection) => service.accept(connection));
     const broker = new RemotingClient();
     ends.push(() => broker.close());

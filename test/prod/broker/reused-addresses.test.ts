@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { remotingProtocol } from "#core/broker/protocol/remoting";
-import { NameService } from "#core/name-server/name-server";
+import { NameServer } from "#core/name-server/name-server";
 import { BrokerRoutes, routeNamed } from "#prod/broker/proxy/broker-routes";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { bytesOfJson } from "../../core/broker/support/remoting-peer.ts";
@@ -28,7 +28,7 @@ describe("a broker at the address of another group's broker", () => {
   });
 
   function nameServer(): Promise<string> {
-    const service = new NameService({ clock: { monotonic: () => now } });
+    const service = new NameServer({ clock: { monotonic: () => now } });
     return cluster.listen(remotingProtocol, (connection) => service.accept(connection));
   }
 

@@ -1,13 +1,13 @@
 import { expect } from "chai";
-import { CommitTimes } from "#prod/metrics/commit-times";
+import { CommitLatencies } from "#prod/metrics/commit-times";
 
 describe("commit latency", () => {
   let now = 0;
-  let times: CommitTimes;
+  let times: CommitLatencies;
 
   beforeEach(() => {
     now = 0;
-    times = new CommitTimes(() => now);
+    times = new CommitLatencies(() => now);
   });
 
   it("is measured from the leader's append to the commit, separately for each append", () => {

@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { expect } from "chai";
 import { pino } from "pino";
 import { Prober } from "#inspect/collect/prober";
-import { NameServer } from "#prod/broker/name-server";
+import { NameServerProcess } from "#prod/broker/name-server";
 import { plainAccess } from "#prod/client/cluster-access";
 import { membershipDifferences } from "#prod/report/membership-differences";
 import { diskReport } from "#prod/report/own-report";
@@ -25,7 +25,7 @@ describe("a server whose certificate is not valid", () => {
       const authority = new Authority("authority", caDates);
       const [port, httpPort] = await freePorts(2);
       const tls = { material: authority.material(authority.node("names", dates)), clientAuth: false };
-      const server = new NameServer(
+      const server = new NameServerProcess(
         { host: "127.0.0.1", httpHost: "127.0.0.1", port, httpPort, tls },
         logger,
       );

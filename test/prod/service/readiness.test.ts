@@ -7,7 +7,7 @@ import { MetadataFault } from "#core/io/metadata";
 import { promisedTask } from "#prod/base/promised";
 import { loadBrokerSettings } from "#prod/broker/broker-config";
 import { BrokerServer } from "#prod/broker/broker-server";
-import { NameServer } from "#prod/broker/name-server";
+import { NameServerProcess } from "#prod/broker/name-server";
 import { loadNameServerSettings } from "#prod/broker/port-config";
 import { loadBookieSettings } from "#prod/ledger/bookie-config";
 import { BookieServer } from "#prod/ledger/bookie-server";
@@ -56,7 +56,10 @@ describe("a server whose dependency misbehaves", function () {
     const tlsOf = (holder) => ({ material: authority.material(holder), clientAuth: true });
     const names = loadNameServerSettings(conf({ listenPort: namePort }), {});
     await start(
-      new NameServer({ ...names, tls: tlsOf(authority.node("names", { hosts: ["127.0.0.1"] })) }, silent),
+      new NameServerProcess(
+        { ...names, tls: tlsOf(authority.node("names", { hosts: ["127.0.0.1"] })) },
+        silent,
+      ),
     );
     const addresses = { namesrvAddr: `127.0.0.1:${namePort}`, dLegerPeers: `n0-127.0.0.1:${peerPort}` };
     const settings = loadBrokerSettings(

@@ -3,7 +3,7 @@ import { BrokerState } from "#core/broker/state/broker-state";
 import { Dice } from "#sim/broker/dice";
 import { importMaster } from "#sim/broker/legacy/import";
 import { LegacyMaster } from "#sim/broker/legacy/master";
-import { Replica } from "#sim/broker/monitor/replica";
+import { ReplicaModel } from "#sim/broker/monitor/replica";
 import { drawSetup } from "#sim/broker/setup";
 
 /** The differences between the imported state and the one that the generated master expects. */
@@ -27,7 +27,7 @@ function problemsOfImport(
   );
   tamper(state);
   const history = { initialModel: () => master.expectedState(setup.capacity) };
-  new Replica(
+  new ReplicaModel(
     state,
     history as never,
     (_, about, problem) => void problems.push(`${about}: ${problem}`),

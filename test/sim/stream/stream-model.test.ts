@@ -4,11 +4,11 @@ import { ReadCheck } from "#sim/stream/read-check";
 import { checkRemovable, startSegment, updateSegment } from "#sim/stream/segment-rules";
 import {
   bytesOf,
+  decodeText,
   foreignEntry,
   parseEntry,
   parseSegmentNode,
   type Slot,
-  textOf,
 } from "#sim/stream/stream-formats";
 import { StreamModel } from "#sim/stream/stream-model";
 
@@ -67,7 +67,9 @@ describe("the model of a stream", () => {
     const slots = [slot("x".repeat(600), 70_000), slot("", 70_001), slot("abc".repeat(9), 70_002)];
     for (const isCompressed of [false, true]) {
       const records = decodeRecords(foreignEntry([slots.slice(0, 1), slots.slice(1)], isCompressed));
-      expect(records.map(({ payload, position }) => slot(textOf(payload), position))).to.deep.equal(slots);
+      expect(records.map(({ payload, position }) => slot(decodeText(payload), position))).to.deep.equal(
+        slots,
+      );
       expect(parseEntry(encodeRecords(records))).to.deep.equal(slots);
     }
   });

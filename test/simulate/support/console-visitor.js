@@ -1,12 +1,12 @@
 import { ensureFormatted, ensureNamespace } from "../../../dist/cli/client/provision.js";
-import { Clients } from "../../../dist/console/browse/clients.js";
+import { BrowserClients } from "../../../dist/console/browse/clients.js";
 import { ledgerPage, ledgersPage } from "../../../dist/console/browse/ledgers.js";
 import { streamPage, streamsPage, streamTail } from "../../../dist/console/browse/streams.js";
-import { Collector } from "../../../dist/inspect/collect/collector.js";
 import { parseNamespaceUri } from "../../../dist/core/stream/namespace-uri.js";
+import { Collector } from "../../../dist/inspect/collect/collector.js";
+import { plainAccess } from "../../../dist/prod/client/cluster-access.js";
 import { withMetadata } from "../../../dist/prod/ledger/cluster-tools.js";
 import { StreamClient } from "../../../dist/prod/stream/stream-client.js";
-import { plainAccess } from "../../../dist/prod/client/cluster-access.js";
 
 const zkServers = "zk1:2181,zk2:2181,zk3:2181";
 const namespace = `distributedlog://${zkServers}/streams`;
@@ -34,7 +34,7 @@ export default async function run(sim) {
   const credentials = { access: plainAccess };
   const seeds = [{ address: "zk1:2181", protocol: "metadata" }];
   const snapshot = await new Collector({ seeds, paths: [], credentials, timeoutMs: 1_000 }).collect();
-  const clients = new Clients(credentials);
+  const clients = new BrowserClients(credentials);
   const { signal } = new AbortController();
   const visit = (query) => ({ clients, snapshot, signal, query });
   const session = await clients.metadata(zkServers, signal);

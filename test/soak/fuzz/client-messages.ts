@@ -93,7 +93,7 @@ const status: fc.Arbitrary<NodeStatus> = fc
     voters: fc.array(node, { maxLength: 7 }),
     pid: u32,
   })
-  .map((one) => ({ ...one, readOnly: one.intake === "read-only" }));
+  .map((status) => ({ ...status, readOnly: status.intake === "read-only" }));
 
 /** Any response, as a node may send it. */
 export const anyResponse: fc.Arbitrary<ClientResponse> = fc.oneof(

@@ -5,7 +5,7 @@ import { adler32 } from "#core/metadata/import/adler32";
 import { parseLog } from "#core/metadata/import/apache-log";
 import { parseSnapshot } from "#core/metadata/import/apache-snapshot";
 import { parse } from "#core/metadata/import/input";
-import { Replay } from "#core/metadata/import/replay";
+import { TransactionReplay } from "#core/metadata/import/replay";
 import { parseSnappyStream } from "#core/metadata/import/snappy";
 import { SnapshotDecoder, snapshotChunks } from "#core/metadata/snapshot";
 import type { Decoder } from "./decoder.ts";
@@ -16,7 +16,8 @@ const models = fc.array(modelRequest, { maxLength: 16 }).map((requests) => {
   return model;
 });
 
-const replayOf = (snapshot: Uint8Array): Replay => new Replay(parse(parseSnapshot(), [snapshot]), 0);
+const replayOf = (snapshot: Uint8Array): TransactionReplay =>
+  new TransactionReplay(parse(parseSnapshot(), [snapshot]), 0);
 const emptySnapshot = new ApacheModel().snapshot();
 const sealBytes = 13;
 

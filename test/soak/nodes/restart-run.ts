@@ -106,7 +106,7 @@ export interface RestartReport {
 
 async function aFollower(cluster: LogCluster): Promise<ClusterNode> {
   const leader = await cluster.leader();
-  return cluster.nodes.find((one) => one !== leader) as ClusterNode;
+  return cluster.nodes.find((candidate) => candidate !== leader) as ClusterNode;
 }
 
 export interface CorruptionReport {

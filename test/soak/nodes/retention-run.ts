@@ -88,11 +88,11 @@ export class RetentionRun {
 
   private async leaveAndReturn(): Promise<void> {
     const leader = await this.cluster.leader();
-    const node = this.cluster.nodes.find((one) => one !== leader) as ClusterNode;
+    const node = this.cluster.nodes.find((candidate) => candidate !== leader) as ClusterNode;
     const end = (await node.metrics()).get("quorumlog_last_index") ?? 0;
     const left = performance.now();
     await node.stop();
-    const others = this.cluster.nodes.filter((one) => one !== node);
+    const others = this.cluster.nodes.filter((candidate) => candidate !== node);
     const goneMsMax = this.options.seconds * 1_000 + snapshotMsMax;
     await retry(
       "the start of the log did not pass the stopped node's last entry",

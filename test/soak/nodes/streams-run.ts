@@ -147,7 +147,7 @@ export class StreamsRun {
       measure(metadata),
       Promise.all(bookies.map(({ child }) => measure(child))),
     ]);
-    const highest = (key: keyof Usage): number => Math.max(...ofBookies.map((one) => one[key]));
+    const highest = (key: keyof Usage): number => Math.max(...ofBookies.map((usage) => usage[key]));
     const bookie = { residentMiB: highest("residentMiB"), cpuPercent: highest("cpuPercent") };
     return { proxy: ofProxy, metadata: ofMetadata, bookie };
   }

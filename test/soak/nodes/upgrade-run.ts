@@ -135,11 +135,11 @@ export class UpgradeRun {
   /** @returns milliseconds until every directory has the new formats. */
   async switched(): Promise<number> {
     const since = performance.now();
-    const one = async (): Promise<void> => {
+    const appendInTurn = async (): Promise<void> => {
       const formats = this.formats();
       if (formats.some((format) => format !== "2")) throw new Error(`the directories have ${formats}`);
     };
-    await retry("the group does not switch its formats", one, 2 * (decisionMs + graceMs));
+    await retry("the group does not switch its formats", appendInTurn, 2 * (decisionMs + graceMs));
     return Math.round(performance.now() - since);
   }
 

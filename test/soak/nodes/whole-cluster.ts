@@ -45,7 +45,7 @@ export class WholeCluster {
   }
 
   ofRole(role: Role): readonly Process[] {
-    return this.processes.filter((one) => one.role === role);
+    return this.processes.filter((server) => server.role === role);
   }
 
   /** Writes the configuration files. */
@@ -136,12 +136,12 @@ export class WholeCluster {
   }
 
   /** It does not wait for the server. */
-  start(one: Process): void {
+  start(server: Process): void {
     if (this.isStopped) throw new Abandoned("the servers were stopped");
-    const log = fs.openSync(`${one.directory}.log`, "a");
-    one.child = spawnOwned(process.execPath, [program, ...one.args], ["ignore", log, log]);
+    const log = fs.openSync(`${server.directory}.log`, "a");
+    server.child = spawnOwned(process.execPath, [program, ...server.args], ["ignore", log, log]);
     fs.closeSync(log);
-    this.children.add(one.child);
+    this.children.add(server.child);
   }
 
   async signal({ child }: Process, signal: NodeJS.Signals): Promise<void> {

@@ -69,7 +69,9 @@ export async function runSoak(
     const result = await soak.run({ values, short, progress, onStop });
     progress.clear();
     const seconds = Math.round((performance.now() - started) / 100) / 10;
-    output.stdout.write(values["json"] === true ? jsonOf(name, result, seconds) : textOf(result, seconds));
+    output.stdout.write(
+      values["json"] === true ? jsonOf(name, result, seconds) : formatResult(result, seconds),
+    );
     return result.failures.length > 0 ? exitFailed : exitOk;
   } catch (error) {
     progress.clear();
@@ -89,7 +91,7 @@ function jsonOf(name: string, result: SoakResult, seconds: number): string {
   return `${JSON.stringify({ soak: name, verdict, seconds, ...figures, failures })}\n`;
 }
 
-function textOf(result: SoakResult, seconds: number): string {
+function formatResult(result: SoakResult, seconds: number): string {
   const { title, notes, failures } = result;
   const lines = [title, "", ...tableOf(result)];
   if (notes.length > 0) lines.push("", ...notes);

@@ -70,9 +70,9 @@ export function selectByName<T extends { readonly name: string }>(
 ): readonly T[] {
   const name = values[option];
   if (name === undefined) return all;
-  const found = all.filter((one) => one.name === name);
+  const found = all.filter((item) => item.name === name);
   if (found.length > 0) return found;
   throw new UsageError(
-    `--${option} is ${JSON.stringify(name)}; expected one of: ${all.map((one) => one.name).join(", ")}`,
+    `--${option} is ${JSON.stringify(name)}; expected one of: ${all.map((item) => item.name).join(", ")}`,
   );
 }

@@ -67,7 +67,7 @@ function describe(need: Need): string {
 }
 
 /** Authenticates requests and decides what their senders may do. */
-export class AccessControl {
+export class BrokerAcl {
   /** Replaced when the file changes. */
   acl: Acl;
   /** Requests refused since this process started. */

@@ -86,7 +86,7 @@ export class AdminRequests {
       }
       case requests.getAllTopicConfig: {
         const topicConfigTable = Object.fromEntries(
-          [...state.topics].map(([name, one]) => [name, topicConfig(one)]),
+          [...state.topics].map(([name, topic]) => [name, topicConfig(topic)]),
         );
         return reply({ body: toJson({ topicConfigTable }) });
       }
@@ -160,9 +160,9 @@ export class AdminRequests {
             responseCodes.systemError,
             `there are over ${rowsMax} offsets; query one group at a time`,
           );
-        for (const one of progress) {
-          lag += lagOf(one);
-          inFlight += one.pullOffset - one.consumerOffset;
+        for (const queueProgress of progress) {
+          lag += lagOf(queueProgress);
+          inFlight += queueProgress.pullOffset - queueProgress.consumerOffset;
         }
         topics.push(yield* this.statsJson(progress, statistics.getRate(group, [topic])));
         if (rows < turnEnd) continue;

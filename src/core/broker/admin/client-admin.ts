@@ -44,7 +44,9 @@ export class ClientAdmin {
         reply(this.producerConnections(producerGroup));
         return true;
       case requests.getAllProducers: {
-        const rows = clients.producerGroups().map((one) => [one, clients.producers(one).map(producerInfoOf)]);
+        const rows = clients
+          .producerGroups()
+          .map((group) => [group, clients.producers(group).map(producerInfoOf)]);
         reply({ body: toJson({ data: Object.fromEntries(rows) }) });
         return true;
       }

@@ -6,7 +6,7 @@ const updateBytesMax = 65_536;
 
 /** Java reads properties as ISO 8859-1, so everything else is escaped. */
 const escaped = (text: string): string =>
-  text.replace(/[^ -[\]-~]/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  text.replace(/[^ -[\]-~]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
 
 /** Parses the properties that RocketMQ's tools exchange, which have one `key=value` per line. */
 export function parseConfig(body: Uint8Array): readonly (readonly [key: string, value: string])[] {

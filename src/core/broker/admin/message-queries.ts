@@ -85,7 +85,7 @@ export class MessageQueries {
     let bytes = 0;
     // Earlier messages belong to a deleted topic of the same name.
     const oldest = Math.min(
-      ...queues.flatMap((one) => (one.first < one.end ? one.oldest.commitLogOffset : [])),
+      ...queues.flatMap((queue) => (queue.first < queue.end ? queue.oldest.commitLogOffset : [])),
     );
     for (let before = state.position + 1; before > oldest; yield* pause(clock, 0)) {
       const query = index.withKey({ topic, key, times, before, countMax });

@@ -13,7 +13,7 @@ const allowed: ReadonlyMap<string, readonly string[]> = new Map([
 /** @param changes such as `+message.type=FIFO,-queue.type`. */
 function attributesAfter(current: Fields, changes: string): ReadonlyMap<string, string> {
   const attributes = new Map(Object.entries(current));
-  for (const change of changes.split(",").filter((one) => one !== "")) {
+  for (const change of changes.split(",").filter((part) => part !== "")) {
     const [, sign, key = "", value = ""] = /^([+-])([^=]*)=?(.*)$/.exec(change) ?? [];
     const values = allowed.get(key);
     if (values === undefined)

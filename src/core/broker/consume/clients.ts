@@ -65,7 +65,7 @@ class Index {
  * The clients that have sent a heartbeat to this broker, and the broker's requests to them. The registry is not
  * replicated: clients send their heartbeats to followers too, and repeat them.
  */
-export class Clients {
+export class ClientRegistry {
   /** Whether the members of a consumer group are notified when one joins or leaves. */
   isNotified: (group: string) => boolean = () => true;
   /** The rights of the account that signed each connection's last heartbeat. */
@@ -129,11 +129,14 @@ export class Clients {
     const cached = this.newest.get(group);
     if (cached !== undefined) return cached;
     const newest = new Map<string, Subscription>();
-    const versionOf = (one?: Subscription): number => Number(one?.subVersion) || 0;
+    const versionOf = (subscription?: Subscription): number => Number(subscription?.subVersion) || 0;
     for (const { consumerGroups } of this.consumerIndex.get(group))
-      for (const one of consumerGroups.get(group)?.subscriptionDataSet ?? [])
-        if (!newest.has(one.topic) || versionOf(one) >= versionOf(newest.get(one.topic)))
-          newest.set(one.topic, one);
+      for (const subscription of consumerGroups.get(group)?.subscriptionDataSet ?? [])
+        if (
+          !newest.has(subscription.topic) ||
+          versionOf(subscription) >= versionOf(newest.get(subscription.topic))
+        )
+          newest.set(subscription.topic, subscription);
     if (this.consumerIndex.byName.has(group)) this.newest.set(group, newest);
     return newest;
   }
@@ -174,7 +177,7 @@ export class Clients {
     else {
       const { clientID, producerDataSet = [], consumerDataSet = [] } = jsonBody(body, heartbeatShape);
       const producerGroups = new Set(producerDataSet.map(({ groupName }) => groupName));
-      const consumerGroups = new Map(consumerDataSet.map((one) => [one.groupName, one]));
+      const consumerGroups = new Map(consumerDataSet.map((consumer) => [consumer.groupName, consumer]));
       const described = { connection, id: clientID, language, version, producerGroups, consumerGroups };
       client = { ...described, ...times, body: body.length <= keptBodyBytesMax ? body : undefined };
       this.replace(connection, client);
@@ -212,12 +215,12 @@ export class Clients {
     const old = this.registered.get(connection);
     if (client === undefined) this.registered.delete(connection);
     else this.registered.set(connection, client);
-    const update = (index: Index, namesOf: (one: Client) => Iterable<string>) =>
+    const update = (index: Index, namesOf: (member: Client) => Iterable<string>) =>
       index.replace(connection, old ? namesOf(old) : [], client ? namesOf(client) : [], client);
     update(this.ids, ({ id }) => [id]);
     update(this.producerIndex, ({ producerGroups }) => producerGroups);
-    for (const one of [old, client])
-      for (const group of one?.consumerGroups.keys() ?? []) this.newest.delete(group);
+    for (const version of [old, client])
+      for (const group of version?.consumerGroups.keys() ?? []) this.newest.delete(group);
     for (const group of update(this.consumerIndex, ({ consumerGroups }) => consumerGroups.keys())) {
       // When many members join or leave together, the others get one notification.
       if (this.changedGroups.size === 0) this.clock.soon(() => this.notifyRebalance());

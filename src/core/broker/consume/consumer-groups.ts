@@ -3,7 +3,7 @@ import { isGroupName, requests, responseCodes } from "../protocol/codes.ts";
 import type { RemotingCommand } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import { jsonBody, list, record } from "../protocol/shapes.ts";
-import type { GroupLog } from "../raft-log.ts";
+import type { BrokerLog } from "../raft-log.ts";
 import type { BrokerState } from "../state/broker-state.ts";
 import { deleteGroupEntry, groupsEntry, toJson } from "../state/entries.ts";
 import type { ConsumerSettings } from "./consumer-settings.ts";
@@ -30,12 +30,12 @@ export const noGroup = (group: string): RemotingResponse =>
  */
 export class Groups {
   private readonly state: BrokerState;
-  private readonly log: GroupLog;
+  private readonly log: BrokerLog;
   private readonly config: ConsumerSettings;
   private readonly creating = new Set<string>();
   private isCompleting = false;
 
-  constructor(state: BrokerState, log: GroupLog, config: ConsumerSettings) {
+  constructor(state: BrokerState, log: BrokerLog, config: ConsumerSettings) {
     this.state = state;
     this.log = log;
     this.config = config;

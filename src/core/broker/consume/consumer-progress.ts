@@ -58,7 +58,7 @@ export function lagsOf(state: BrokerState): Lags {
       const progress = progressOf(state, group, topic);
       work += 1 + progress.length + (state.deliveries.of(group, topic)?.open.size ?? 0) / 10;
       if (progress.length > 0)
-        lags.push({ group, topic, lag: progress.reduce((sum, one) => sum + lagOf(one), 0) });
+        lags.push({ group, topic, lag: progress.reduce((sum, queue) => sum + lagOf(queue), 0) });
     }
   return { lags, isTruncated: false };
 }

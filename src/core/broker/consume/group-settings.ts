@@ -104,9 +104,9 @@ const configShape = record({
 export const groupShape: Shape<NamedGroup> = (value, path) => {
   const { groupName: group, ...given } = configShape(value, path);
   const changed = Object.entries(given).filter(
-    ([key, one]) =>
-      one !== undefined &&
-      JSON.stringify(one) !== JSON.stringify(defaultGroupSettings[key as keyof GroupSettings]),
+    ([key, setting]) =>
+      setting !== undefined &&
+      JSON.stringify(setting) !== JSON.stringify(defaultGroupSettings[key as keyof GroupSettings]),
   );
   const settings = Object.fromEntries(changed);
   if (bytesOf(JSON.stringify(settings)) > settingsBytesMax)

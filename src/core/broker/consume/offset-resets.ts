@@ -69,7 +69,7 @@ export class OffsetResets {
         "messages expired during the reset, so nothing was changed; repeat it",
       );
     // Broadcasting consumers keep their own offsets, and each of them must learn of the reset.
-    const listeners = this.context.clients.consumers(group).filter((one) => isBroadcasting(one, group));
+    const listeners = this.context.clients.consumers(group).filter((client) => isBroadcasting(client, group));
     this.store(moved, listeners.length === 0, reply, () => {
       for (const client of listeners)
         this.context.clients.notify(client, {
@@ -131,7 +131,7 @@ export class OffsetResets {
     stored: () => void,
   ): void {
     const { state, log } = this.context;
-    if (!offsets.every((one) => state.admitsPosition(one))) return reply(tooManyOffsets(state));
+    if (!offsets.every((position) => state.admitsPosition(position))) return reply(tooManyOffsets(state));
     const entries = Array.from({ length: Math.max(1, Math.ceil(offsets.length / commitBatchMax)) }, (_, at) =>
       resetEntry({ offsets: offsets.slice(at * commitBatchMax, (at + 1) * commitBatchMax), redirects }),
     );

@@ -104,7 +104,7 @@ export class Pops {
     // In format 1, a take can skip messages only by their tags.
     if (filter.sql !== undefined && this.context.state.format === 1) return reply(needsUpgrade);
     if (!this.context.state.admitsTopic(retryTopicOf(group))) return reply(tooManyTopics);
-    const one: PendingPop = {
+    const pending: PendingPop = {
       connection,
       group,
       topic,
@@ -114,7 +114,7 @@ export class Pops {
       until: this.context.clock.monotonic() + Math.min(waitMax, (Number(pollTime) || 0) * millisecond),
       reply,
     };
-    this.serve(one, () => this.wait(one));
+    this.serve(pending, () => this.wait(pending));
   }
 
   private settleOrExtend(
@@ -138,8 +138,8 @@ export class Pops {
   }
 
   /** @param unavailable is called if no message is available. */
-  private serve(one: PendingPop, unavailable: () => void): void {
-    respondAfter(one.reply, this.take(one, unavailable));
+  private serve(pending: PendingPop, unavailable: () => void): void {
+    respondAfter(pending.reply, this.take(pending, unavailable));
   }
 
   private turnsOf({ group, topic }: PendingPop): Turns {
@@ -150,10 +150,10 @@ export class Pops {
     return turns;
   }
 
-  private *take(one: PendingPop, unavailable: () => void): Task<RemotingResponse | undefined> {
+  private *take(pending: PendingPop, unavailable: () => void): Task<RemotingResponse | undefined> {
     const { state } = this.context;
-    const { group, topic, filter } = one;
-    const turns = this.turnsOf(one);
+    const { group, topic, filter } = pending;
+    const turns = this.turnsOf(pending);
     // A new message, a reset, or the expiry of a waiting message can each make a message available.
     const countChanges = (): number =>
       state
@@ -161,7 +161,7 @@ export class Pops {
         .reduce((sum, { first }) => sum + first, this.changes + state.deliveries.resetCount);
     for (;;) {
       const changes = countChanges();
-      const count = Math.min(plannedMax, Math.min(one.countMax, popMessagesMax) + turns.claimed);
+      const count = Math.min(plannedMax, Math.min(pending.countMax, popMessagesMax) + turns.claimed);
       const scans = yield* planTake(this.context, {
         group,
         topic,
@@ -170,21 +170,24 @@ export class Pops {
         firstQueue: turns.firstQueue,
       });
       if (!this.isOpen) return notLeader;
-      const countMax = Math.min(one.countMax, this.sizes.countMax(group, topic));
+      const countMax = Math.min(pending.countMax, this.sizes.countMax(group, topic));
       // Serve the surplus first, because a take would count another attempt for these messages.
       const surplus = this.surplus.claim(group, topic, countMax);
-      if (surplus.length > 0) return void this.serveSurplus(one, surplus);
+      if (surplus.length > 0) return void this.serveSurplus(pending, surplus);
       if (scans.length > 0 || state.deliveries.hasExpired(group, topic, this.now))
-        return void this.propose(one, { countMax, scans });
+        return void this.propose(pending, { countMax, scans });
       // A change while the index was being read has woken no pop.
       if (changes === countChanges()) return void unavailable();
     }
   }
 
-  private propose(one: PendingPop, { countMax, scans }: Required<Pick<Take, "countMax" | "scans">>): void {
+  private propose(
+    pending: PendingPop,
+    { countMax, scans }: Required<Pick<Take, "countMax" | "scans">>,
+  ): void {
     const { state, log } = this.context;
-    const { group, topic, invisibleMs, reply, filter } = one;
-    const turns = this.turnsOf(one);
+    const { group, topic, invisibleMs, reply, filter } = pending;
+    const turns = this.turnsOf(pending);
     turns.firstQueue = scans[0] === undefined ? turns.firstQueue : scans[0].queue + 1;
     turns.claimed += countMax;
     const tags = filter.hashes === undefined ? {} : { tags: filter.hashes };
@@ -204,15 +207,15 @@ export class Pops {
         if (refusal !== undefined) return reply(refusal);
         if (applied?.outcome === undefined)
           return reply(outcomeUnknown("the result of the pop is no longer known"));
-        this.read(one, takenOf(applied.outcome));
+        this.read(pending, takenOf(applied.outcome));
       }),
     );
   }
 
   /** Extends the receipts of an earlier take for this consumer, and delivers those that are still valid. */
-  private serveSurplus(one: PendingPop, surplus: readonly Delivery[]): void {
-    const { group, topic, reply } = one;
-    const until = this.now + one.invisibleMs;
+  private serveSurplus(pending: PendingPop, surplus: readonly Delivery[]): void {
+    const { group, topic, reply } = pending;
+    const until = this.now + pending.invisibleMs;
     this.context.log.append(
       surplus.map(({ queue, offset, attempt }) =>
         receiptEntry({ group, topic, queue, offset, attempt, until }),
@@ -220,7 +223,7 @@ export class Pops {
       reply.guard((refusal, applied) => {
         if (refusal === undefined)
           return this.read(
-            one,
+            pending,
             surplus.filter((_, at) => applied[at]?.outcome?.[0] === 1),
           );
         if (this.isOpen) this.surplus.add(group, topic, surplus);
@@ -229,8 +232,8 @@ export class Pops {
     );
   }
 
-  private read(one: PendingPop, taken: readonly Delivery[]): void {
-    respondAfter(one.reply, this.deliver(one, taken));
+  private read(pending: PendingPop, taken: readonly Delivery[]): void {
+    respondAfter(pending.reply, this.deliver(pending, taken));
   }
 
   /** @returns the commit log offset of each message; -1 if it has expired or is not indexed now. */
@@ -250,22 +253,22 @@ export class Pops {
     return found;
   }
 
-  private *deliver(one: PendingPop, taken: readonly Delivery[]): Task<undefined> {
+  private *deliver(pending: PendingPop, taken: readonly Delivery[]): Task<undefined> {
     const { state, log } = this.context;
-    const { group, topic } = one;
+    const { group, topic } = pending;
     const { responseBytesMax } = state.capacity;
     if (taken.length > 0)
       this.context.events?.emit({
         action: taken.some(({ attempt }) => attempt > 1) ? "redelivers messages of" : "takes messages for",
         about: [aboutSubscription(group, topic)],
-        values: { receipts: taken.map(receiptText).join(" "), invisibleMs: one.invisibleMs },
+        values: { receipts: taken.map(receiptText).join(" "), invisibleMs: pending.invisibleMs },
       });
     const receiptBase = state.deletions.receiptBase(topic);
     const copies = taken.map(
       ({ queue, offset }) => state.deliveries.find({ group, topic, queue, offset })?.copy,
     );
     const commitLogOffsets = (yield* this.locate(topic, taken)).map((own, at) => copies[at]?.at ?? own);
-    log.readFor(one.reply, commitLogOffsets, responseBytesMax, (messages) => {
+    log.readFor(pending.reply, commitLogOffsets, responseBytesMax, (messages) => {
       this.sizes.record(group, topic, { taken: taken.length, fitted: messages.length });
       // Make the messages that did not fit available to the next pop immediately, even under a new leader.
       const surplus = taken.slice(messages.length);
@@ -279,23 +282,23 @@ export class Pops {
         // An unreadable message is redelivered once its invisible time expires.
         if (message === undefined) continue;
         // So is one that this account may not read.
-        const refusal = one.reply.refusalOf(needsToRead(topic, message));
+        const refusal = pending.reply.refusalOf(needsToRead(topic, message));
         denied ??= refusal;
         if (refusal !== undefined) continue;
         const encoded = withOffsets(message, delivery.offset, copies[at]?.id ?? commitLogOffsets[at] ?? -1);
-        if (this.shouldDeliver(one, delivery, encoded))
+        if (this.shouldDeliver(pending, delivery, encoded))
           delivered.push({
             receipt: receiptText({ ...delivery, offset: receiptBase + delivery.offset }),
             message: encoded,
           });
       }
-      if (delivered.length === 0 && denied !== undefined) return one.reply(denied);
+      if (delivered.length === 0 && denied !== undefined) return pending.reply(denied);
       // Another consumer got there first, or nothing matched the filter.
-      one.hasSkipped = one.filter !== everything;
-      if (delivered.length === 0) return this.wait(one);
+      pending.hasSkipped = pending.filter !== everything;
+      if (delivered.length === 0) return this.wait(pending);
       const body = concatBytes(delivered.map(({ message }) => message));
       this.context.statistics.got(topic, group, delivered.length, body.length);
-      one.reply({ fields: { receipts: delivered.map(({ receipt }) => receipt).join(" ") }, body });
+      pending.reply({ fields: { receipts: delivered.map(({ receipt }) => receipt).join(" ") }, body });
     });
   }
 
@@ -322,9 +325,9 @@ export class Pops {
     return this.sends.sendToDeadLetter(decodeMessage(message), receipt, ignoreResponse) !== undefined;
   }
 
-  private wait(one: PendingPop): void {
-    if (!this.isOpen) return one.reply(notLeader);
-    this.waiting.add(one);
+  private wait(pending: PendingPop): void {
+    if (!this.isOpen) return pending.reply(notLeader);
+    this.waiting.add(pending);
     this.pollTimer ??= this.context.clock.at(this.context.clock.monotonic() + pollInterval, () => {
       this.pollTimer = undefined;
       this.poll();
@@ -333,12 +336,12 @@ export class Pops {
 
   private poll(): void {
     const now = this.context.clock.monotonic();
-    for (const one of [...this.waiting]) {
-      this.waiting.delete(one);
-      one.hasSkipped = false;
-      this.serve(one, () => {
-        if (now < one.until) this.wait(one);
-        else one.reply({ code: responseCodes.pullNotFound, remark: "no message is available" });
+    for (const pending of [...this.waiting]) {
+      this.waiting.delete(pending);
+      pending.hasSkipped = false;
+      this.serve(pending, () => {
+        if (now < pending.until) this.wait(pending);
+        else pending.reply({ code: responseCodes.pullNotFound, remark: "no message is available" });
       });
     }
   }
@@ -347,16 +350,16 @@ export class Pops {
   arrived(topic: string): void {
     this.changes += 1;
     const groups = new Set<string>();
-    for (const one of this.waiting) {
-      if (one.topic !== topic || groups.has(one.group) || one.hasSkipped === true) continue;
-      groups.add(one.group);
-      this.waiting.delete(one);
-      this.context.clock.soon(() => this.serve(one, () => this.wait(one)));
+    for (const pending of this.waiting) {
+      if (pending.topic !== topic || groups.has(pending.group) || pending.hasSkipped === true) continue;
+      groups.add(pending.group);
+      this.waiting.delete(pending);
+      this.context.clock.soon(() => this.serve(pending, () => this.wait(pending)));
     }
   }
 
   gone(connection: WireConnection): void {
-    for (const one of this.waiting) if (one.connection === connection) this.waiting.delete(one);
+    for (const pending of this.waiting) if (pending.connection === connection) this.waiting.delete(pending);
   }
 
   open(): void {

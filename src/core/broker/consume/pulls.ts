@@ -112,25 +112,25 @@ export class Pulls {
     const key = queueKey(pull.topic, pull.queue);
     const all = this.waiting.get(key) ?? new Set();
     this.waiting.set(key, all);
-    const one: PendingPull = {
+    const pending: PendingPull = {
       ...pull,
       connection,
       timeout: clock.at(
         clock.monotonic() + Math.min(waitMax, Math.max(0, waitMs) * millisecond),
         pull.reply.guard(() => {
-          this.forget(one);
+          this.forget(pending);
           pull.reply({ code: responseCodes.pullNotFound, fields: this.offsetFields(pull, pull.offset) });
         }),
       ),
     };
-    all.add(one);
+    all.add(pending);
   }
 
-  private forget(one: PendingPull): void {
-    const key = queueKey(one.topic, one.queue);
+  private forget(pending: PendingPull): void {
+    const key = queueKey(pending.topic, pending.queue);
     const all = this.waiting.get(key);
-    one.timeout.cancel();
-    all?.delete(one);
+    pending.timeout.cancel();
+    all?.delete(pending);
     if (all?.size === 0) this.waiting.delete(key);
   }
 
@@ -173,18 +173,22 @@ export class Pulls {
         : scan.inspect(wanted);
       let at = 0;
       for (const entry of entries) {
-        const one = entry === wanted[at] ? inspected[at++] : { isRejected: true, message: undefined };
-        if (one === undefined && filter.sql === undefined && inspected.length < missing)
+        const inspection = entry === wanted[at] ? inspected[at++] : { isRejected: true, message: undefined };
+        if (inspection === undefined && filter.sql === undefined && inspected.length < missing)
           return this.found(pull, next, matching);
-        if (one === undefined) break;
-        const denied = one.message && pull.reply.refusalOf(needsToRead(pull.topic, one.message));
+        if (inspection === undefined) break;
+        const denied =
+          inspection.message && pull.reply.refusalOf(needsToRead(pull.topic, inspection.message));
         if (denied !== undefined) return next === offset ? denied : this.found(pull, next, matching);
-        if (one.isRejected) scan.skip();
-        else if (one.message === undefined || (bytes > 0 && bytes + one.message.length > bytesMax))
+        if (inspection.isRejected) scan.skip();
+        else if (
+          inspection.message === undefined ||
+          (bytes > 0 && bytes + inspection.message.length > bytesMax)
+        )
           return this.found(pull, next, matching);
         else {
-          bytes += one.message.length;
-          matching.push(this.properties.addTo(one.message, next, entry.commitLogOffset));
+          bytes += inspection.message.length;
+          matching.push(this.properties.addTo(inspection.message, next, entry.commitLogOffset));
         }
         next += 1;
         if (matching.length === countMax) return this.found(pull, next, matching);
@@ -209,9 +213,9 @@ export class Pulls {
   arrived(topic: string, queue: number): void {
     const all = this.waiting.get(queueKey(topic, queue));
     if (all === undefined) return;
-    for (const one of all) {
-      this.forget(one);
-      this.context.clock.soon(one.reply.guard(() => this.resume(one)));
+    for (const pending of all) {
+      this.forget(pending);
+      this.context.clock.soon(pending.reply.guard(() => this.resume(pending)));
     }
   }
 
@@ -229,15 +233,15 @@ export class Pulls {
 
   gone(connection: WireConnection): void {
     for (const all of this.waiting.values())
-      for (const one of all) if (one.connection === connection) this.forget(one);
+      for (const pending of all) if (pending.connection === connection) this.forget(pending);
   }
 
   /** Fails all waiting pulls, so that their clients go to the new leader. */
   close(): void {
     for (const all of this.waiting.values())
-      for (const one of all) {
-        one.timeout.cancel();
-        one.reply(notLeader);
+      for (const pending of all) {
+        pending.timeout.cancel();
+        pending.reply(notLeader);
       }
     this.waiting.clear();
   }

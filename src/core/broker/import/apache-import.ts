@@ -121,16 +121,16 @@ export class LegacyImport {
     );
     const offsets = config.offsets
       .filter(({ topic }) => topics.has(topic))
-      .map((one) => {
+      .map((position) => {
         // An offset past the end would skip future messages.
-        const end = queues.get(queueKey(one.topic, one.queue))?.end ?? 0;
-        return { ...one, offset: Math.min(one.offset, end) };
+        const end = queues.get(queueKey(position.topic, position.queue))?.end ?? 0;
+        return { ...position, offset: Math.min(position.offset, end) };
       });
     const byCommitLogOffset = (a: DelayedMessage, b: DelayedMessage): number =>
       a.commitLogOffset - b.commitLogOffset;
     const delayed = [...this.waiting]
       .filter(([key, { level, offset }]) => key.startsWith("@") || !isDelivered(config, level, offset))
-      .map(([, one]) => one)
+      .map(([, message]) => message)
       .sort(byCommitLogOffset)
       .map(({ commitLogOffset, due }) => ({ commitLogOffset, due }));
     const sorted = [...topics.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -171,11 +171,13 @@ function pendingRetriesOf(
   const found = new Map<string, number>();
   for (const [key, { first, end }] of queues) {
     const { topic, queue } = queueOfKey(key);
-    const group = groups.find((one) =>
-      ["_", "+"].some((mark) => topic.startsWith(`${retryTopicOf(one)}${mark}`)),
+    const group = groups.find((candidate) =>
+      ["_", "+"].some((mark) => topic.startsWith(`${retryTopicOf(candidate)}${mark}`)),
     );
-    if (group === undefined || groups.some((one) => retryTopicOf(one) === topic)) continue;
-    const read = offsets.find((one) => one.topic === topic && one.group === group && one.queue === queue);
+    if (group === undefined || groups.some((candidate) => retryTopicOf(candidate) === topic)) continue;
+    const read = offsets.find(
+      (position) => position.topic === topic && position.group === group && position.queue === queue,
+    );
     const left = end - Math.max(first, read?.offset ?? 0);
     if (left > 0) found.set(topic, (found.get(topic) ?? 0) + left);
   }

@@ -76,14 +76,16 @@ export class LegacyPops {
       const isDone = ((note.bm ?? 0) & (1 << n)) !== 0;
       const offset = so + distance;
       if (isDone || (isRescheduled && !this.held.has(key(offset)))) continue;
-      const one = { group, topic, queue, offset, until: pt + (note.it ?? 0) };
-      this.held.set(key(offset), waits ? one : { ...one, at });
+      const delivery = { group, topic, queue, offset, until: pt + (note.it ?? 0) };
+      this.held.set(key(offset), waits ? delivery : { ...delivery, at });
     }
   }
 
   finish({ offsets }: LegacyConfig): readonly HeldMessage[] {
     const passed = new Map(
-      offsets.filter(({ topic }) => isPopLog(topic)).map((one) => [`${one.topic}@${one.queue}`, one.offset]),
+      offsets
+        .filter(({ topic }) => isPopLog(topic))
+        .map((position) => [`${position.topic}@${position.queue}`, position.offset]),
     );
     return [...this.held.values()]
       .filter(({ at }) => at === undefined || at.offset >= (passed.get(`${at.topic}@${at.queue}`) ?? 0))

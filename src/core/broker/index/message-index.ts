@@ -167,7 +167,10 @@ export class MessageIndex {
     const [gap] = this.state.index.gaps({ from, to: queue.newest.commitLogOffset });
     const found: Located[] = [];
     const range = rangeOf(queue, queueFields[field], value);
-    yield* this.scanQueue(queue, from, range, (records, at) => found.push(locatedAt(records, at)) === 0);
+    yield* this.scanQueue(queue, from, range, (records, at) => {
+      found.push(locatedAt(records, at));
+      return false;
+    });
     const [first] = found;
     if (first === undefined || (gap !== undefined && gap.from < first.commitLogOffset)) throw incomplete();
     return first;

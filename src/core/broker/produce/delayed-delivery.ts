@@ -6,7 +6,7 @@ import { asDelivered } from "../import/apache-import.ts";
 import type { Scheduled } from "../index/run-builder.ts";
 import { aboutMessage } from "../objects.ts";
 import { decodeMessage, messageId, propertiesOf } from "../protocol/message.ts";
-import type { GroupLog } from "../raft-log.ts";
+import type { BrokerLog } from "../raft-log.ts";
 import type { Sweep } from "../state/delayed-messages.ts";
 import { messageEntry, noteFor, postponeEntry } from "../state/entries.ts";
 import type { Schedule } from "../state/format-1/schedule.ts";
@@ -67,14 +67,14 @@ export class DelayedDelivery {
     try {
       yield* index.waiting({ from: state.expired, to: upTo, retainedFrom: log.firstRetained }, () => {
         waiting = [];
-        return (one) => waiting.push(one) < countMax && one.due <= now;
+        return (message) => waiting.push(message) < countMax && message.due <= now;
       });
     } catch (error) {
       this.earliest = 0;
       throw error;
     }
     this.earliest = Math.min(this.earliest, waiting[0]?.due ?? this.earliest);
-    const due = waiting.filter((one) => one.due <= now);
+    const due = waiting.filter((message) => message.due <= now);
     if (due.length === 0) return false;
     const locations = yield* index.locateScheduled(due, log.firstRetained);
     const messages = yield* this.read(locations, releaseBytesMax);
@@ -108,7 +108,7 @@ export class DelayedDelivery {
     return isCommitted;
   }
 
-  private read(commitLogOffsets: readonly number[], bytesMax: number): ReturnType<GroupLog["messages"]> {
+  private read(commitLogOffsets: readonly number[], bytesMax: number): ReturnType<BrokerLog["messages"]> {
     this.context.events?.emit({ action: "releases", about: commitLogOffsets.map(aboutMessage) });
     return this.context.log.messages(commitLogOffsets, bytesMax);
   }

@@ -207,7 +207,7 @@ export function decodeMessages(bytes: Uint8Array): readonly StoredMessage[] {
 }
 
 export function propertyOf(properties: string, name: string): string | undefined {
-  const entry = properties.split("\u0002").find((one) => one.startsWith(`${name}\u0001`));
+  const entry = properties.split("\u0002").find((property) => property.startsWith(`${name}\u0001`));
   return entry?.slice(name.length + 1);
 }
 

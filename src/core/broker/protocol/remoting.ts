@@ -89,8 +89,8 @@ function fieldsOf(extFields: unknown): Fields {
   const given = (typeof extFields === "object" && !Array.isArray(extFields) ? extFields : undefined) ?? {};
   if (Object.values(given).every((value) => typeof value === "string")) return given as Fields;
   const entries = Object.entries(given).filter(([, value]) => value !== null);
-  const textOf = (value: unknown): string => (typeof value === "string" ? value : JSON.stringify(value));
-  return Object.fromEntries(entries.map(([name, value]) => [name, textOf(value)]));
+  const fieldText = (value: unknown): string => (typeof value === "string" ? value : JSON.stringify(value));
+  return Object.fromEntries(entries.map(([name, value]) => [name, fieldText(value)]));
 }
 
 function withJsonHeader(bytes: Uint8Array, body: Uint8Array): RemotingCommand {

@@ -245,7 +245,7 @@ const brokerRequests: RequestRules = new Map([
 ]);
 
 export const brokerRules: RequestRules = new Map(
-  [...brokerRequests].map(([code, one]) => [code, { ...one, access: accessOf(code) }]),
+  [...brokerRequests].map(([code, rule]) => [code, { ...rule, access: accessOf(code) }]),
 );
 
 export const nameServerRules: RequestRules = new Map([

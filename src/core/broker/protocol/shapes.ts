@@ -57,7 +57,7 @@ export const list =
   <T>(item: Shape<T>, countMax: number): Shape<readonly T[]> =>
   (value, path) =>
     Array.isArray(value) && value.length <= countMax
-      ? value.map((one, at) => item(one, `${path}[${at}]`))
+      ? value.map((element, at) => item(element, `${path}[${at}]`))
       : refuse(path, `a list of at most ${countMax} items`);
 
 function membersOf(value: unknown, path: string): { readonly [name: string]: unknown } {
@@ -89,9 +89,9 @@ export const validEntries =
   (value, path) => {
     const valid = new Map<string, T>();
     let invalid = 0;
-    for (const [name, one] of Object.entries(membersOf(value, path))) {
+    for (const [name, member] of Object.entries(membersOf(value, path))) {
       try {
-        valid.set(key(name, path), item(one, path));
+        valid.set(key(name, path), item(member, path));
       } catch (error) {
         invalid += 1;
         if (!(error instanceof InvalidRequest) || invalid > invalidMax) throw error;

@@ -144,10 +144,13 @@ export class BrokerState implements Application {
     for (const [key, queue] of queues) memory.queues.set(key, queue);
     memory.copyExtents(this.queues);
     this.storeOffsets(offsets);
-    for (const one of delayed) memory.schedule.add(one);
-    for (const one of held) {
-      this.beginDeliveries(one);
-      this.deliveries.hold(one, queues.get(queueKey(one.topic, one.queue))?.at(one.offset)?.order);
+    for (const message of delayed) memory.schedule.add(message);
+    for (const message of held) {
+      this.beginDeliveries(message);
+      this.deliveries.hold(
+        message,
+        queues.get(queueKey(message.topic, message.queue))?.at(message.offset)?.order,
+      );
     }
   }
 
@@ -237,10 +240,13 @@ export class BrokerState implements Application {
   }
 
   private resetOffsets({ offsets, redirects }: OffsetReset): void {
-    for (const one of offsets) {
-      if (!this.topics.has(one.topic)) continue;
+    for (const target of offsets) {
+      if (!this.topics.has(target.topic)) continue;
       // The topic may have been deleted and created again. An offset past the end would skip future messages.
-      const position = { ...one, offset: Math.min(one.offset, this.queue(one.topic, one.queue).end) };
+      const position = {
+        ...target,
+        offset: Math.min(target.offset, this.queue(target.topic, target.queue).end),
+      };
       this.groups.setPendingReset(position, undefined);
       this.storeOffsets([position]);
       if (redirects) this.groups.setPendingReset(position, position.offset);

@@ -72,7 +72,7 @@ export function applySweep(
   if (sequence !== progress.sweeps) return false;
   if (upTo < (progress.lastCopy ?? upTo)) return false;
   const step = { due, message, upTo };
-  progress.steps = [...progress.steps.filter((one) => !isAtMost(one, step)), step];
+  progress.steps = [...progress.steps.filter((earlier) => !isAtMost(earlier, step)), step];
   progress.sweeps += 1;
   progress.size = Math.max(0, progress.size - 1);
   if (upTo >= progress.olderUpTo)
@@ -86,8 +86,8 @@ export function expireSchedule(progress: ScheduleProgress, before: number, lost:
   progress.steps = progress.steps.filter(({ upTo }, at, all) => upTo >= before || at === all.length - 1);
 }
 
-export const isWaiting = ({ steps }: ScheduleProgress, one: Scheduled): boolean =>
-  !steps.some((step) => one.entry <= step.upTo && isAtMost(one, step));
+export const isWaiting = ({ steps }: ScheduleProgress, message: Scheduled): boolean =>
+  !steps.some((step) => message.entry <= step.upTo && isAtMost(message, step));
 
 /** No waiting message comes before this key. */
 export function scheduleFloor({ steps, olderDueMin, newerDueMin }: ScheduleProgress): ScheduleKey {

@@ -115,7 +115,7 @@ const saveProgress = ({ next, open }: Progress): SavedProgress => ({
 });
 const loadProgress = ({ next, open }: SavedProgress): Progress => ({
   next,
-  open: new Map(open.map((one) => [keyOf(one), one])),
+  open: new Map(open.map((delivery) => [keyOf(delivery), delivery])),
   held: new Set(open.filter(({ order }) => order !== undefined).map(heldKey)),
 });
 const copyOf = ({ next, open, held }: Progress): Progress => ({ next: [...next], open: new Map(open), held });
@@ -178,9 +178,9 @@ export class Deliveries {
     const progress = this.progress(group, topic);
     // A message that has not been delivered yet will be delivered normally.
     if (order === undefined || offset >= (progress.next[queue] ?? 0)) return;
-    const one = { queue, offset, attempt: 1, until, ...(order === 0 ? {} : { order }) };
-    progress.open.set(keyOf(one), one);
-    if (order !== 0) progress.held.add(heldKey(one));
+    const delivery = { queue, offset, attempt: 1, until, ...(order === 0 ? {} : { order }) };
+    progress.open.set(keyOf(delivery), delivery);
+    if (order !== 0) progress.held.add(heldKey(delivery));
   }
 
   find(message: Omit<Receipt, "attempt">): Delivery | undefined {
@@ -210,15 +210,15 @@ export class Deliveries {
     const progress = this.progress(group, topic);
     const until = now + invisibleMs;
     const taken: Delivery[] = [];
-    for (const one of progress.open.values()) {
+    for (const delivery of progress.open.values()) {
       if (taken.length === countMax) break;
-      if (one.until > now) continue;
-      if (one.offset < firstOf(one.queue) && (one.copy?.at ?? -1) < expired) {
-        close(progress, one);
+      if (delivery.until > now) continue;
+      if (delivery.offset < firstOf(delivery.queue) && (delivery.copy?.at ?? -1) < expired) {
+        close(progress, delivery);
         continue;
       }
-      const redelivery = { ...one, attempt: one.attempt + 1, until };
-      progress.open.set(keyOf(one), redelivery);
+      const redelivery = { ...delivery, attempt: delivery.attempt + 1, until };
+      progress.open.set(keyOf(delivery), redelivery);
       // The size of an outcome is limited.
       const { copy: _, ...reported } = redelivery;
       taken.push(reported);
@@ -265,18 +265,18 @@ export class Deliveries {
   /** @returns false for a stale receipt. */
   acknowledge(receipt: Receipt): boolean {
     const progress = this.edit(receipt.group, receipt.topic);
-    const one = progress?.open.get(keyOf(receipt));
-    if (progress === undefined || one?.attempt !== receipt.attempt) return false;
-    close(progress, one);
+    const delivery = progress?.open.get(keyOf(receipt));
+    if (progress === undefined || delivery?.attempt !== receipt.attempt) return false;
+    close(progress, delivery);
     return true;
   }
 
   /** Changes the deadline until which the message is invisible. @returns as `acknowledge`. */
   extend(receipt: Receipt, until: number): boolean {
     const open = this.edit(receipt.group, receipt.topic)?.open;
-    const one = open?.get(keyOf(receipt));
-    if (one?.attempt !== receipt.attempt) return false;
-    open?.set(keyOf(receipt), { ...one, until });
+    const delivery = open?.get(keyOf(receipt));
+    if (delivery?.attempt !== receipt.attempt) return false;
+    open?.set(keyOf(receipt), { ...delivery, until });
     return true;
   }
 
@@ -285,7 +285,7 @@ export class Deliveries {
     const progress = this.edit(group, topic);
     if (progress === undefined) return;
     this.resetCount += 1;
-    for (const one of progress.open.values()) if (one.queue === queue) close(progress, one);
+    for (const delivery of progress.open.values()) if (delivery.queue === queue) close(progress, delivery);
     while (progress.next.length < queue) progress.next.push(0);
     progress.next[queue] = offset;
   }
@@ -311,7 +311,7 @@ export class Deliveries {
   }
 }
 
-function close({ open, held }: Progress, one: Delivery): void {
-  open.delete(keyOf(one));
-  if (one.order !== undefined) held.delete(heldKey(one));
+function close({ open, held }: Progress, delivery: Delivery): void {
+  open.delete(keyOf(delivery));
+  if (delivery.order !== undefined) held.delete(heldKey(delivery));
 }

@@ -180,7 +180,8 @@ export interface Postponement {
   readonly sweep: Sweep;
   readonly due?: number;
 }
-export const postponeEntry = (one: Postponement): Uint8Array => entry(kinds.postpone, toJson(one));
+export const postponeEntry = (postponement: Postponement): Uint8Array =>
+  entry(kinds.postpone, toJson(postponement));
 
 export const abortEntry = (abort: Abort): Uint8Array => entry(kinds.abort, toJson(abort));
 export const checksEntry = (checks: Checks): Uint8Array => entry(kinds.checks, toJson(checks));

@@ -69,7 +69,7 @@ export class TransactionChecks {
     this.isBusy = true;
     this.transactions.discard(retained.filter(isSpent).map(([offset]) => offset));
     log.append(expired.length > 0 ? [abortEntry({ offsets: expired, decision: "discarded" })] : [], () =>
-      this.check(retained.filter((one) => !isSpent(one))),
+      this.check(retained.filter((transaction) => !isSpent(transaction))),
     );
   }
 

@@ -96,7 +96,7 @@ export class Transactions {
     const { log, clock, address, releaseBytesMax } = this.context;
     if (this.isCopying || this.copies.size === 0) return;
     const batch: (readonly [number, Copy])[] = [];
-    for (const one of this.copies) if (batch.push(one) === countMax) break;
+    for (const copy of this.copies) if (batch.push(copy) === countMax) break;
     this.isCopying = true;
     const offsets = batch.map(([offset]) => this.context.state.transactions.locate(offset));
     log.read(offsets, releaseBytesMax, (messages) => {

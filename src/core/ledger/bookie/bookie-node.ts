@@ -35,7 +35,7 @@ import { RequestGate } from "./serve/request-gate.ts";
 import type { MeasureVolume, UsageLimits } from "./store/disk-space.ts";
 import { EntryStore } from "./store/entry-store.ts";
 import type { CorruptData } from "./store/findings.ts";
-import { Scrubber, type ScrubLimits } from "./store/scrubber.ts";
+import { EntryLogScrubber, type ScrubLimits } from "./store/scrubber.ts";
 
 export interface BookieConfig extends AutoRecoveryOptions, BookieDirectories {
   readonly listen: Address;
@@ -91,7 +91,7 @@ const diskSpaceInterval: Micros = second;
  * class.
  */
 export class BookieNode {
-  scrubber: Scrubber | undefined;
+  scrubber: EntryLogScrubber | undefined;
   private readonly config: BookieConfig;
   private readonly ports: BookiePorts;
   private readonly events: BookieEvents;
@@ -221,7 +221,7 @@ export class BookieNode {
       },
     });
     const scrubbed = { clock, tasks, disk, directory: config.ledgerDirectory, logs: () => store.entryLogs };
-    this.scrubber = config.scrub && new Scrubber({ ...config.scrub, ...scrubbed });
+    this.scrubber = config.scrub && new EntryLogScrubber({ ...config.scrub, ...scrubbed });
     if (guard.verdict.state === "verified") this.beginRepair();
     this.repeat("checkpoint", config.checkpointInterval, () => store.checkpointIfDue());
     this.repeat("mark", idleMarkDelay, () => void store.journal.markIdle());

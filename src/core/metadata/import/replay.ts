@@ -16,7 +16,7 @@ import { epochOf, follows, startOfEpoch, zxidText } from "./zxid.ts";
  * finds, and is skipped if its znode is missing: a later transaction deletes that znode. The tree is exact once
  * the replay has passed the end of the snapshot.
  */
-export class Replay {
+export class TransactionReplay {
   readonly tree: Tree;
   /** The last transaction that was applied, or that the snapshot covers. */
   zxid: number;

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import type { Logger } from "pino";
 import { LogError } from "../../../core/base/errors.ts";
-import { AccessControl } from "../../../core/broker/access/acl.ts";
+import { BrokerAcl } from "../../../core/broker/access/acl.ts";
 import type { MetricRegistry } from "../../metrics/metric-registry.ts";
 import { readAclFile } from "./acl-file.ts";
 import type { AclSettings } from "./acl-settings.ts";
@@ -11,7 +11,7 @@ const pollIntervalMs = 500;
 
 /** Access control that follows its file, and keeps the last valid version. */
 export class WatchedAcl {
-  readonly control: AccessControl;
+  readonly control: BrokerAcl;
   private readonly file: string;
   private readonly logger: Logger;
   private timer: NodeJS.Timeout | undefined;
@@ -21,7 +21,7 @@ export class WatchedAcl {
   private isValid = true;
 
   constructor({ file, initial }: AclSettings, logger: Logger) {
-    this.control = new AccessControl(initial(), hmac);
+    this.control = new BrokerAcl(initial(), hmac);
     this.file = file;
     this.logger = logger;
   }

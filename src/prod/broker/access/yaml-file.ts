@@ -4,7 +4,7 @@ import { mebibyte } from "../../../core/base/units.ts";
 import { InvalidRequest } from "../../../core/broker/protocol/shapes.ts";
 import { readSmallFile, whyUnreadable } from "../../base/read-file.ts";
 import { nearest } from "../../base/suggest.ts";
-import { textOf } from "../../config/file-text.ts";
+import { decodeFileText } from "../../config/file-text.ts";
 
 /**
  * Reads a YAML file that holds secrets, so no error quotes its contents. Every scalar is a string: a secret
@@ -16,7 +16,7 @@ export function readYamlFile<T>(file: string, interpret: (document: unknown) => 
   const invalid = (why: string): LogError => new LogError("bad-configuration", `cannot use ${file}: ${why}`);
   let text: string;
   try {
-    text = textOf(readSmallFile(file, mebibyte));
+    text = decodeFileText(readSmallFile(file, mebibyte));
   } catch (error) {
     throw invalid(whyUnreadable(error as NodeJS.ErrnoException));
   }

@@ -26,9 +26,9 @@ export function readLegacyConfig(directory: string, warn: (warning: string) => v
   for (const name of legacyConfigNames) {
     const file = path.join(directory, `${name}.json`);
     const reasons: string[] = [];
-    for (const one of [file, `${file}.bak`]) {
+    for (const candidate of [file, `${file}.bak`]) {
       try {
-        const table = looseJson<unknown>(new TextDecoder().decode(readSmallFile(one, bytesMax)));
+        const table = looseJson<unknown>(new TextDecoder().decode(readSmallFile(candidate, bytesMax)));
         if (typeof table !== "object" || table === null) throw new Error("it does not contain a table");
         tables[name] = table;
         break;

@@ -56,7 +56,7 @@ export async function commitLogFiles(root: string, commitLog: string): Promise<r
   const dledger = await dledgerDirectory(root);
   for (const directory of [commitLog, ...(dledger === undefined ? [] : [dledger])])
     for (const name of namesIn(directory, unreadable)
-      .filter((one) => /^\d{20}$/.test(one))
+      .filter((name) => /^\d{20}$/.test(name))
       .sort()) {
       const file = path.join(directory, name);
       const { size: bytes } = await stat(file);

@@ -107,7 +107,7 @@ function differentTables(a: string, b: string, warn: (text: string) => void): re
     const { topics, groups, offsets, delayed } = readLegacyConfig(directory, warn);
     const lines = (all: Iterable<unknown>): string =>
       [...all]
-        .map((one) => JSON.stringify(one))
+        .map((item) => JSON.stringify(item))
         .sort()
         .join();
     return new Map([

@@ -14,7 +14,7 @@ import { RemotingClient } from "../remoting-client.ts";
 export const routeNamed =
   (name: string | undefined) =>
   (routes: readonly TopicRoute[]): TopicRoute | undefined =>
-    routes.find((one) => !name || one.name === name);
+    routes.find((route) => !name || route.name === name);
 
 /**
  * Whether a response is valid regardless of what an earlier attempt did. Messages taken by a lost pop are

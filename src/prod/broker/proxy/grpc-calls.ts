@@ -1,7 +1,7 @@
 import type { Writable } from "node:stream";
 import type { ServerDuplexStream, ServerUnaryCall, ServerWritableStream, sendUnaryData } from "@grpc/grpc-js";
 import { LogError } from "../../../core/base/errors.ts";
-import type { AccessControl } from "../../../core/broker/access/acl.ts";
+import type { BrokerAcl } from "../../../core/broker/access/acl.ts";
 import { publish } from "../../../core/broker/access/needs.ts";
 import { proxyFields } from "../../../core/broker/access/signatures.ts";
 import { noBody } from "../../../core/broker/protocol/remoting.ts";
@@ -36,10 +36,10 @@ export class GrpcCalls {
   readonly errors: LabelledCounts = new LabelledCounts();
   private readonly refusalOf: (peer: string, needs: Permission) => string | undefined;
   private readonly contained: Contained;
-  private readonly access: AccessControl | undefined;
+  private readonly access: BrokerAcl | undefined;
 
   /** @param refusalOf returns why the client at an address lacks a permission. */
-  constructor(refusalOf: GrpcCalls["refusalOf"], contained: Contained, access?: AccessControl) {
+  constructor(refusalOf: GrpcCalls["refusalOf"], contained: Contained, access?: BrokerAcl) {
     this.access = access;
     this.refusalOf = refusalOf;
     this.contained = contained;

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import { Server, type UntypedServiceImplementation } from "@grpc/grpc-js";
-import type { AccessControl } from "../../../core/broker/access/acl.ts";
+import type { BrokerAcl } from "../../../core/broker/access/acl.ts";
 import { permissions } from "../../../core/broker/protocol/codes.ts";
 import type { TaskHealth } from "../../../core/io/task-health.ts";
 import type { Permission } from "../../../core/io/wire.ts";
@@ -71,7 +71,7 @@ export class GrpcProxy {
     tls?: ServerTls,
     contained: Contained = logContained(),
     isStarved?: () => boolean,
-    access?: AccessControl,
+    access?: BrokerAcl,
     tasks?: TaskHealth,
   ) {
     const policy = { minVersion: "TLSv1.2", certificate: tls?.clientAuth ? "require" : "ignore" } as const;
@@ -94,8 +94,8 @@ export class GrpcProxy {
     const options = { longs: Number, defaults: true, oneofs: true };
     const service = loadService("rocketmq", "apache.rocketmq.v2.MessagingService", options);
     this.server.addService(service, this.handlers() as UntypedServiceImplementation);
-    for (const one of hostsOf(this.server))
-      one.prependListener("stream", (_, headers) => dropDistantDeadline(headers));
+    for (const host of hostsOf(this.server))
+      host.prependListener("stream", (_, headers) => dropDistantDeadline(headers));
     const bound = await this.listener.listen(host, port);
     this.renewalTimer = setInterval(() => this.messages.renewals.renewDue(performance.now()), renewalCheckMs);
     return bound;

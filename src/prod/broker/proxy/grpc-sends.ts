@@ -57,26 +57,26 @@ export class GrpcSends {
     const prepared: Prepared[] = [];
     let bytes = 0;
     for (const message of messages) {
-      const one = prepare(message, requestBytesMax - bytes);
-      if ("code" in one) return { status: one, entries: messages.map(() => ({ status: one })) };
-      bytes += one.body.length;
-      prepared.push(one);
+      const send = prepare(message, requestBytesMax - bytes);
+      if ("code" in send) return { status: send, entries: messages.map(() => ({ status: send })) };
+      bytes += send.body.length;
+      prepared.push(send);
       if (message.systemProperties.messageType === messageTypes.transaction)
         this.transactions.began(client, message.topic.name);
     }
     // Send the messages of a message group one at a time, so that a retry cannot reorder them.
     const sequences = new Map<string | number, Prepared[]>();
-    for (const [at, one] of prepared.entries()) {
-      const key = one.message.systemProperties.messageGroup || at;
+    for (const [at, send] of prepared.entries()) {
+      const key = send.message.systemProperties.messageGroup || at;
       const sequence = sequences.get(key) ?? [];
       sequences.set(key, sequence);
-      sequence.push(one);
+      sequence.push(send);
     }
     const results = new Map<Prepared, Sent>();
     await runConcurrently([...sequences.values()], async (sequence) => {
-      for (const one of sequence) {
-        const sent = await this.sendOne(one, caller);
-        results.set(one, sent);
+      for (const send of sequence) {
+        const sent = await this.sendOne(send, caller);
+        results.set(send, sent);
         if (sent.status.code !== codes.ok) return sent.status;
       }
       return ok;
@@ -84,7 +84,7 @@ export class GrpcSends {
     const skipped = {
       status: refusal(codes.unavailable, "not sent, because an earlier message of the request failed"),
     };
-    const entries = prepared.map((one) => results.get(one) ?? skipped);
+    const entries = prepared.map((send) => results.get(send) ?? skipped);
     return { status: overall(entries), entries };
   }
 

@@ -66,8 +66,8 @@ export class Renewals {
     const previous = this.attempts.get(key);
     if (previous !== undefined) previous.isAbandoned = true;
     for (const receipt of previous?.receipts ?? []) {
-      const one = this.held.get(receipt);
-      if (one !== undefined) this.release(one);
+      const message = this.held.get(receipt);
+      if (message !== undefined) this.release(message);
     }
     const attempt = { startedAt: now, receipts: [], isAbandoned: false };
     if (this.clients.has(client)) this.attempts.set(key, attempt);
@@ -75,19 +75,24 @@ export class Renewals {
   }
 
   /** Messages of an unknown client are not renewed: they get a single invisibility period. */
-  add(one: InvisibleMessage, now: number, attempt?: Attempt): void {
-    if (attempt?.isAbandoned) return this.release(one);
-    if (!this.clients.has(one.client)) return;
-    attempt?.receipts.push(one.receipt);
-    this.held.set(one.receipt, { ...one, since: now, until: now + renewalPeriodMs, inFlight: undefined });
+  add(message: InvisibleMessage, now: number, attempt?: Attempt): void {
+    if (attempt?.isAbandoned) return this.release(message);
+    if (!this.clients.has(message.client)) return;
+    attempt?.receipts.push(message.receipt);
+    this.held.set(message.receipt, {
+      ...message,
+      since: now,
+      until: now + renewalPeriodMs,
+      inFlight: undefined,
+    });
   }
 
   /** Stops renewing, because the consumer is settling the message. */
   async end(receipt: string): Promise<void> {
-    const one = this.held.get(receipt);
+    const message = this.held.get(receipt);
     this.held.delete(receipt);
     // A renewal that reached the broker later would override the consumer's request.
-    await one?.inFlight;
+    await message?.inFlight;
   }
 
   connected(client: string): void {
@@ -103,23 +108,23 @@ export class Renewals {
   /** The client announced its termination. */
   terminated(client: string): void {
     this.clients.delete(client);
-    for (const one of this.held.values()) if (one.client === client) this.release(one);
+    for (const message of this.held.values()) if (message.client === client) this.release(message);
   }
 
-  private release(one: InvisibleMessage): void {
-    this.held.delete(one.receipt);
+  private release(message: InvisibleMessage): void {
+    this.held.delete(message.receipt);
     // If this fails, the message is redelivered when its invisibility period expires.
-    one.hold(redeliveryMs).catch((error: unknown) => this.failed(error));
+    message.hold(redeliveryMs).catch((error: unknown) => this.failed(error));
   }
 
   /** Renews the messages that are about to expire. */
   renewDue(now: number): void {
     for (const [client, { open, disconnectedAt }] of this.clients)
       if (open <= 0 && now - disconnectedAt > reconnectMsMax) this.terminated(client);
-    for (const one of this.held.values()) {
-      if (!this.clients.has(one.client) || now - one.since > processingMsMax) this.release(one);
-      else if (one.until - now <= renewBeforeMs && one.inFlight === undefined)
-        one.inFlight = this.renew(one, now);
+    for (const message of this.held.values()) {
+      if (!this.clients.has(message.client) || now - message.since > processingMsMax) this.release(message);
+      else if (message.until - now <= renewBeforeMs && message.inFlight === undefined)
+        message.inFlight = this.renew(message, now);
     }
     // No receive call lasts as long as a renewal period.
     for (const [key, { startedAt, receipts }] of this.attempts)
@@ -127,15 +132,15 @@ export class Renewals {
         this.attempts.delete(key);
   }
 
-  private async renew(one: Renewed, now: number): Promise<void> {
+  private async renew(message: Renewed, now: number): Promise<void> {
     try {
-      if (await one.hold(renewalPeriodMs)) one.until = now + renewalPeriodMs;
-      else this.held.delete(one.receipt);
+      if (await message.hold(renewalPeriodMs)) message.until = now + renewalPeriodMs;
+      else this.held.delete(message.receipt);
     } catch (error) {
       // The next check retries. If that is too late, the broker redelivers the message.
       this.failed(error);
     } finally {
-      one.inFlight = undefined;
+      message.inFlight = undefined;
     }
   }
 }

@@ -4,7 +4,7 @@ import { parseLog } from "../../../core/metadata/import/apache-log.ts";
 import { parseSnapshot } from "../../../core/metadata/import/apache-snapshot.ts";
 import { digestsOf } from "../../../core/metadata/import/apache-znode.ts";
 import { corrupt } from "../../../core/metadata/import/input.ts";
-import { Replay } from "../../../core/metadata/import/replay.ts";
+import { TransactionReplay } from "../../../core/metadata/import/replay.ts";
 import { epochOf, startOfEpoch, zxidText } from "../../../core/metadata/import/zxid.ts";
 import type { State } from "../../../core/metadata/snapshot.ts";
 import type { ApacheFile, ApacheFiles } from "./apache-files.ts";
@@ -71,11 +71,14 @@ async function loadSnapshot(
   snapshots: readonly ApacheFile[],
   warnings: string[],
   progress: Progress,
-): Promise<{ readonly replay: Replay; readonly snapshot: ApacheFile }> {
+): Promise<{ readonly replay: TransactionReplay; readonly snapshot: ApacheFile }> {
   const problems: string[] = [];
   for (const snapshot of snapshots.toReversed()) {
     try {
-      const replay = new Replay(await parseFile(snapshot, parseSnapshot(), progress), snapshot.zxid);
+      const replay = new TransactionReplay(
+        await parseFile(snapshot, parseSnapshot(), progress),
+        snapshot.zxid,
+      );
       warnings.push(
         ...problems.map((problem) => `${problem}; an older snapshot and the log were used instead`),
       );
@@ -91,7 +94,7 @@ async function loadSnapshot(
 /** @returns the last zxid in the logs that were read; 0 if they have none. */
 async function replayLogs(
   logs: readonly ApacheFile[],
-  replay: Replay,
+  replay: TransactionReplay,
   warnings: string[],
   progress: Progress,
 ): Promise<number> {
@@ -114,7 +117,10 @@ async function replayLogs(
   return last;
 }
 
-async function compareDigest({ tree, digest }: Replay, progress: Progress): Promise<ApacheState["digest"]> {
+async function compareDigest(
+  { tree, digest }: TransactionReplay,
+  progress: Progress,
+): Promise<ApacheState["digest"]> {
   if (digest === undefined) return "absent";
   const digests = digestsOf(tree);
   for (let done = 0; ; done++) {

@@ -17,9 +17,9 @@ export const oneWayFlag = 2;
 export const noBytes: Uint8Array = new Uint8Array(0);
 const decoder = new TextDecoder();
 
-export const textOf = (bytes: Uint8Array): string => decoder.decode(bytes);
+export const decodeText = (bytes: Uint8Array): string => decoder.decode(bytes);
 export const json = (value: unknown): Uint8Array => utf8(JSON.stringify(value));
-export const parse = <T>(bytes: Uint8Array): T => JSON.parse(textOf(bytes)) as T;
+export const parse = <T>(bytes: Uint8Array): T => JSON.parse(decodeText(bytes)) as T;
 
 export function u32(value: number): Uint8Array {
   const bytes = new Uint8Array(4);
@@ -80,8 +80,8 @@ export function readFrame(bytes: Uint8Array): Frame | undefined {
   r.skip(8);
   const fields: { [name: string]: string } = {};
   while (r.remaining > 0) {
-    const name = textOf(r.raw(r.u16()));
-    fields[name] = textOf(r.raw(r.u32()));
+    const name = decodeText(r.raw(r.u16()));
+    fields[name] = decodeText(r.raw(r.u32()));
   }
   return { code, opaque, flag, fields, body };
 }

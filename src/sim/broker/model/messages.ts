@@ -2,7 +2,7 @@ import { ByteReader, getU32 } from "../../../core/base/bytes.ts";
 import { crc32 } from "../../../core/base/crc32.ts";
 import { utf8 } from "../../../core/base/utf8.ts";
 import type { MessagingSettings } from "../../../core/broker/messaging-settings.ts";
-import { textOf } from "./frames.ts";
+import { decodeText } from "./frames.ts";
 import { sqlExpressions } from "./sql.ts";
 
 /** A message in RocketMQ's storage layout. In a log entry, both offsets are 0. */
@@ -55,14 +55,14 @@ export function readMessage(bytes: Uint8Array): Message {
   const [bornAt, bornHost, storedAt, storeHost, reconsumed] = [r.u64(), host(), r.u64(), host(), r.u32()];
   r.skip(8);
   const body = r.raw(r.u32());
-  const topic = textOf(r.raw(r.u8()));
+  const topic = decodeText(r.raw(r.u8()));
   const propertyBytes = r.u16();
   const isIntact =
     size === bytes.length &&
     magic === 0xdaa3_20a7 &&
     propertyBytes === r.remaining &&
     checksum === (crc32(body) & 0x7fff_ffff);
-  const properties = parseProperties(textOf(r.raw(r.remaining)));
+  const properties = parseProperties(decodeText(r.raw(r.remaining)));
   return {
     topic,
     queue,

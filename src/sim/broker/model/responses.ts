@@ -1,6 +1,6 @@
 import { looseJson } from "../../../core/broker/protocol/loose-json.ts";
 import { difference } from "./difference.ts";
-import { type Fields, type Frame, textOf } from "./frames.ts";
+import { decodeText, type Fields, type Frame } from "./frames.ts";
 import { type Message, readMessages } from "./messages.ts";
 
 /** A response as the model predicts it. What is omitted must be empty. */
@@ -33,7 +33,7 @@ export function mismatch(
   const inHeader = difference("code", response.code, code) ?? difference("fields", response.fields, fields);
   if (inHeader !== undefined) return inHeader;
   if (json !== undefined)
-    return difference("body", withSortedNames(looseJson(textOf(response.body))), withSortedNames(json));
+    return difference("body", withSortedNames(looseJson(decodeText(response.body))), withSortedNames(json));
   if (messages !== undefined) return difference("messages", readMessages(response.body), messages);
   return difference("the body's length", response.body.length, 0);
 }

@@ -18,14 +18,14 @@ import { ConsumerModel } from "./consumers.ts";
 import { afterWrite, type MonitorContext, receiptResponse } from "./context.ts";
 import { expectFilterCheck } from "./filters.ts";
 import { IndexModel } from "./index-model.ts";
-import { type Expectation, Link, type RequestObserver, type ServerModel } from "./link.ts";
+import { type Expectation, MonitoredLink, type RequestObserver, type ServerModel } from "./link.ts";
 import { type AppendResult, LogTap, type Write } from "./log-tap.ts";
 import { PopModel } from "./pops.ts";
 import { expectIndexed, expectPull, expectSearch, expectView } from "./reads.ts";
 import { RegistrationModel } from "./registrations.ts";
-import { Replica } from "./replica.ts";
+import { ReplicaModel } from "./replica.ts";
 import { ReplyModel } from "./replies.ts";
-import { RetentionModel } from "./retention.ts";
+import { MessageRetentionModel } from "./retention.ts";
 import { expectSendBack, receiptIn } from "./retries.ts";
 import { SendModel } from "./sends.ts";
 import { TimerModel } from "./timers.ts";
@@ -86,11 +86,11 @@ export class BrokerMonitor implements ServerModel {
   private readonly clients: ClientModel;
   private readonly consumers: ConsumerModel;
   private readonly timers: TimerModel;
-  private readonly retention: RetentionModel;
+  private readonly retention: MessageRetentionModel;
   private readonly registrations: RegistrationModel;
   private readonly pops = new Map<string, PopModel>();
-  private readonly links = new Set<Link>();
-  private attached: { readonly service: BrokerService; readonly replica: Replica } | undefined;
+  private readonly links = new Set<MonitoredLink>();
+  private attached: { readonly service: BrokerService; readonly replica: ReplicaModel } | undefined;
   private wasServing = false;
   private isStopped = false;
   private stepDowns = 0;
@@ -165,7 +165,7 @@ export class BrokerMonitor implements ServerModel {
     );
     this.consumers = new ConsumerModel(this.context, this.requestsToClients);
     this.timers = new TimerModel(this.context);
-    this.retention = new RetentionModel(this.context);
+    this.retention = new MessageRetentionModel(this.context);
     this.registrations = new RegistrationModel(this.context, () => ({
       id: this.isServing() ? 0 : options.followerId,
       term: this.term,
@@ -176,13 +176,13 @@ export class BrokerMonitor implements ServerModel {
     return required(this.attached, "a monitor is attached before its broker starts").service;
   }
 
-  get replica(): Replica {
+  get replica(): ReplicaModel {
     return required(this.attached, "a monitor is attached before its broker starts").replica;
   }
 
   /** @returns the state machine to give to the broker's Raft node. */
-  attach(service: BrokerService): Replica {
-    const replica = new Replica(service.state, this.options.history, this.fail, {
+  attach(service: BrokerService): ReplicaModel {
+    const replica = new ReplicaModel(service.state, this.options.history, this.fail, {
       enqueued: (topic) => this.expectWakeUp(topic),
       retentionAsked: (starts, needed) => this.retention.asked(starts, needed),
       roleChanged: () => {
@@ -205,7 +205,7 @@ export class BrokerMonitor implements ServerModel {
         wires.listen(
           options,
           (wire) => {
-            const link = new Link(this, wire, (tapped) =>
+            const link = new MonitoredLink(this, wire, (tapped) =>
               required(accept(tapped), "a broker accepts every connection"),
             );
             this.links.add(link);
@@ -351,7 +351,7 @@ export class BrokerMonitor implements ServerModel {
     return this.context.isDiskShort();
   }
 
-  closed(link: Link): void {
+  closed(link: MonitoredLink): void {
     this.links.delete(link);
     this.clients.closed(link);
   }
@@ -381,12 +381,12 @@ export class BrokerMonitor implements ServerModel {
     );
   }
 
-  expect(link: Link, request: Frame): Expectation {
+  expect(link: MonitoredLink, request: Frame): Expectation {
     return withinOrigins(this.context, request, this.expectByNames(link, request));
   }
 
   /** The response if the caller may read every message of the topics that it may read. */
-  private expectByNames(link: Link, request: Frame): Expectation {
+  private expectByNames(link: MonitoredLink, request: Frame): Expectation {
     const { context, consumers } = this;
     const { code, fields } = request;
     const { topic = "", consumerGroup: group = "" } = fields;

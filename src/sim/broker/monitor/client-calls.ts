@@ -7,7 +7,7 @@ import type { Frame } from "../model/frames.ts";
 import { forRemoting, readMessages } from "../model/messages.ts";
 import { mismatch } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
-import type { Link, Pending, RequestObserver } from "./link.ts";
+import type { MonitoredLink, Pending, RequestObserver } from "./link.ts";
 import { asViewed } from "./reads.ts";
 
 /** An administrator's request that the broker must pass on to a consumer. */
@@ -29,7 +29,7 @@ export class ClientCallModel {
     this.context = context;
   }
 
-  private target({ fields: { consumerGroup = "", clientId } }: Frame): Link | undefined {
+  private target({ fields: { consumerGroup = "", clientId } }: Frame): MonitoredLink | undefined {
     const members = this.context.clients().consumers(consumerGroup);
     return members.findLast(({ clientID }) => clientID === clientId)?.link;
   }
@@ -78,7 +78,7 @@ export class ClientCallModel {
     };
   };
 
-  private problemOf(request: Frame, link: Link, sent: Frame): string | undefined {
+  private problemOf(request: Frame, link: MonitoredLink, sent: Frame): string | undefined {
     const { consumerGroup, clientId, msgId, jstackEnable = "false" } = request.fields;
     if (link !== this.target(request)) return "another client is asked";
     const more = msgId === undefined ? { jstackEnable } : { msgId, brokerName: groupName };

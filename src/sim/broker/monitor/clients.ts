@@ -4,7 +4,7 @@ import { type Fields, type Frame, oneWayFlag } from "../model/frames.ts";
 import type { Expected } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
 import { settingsOf } from "./groups.ts";
-import type { Link } from "./link.ts";
+import type { MonitoredLink } from "./link.ts";
 
 export interface Subscription {
   readonly topic: string;
@@ -27,7 +27,7 @@ export interface Heartbeat {
 
 /** A client's membership in one producer or consumer group. */
 export interface Member {
-  readonly link: Link;
+  readonly link: MonitoredLink;
   readonly group: string;
   clientID: string;
   /** Undefined for a producer. */
@@ -42,7 +42,7 @@ export class ClientModel {
   /** Called before each change of the members or their subscriptions. */
   readonly observers: Set<() => void> = new Set();
   private readonly context: MonitorContext;
-  private readonly heartbeats = new Map<Link, { clientID: string; at: number; atMs: number }>();
+  private readonly heartbeats = new Map<MonitoredLink, { clientID: string; at: number; atMs: number }>();
   /** In the order in which they joined. */
   private members: Member[] = [];
   /** The consumers that have not been notified of a change in their group, and for how many ticks. */
@@ -69,12 +69,12 @@ export class ClientModel {
   }
 
   /** The connections that have registered under a client id. */
-  withId(id: string): readonly Link[] {
+  withId(id: string): readonly MonitoredLink[] {
     this.current();
     return [...this.heartbeats].filter(([, { clientID }]) => clientID === id).map(([link]) => link);
   }
 
-  isRegistered(link: Link): boolean {
+  isRegistered(link: MonitoredLink): boolean {
     return this.heartbeats.has(link);
   }
 
@@ -86,7 +86,7 @@ export class ClientModel {
   }
 
   /** The subscription for a link's pulls. It expires no member, so an observer may call it. */
-  subscriptionFor(link: Link, group: string, topic: string): Subscription | undefined {
+  subscriptionFor(link: MonitoredLink, group: string, topic: string): Subscription | undefined {
     const members = this.members.filter((member) => member.group === group);
     const own = members.find(
       (member) => member.link === link && member.data?.messageModel === "BROADCASTING",
@@ -97,7 +97,7 @@ export class ClientModel {
       .findLast((subscription) => subscription.topic === topic);
   }
 
-  heartbeat(link: Link, { clientID, producerDataSet = [], consumerDataSet }: Heartbeat): void {
+  heartbeat(link: MonitoredLink, { clientID, producerDataSet = [], consumerDataSet }: Heartbeat): void {
     this.current();
     this.heartbeats.set(link, { clientID, at: this.context.monotonic(), atMs: this.context.nowMs() });
     const listed: Member[] = [
@@ -116,11 +116,11 @@ export class ClientModel {
     }
   }
 
-  unregister(link: Link, { producerGroup, consumerGroup }: Fields): void {
+  unregister(link: MonitoredLink, { producerGroup, consumerGroup }: Fields): void {
     this.remove((one) => one.link === link && one.group === (one.data ? consumerGroup : producerGroup));
   }
 
-  closed(link: Link): void {
+  closed(link: MonitoredLink): void {
     this.heartbeats.delete(link);
     this.remove((one) => one.link === link);
   }
@@ -141,7 +141,7 @@ export class ClientModel {
       if (data && one.data && one.group === group) this.notices.set(one, { ticks: 0, changes });
   }
 
-  notified(link: Link, { flag, fields: { consumerGroup = "" } }: Frame): undefined {
+  notified(link: MonitoredLink, { flag, fields: { consumerGroup = "" } }: Frame): undefined {
     const member = this.consumers(consumerGroup).find((one) => one.link === link);
     if (
       member === undefined ||

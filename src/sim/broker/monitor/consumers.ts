@@ -10,8 +10,8 @@ import { type Expected, forbidden, noTopic, offsetResponse, success } from "../m
 import { ClientCallModel } from "./client-calls.ts";
 import type { Heartbeat } from "./clients.ts";
 import { afterConfirmation, afterWrite, type MonitorContext } from "./context.ts";
-import { GroupModel, settingsOf } from "./groups.ts";
-import type { Expectation, Link, RequestObserver } from "./link.ts";
+import { ConsumerGroupModel, settingsOf } from "./groups.ts";
+import type { Expectation, MonitoredLink, RequestObserver } from "./link.ts";
 import type { Write } from "./log-tap.ts";
 import { offsetFields } from "./reads.ts";
 import { ResetModel } from "./resets.ts";
@@ -23,18 +23,18 @@ const commitTicksMax = 2;
 export class ConsumerModel {
   private readonly context: MonitorContext;
   private readonly calls: ClientCallModel;
-  private readonly groups: GroupModel;
+  private readonly groups: ConsumerGroupModel;
   private readonly resets: ResetModel;
   private readonly locks = new Map<string, { readonly client: string; readonly until: number }>();
   /** The last entry that had been applied when each connection last pulled each queue. */
-  private readonly pulledAt = new WeakMap<Link, Map<string, number>>();
+  private readonly pulledAt = new WeakMap<MonitoredLink, Map<string, number>>();
   /** The commits that wait for their shared entry. */
   private batch: { readonly offsets: ConsumerOffset[]; readonly write: Write; ticks: number } | undefined;
 
   constructor(context: MonitorContext, observers: Map<number, RequestObserver>) {
     this.context = context;
     this.calls = new ClientCallModel(context);
-    this.groups = new GroupModel(context);
+    this.groups = new ConsumerGroupModel(context);
     this.resets = new ResetModel(context);
     observers.set(requests.resetClientOffset, this.resets.observe);
     for (const code of [requests.getConsumerRunningInfo, requests.consumeDirectly])
@@ -42,7 +42,7 @@ export class ConsumerModel {
   }
 
   /** @returns undefined for a request of another kind, and for a pull or pop that is admitted. */
-  expect(link: Link, request: Frame): Expectation | undefined {
+  expect(link: MonitoredLink, request: Frame): Expectation | undefined {
     const { code, fields, body } = request;
     const { consumerGroup = "", producerGroup = "", group = "", topic = "" } = fields;
     const clients = this.context.clients();
@@ -91,7 +91,7 @@ export class ConsumerModel {
     }
   }
 
-  private admit(link: Link, { code, fields }: Frame): Expectation | undefined {
+  private admit(link: MonitoredLink, { code, fields }: Frame): Expectation | undefined {
     const { context, groups } = this;
     const { group: retried, consumerGroup: group = retried ?? "", topic = "" } = fields;
     const settings = settingsOf(context, group);
@@ -112,7 +112,7 @@ export class ConsumerModel {
   }
 
   /** Whether a connection last pulled a queue of a deleted topic of this name. */
-  private isStale(link: Link, { consumerGroup, topic = "", queueId }: Fields): boolean {
+  private isStale(link: MonitoredLink, { consumerGroup, topic = "", queueId }: Fields): boolean {
     const [state, at] = [
       this.context.state(),
       this.pulledAt.get(link)?.get(`${consumerGroup}/${topic}/${queueId}`),
@@ -121,7 +121,7 @@ export class ConsumerModel {
   }
 
   /** A pull follows a pending reset. Otherwise it may commit an offset. */
-  private pull(link: Link, fields: Fields): Expectation | undefined {
+  private pull(link: MonitoredLink, fields: Fields): Expectation | undefined {
     const { consumerGroup: group = "", topic = "", queueId, queueOffset, sysFlag, commitOffset } = fields;
     const [state, queue, offset] = [this.context.state(), Number(queueId), Number(commitOffset)];
     if (!state.topics.has(topic)) return undefined;
@@ -145,7 +145,7 @@ export class ConsumerModel {
     return undefined;
   }
 
-  private heartbeat(link: Link, heartbeat: Heartbeat): Expected {
+  private heartbeat(link: MonitoredLink, heartbeat: Heartbeat): Expected {
     const { context } = this;
     const state = context.state();
     context.clients().heartbeat(link, heartbeat);

@@ -16,7 +16,7 @@ export const settingsOf = (context: MonitorContext, group: string): GroupSetting
   withDefaults(groupsOf(context).get(group));
 
 /** The model of how a leader creates, describes and deletes consumer groups. */
-export class GroupModel {
+export class ConsumerGroupModel {
   private readonly context: MonitorContext;
   /** The latest entries that create each group, and that complete the table. */
   private readonly creations = new Map<string, Write>();

@@ -29,7 +29,7 @@ export type Expectation = Expected | Pending;
  * argument if the connection closes first.
  */
 export type RequestObserver = (
-  link: Link,
+  link: MonitoredLink,
   request: Frame,
 ) => ((response: Frame | undefined) => void) | undefined;
 
@@ -39,7 +39,7 @@ export interface ServerModel {
   readonly fail: Fail;
   readonly clock: Clock;
   /** Called for a valid request, before the server sees it. */
-  expect(link: Link, request: Frame): Expectation;
+  expect(link: MonitoredLink, request: Frame): Expectation;
   /** Whether the server may refuse an invalid request with this code before it validates the request. */
   refusesAll(code: number): boolean;
   /** Whether it may do so with a send, because its disk is full. */
@@ -47,7 +47,7 @@ export interface ServerModel {
   /** By request code. The server must not send any other request. */
   readonly requestsToClients: ReadonlyMap<number, RequestObserver>;
   /** Called before the server learns that the connection has closed. */
-  closed(link: Link): void;
+  closed(link: MonitoredLink): void;
   /** Called after the server has handled a request or a close. */
   handled(about: readonly string[]): void;
   /** Whether the send buffer should be full for the next response. */
@@ -101,7 +101,7 @@ const permits = (role: string, needs: Permission): boolean =>
  * fields are meant for it: `role` stands for the client's certificate, and `invalid` is the code with which
  * a deliberately invalid request must be refused.
  */
-export class Link {
+export class MonitoredLink {
   readonly host: string;
   readonly port: number;
   sender: ReturnType<typeof senderOf> = senderOf(false);

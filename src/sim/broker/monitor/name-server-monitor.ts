@@ -1,9 +1,9 @@
 import type { Clock } from "../../../core/io/clock.ts";
-import type { NameService } from "../../../core/name-server/name-server.ts";
+import type { NameServer } from "../../../core/name-server/name-server.ts";
 import { difference } from "../model/difference.ts";
 import type { Frame } from "../model/frames.ts";
 import type { NameServerModel } from "../model/name-server.ts";
-import type { Expectation, Link, RequestObserver, ServerModel } from "./link.ts";
+import type { Expectation, MonitoredLink, RequestObserver, ServerModel } from "./link.ts";
 import type { Fail } from "./violations.ts";
 
 /** Compares one name server process with the model. */
@@ -13,16 +13,16 @@ export class NameServerMonitor implements ServerModel {
   readonly clock: Clock;
   readonly model: NameServerModel;
   readonly requestsToClients: ReadonlyMap<number, RequestObserver> = new Map();
-  private readonly service: NameService;
+  private readonly service: NameServer;
 
-  constructor(service: NameService, model: NameServerModel, clock: Clock, fail: Fail) {
+  constructor(service: NameServer, model: NameServerModel, clock: Clock, fail: Fail) {
     this.model = model;
     this.service = service;
     this.clock = clock;
     this.fail = fail;
   }
 
-  expect(link: Link, request: Frame): Expectation {
+  expect(link: MonitoredLink, request: Frame): Expectation {
     return this.model.handle(link, request);
   }
 
@@ -34,7 +34,7 @@ export class NameServerMonitor implements ServerModel {
     return false;
   }
 
-  closed(link: Link): void {
+  closed(link: MonitoredLink): void {
     this.model.closed(link);
   }
 

@@ -14,7 +14,7 @@ import { type Expected, mismatch, noTopic, notServing } from "../model/responses
 import { type Queue, retained } from "../model/state.ts";
 import { afterConfirmation, type MonitorContext } from "./context.ts";
 import { pulledUpTo, pullFilter, wouldDiscard } from "./filters.ts";
-import type { Expectation, Link, Pending } from "./link.ts";
+import type { Expectation, MonitoredLink, Pending } from "./link.ts";
 import { destinationOf } from "./timers.ts";
 
 const bounded = (text: string | undefined, fallback: number, max: number): number =>
@@ -43,7 +43,7 @@ export function checkGenuine(
   return difference("messages", received, stored);
 }
 
-export function expectPull(context: MonitorContext, fields: Fields, link: Link): Expectation {
+export function expectPull(context: MonitorContext, fields: Fields, link: MonitoredLink): Expectation {
   const { topic = "" } = fields;
   const [flags, id, offset] = [
     Number(fields["sysFlag"]),

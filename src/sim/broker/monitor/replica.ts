@@ -147,7 +147,7 @@ function readOutcome({ kind }: Command, bytes: Uint8Array): Outcome {
 }
 
 /** Runs the model beside one broker's state machine, and compares the two. */
-export class Replica implements Application {
+export class ReplicaModel implements Application {
   model: StateModel;
   /** The index of the last applied entry. */
   applied = -1;
@@ -226,7 +226,7 @@ export class Replica implements Application {
       this.fail(checker, objectsOfCommand(command), `at entry ${index} (${command.kind}), ${problem}`);
   }
 
-  private finishTrial({ chunks, index, since }: NonNullable<Replica["trial"]>): void {
+  private finishTrial({ chunks, index, since }: NonNullable<ReplicaModel["trial"]>): void {
     const { spare } = this.history;
     const parts = [...{ [Symbol.iterator]: () => chunks }];
     if (parts.some(({ length }) => length > snapshotChunkBytesMax))

@@ -6,7 +6,7 @@ import type { Frame } from "../model/frames.ts";
 import { parseProperties } from "../model/messages.ts";
 import { mismatch } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
-import type { Expectation, Link, RequestObserver } from "./link.ts";
+import type { Expectation, MonitoredLink, RequestObserver } from "./link.ts";
 import { longSendNames, type SendModel } from "./sends.ts";
 
 interface PendingReply {
@@ -33,7 +33,7 @@ export class ReplyModel {
     this.sends = sends;
   }
 
-  expect(link: Link, request: Frame): Expectation {
+  expect(link: MonitoredLink, request: Frame): Expectation {
     const { context } = this;
     const { REPLY_TO_CLIENT: requester, UNIQ_KEY: key = "" } = parseProperties(fieldOf(request, "i"));
     if (requester === undefined) return { code: 13 };

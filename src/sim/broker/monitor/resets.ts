@@ -7,7 +7,7 @@ import { forbidden, mismatch, noTopic, notServing } from "../model/responses.ts"
 import type { Queue, StateModel } from "../model/state.ts";
 import { afterWrite, type MonitorContext } from "./context.ts";
 import { groupsOf } from "./groups.ts";
-import type { Expectation, Link, RequestObserver } from "./link.ts";
+import type { Expectation, MonitoredLink, RequestObserver } from "./link.ts";
 import type { Write } from "./log-tap.ts";
 
 /** The first offset that a group has not acknowledged; undefined if it has never read the queue. */
@@ -32,7 +32,7 @@ export class ResetModel {
   private readonly context: MonitorContext;
   /** The broadcasting consumers that must be notified of the reset that has just been stored. */
   private unnotified: {
-    readonly link: Link;
+    readonly link: MonitoredLink;
     readonly fields: Fields;
     readonly offsets: readonly ConsumerOffset[];
   }[] = [];
@@ -79,7 +79,7 @@ export class ResetModel {
     });
     const offsets = targets.flatMap(({ stays, position }) => (stays ? [] : [position]));
     const [{ failures }, { expiries }] = [log, state];
-    let listeners: readonly Link[] = [];
+    let listeners: readonly MonitoredLink[] = [];
     const write: Write = {
       commands: () => {
         const members = context.clients().consumers(group);

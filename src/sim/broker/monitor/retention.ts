@@ -16,7 +16,7 @@ interface Waiting {
 }
 
 /** Checks that retention deletes no waiting message, and that waiting messages do not stop retention. */
-export class RetentionModel {
+export class MessageRetentionModel {
   private readonly context: MonitorContext;
   /** The commit log offsets at which retention would let the log start. */
   private starts: readonly number[] = [];

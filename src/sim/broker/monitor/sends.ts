@@ -5,14 +5,14 @@ import { requests } from "../../../core/broker/protocol/codes.ts";
 import type { Half } from "../../../core/broker/state/transaction-table.ts";
 import { type Command, messageCommand } from "../model/commands.ts";
 import { delayMsOf } from "../model/delays.ts";
-import { type Fields, type Frame, textOf } from "../model/frames.ts";
+import { decodeText, type Fields, type Frame } from "../model/frames.ts";
 import { hash, type Message, messageIdOf, parseProperties, sizeOf } from "../model/messages.ts";
 import { type Expected, forbidden, noTopic, notServing, outcomeUnknown } from "../model/responses.ts";
 import { Traffic } from "../model/traffic.ts";
 import { startsTransaction } from "../model/transactions.ts";
 import { afterWrite, type MonitorContext } from "./context.ts";
 import { settingsOf } from "./groups.ts";
-import type { Expectation, Link } from "./link.ts";
+import type { Expectation, MonitoredLink } from "./link.ts";
 import type { Stored, Write } from "./log-tap.ts";
 import { expectHalf } from "./transactions.ts";
 
@@ -38,7 +38,7 @@ type Part = Pick<Message, "flag" | "body" | "properties" | "propertyBytes">;
 const partOf = (flag: number, body: Uint8Array, properties: Uint8Array): Part => ({
   flag,
   body,
-  properties: parseProperties(textOf(properties)),
+  properties: parseProperties(decodeText(properties)),
   propertyBytes: properties.length,
 });
 
@@ -73,7 +73,7 @@ export class SendModel {
     return { messages: String(this.accepted), rate: [10, 60, 600].map(rate).join(" ") };
   }
 
-  expect(link: Link, { code, fields: given, body }: Frame): Expectation {
+  expect(link: MonitoredLink, { code, fields: given, body }: Frame): Expectation {
     const { context } = this;
     const field = (short: string): string =>
       given[code === requests.sendMessage ? (longSendNames[short] ?? "") : short] ?? "";

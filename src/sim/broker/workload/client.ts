@@ -11,13 +11,13 @@ import { groupName, objectsOfRequest, requestName } from "../describe.ts";
 import { Dice } from "../dice.ts";
 import { brokerPort, namePort, servicePort } from "../machines.ts";
 import {
+  decodeText,
   type Fields,
   type Frame,
   noBytes,
   oneWayFlag,
   readFrame,
   responseFlag,
-  textOf,
   writeFrame,
 } from "../model/frames.ts";
 import { fastClock, type Setup } from "../setup.ts";
@@ -173,7 +173,7 @@ export class BrokerClient {
       { code: requests.getClusterInfo },
       false,
     );
-    return leaderPattern.exec(textOf(body))?.[1];
+    return leaderPattern.exec(decodeText(body))?.[1];
   }
 
   *call(

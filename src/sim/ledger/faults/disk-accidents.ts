@@ -80,7 +80,7 @@ export class DiskAccidents implements BookieObserver {
       if (this.current !== undefined) return;
       const decided = world.world.decisions.decide({ kind, key: `${kind}#${n}` }, () => {
         const ready = [...this.processes.values()].filter(isReady);
-        const outgrown = ready.find((one) => this.outgrownBackupOf(one) !== undefined);
+        const outgrown = ready.find((bookie) => this.outgrownBackupOf(bookie) !== undefined);
         if (outgrown !== undefined && world.draw(`${kind}.rollback`, n) % 2 === 0)
           return `${outgrown.machine} ${rollbacks[0]}`;
         const bookie = ready[world.draw(`${kind}.who`, n) % ready.length];
@@ -89,7 +89,7 @@ export class DiskAccidents implements BookieObserver {
       const [machine = "", name] = decided?.split(" ") ?? [];
       const [bookie, accident] = [
         this.processes.get(machine),
-        [...accidents, ...rollbacks].find((one) => one === name),
+        [...accidents, ...rollbacks].find((accident) => accident === name),
       ];
       if (bookie === undefined || accident === undefined || !isReady(bookie)) return;
       this.current = { kind: accident, machine: bookie.machine, drawn: world.draw(`${kind}.where`, n) };

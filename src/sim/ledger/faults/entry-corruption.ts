@@ -51,7 +51,7 @@ export class EntryCorruption implements BookieObserver {
       data.part === region.part &&
       (data.part === "footer" ||
         (data.ledgerId === region.ledgerId && data.firstEntryId === region.entryIds[0]));
-    this.hidden = this.hidden.filter((one) => !isFound(one));
+    this.hidden = this.hidden.filter((corruption) => !isFound(corruption));
   }
 
   /** The corrupt copy of an entry may not have been its only one on that bookie. */
@@ -59,7 +59,7 @@ export class EntryCorruption implements BookieObserver {
     const { entries, bookie } = node;
     if (!this.cluster.areFaultsOver || entries === undefined || bookie === undefined) return;
     // The read cache would hide corruption that the bookie has not found.
-    if (this.hidden.some((one) => one.bookie.id === id && this.exists(one))) return;
+    if (this.hidden.some((corruption) => corruption.bookie.id === id && this.exists(corruption))) return;
     for (const [ledgerId, { corrupt }] of monitor.model.ledgers)
       for (const entryId of entries.corrupt.all.has(ledgerId) ? [] : corrupt.keys())
         entries.read(ledgerId, entryId, (_, body) => {
@@ -73,7 +73,7 @@ export class EntryCorruption implements BookieObserver {
   }
 
   waitingFor(): string | undefined {
-    const left = this.hidden.find((one) => this.exists(one));
+    const left = this.hidden.find((corruption) => this.exists(corruption));
     return left && `bookie ${left.bookie.id} has not found the corrupt ${left.region.part} in ${left.path}`;
   }
 
@@ -100,7 +100,9 @@ export class EntryCorruption implements BookieObserver {
     const file = path === "" ? undefined : world.diskOf(bookie.machine).tree.find(path);
     if (file === undefined) return;
     const part = parts[draw("part", parts.length)];
-    const regions = regionsOf(file).filter((one) => one.part === part && this.isSurvivable(bookie.id, one));
+    const regions = regionsOf(file).filter(
+      (region) => region.part === part && this.isSurvivable(bookie.id, region),
+    );
     const region = regions[draw("region", regions.length)];
     if (region === undefined) return;
     const { from, to, ledgerId, entryIds } = region;

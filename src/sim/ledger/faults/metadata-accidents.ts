@@ -79,7 +79,7 @@ export class MetadataAccidents {
     const isOlder = (backup: SimEnsemble): boolean =>
       bookieIds.every((id) => this.cookieVersion(backup, id) + 2 <= this.cookieVersion(ensemble, id));
     const backup = this.backups.findLast(isOlder);
-    this.backups = this.backups.filter((one) => one !== backup);
+    this.backups = this.backups.filter((other) => other !== backup);
     backup?.passZxidOf(ensemble);
     return backup;
   }

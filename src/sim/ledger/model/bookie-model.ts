@@ -227,7 +227,7 @@ export class BookieModel {
         return ["fenced-takes-nothing", "it has reported to a recovery that it lacks this entry"];
     }
     const isDurable = (writeFlags & 1) === 0;
-    const version = ledger.entries.get(entryId)?.findLast((one) => sameBytes(one.body, body));
+    const version = ledger.entries.get(entryId)?.findLast((version) => sameBytes(version.body, body));
     if (version !== undefined) ledger.confirm(version, at, isDurable);
     if (isDurable && tick > (ledger.corrupt.get(entryId) ?? never)) ledger.corrupt.delete(entryId);
     if (ledger.durable.key === undefined) ledger.learn({ key: request.masterKey.slice() }, isDurable);

@@ -142,7 +142,8 @@ export function flawOfReadLac(
   const { ledger, known } = read;
   if (status !== ((lacBody ?? lastEntryBody) === undefined ? "ENOENTRY" : "EOK"))
     return wrong("the status does not match the body");
-  const found = lacBody === undefined ? -1 : ledger.lacBodies.findLastIndex((one) => sameBytes(one, lacBody));
+  const found =
+    lacBody === undefined ? -1 : ledger.lacBodies.findLastIndex((body) => sameBytes(body, lacBody));
   if ((lacBody !== undefined && found < 0) || (found < known.lacBody && !ledger.isCollected))
     return ["bookie-lac", "that is not the latest explicit LAC that it acknowledged"];
   return flawOfEntry(read, -1, lastEntryBody);

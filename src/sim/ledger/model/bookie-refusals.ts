@@ -110,5 +110,5 @@ export function reasonToRefuse(
 }
 
 export function includesKey(keys: readonly Uint8Array[], key: Uint8Array): boolean {
-  return keys.some((one) => sameBytes(one, key));
+  return keys.some((known) => sameBytes(known, key));
 }

@@ -83,7 +83,9 @@ export class FinalState implements BookieObserver {
     const { bytes, liveBytes } = entries.logBytes;
     if (liveBytes > bytesMax) return `counts ${liveBytes} live bytes, but has received only ${bytesMax}`;
     const { tree } = this.cluster.world.diskOf(machine);
-    const paths = entries.space.directories.flatMap((one) => tree.list(one).map((name) => `${one}/${name}`));
+    const paths = entries.space.directories.flatMap((directory) =>
+      tree.list(directory).map((name) => `${directory}/${name}`),
+    );
     const logs = paths.filter((path) => path.includes("/entries-"));
     const onDisk = logs.reduce((sum, path) => sum + (tree.find(path)?.length ?? 0), 0);
     return onDisk === bytes ? undefined : `has ${onDisk} bytes of entry logs on its disk, but uses ${bytes}`;

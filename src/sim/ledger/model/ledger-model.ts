@@ -127,14 +127,14 @@ export class LedgerModel {
 
   /** Checks the fields that never change, and that a closed state is the stored one. */
   checkMetadata(seen: LedgerMetadata): void {
-    const text = (one: Omit<Partial<LedgerMetadata>, "fragments">): string =>
+    const text = (fields: Omit<Partial<LedgerMetadata>, "fragments">): string =>
       [
-        one.ensembleSize,
-        one.writeQuorumSize,
-        one.ackQuorumSize,
-        one.digestType,
-        one.password,
-        ...(one.customMetadata ?? []),
+        fields.ensembleSize,
+        fields.writeQuorumSize,
+        fields.ackQuorumSize,
+        fields.digestType,
+        fields.password,
+        ...(fields.customMetadata ?? []),
       ].join(" ");
     if (text(seen) !== text(this.options))
       this.fail("ledger-metadata", "has other options than it was created with");

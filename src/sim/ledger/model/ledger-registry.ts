@@ -147,8 +147,8 @@ export class LedgerRegistry {
         this.fail("each-copy-elsewhere", ledgerId, `has the ensemble ${bookies.join(", ")}`);
     if (before === undefined) return this.added(ledgerId, creatorOf(now));
     // Repair may replace a bookie of an earlier fragment, because a recovery that cannot finish must not block it.
-    const current = (one: LedgerMetadata): string =>
-      JSON.stringify([one.state, one.fragments.length, lastFragment(one)]);
+    const current = (version: LedgerMetadata): string =>
+      JSON.stringify([version.state, version.fragments.length, lastFragment(version)]);
     if (
       before.state === "IN_RECOVERY" &&
       now.state !== "CLOSED" &&
@@ -237,7 +237,7 @@ export class LedgerRegistry {
     for (const ledgerId of ledgerIds) {
       const metadata = this.ledgers.get(ledgerId);
       for (let entryId = 0; metadata !== undefined && entryId < settledEnd(metadata); entryId++) {
-        const bookie = bookiesOf(metadata, entryId).find((one) => !has(one, ledgerId, entryId));
+        const bookie = bookiesOf(metadata, entryId).find((bookie) => !has(bookie, ledgerId, entryId));
         if (bookie !== undefined)
           return { ledgerId, text: `entry ${entryId} of ledger ${ledgerId} has no copy on ${bookie}` };
       }

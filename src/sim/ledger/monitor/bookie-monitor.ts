@@ -159,7 +159,7 @@ export class BookieMonitor {
     if (state.lac < lac || state.lac > bounds.possible.lac)
       lost("bookie-lac", `the last add confirmed ${lac}`);
     const { explicitLac = new Uint8Array(0) } = state;
-    if (bounds.lacBodies.findLastIndex((one) => sameBytes(one, explicitLac)) < lacBody)
+    if (bounds.lacBodies.findLastIndex((body) => sameBytes(body, explicitLac)) < lacBody)
       lost("bookie-lac", "the explicit LAC");
     const durableIds = [...bounds.entries.keys()].filter((entryId) => bounds.isDurable(entryId));
     for (const entryId of durableIds.slice(-entriesMax)) {
@@ -167,7 +167,7 @@ export class BookieMonitor {
       const oldest = versions.findLastIndex(({ isDurable }) => isDurable);
       store.read(ledgerId, entryId, (error, body) => {
         const isIntact =
-          body !== undefined && versions.slice(oldest).some((one) => sameBytes(one.body, body));
+          body !== undefined && versions.slice(oldest).some((version) => sameBytes(version.body, body));
         if (error === undefined && !isIntact && !bounds.isCollected && !bounds.dropped.has(entryId))
           lost("stored-entry-stays", `entry ${entryId}`);
       });

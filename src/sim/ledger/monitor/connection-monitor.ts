@@ -42,7 +42,7 @@ interface Pending {
  * Passes the requests and responses of one connection to the bookie's model, and checks the connection's own
  * rules: one timely response to each request, the limit on requests in flight, and when it is closed.
  */
-export class ConnectionMonitor {
+export class BookieConnectionMonitor {
   isOpen = true;
   private readonly bookie: MonitoredBookie;
   private readonly pending = new Map<bigint | string, Pending>();

@@ -85,7 +85,8 @@ export class RepairMonitor implements BookieObserver {
     });
     cluster.onLostDisk = (bookie) => {
       // It may lose its next disk before it has its entries back.
-      const earlier = this.losses.get(bookie)?.entries.filter((one) => this.isNeededOn(bookie, one)) ?? [];
+      const earlier =
+        this.losses.get(bookie)?.entries.filter((entry) => this.isNeededOn(bookie, entry)) ?? [];
       const entries = [...earlier, ...register.heldBy(bookie)];
       this.losses.set(bookie, {
         entries,
@@ -111,7 +112,7 @@ export class RepairMonitor implements BookieObserver {
     const isRegistered =
       writable.includes(bookie) || ensemble.view(`${root}/available/readonly/${bookie}`) !== undefined;
     this.absences = this.absences.filter(({ until = now }) => now - until <= decisionAgeMax);
-    const current = this.absences.find((one) => one.bookie === bookie && one.until === undefined);
+    const current = this.absences.find((absence) => absence.bookie === bookie && absence.until === undefined);
     if (this.mayHaveBeenLost(bookie)) this.wereLost.add(bookie);
     if (current !== undefined && isRegistered) current.until = now;
     if (current === undefined && !isRegistered) {
@@ -208,7 +209,9 @@ export class RepairMonitor implements BookieObserver {
     const watch = this.cluster.watch(bookie);
     const missing = this.losses
       .get(bookie)
-      ?.entries.find((one) => !watch.holds(one.ledgerId, one.entryId) && this.isNeededOn(bookie, one));
+      ?.entries.find(
+        (entry) => !watch.holds(entry.ledgerId, entry.entryId) && this.isNeededOn(bookie, entry),
+      );
     return (
       missing && {
         ...missing,

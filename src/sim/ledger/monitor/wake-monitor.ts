@@ -1,7 +1,7 @@
 import type { LedgerWriter } from "../../../core/ledger/client/ledger-writer.ts";
 import type { BookieId } from "../../../core/ledger/metadata/ledger-metadata.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
-import type { LedgerClient } from "../workload/ledger-client.ts";
+import type { SimLedgerClient } from "../workload/ledger-client.ts";
 
 interface Watched {
   readonly writer: LedgerWriter;
@@ -13,10 +13,10 @@ interface Watched {
 
 /** Checks that a client's writers confirm their last entry to bookies with tailing readers, without waiting for a timer. */
 export class WakeMonitor {
-  private readonly client: LedgerClient;
+  private readonly client: SimLedgerClient;
   private readonly watched = new Map<bigint, Watched>();
 
-  constructor(client: LedgerClient) {
+  constructor(client: SimLedgerClient) {
     this.client = client;
     const { bookies } = client.ledgers;
     const sendRequest = bookies.sendRequest.bind(bookies);

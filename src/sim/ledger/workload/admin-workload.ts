@@ -7,7 +7,7 @@ import { LedgerStore } from "../../../core/ledger/metadata/ledger-store.ts";
 import type { Draws } from "../draws.ts";
 import { LedgerModel } from "../model/ledger-model.ts";
 import { creatorKey } from "../model/ledger-registry.ts";
-import { callOf, isFault, type LedgerClient } from "./ledger-client.ts";
+import { callOf, isLedgerFault, type SimLedgerClient } from "./ledger-client.ts";
 
 /** Ensemble size, write quorum, ack quorum. */
 const quorums = [
@@ -33,11 +33,11 @@ const encoder = new TextEncoder();
 
 /** Creates, lists, describes and deletes ledgers, with invalid and stale requests among them. */
 export class AdminWorkload {
-  private readonly client: LedgerClient;
+  private readonly client: SimLedgerClient;
   private readonly draws: Draws;
   private readonly store: LedgerStore;
 
-  constructor(client: LedgerClient, draws: Draws) {
+  constructor(client: SimLedgerClient, draws: Draws) {
     this.client = client;
     this.draws = draws;
     this.store = new LedgerStore(client.metadata, client.workload.cluster.root, "hierarchical");
@@ -89,7 +89,7 @@ export class AdminWorkload {
     } catch (error) {
       if (error instanceof LedgerFault && error.retry !== "unknown") registry.refusedCreate(options);
       if (
-        isFault(error, "not-enough-bookies") &&
+        isLedgerFault(error, "not-enough-bookies") &&
         disturbances.someCalmSince(client.name, cluster.bookieIds, options.ensembleSize) <
           startedAt - 4 * second
       )

@@ -48,7 +48,7 @@ interface Pending {
   readonly calmSince: () => Micros;
 }
 
-export function isFault(error: unknown, ...codes: readonly LedgerFaultCode[]): error is LedgerFault {
+export function isLedgerFault(error: unknown, ...codes: readonly LedgerFaultCode[]): error is LedgerFault {
   return error instanceof LedgerFault && codes.includes(error.code);
 }
 
@@ -56,7 +56,7 @@ export function isFault(error: unknown, ...codes: readonly LedgerFaultCode[]): e
  * One process with a ledger client. It checks what holds for every call: it completes once, in bounded time
  * while a quorum of its bookies is calm, and it fails only with an error that has a cause.
  */
-export class LedgerClient {
+export class SimLedgerClient {
   readonly workload: Workload;
   readonly ports: ClusterPorts;
   readonly name: string;
@@ -187,10 +187,10 @@ export class LedgerClient {
     this.pending.add(call);
     return (error, value) => {
       if (!this.pending.delete(call)) return this.fail("ledger-errors", model, `${what} completed twice`);
-      if (error !== undefined && !isFault(error, ...allowed)) this.checkError(what, model, error);
+      if (error !== undefined && !isLedgerFault(error, ...allowed)) this.checkError(what, model, error);
       const isUnproven =
         model !== undefined && (this.metadataReadAt.get(model.ledgerId) ?? 0) < call.startedAt;
-      if (isUnproven && isFault(error, "no-such-entry") && !model.isDeleted && this.isRunning)
+      if (isUnproven && isLedgerFault(error, "no-such-entry") && !model.isDeleted && this.isRunning)
         this.fail("ledger-errors", model, `${what} reported a missing entry without current metadata`);
       done(error, value);
     };
@@ -208,7 +208,7 @@ export class LedgerClient {
         return yield* this.call(what, model, start, options);
       } catch (error) {
         if (
-          !isFault(error, "bookies-unavailable", "not-enough-bookies") ||
+          !isLedgerFault(error, "bookies-unavailable", "not-enough-bookies") ||
           !this.isRunning ||
           model.isDeleted
         )
@@ -235,7 +235,7 @@ export class LedgerClient {
     try {
       yield* this.call(what, model, start, { allowed: [code] });
     } catch (error) {
-      if (isFault(error, code)) return;
+      if (isLedgerFault(error, code)) return;
       throw error;
     }
     this.fail("ledger-errors", model, `${what} succeeded; expected ${code}`);
@@ -245,7 +245,7 @@ export class LedgerClient {
     if (!(error instanceof LedgerFault)) throw error;
     if (model !== undefined) this.emit(`fails to ${what.split(" ")[0]}`, model, { error: error.code });
     const { code, message } = error;
-    if (isFault(error, "metadata-unavailable", "bookies-unavailable", "not-enough-bookies")) return;
+    if (isLedgerFault(error, "metadata-unavailable", "bookies-unavailable", "not-enough-bookies")) return;
     if (model?.isDeleted === true || (code === "client-closed" && this.isClosed)) return;
     if (code === "ledger-fenced" && model?.metadata?.state !== "OPEN") return;
     // A bookie with a new disk fences its open ledgers before it marks them as in recovery.
@@ -295,6 +295,6 @@ interface CallOptions {
 }
 
 /** Adapts a task to a call. */
-export function callOf<T>(client: LedgerClient, task: () => Task<T>): Call<T> {
+export function callOf<T>(client: SimLedgerClient, task: () => Task<T>): Call<T> {
   return (done) => runTask(task(), (error, value) => client.ports.clock.soon(() => done(error, value as T)));
 }

@@ -5,7 +5,7 @@ import type { LedgerReader } from "../../../core/ledger/client/ledger-reader.ts"
 import type { Entry } from "../../../core/ledger/protocol/entry.ts";
 import type { Draws } from "../draws.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
-import { callOf, type LedgerClient } from "./ledger-client.ts";
+import { callOf, type SimLedgerClient } from "./ledger-client.ts";
 
 /** Readers usually pick among this many of the newest ledgers. */
 const readWindow = 6;
@@ -13,12 +13,12 @@ const all: number = Number.POSITIVE_INFINITY;
 
 /** Opens ledgers with and without recovery, and reads, scans and follows them. */
 export class ReaderWorkload {
-  private readonly client: LedgerClient;
+  private readonly client: SimLedgerClient;
   private readonly draws: Draws;
   /** Readers that are used again much later, when their metadata may be stale. */
   private readonly kept: [LedgerModel, LedgerReader][] = [];
 
-  constructor(client: LedgerClient, draws: Draws) {
+  constructor(client: SimLedgerClient, draws: Draws) {
     this.client = client;
     this.draws = draws;
   }

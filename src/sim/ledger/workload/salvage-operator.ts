@@ -154,7 +154,7 @@ export class SalvageOperator implements BookieObserver {
     // After a crash during a checkpoint, a log may no longer be listed, and its loss would not matter.
     if (!isListed(checkpoint, path)) return undefined;
     const entriesIn = (some: readonly string[]): ((ledgerId: bigint, entryId: number) => boolean) => {
-      const regions = some.flatMap((one) => tree.find(one) ?? []).flatMap(regionsOf);
+      const regions = some.flatMap((path) => tree.find(path) ?? []).flatMap(regionsOf);
       const keys = new Set(
         regions.flatMap(({ ledgerId, entryIds }) => entryIds.map((id) => `${ledgerId} ${id}`)),
       );
@@ -182,7 +182,7 @@ export class SalvageOperator implements BookieObserver {
         return entriesIn(paths);
       case "corrupt-journal":
         // This includes the file `identity`, so the accident is noticed even if it hits no live record.
-        for (const file of journal.flatMap((one) => (one.endsWith("/meta") ? [] : (tree.find(one) ?? []))))
+        for (const file of journal.flatMap((path) => (path.endsWith("/meta") ? [] : (tree.find(path) ?? []))))
           if (file.end > 0 && file.length > 0) file.flip(draw("bit", 8 * Math.min(file.length, file.end)));
         return entriesIn(paths);
     }

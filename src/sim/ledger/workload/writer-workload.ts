@@ -5,7 +5,7 @@ import { LedgerFault, type LedgerFaultCode } from "../../../core/ledger/fault.ts
 import type { Entry } from "../../../core/ledger/protocol/entry.ts";
 import type { Draws } from "../draws.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
-import { isFault, type LedgerClient } from "./ledger-client.ts";
+import { isLedgerFault, type SimLedgerClient } from "./ledger-client.ts";
 
 const thinkTimeMax: Micros = 500 * millisecond;
 const silentMax: Micros = 12 * second;
@@ -14,7 +14,7 @@ const digestBytes = { CRC32: 8, CRC32C: 4, HMAC: 20, DUMMY: 0 } as const;
 
 /** Writes one ledger in pipelined bursts, with invalid calls among them, and checks every result. */
 export class WriterWorkload {
-  private readonly client: LedgerClient;
+  private readonly client: SimLedgerClient;
   private readonly draws: Draws;
   private readonly writer: LedgerWriter;
   private readonly model: LedgerModel;
@@ -25,7 +25,7 @@ export class WriterWorkload {
   private isClosing = false;
   private onDrained: (() => void) | undefined;
 
-  constructor(client: LedgerClient, draws: Draws, writer: LedgerWriter, model: LedgerModel) {
+  constructor(client: SimLedgerClient, draws: Draws, writer: LedgerWriter, model: LedgerModel) {
     this.client = client;
     this.draws = draws;
     this.writer = writer;
@@ -92,7 +92,7 @@ export class WriterWorkload {
           model.options.ownEntryIds ? entryId : undefined,
         );
       } catch (error) {
-        if (!isFault(error, "pending-full")) return this.refused(error);
+        if (!isLedgerFault(error, "pending-full")) return this.refused(error);
         const { appendedCount, appendedBytes } = model;
         if (
           appendedCount < pendingAddsMax &&
@@ -158,7 +158,7 @@ export class WriterWorkload {
       this.hasFailed = true;
       if (error instanceof LedgerFault && error.retry !== "unknown") model.refused(entryId);
       const isNeedless =
-        isFault(error, "not-enough-bookies") &&
+        isLedgerFault(error, "not-enough-bookies") &&
         !model.options.deferredSync &&
         client.calmSince(model) < startedAt - client.completesWithin;
       if (isNeedless)
@@ -205,7 +205,7 @@ export class WriterWorkload {
       this.writer.append(payload, () => undefined, entryId);
       this.client.fail("ledger-errors", this.model, `an append was accepted; expected ${code}`);
     } catch (error) {
-      if (!isFault(error, code, "pending-full")) this.refused(error);
+      if (!isLedgerFault(error, code, "pending-full")) this.refused(error);
     }
   }
 

@@ -60,7 +60,7 @@ export interface LinkEvents {
  * A client's connection. The servers' monitors check what the responses contain; this end checks that they arrive
  * unchanged and in order, and records the lease that each one grants.
  */
-export class Link {
+export class SessionLink {
   readonly wire: OutboundWire;
   readonly address: Address;
   /** 0 until the server has accepted the connect request. */

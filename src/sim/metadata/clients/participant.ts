@@ -6,7 +6,7 @@ import { superCredentials } from "../model/acls.ts";
 import { readBytes } from "../model/fields.ts";
 import { type Request, type Sasl, sessionName } from "../model/requests.ts";
 import { Dice } from "./dice.ts";
-import { type ClientWorld, type Credentials, connectFrame, Link, noSession } from "./link.ts";
+import { type ClientWorld, type Credentials, connectFrame, noSession, SessionLink } from "./link.ts";
 import { RequestGenerator } from "./request-generator.ts";
 
 /**
@@ -42,14 +42,14 @@ export class Participant {
   private requestedMs = 0;
   private timeout: Micros = 2 * second;
   private lastZxid = 0;
-  private link: Link | undefined;
+  private link: SessionLink | undefined;
   private timer: Timer | undefined;
   /** Until then it sends only pings. */
   private pingsUntil: Micros = 0;
   /** If it is still silent at this time, it returns at the leader's next check for silent sessions. */
   private racesExpiryFrom: Micros | undefined;
   /** What an idle client does after its silence, if it is still connected. */
-  private planned: ((link: Link) => Micros) | undefined;
+  private planned: ((link: SessionLink) => Micros) | undefined;
   private afterLogin: (() => void) | undefined;
   private leavesOnceConnected = false;
   private isEnding = false;
@@ -129,7 +129,7 @@ export class Participant {
     ]);
   }
 
-  private actIdle(link: Link): Micros {
+  private actIdle(link: SessionLink): Micros {
     const { dice, timeout } = this;
     const nearExpiry = (): Micros => {
       if (dice.oneIn(4)) return timeout + dice.between(-0.2 * this.options.tick, 1.1 * this.options.tick);
@@ -142,7 +142,7 @@ export class Participant {
       for (const request of dice.list(2, () => this.requests.setWatches(this.lastZxid))) link.send(request);
       return this.send(link, dice.below(4), this.fallSilent(span));
     };
-    const afterSilence = (action: (link: Link) => Micros): Micros => {
+    const afterSilence = (action: (link: SessionLink) => Micros): Micros => {
       this.planned = action;
       return sendThen(dice.between(0.5 * timeout, 0.8 * timeout));
     };
@@ -162,27 +162,27 @@ export class Participant {
   }
 
   /** The connect response renews its lease, but the server may yet report the silence of the old connection. */
-  private reconnectBriefly({ address }: Link): Micros {
+  private reconnectBriefly({ address }: SessionLink): Micros {
     const next = this.disconnect(0) + this.connect(address);
     this.leavesOnceConnected = true;
     return next;
   }
 
   /** After a silence, a follower holds back its responses until it has committed a heartbeat. */
-  private overflowHeldResponses(link: Link): Micros {
+  private overflowHeldResponses(link: SessionLink): Micros {
     link.send({ op: "ping" });
     link.send(this.requests.overflowingWatches(this.lastZxid));
     return 200 * millisecond;
   }
 
-  private send(link: Link, count: number, next: Micros): Micros {
+  private send(link: SessionLink, count: number, next: Micros): Micros {
     const { requests, options } = this;
     for (let n = 0; n < count; n++)
       link.send(options.temperament === "reader" ? requests.read() : requests.any());
     return next;
   }
 
-  private readAfterSync(link: Link, next: Micros): Micros {
+  private readAfterSync(link: SessionLink, next: Micros): Micros {
     if (this.options.temperament === "busy") link.send(this.requests.sync());
     for (const request of this.dice.list(12, () => this.requests.read())) link.send(request);
     return next;
@@ -200,14 +200,14 @@ export class Participant {
   }
 
   /** Responses pile up at the server. */
-  private stopReading(link: Link): Micros {
+  private stopReading(link: SessionLink): Micros {
     link.wire.pause();
     this.after(this.dice.below(second), () => link.wire.resume());
     return this.send(link, 24, 0);
   }
 
   /** Resumes the session on a second connection, while the first one is still sending. */
-  private move(old: Link): Micros {
+  private move(old: SessionLink): Micros {
     const { dice } = this;
     const next = this.connect(dice.pick(this.world.servers));
     for (let n = 0; n < 4; n++)
@@ -217,7 +217,7 @@ export class Participant {
   }
 
   /** Ends the connection in one of several ways, with requests in flight. */
-  private leave(link: Link): Micros {
+  private leave(link: SessionLink): Micros {
     const { dice } = this;
     this.send(link, dice.below(4), 0);
     const last = (request: Request): Micros => {
@@ -271,7 +271,7 @@ export class Participant {
       timeoutMs: this.requestedMs,
       hasReadOnlyFlag: dice.oneIn(2),
     });
-    const link: Link = new Link(
+    const link: SessionLink = new SessionLink(
       this.world,
       this.host,
       { address, frame },
@@ -302,7 +302,7 @@ export class Participant {
     return 100 * millisecond;
   }
 
-  private connected(link: Link, session: Credentials | undefined, timeoutMs: number): void {
+  private connected(link: SessionLink, session: Credentials | undefined, timeoutMs: number): void {
     const { dice } = this;
     const isResumed = this.session !== noSession;
     this.session = session ?? noSession;
@@ -317,14 +317,14 @@ export class Participant {
     this.actAfter(this.timeout / 3);
   }
 
-  private continueLogin(link: Link, { response }: Sasl, token: Uint8Array | null): void {
+  private continueLogin(link: SessionLink, { response }: Sasl, token: Uint8Array | null): void {
     if (token !== null && response === undefined) return link.send(this.requests.saslResponse(token));
     const { afterLogin } = this;
     this.afterLogin = undefined;
     afterLogin?.();
   }
 
-  private begin(link: Link, isResumed: boolean): void {
+  private begin(link: SessionLink, isResumed: boolean): void {
     const { dice, requests } = this;
     // The superuser also removes the znodes that no other client may.
     if (dice.oneIn(4)) link.send({ op: "auth", scheme: "digest", credentials: superCredentials });

@@ -6,13 +6,20 @@ import { padded, type Request } from "../model/requests.ts";
 import { firstFrameBytesMax } from "../monitor/connection-monitor.ts";
 import { statusWords } from "../monitor/status.ts";
 import { Dice } from "./dice.ts";
-import { type ClientWorld, type Credentials, clientProtocol, connectFrame, Link, noSession } from "./link.ts";
+import {
+  type ClientWorld,
+  type Credentials,
+  clientProtocol,
+  connectFrame,
+  noSession,
+  SessionLink,
+} from "./link.ts";
 
 /**
  * Opens short connections: four-letter words, connect requests that must be refused, and frames at the protocol's
  * limits. Frames beyond those limits come from a second address, the only one that a server may drop for them.
  */
-export class Prober {
+export class MetadataProber {
   private readonly world: ClientWorld;
   private readonly host: ClientHost;
   private readonly oversizedHost: ClientHost;
@@ -97,7 +104,7 @@ export class Prober {
 
   private connect(host: ClientHost, frame: Uint8Array, request: Request = { op: "closeSession" }): void {
     const address = this.dice.pick(this.world.servers);
-    const link: Link = new Link(
+    const link: SessionLink = new SessionLink(
       this.world,
       host,
       { address, frame },

@@ -32,7 +32,7 @@ const total = (items: readonly { readonly bytes: number }[]): number =>
   items.reduce((sum, { bytes }) => sum + bytes, 0);
 
 /** Sits between a server and one accepted socket, and compares what the server does with the model. */
-export class ConnectionMonitor {
+export class MetadataConnectionMonitor {
   readonly model: ModelConnection;
   readonly host: string;
   /** The socket to give to the server. */

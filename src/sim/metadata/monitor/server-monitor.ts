@@ -19,7 +19,7 @@ import { ModelConfig } from "../model/config.ts";
 import type { ServerView } from "../model/connection.ts";
 import { sessionName } from "../model/requests.ts";
 import { initialState, type ModelCommand, type ModelState } from "../model/state.ts";
-import { type ClientProfile, ConnectionMonitor } from "./connection-monitor.ts";
+import { type ClientProfile, MetadataConnectionMonitor } from "./connection-monitor.ts";
 import type { MetadataHistory } from "./history.ts";
 import { inSmallChunks } from "./small-chunks.ts";
 import { stateDifference } from "./state-difference.ts";
@@ -69,7 +69,7 @@ export class ServerMonitor implements ServerView {
   readonly words: ReadonlySet<string>;
   readonly history: MetadataHistory;
   readonly fail: Fail;
-  readonly connections: Set<ConnectionMonitor> = new Set();
+  readonly connections: Set<MetadataConnectionMonitor> = new Set();
   readonly config: ModelConfig = new ModelConfig();
   /** When the server last reported a refusal of each address. */
   readonly refusedAt: Map<string, Micros> = new Map();
@@ -86,10 +86,10 @@ export class ServerMonitor implements ServerView {
   /** Whether a socket has ever refused a frame. */
   hasBlocked = false;
   private readonly options: ServerMonitorOptions;
-  private readonly requesters = new Map<ModelCommand, ConnectionMonitor>();
+  private readonly requesters = new Map<ModelCommand, MetadataConnectionMonitor>();
   private machine: MetadataState | undefined;
   /** The connection for which the server is working. */
-  private current: ConnectionMonitor | undefined;
+  private current: MetadataConnectionMonitor | undefined;
   /** By the server's clock. */
   private leaderlessAt = Number.POSITIVE_INFINITY;
   private isStopping = false;
@@ -163,7 +163,7 @@ export class ServerMonitor implements ServerView {
   }
 
   /** Runs one event of the server, and checks what it has left undone. */
-  turn(connection: ConnectionMonitor | undefined, handle: () => void): void {
+  turn(connection: MetadataConnectionMonitor | undefined, handle: () => void): void {
     this.current = connection;
     handle();
     this.current = undefined;
@@ -215,7 +215,7 @@ export class ServerMonitor implements ServerView {
     const isFull =
       this.connections.size >= connectionsMax ||
       (connectionsPerAddressMax > 0 && same >= connectionsPerAddressMax);
-    const connection = new ConnectionMonitor(this, socket, this.options.profileOf(host));
+    const connection = new MetadataConnectionMonitor(this, socket, this.options.profileOf(host));
     const events = accept(connection.socket);
     if ((events === undefined) !== (isFull || this.isStopping)) {
       const counts = `${this.connections.size} are open, ${same} from its address`;
@@ -309,7 +309,7 @@ export class ServerMonitor implements ServerView {
 
   private connectCommand(
     entry: MetadataEntry & { kind: "connect" },
-    { model: { handshake } }: ConnectionMonitor,
+    { model: { handshake } }: MetadataConnectionMonitor,
   ): ModelCommand | undefined {
     const { origin, session, password } = entry;
     if (handshake === undefined || handshake.resumes) return handshake && { ...handshake, origin };

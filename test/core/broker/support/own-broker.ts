@@ -4,7 +4,7 @@ import { entryBodyBytesMax } from "#core/base/entry";
 import { type FaultCode, LogError } from "#core/base/errors";
 import { wait } from "#core/base/task";
 import { second } from "#core/base/units";
-import type { AccessControl } from "#core/broker/access/acl";
+import type { BrokerAcl } from "#core/broker/access/acl";
 import { Broker } from "#core/broker/broker";
 import type { ConsumerSettings } from "#core/broker/consume/consumer-settings";
 import type { ImportedState } from "#core/broker/import/apache-import";
@@ -41,7 +41,7 @@ export class InProcessBroker {
   readonly unreadable: Set<number> = new Set();
   readonly warnings: string[] = [];
   /** Takes effect at the next restart. */
-  access: AccessControl | undefined;
+  access: BrokerAcl | undefined;
   messaging: MessagingSettings | undefined;
   operation: OperationSettings | undefined;
   readonly disk = { isFull: false };

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { Scrubber } from "#core/ledger/bookie/store/scrubber";
+import { EntryLogScrubber } from "#core/ledger/bookie/store/scrubber";
 import { type Region, regionsOf } from "#sim/ledger/faults/entry-log-layout";
 import { SimDisk } from "#sim/world/disk";
 import { BookieRig } from "./bookie-rig.ts";
@@ -23,10 +23,10 @@ function corrupt(rig: BookieRig, part: Region["part"], log = 0, row = 1): void {
   file.flip(8 * to - 1);
 }
 
-function scrub(rig: BookieRig, bytesPerSecond = 1e9): Scrubber {
+function scrub(rig: BookieRig, bytesPerSecond = 1e9): EntryLogScrubber {
   const { clock, store } = rig;
   const limits = { interval: 1_000 * second, tick: second, bytesPerSecond };
-  return new Scrubber({
+  return new EntryLogScrubber({
     ...limits,
     clock,
     disk: new SimDisk(rig.disk),

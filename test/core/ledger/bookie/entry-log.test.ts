@@ -5,7 +5,7 @@ import { crc32c } from "#core/base/crc32c";
 import { runTask } from "#core/base/task";
 import type { DiskFile } from "#core/io/disk";
 import { type EntryLog, readEntryLog } from "#core/ledger/bookie/store/entry-log";
-import { ReadCache } from "#core/ledger/bookie/store/read-cache";
+import { EntryCache } from "#core/ledger/bookie/store/read-cache";
 
 const golden = new URL("../../../golden/storage/v1-entry-log.bin", import.meta.url);
 
@@ -33,7 +33,7 @@ describe("an entry log", () => {
     const bytes = new Uint8Array(readFileSync(golden));
     const log = open(bytes) as EntryLog;
     expect([...log.ledgers]).to.deep.equal([3n, 7n, 2n ** 40n]);
-    const cache = new ReadCache(1_000_000);
+    const cache = new EntryCache(1_000_000);
     for (const [ledgerId, entryId] of [
       [3n, 2],
       [7n, 0],

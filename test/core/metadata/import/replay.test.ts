@@ -8,7 +8,7 @@ import { configPath } from "#core/metadata/ensemble-config";
 import { parseLog } from "#core/metadata/import/apache-log";
 import { parseSnapshot } from "#core/metadata/import/apache-snapshot";
 import { parse } from "#core/metadata/import/input";
-import { Replay } from "#core/metadata/import/replay";
+import { TransactionReplay } from "#core/metadata/import/replay";
 import { follows, startOfEpoch } from "#core/metadata/import/zxid";
 import { Tree } from "#core/metadata/tree";
 import type { Znode } from "#core/metadata/znode";
@@ -68,7 +68,7 @@ describe("reading Apache ZooKeeper's files", () => {
             for (const request of during.pop() ?? []) model.run(request);
           });
           for (const request of after) model.run(request);
-          const replay = new Replay(parse(parseSnapshot(), piecesOf(snapshot, cut)), zxid);
+          const replay = new TransactionReplay(parse(parseSnapshot(), piecesOf(snapshot, cut)), zxid);
           parse(
             parseLog((transaction) => replay.apply(transaction)),
             piecesOf(model.log(), cut),
@@ -88,7 +88,7 @@ describe("reading Apache ZooKeeper's files", () => {
   });
 
   it("keeps the ACL of /zookeeper/config, but not the former servers", () => {
-    const replay = new Replay(parse(parseSnapshot(), [new ApacheModel().snapshot()]), 0);
+    const replay = new TransactionReplay(parse(parseSnapshot(), [new ApacheModel().snapshot()]), 0);
     const fresh = Tree.fresh().get(configPath) as Znode;
     const restricted = { ...fresh, acl: [{ perms: 31, id: { scheme: "sasl", id: "admin" } }], aversion: 2 };
     replay.tree.put(configPath, { ...restricted, data: new TextEncoder().encode("server.1=old:1:2") });

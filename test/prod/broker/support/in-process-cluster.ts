@@ -1,10 +1,10 @@
 import { type ChannelCredentials, Client, credentials, Metadata } from "@grpc/grpc-js";
-import type { AccessControl } from "#core/broker/access/acl";
+import type { BrokerAcl } from "#core/broker/access/acl";
 import { requests } from "#core/broker/protocol/codes";
 import { remotingProtocol } from "#core/broker/protocol/remoting";
 import type { Listener } from "#core/io/network";
 import type { WireNetwork, WireProtocol } from "#core/io/wire";
-import { NameService } from "#core/name-server/name-server";
+import { NameServer } from "#core/name-server/name-server";
 import { Turns } from "#prod/base/turn";
 import { GrpcProxy } from "#prod/broker/proxy/grpc-proxy";
 import { RemotingClient } from "#prod/broker/remoting-client";
@@ -28,7 +28,7 @@ export class InProcessCluster {
   readonly addresses = { names: "", broker: "", endpoint: "" };
   private readonly ends: (() => unknown)[] = [];
   private readonly tls: WireTls | undefined;
-  private readonly access: { readonly broker?: AccessControl; readonly proxy?: AccessControl };
+  private readonly access: { readonly broker?: BrokerAcl; readonly proxy?: BrokerAcl };
   private client: Client | undefined;
 
   constructor(tls?: WireTls, access: InProcessCluster["access"] = {}) {
@@ -38,7 +38,7 @@ export class InProcessCluster {
 
   async start(): Promise<this> {
     const { broker, addresses, tls } = this;
-    const names = new NameService({ clock: { monotonic: () => 0 } });
+    const names = new NameServer({ clock: { monotonic: () => 0 } });
     addresses.names = await this.listen(remotingProtocol, (connection) => names.accept(connection));
     addresses.broker = await this.listen(remotingProtocol, (connection) => broker.accept(connection));
     // Makes long polls expire quickly.

@@ -93,7 +93,8 @@ class Parser {
   }
 
   private accept<const T extends string>(...symbols: readonly T[]): T | undefined {
-    const symbol = this.token.kind === "symbol" ? symbols.find((one) => one === this.token.text) : undefined;
+    const symbol =
+      this.token.kind === "symbol" ? symbols.find((candidate) => candidate === this.token.text) : undefined;
     if (symbol !== undefined) this.advance();
     return symbol;
   }

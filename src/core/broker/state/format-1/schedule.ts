@@ -31,9 +31,9 @@ export class Schedule {
     return this.heap[0]?.due ?? Number.POSITIVE_INFINITY;
   }
 
-  add(one: Delayed): void {
-    this.waiting.set(one.commitLogOffset, one.due);
-    this.push(one);
+  add(message: Delayed): void {
+    this.waiting.set(message.commitLogOffset, message.due);
+    this.push(message);
   }
 
   /**
@@ -45,14 +45,14 @@ export class Schedule {
     if (due !== undefined) this.push({ commitLogOffset, due: Math.max(due, notBefore) });
   }
 
-  private push(one: Delayed): void {
+  private push(message: Delayed): void {
     const { heap } = this;
-    let at = heap.push(one) - 1;
-    for (let parent = (at - 1) >> 1; at > 0 && isBefore(one, heap[parent]); parent = (at - 1) >> 1) {
+    let at = heap.push(message) - 1;
+    for (let parent = (at - 1) >> 1; at > 0 && isBefore(message, heap[parent]); parent = (at - 1) >> 1) {
       heap[at] = heap[parent] as Delayed;
       at = parent;
     }
-    heap[at] = one;
+    heap[at] = message;
   }
 
   /** @returns false if the message was not waiting. */

@@ -166,7 +166,9 @@ export function* refuseApacheFiles(
   const inner = `${directory}/${apacheDirectory}`;
   const isOwn = inner === own.journalDirectory || inner === own.ledgerDirectory;
   const below = isOwn ? [] : yield* namesIn(disk, inner);
-  const isBelow = below.some((one) => one === "VERSION" || /^[0-9a-f]+\.log$/.test(one) || isApacheData(one));
+  const isBelow = below.some(
+    (child) => child === "VERSION" || /^[0-9a-f]+\.log$/.test(child) || isApacheData(child),
+  );
   if (!isBelow && !(yield* namesIn(disk, directory)).some(isApacheData)) return;
   throw refusal(
     `${isBelow ? `${name}/${apacheDirectory}` : name} holds files of Apache BookKeeper, which this bookie cannot read`,

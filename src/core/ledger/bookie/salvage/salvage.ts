@@ -18,7 +18,7 @@ import { readWatermark, WatermarkFile } from "../identity/watermark.ts";
 import { defaultBookieLimits } from "../limits.ts";
 import { removeFile, replaceFile } from "../small-file.ts";
 import { checkpointName, encodeCheckpoint, readCheckpoint } from "../store/checkpoint.ts";
-import { DiskSpace, defaultUsageLimits, type MeasureVolume } from "../store/disk-space.ts";
+import { BookieDiskSpace, defaultUsageLimits, type MeasureVolume } from "../store/disk-space.ts";
 import { entryLogName } from "../store/entry-log.ts";
 import { addMemtable, type EntryLogWriter, writeFile } from "../store/entry-log-writer.ts";
 import { Journal } from "../store/journal.ts";
@@ -125,7 +125,7 @@ class Rebuild {
   private readonly disk: Disk;
   private readonly options: SalvageOptions;
   private readonly inventory: Inventory;
-  private readonly space: DiskSpace;
+  private readonly space: BookieDiskSpace;
 
   constructor(ports: SalvagePorts, options: SalvageOptions, inventory: Inventory) {
     this.ports = ports;
@@ -133,7 +133,7 @@ class Rebuild {
     this.options = options;
     this.inventory = inventory;
     const { ledgerDirectory, journalDirectory, extraDirectories = [] } = options;
-    this.space = new DiskSpace({
+    this.space = new BookieDiskSpace({
       directories: [ledgerDirectory, ...extraDirectories.map(({ directory }) => directory)],
       journalDirectory,
       memtableBytesMax: defaultBookieLimits.memtableBytesMax,

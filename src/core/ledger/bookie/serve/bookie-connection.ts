@@ -11,7 +11,7 @@ import { type Bookie, refusal } from "../bookie.ts";
 import type { BookieLimits } from "../limits.ts";
 import { readBatch } from "./batch-read.ts";
 import { permissionOf } from "./permissions.ts";
-import { ReadQueue, type ScheduleRead } from "./read-queue.ts";
+import { BookieReadQueue, type ScheduleRead } from "./read-queue.ts";
 
 /**
  * Size limit for a request, excluding its entry. Apache's clients can attach a logging context of a few
@@ -35,7 +35,7 @@ export class BookieConnection implements AcceptedEvents {
   private readonly limits: BookieLimits;
   private readonly forget: () => void;
   private readonly unsent: Uint8Array[] = [];
-  readonly reads: ReadQueue;
+  readonly reads: BookieReadQueue;
   private outstanding = 0;
   private isV2 = false;
   private open = true;
@@ -47,7 +47,7 @@ export class BookieConnection implements AcceptedEvents {
     this.connection = connection;
     this.bookie = bookie;
     this.limits = limits;
-    this.reads = new ReadQueue(limits.connectionReadsMax, () => !this.open || this.unsent.length > 0);
+    this.reads = new BookieReadQueue(limits.connectionReadsMax, () => !this.open || this.unsent.length > 0);
   }
 
   frame(frame: Uint8Array): void {

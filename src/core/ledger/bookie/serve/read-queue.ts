@@ -7,7 +7,7 @@ export const readImmediately: ScheduleRead = (read) => read(() => undefined);
  * The reads of one connection. A request of a few bytes can cause a response of megabytes, so only a few load their entries at a time,
  * and none while the client is not taking its responses.
  */
-export class ReadQueue {
+export class BookieReadQueue {
   private readonly runningMax: number;
   private readonly isBlocked: () => boolean;
   private waiting: Parameters<ScheduleRead>[0][] = [];

@@ -44,7 +44,7 @@ const reservedLogs = 3;
 const unmeasured: Volume = { device: "", total: 0, free: Number.MAX_SAFE_INTEGER };
 
 /** The free space of the ledger directories. Decides where a log goes, and when the bookie takes no more entries. */
-export class DiskSpace {
+export class BookieDiskSpace {
   /** No directory can take more entries without using its reserve. */
   isExhausted = false;
   /** The size at which the memtable is flushed, and the limit for a log that compaction merges. */
@@ -96,7 +96,7 @@ export class DiskSpace {
   get capacity(): { readonly total: number; readonly free: number } {
     const measured = this.directories.flatMap((directory) => this.volumes.get(directory) ?? []);
     const sum = { total: 0, free: 0 };
-    for (const { total, free } of new Map(measured.map((one) => [one.device, one])).values()) {
+    for (const { total, free } of new Map(measured.map((volume) => [volume.device, volume])).values()) {
       sum.total += total;
       sum.free += free;
     }

@@ -6,7 +6,7 @@ import { DiskFault, type DiskFile } from "../../../io/disk.ts";
 import { getBigint, getInteger } from "../../protocol/entry.ts";
 import { type CorruptData, type Finding, PartFindings } from "./findings.ts";
 import { getId } from "./ledger-state.ts";
-import type { ReadCache } from "./read-cache.ts";
+import type { EntryCache } from "./read-cache.ts";
 
 /**
  * An entry log holds entries of many ledgers, sorted by ledger and entry id, then an index for each ledger,
@@ -218,7 +218,7 @@ export class EntryLog {
    * @throws LogError damaged if it may be here but is corrupt. It must not be mistaken for an entry that was
    * never written.
    */
-  *read(ledgerId: bigint, entryId: number, cache: ReadCache): Task<Uint8Array | undefined> {
+  *read(ledgerId: bigint, entryId: number, cache: EntryCache): Task<Uint8Array | undefined> {
     const part = this.parts.get(ledgerId);
     if (part === undefined || entryId < part.first || entryId > part.last) return undefined;
     const { number, file } = this;

@@ -5,15 +5,15 @@ import { rethrowBug } from "../../../io/faults.ts";
 import { OpenFiles, openSegmentsDefault } from "../../../storage/open-files.ts";
 import { removeFile } from "../small-file.ts";
 import { type CarriedRecord, copyEntries, selectForCompaction, selectForSpace } from "./compaction.ts";
-import type { DiskSpace, Pressure } from "./disk-space.ts";
+import type { BookieDiskSpace, Pressure } from "./disk-space.ts";
 import { EntryLog, type EntryLogHome, entryLogName, entryLogNumber, readEntryLog } from "./entry-log.ts";
 import { addMemtable, type EntryLogWriter, writeFile } from "./entry-log-writer.ts";
 import type { Findings } from "./findings.ts";
 import type { Memtable } from "./memtable.ts";
-import { ReadCache } from "./read-cache.ts";
+import { EntryCache } from "./read-cache.ts";
 
 export interface EntryLogsOptions {
-  readonly space: DiskSpace;
+  readonly space: BookieDiskSpace;
   readonly readCacheBytesMax: number;
   /** The ledgers that have not been deleted. */
   readonly ledgers: { has(ledgerId: bigint): boolean };
@@ -42,7 +42,7 @@ export interface LogsChange {
 export class EntryLogs {
   private readonly disk: Disk;
   private readonly options: EntryLogsOptions;
-  private readonly cache: ReadCache;
+  private readonly cache: EntryCache;
   private readonly files: OpenFiles;
   /** Oldest first. If recovery has rewritten an entry, the newest copy wins. */
   private logs: readonly EntryLog[] = [];
@@ -58,7 +58,7 @@ export class EntryLogs {
   private constructor(disk: Disk, options: EntryLogsOptions, numbers: readonly number[]) {
     this.disk = disk;
     this.options = options;
-    this.cache = new ReadCache(options.readCacheBytesMax);
+    this.cache = new EntryCache(options.readCacheBytesMax);
     this.files = new OpenFiles(disk, openSegmentsDefault);
     this.nextNumber = 1 + numbers.reduce((highest, number) => Math.max(highest, number), -1);
   }
@@ -252,8 +252,11 @@ export class EntryLogs {
   /** @param isFull a write has failed for lack of space, whatever the file system reports. */
   private forcedCompactions(isFull: boolean): readonly EntryLog[] {
     const { space } = this.options;
-    const pressures = new Map(space.directories.map((one) => [one, space.pressureOf(one)]));
-    return selectForSpace(this.logs, (one): Pressure => (isFull ? "full" : (pressures.get(one) ?? "none")));
+    const pressures = new Map(space.directories.map((directory) => [directory, space.pressureOf(directory)]));
+    return selectForSpace(
+      this.logs,
+      (directory): Pressure => (isFull ? "full" : (pressures.get(directory) ?? "none")),
+    );
   }
 
   /** Whether free space is better spent on compaction than on a flush. */

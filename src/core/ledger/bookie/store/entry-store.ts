@@ -11,7 +11,7 @@ import type { ExtraDirectory } from "../identity/extra-directories.ts";
 import type { BookieLimits } from "../limits.ts";
 import { CheckpointFile, encodeCheckpoint, readCheckpoint } from "./checkpoint.ts";
 import type { CorruptLedgers } from "./corrupt-ledgers.ts";
-import { DiskSpace, defaultUsageLimits, type MeasureVolume, type UsageLimits } from "./disk-space.ts";
+import { BookieDiskSpace, defaultUsageLimits, type MeasureVolume, type UsageLimits } from "./disk-space.ts";
 import type { EntryLog } from "./entry-log.ts";
 import { EntryLogs, type LogsChange } from "./entry-logs.ts";
 import { type CorruptData, Findings } from "./findings.ts";
@@ -48,7 +48,7 @@ export class EntryStore {
   readonly ledgers: Map<bigint, LedgerState>;
   readonly corrupt: CorruptLedgers;
   private readonly findings: Findings;
-  readonly space: DiskSpace;
+  readonly space: BookieDiskSpace;
   private readonly reclaimer: Reclaimer;
   private readonly checkpointFile: CheckpointFile;
   private readonly options: EntryStoreOptions;
@@ -110,7 +110,7 @@ export class EntryStore {
     const { memtableBytesMax, readCacheBytesMax } = options.limits;
     const { extraDirectories = [], usage = defaultUsageLimits } = options;
     const directories = [ledgerDirectory, ...extraDirectories.map(({ directory }) => directory)];
-    const space = new DiskSpace({
+    const space = new BookieDiskSpace({
       directories,
       journalDirectory,
       memtableBytesMax,
@@ -283,7 +283,10 @@ export class EntryStore {
 
   /** Whether deleted ledgers should be collected and compacted without delay. */
   get isShortOfSpace(): boolean {
-    return this.isOutOfSpace || this.space.directories.some((one) => this.space.pressureOf(one) !== "none");
+    return (
+      this.isOutOfSpace ||
+      this.space.directories.some((directory) => this.space.pressureOf(directory) !== "none")
+    );
   }
 
   /** Call periodically. Measures the disks, and frees space if they are short of it. */
@@ -405,7 +408,7 @@ interface Recovered {
   readonly ledgers: Map<bigint, LedgerState>;
   readonly logs: EntryLogs;
   readonly findings: Findings;
-  readonly space: DiskSpace;
+  readonly space: BookieDiskSpace;
   readonly checkpointFile: CheckpointFile;
 }
 

@@ -16,7 +16,7 @@ interface FileRange {
  * An LRU cache of pieces of entry logs. Readers scan a ledger sequentially and its entries are contiguous, so
  * caching a block also prefetches the following entries.
  */
-export class ReadCache {
+export class EntryCache {
   private readonly bytesMax: number;
   private readonly pieces = new Map<string, Uint8Array>();
   private bytes = 0;

@@ -34,7 +34,7 @@ const pauseMin: Micros = 10 * millisecond;
  * Its file holds the number of the next log, and those of the logs with known corruption, which a restarted
  * bookie checks first. The file is only a hint: without it, the pass starts from the beginning.
  */
-export class Scrubber {
+export class EntryLogScrubber {
   bytesRead = 0;
   /** Completed since the bookie started. */
   passes = 0;
