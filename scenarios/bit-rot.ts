@@ -43,7 +43,7 @@ export const bitRot: Scenario = {
     "two-leaders",
   ],
   disturbances: {
-    rot: { first: 2 * second, min: 800 * millisecond, max: 4 * second },
+    corruptLog: { first: 2 * second, min: 800 * millisecond, max: 4 * second },
     crashNode: { first: 3 * second, min: 2 * second, max: 8 * second },
     aimedCrash: {
       first: 2 * second,
@@ -59,10 +59,10 @@ export const bitRot: Scenario = {
       kinds: ["old-leader", "old-leader", "halves"],
     },
     loneAppend: { first: 2 * second, min: 2 * second, max: 8 * second },
-    rotTail: { first: 3 * second, min: 3 * second, max: 10 * second },
-    closedRot: { first: 2 * second, min: 2 * second, max: 8 * second },
-    mendingError: { first: 4 * second, min: 6 * second, max: 20 * second },
-    lostMending: { first: 2 * second, min: 3 * second, max: 10 * second },
-    rivalTails: { first: 3 * second, min: 4 * second, max: 10 * second },
+    corruptSuffix: { first: 3 * second, min: 3 * second, max: 10 * second },
+    corruptAfterShutdown: { first: 2 * second, min: 2 * second, max: 8 * second },
+    repairError: { first: 4 * second, min: 6 * second, max: 20 * second },
+    loseRepair: { first: 2 * second, min: 3 * second, max: 10 * second },
+    divergentSuffixes: { first: 3 * second, min: 4 * second, max: 10 * second },
   },
 };

@@ -25,13 +25,13 @@ export const brokerFailover: Scenario = serviceScenario({
   disturbances: {
     crashLeader: { first: 1 * second, min: 2 * second, max: 6 * second },
     crashNode: { first: 1 * second, min: 1 * second, max: 6 * second },
-    orderlyRestart: { min: 3 * second, max: 10 * second },
+    gracefulRestart: { min: 3 * second, max: 10 * second },
     powerLoss: { first: 1 * second, about: 15 * second },
     pause: { min: 3 * second, max: 10 * second },
     partition: { min: 4 * second, max: 12 * second, last: { min: 500 * millisecond, max: 2 * second } },
     reuseAddresses: { first: 1 * second, about: 10 * second },
     slowDisk: { min: 5 * second, max: 20 * second },
-    rot: { first: 2 * second, about: 8 * second },
+    corruptLog: { first: 2 * second, about: 8 * second },
     wipe: { first: 4 * second, about: 20 * second },
   },
 });

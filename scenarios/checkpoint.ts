@@ -41,14 +41,14 @@ export const checkpoint: Scenario = {
   disturbances: {
     crashNode: { first: 2 * second, min: 1 * second, max: 5 * second },
     crashLeader: { first: 2 * second, min: 4 * second, max: 14 * second },
-    orderlyRestart: { first: 3 * second, min: 3 * second, max: 12 * second },
+    gracefulRestart: { first: 3 * second, min: 3 * second, max: 12 * second },
     powerLoss: { first: 5 * second, min: 6 * second, max: 20 * second },
     rollCrash: { first: 2 * second, min: 3 * second, max: 12 * second },
     removalCrash: { first: 2 * second, min: 3 * second, max: 12 * second },
     snapshotCrash: { first: 2 * second, min: 3 * second, max: 12 * second },
-    rot: { first: 2 * second, min: 1 * second, max: 6 * second },
-    lostMending: { first: 2 * second, min: 4 * second, max: 12 * second },
-    rivalTails: { first: 3 * second, min: 5 * second, max: 15 * second },
+    corruptLog: { first: 2 * second, min: 1 * second, max: 6 * second },
+    loseRepair: { first: 2 * second, min: 4 * second, max: 12 * second },
+    divergentSuffixes: { first: 3 * second, min: 5 * second, max: 15 * second },
     diskError: { first: 4 * second, min: 8 * second, max: 30 * second },
     nearlyFull: { first: 4 * second, min: 8 * second, max: 30 * second },
     partition: {

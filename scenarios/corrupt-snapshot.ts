@@ -32,7 +32,7 @@ export const corruptSnapshot: Scenario = {
     secondFault: { first: 1 * second, about: 5 * second },
     snapshotCrash: { first: 1 * second, about: 8 * second },
     crashNode: { first: 1 * second, about: 10 * second },
-    lull: { first: 1 * second, about: 8 * second },
+    idleClients: { first: 1 * second, about: 8 * second },
   },
   nemesis(world) {
     swapDisks(world, { first: 2 * second, min: 3 * second, max: 9 * second });

@@ -52,7 +52,7 @@ export const diskError: Scenario = {
       last: { min: 300 * millisecond, max: 2 * second },
       kinds: ["old-leader", "halves"],
     },
-    lostCut: { first: 2 * second, min: 2 * second, max: 8 * second },
+    loseTruncation: { first: 2 * second, min: 2 * second, max: 8 * second },
     loadError: { first: 1 * second, min: 1 * second, max: 4 * second },
     hungDisk: { first: 3 * second, min: 6 * second, max: 20 * second },
   },

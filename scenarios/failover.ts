@@ -53,8 +53,8 @@ export const failover: Scenario = {
     pause: { min: 5 * second, max: 20 * second },
     reuseAddresses: { first: 2 * second, min: 8 * second, max: 20 * second },
     slowDisk: { min: 5 * second, max: 20 * second },
-    formerAnswers: { first: 3 * second, min: 3 * second, max: 9 * second },
-    crowd: { first: 3 * second, min: 4 * second, max: 12 * second },
-    orderlyRestart: { min: 10 * second, max: 40 * second },
+    staleTermResponses: { first: 3 * second, min: 3 * second, max: 9 * second },
+    sessionStorm: { first: 3 * second, min: 4 * second, max: 12 * second },
+    gracefulRestart: { min: 10 * second, max: 40 * second },
   },
 };

@@ -13,7 +13,7 @@ export const ledgerCorruption: Scenario = ledgerScenario(
     },
     disturbances: {
       crashNode: { first: 3 * second, min: 2 * second, max: 8 * second },
-      orderlyRestart: { min: 5 * second, max: 20 * second },
+      gracefulRestart: { min: 5 * second, max: 20 * second },
       slowDisk: { min: 8 * second, max: 25 * second },
     },
   },

@@ -22,7 +22,7 @@ export const ledgerDiskFull: Scenario = ledgerScenario(
         last: { min: 1 * second, max: 8 * second },
       },
       crashNode: { first: 2 * second, min: 2 * second, max: 8 * second },
-      orderlyRestart: { min: 5 * second, max: 20 * second },
+      gracefulRestart: { min: 5 * second, max: 20 * second },
       powerLoss: { min: 15 * second, max: 60 * second },
     },
   },

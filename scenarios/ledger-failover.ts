@@ -19,7 +19,7 @@ export const ledgerFailover: Scenario = ledgerScenario(
     },
     disturbances: {
       crashNode: { first: 2 * second, min: 1 * second, max: 6 * second },
-      orderlyRestart: { min: 5 * second, max: 20 * second },
+      gracefulRestart: { min: 5 * second, max: 20 * second },
       pause: { min: 3 * second, max: 10 * second },
       reuseAddresses: { first: 1 * second, min: 3 * second, max: 9 * second },
       slowDisk: { min: 5 * second, max: 20 * second },

@@ -17,7 +17,7 @@ export const ledgerReadonly: Scenario = ledgerScenario(
       "process.downMax": [200 * millisecond, 3 * second],
     },
     disturbances: {
-      orderlyRestart: { first: 1 * second, min: 500 * millisecond, max: 3 * second },
+      gracefulRestart: { first: 1 * second, min: 500 * millisecond, max: 3 * second },
       crashNode: { first: 2 * second, min: 1 * second, max: 5 * second },
       fullDisk: { min: 8 * second, max: 25 * second, last: { min: 1 * second, max: 6 * second } },
     },

@@ -17,7 +17,7 @@ export const ledger: Scenario = ledgerScenario({
   disturbances: {
     crashNode: { first: 1 * second, min: 300 * millisecond, max: 3 * second },
     powerLoss: { min: 8 * second, max: 30 * second },
-    orderlyRestart: { min: 4 * second, max: 15 * second },
+    gracefulRestart: { min: 4 * second, max: 15 * second },
     pause: { min: 2 * second, max: 8 * second },
     partition: { min: 4 * second, max: 12 * second, last: { min: 500 * millisecond, max: 6 * second } },
     slowDisk: { min: 5 * second, max: 20 * second },

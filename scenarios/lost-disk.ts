@@ -32,7 +32,7 @@ export const lostDisks: Scenario = {
       last: { min: 300 * millisecond, max: 2 * second },
       kinds: ["old-leader", "halves", "one-way"],
     },
-    secondProcess: { first: 4 * second, about: 9 * second },
+    duplicateProcess: { first: 4 * second, about: 9 * second },
   },
   nemesis(world) {
     lostDisk(world, { first: 3 * second, min: 2 * second, max: 7 * second });

@@ -26,7 +26,7 @@ export const metadata: Scenario = serviceScenario({
   disturbances: {
     crashNode: { first: 2 * second, min: 4 * second, max: 16 * second },
     powerLoss: { min: 20 * second, max: 60 * second },
-    orderlyRestart: { min: 8 * second, max: 30 * second },
+    gracefulRestart: { min: 8 * second, max: 30 * second },
     pause: { min: 6 * second, max: 25 * second },
     partition: { min: 5 * second, max: 16 * second, last: { min: 500 * millisecond, max: 7 * second } },
     interruptHandOver: { first: 2 * second, min: 3 * second, max: 16 * second },
@@ -34,7 +34,7 @@ export const metadata: Scenario = serviceScenario({
     reuseAddresses: { first: 2 * second, about: 15 * second },
     slowDisk: { min: 10 * second, max: 30 * second },
     fullDisk: { first: 5 * second, about: 30 * second },
-    rot: { min: 8 * second, max: 25 * second },
+    corruptLog: { min: 8 * second, max: 25 * second },
     wipe: { first: 4 * second, min: 8 * second, max: 25 * second },
   },
 });

@@ -42,7 +42,7 @@ export const retention: Scenario = {
     crashLeader: { first: 2 * second, min: 4 * second, max: 14 * second },
     crashNode: { first: 1 * second, min: 3 * second, max: 10 * second },
     powerLoss: { first: 5 * second, min: 8 * second, max: 30 * second },
-    orderlyRestart: { first: 4 * second, min: 8 * second, max: 30 * second },
+    gracefulRestart: { first: 4 * second, min: 8 * second, max: 30 * second },
     partition: {
       first: 2 * second,
       min: 4 * second,
@@ -50,6 +50,6 @@ export const retention: Scenario = {
       last: { min: 300 * millisecond, max: 6 * second },
     },
     pause: { first: 3 * second, min: 6 * second, max: 20 * second },
-    outrun: { first: 2 * second, min: 4 * second, max: 16 * second },
+    delayVoteRequests: { first: 2 * second, min: 4 * second, max: 16 * second },
   },
 };

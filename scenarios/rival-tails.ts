@@ -27,7 +27,7 @@ export const rivalTails: Scenario = {
   },
   reaches: ["several-terms-cut", "damage-cut", "damage-mended", "leader-cut-own-entries", "two-leaders"],
   disturbances: {
-    rivalTails: { first: 2 * second, min: 3 * second, max: 9 * second },
+    divergentSuffixes: { first: 2 * second, min: 3 * second, max: 9 * second },
     aimedCrash: {
       first: 5 * second,
       min: 5 * second,
@@ -35,6 +35,6 @@ export const rivalTails: Scenario = {
       dangers: ["truncation", "committed"],
     },
     removalCrash: { first: 2 * second, min: 1 * second, max: 5 * second },
-    mendingError: { first: 5 * second, min: 8 * second, max: 25 * second },
+    repairError: { first: 5 * second, min: 8 * second, max: 25 * second },
   },
 };

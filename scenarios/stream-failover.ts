@@ -24,7 +24,7 @@ export const streamFailover: Scenario = bookieScenario({
   },
   disturbances: {
     crashNode: { first: 2 * second, min: 500 * millisecond, max: 4 * second },
-    orderlyRestart: { min: 3 * second, max: 12 * second },
+    gracefulRestart: { min: 3 * second, max: 12 * second },
     powerLoss: { min: 15 * second, max: 60 * second },
     pause: { min: 2 * second, max: 6 * second },
     reuseAddresses: { first: 1 * second, min: 3 * second, max: 9 * second },

@@ -22,7 +22,7 @@ export const streamOperations: Scenario = bookieScenario({
     "process.pauseMax": [200 * millisecond, 4 * second],
   },
   disturbances: {
-    orderlyRestart: { first: 2 * second, min: 2 * second, max: 6 * second },
+    gracefulRestart: { first: 2 * second, min: 2 * second, max: 6 * second },
     laneLag: { min: 10 * second, max: 40 * second },
     pause: { min: 5 * second, max: 15 * second },
   },

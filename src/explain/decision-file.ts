@@ -1,4 +1,5 @@
 import type { Micros } from "../core/base/units.ts";
+import { withStandardKeys } from "../sim/released-names.ts";
 import type { MachineCounts, RunResult } from "../sim/scenario.ts";
 import { calmSettings, type FaultSettings, knobPaths } from "../sim/settings.ts";
 import type { Decision } from "../sim/world/decisions.ts";
@@ -86,7 +87,7 @@ function isCounts(value: unknown): value is MachineCounts {
 
 function settingsOf(value: unknown): FaultSettings | string {
   if (typeof value !== "object" || value === null) return "settings is missing";
-  const found = value as Readonly<Record<string, unknown>>;
+  const found = withStandardKeys(value) as Readonly<Record<string, unknown>>;
   const settings = calmSettings();
   for (const path of knobPaths) {
     // A file that predates a setting was written by a run without it.

@@ -1,4 +1,5 @@
 import { drawIntervals, type NemesisPlan } from "./nemesis/plan.ts";
+import { withStandardKeys } from "./released-names.ts";
 import type { Scenario, WorkloadOptions } from "./scenario.ts";
 import { drawSettings, type FaultSettings } from "./settings.ts";
 import type { SeededRandom } from "./world/random.ts";
@@ -37,7 +38,11 @@ export function settingsOf(scenario: Scenario, random: SeededRandom): FaultSetti
     "load.sessionSpan": workload.sessionSpan ?? 0,
     "load.transferEvery": workload.transferEvery ?? 0,
   };
-  return drawSettings({ ...faults, ...load, ...drawIntervals(disturbances, random) }, random, {});
+  return drawSettings(
+    { ...withStandardKeys(faults), ...load, ...drawIntervals(withStandardKeys(disturbances), random) },
+    random,
+    {},
+  );
 }
 
 /**

@@ -26,12 +26,13 @@ export type { KeyValueCall, RegisterCall } from "./checker/models.ts";
 export { keyValueModel, registerModel } from "./checker/models.ts";
 export type { Linearizability, SequentialModel, TimedCall } from "./checker/wgl.ts";
 export { linearizable } from "./checker/wgl.ts";
-export type { Disturbance } from "./nemesis/catalogue.ts";
+export type { NemesisFault } from "./nemesis/catalogue.ts";
 export type { Cut, FaultControls } from "./nemesis/fault-controls.ts";
 export type { NemesisPlan, Pace } from "./nemesis/plan.ts";
 export { SettingError } from "./overrides.ts";
 export type { ProgramPlan } from "./program/simulate-program.ts";
 export { simulateProgram, simulateProgram as rehearseProgram } from "./program/simulate-program.ts";
+export type { Disturbance } from "./released-names.ts";
 export { SimRun } from "./run.ts";
 export { runSeed } from "./run-seed.ts";
 export type {

@@ -1,9 +1,5 @@
-import { faultAliases } from "./nemesis/catalogue.ts";
+import { withStandardKeys } from "./released-names.ts";
 import { type FaultSettings, type KnobPath, knobPaths, parseKnob } from "./settings.ts";
-
-const aliases = new Map(
-  Object.entries(faultAliases).map(([alias, name]) => [`nemesis.${alias}`, `nemesis.${name}`]),
-);
 
 /** A setting that is unknown or has an invalid value. */
 export class SettingError extends Error {
@@ -25,8 +21,7 @@ export class SettingError extends Error {
  */
 export function parseOverrides(overrides: Readonly<Record<string, string>>): Partial<FaultSettings> {
   const parsed: Partial<FaultSettings> = {};
-  for (const [given, text] of Object.entries(overrides)) {
-    const path = aliases.get(given) ?? given;
+  for (const [path, text] of Object.entries(withStandardKeys(overrides))) {
     if (!isKnobPath(path)) throw new SettingError(path, true, `unknown setting ${path}`);
     const value = parseKnob(path, text);
     if (typeof value === "string") throw new SettingError(path, false, `${path}=${text}: expected ${value}`);

@@ -19,10 +19,11 @@ import { planQuiet } from "./log/quiet.ts";
 import { Settled } from "./log/settled.ts";
 import { Situations } from "./log/situations.ts";
 import { UnhealedMinority } from "./log/unhealed-minority.ts";
-import type { Disturbance } from "./nemesis/catalogue.ts";
+import type { NemesisFault } from "./nemesis/catalogue.ts";
 import { Nemesis } from "./nemesis/nemesis.ts";
 import { startFaults } from "./nemesis/plan.ts";
 import { parseOverrides } from "./overrides.ts";
+import { addAliasKeys, checkerAliases, withStandardKeys } from "./released-names.ts";
 import type { RunOptions, RunResult, RunViolation, Scenario, Verdict, WorkloadPort } from "./scenario.ts";
 import { ServiceRun } from "./service-run.ts";
 import { drawSettings, type FaultSettings, healSettings } from "./settings.ts";
@@ -68,7 +69,7 @@ export class SimRun {
   private readonly nemesis: Nemesis;
   private readonly checkers: Checkers;
   private readonly situations: Situations;
-  private readonly injections = new Tally<Disturbance>();
+  private readonly injections = new Tally<NemesisFault>();
   private readonly workload: WorkloadPort;
   private readonly service: ServiceRun;
   private readonly answeredCalls: AnsweredCalls;
@@ -98,11 +99,11 @@ export class SimRun {
     const random = new SeededRandom(seed);
     const overrides = parseOverrides(options.overrides ?? {});
     const drawn = options.settings ?? settingsOf(scenario, random);
-    this.settings = drawSettings({ ...drawn }, random, overrides);
+    this.settings = addAliasKeys(drawSettings(withStandardKeys(drawn), random, overrides));
     const { decisions } = options;
     this.world = new World({
       seed,
-      settings: { ...this.settings },
+      settings: addAliasKeys({ ...this.settings }),
       recording: decisions !== undefined,
       replay: decisions === "record" ? undefined : decisions,
       faultKinds: options.faultKinds,
@@ -218,7 +219,7 @@ export class SimRun {
       machines: this.cluster.machines.length,
       roles: this.service.counts,
       situations: this.situations.counted,
-      disturbances: this.injections.counted,
+      disturbances: addAliasKeys({ ...this.injections.counted }),
       atEnd: this.settled.nodesAtEnd(),
     };
     const withDecisions =
@@ -230,7 +231,9 @@ export class SimRun {
     for (const node of this.cluster.machines) this.cluster.start(node);
     this.workload.start();
     this.service.start();
-    startFaults(this.nemesis, this.scenario.disturbances ?? {}, (name) => this.injections.count(name));
+    startFaults(this.nemesis, withStandardKeys(this.scenario.disturbances ?? {}), (name) =>
+      this.injections.count(name),
+    );
     this.scenario.nemesis?.(this.nemesis);
     if (this.scenario.hasFaultyMinority === true) {
       const report: Report = { fail: (violation) => this.failed(violation) };
@@ -355,7 +358,7 @@ export class SimRun {
     const waiting = this.service.waitingFor();
     if (due && waiting !== undefined) {
       const message = "the service did not quiesce after all faults ended";
-      this.end("liveness", { checker: "service-rests", message, explanation: waiting });
+      this.end("liveness", { checker: "service-quiesces", message, explanation: waiting });
     } else if (due || (waiting === undefined && this.settled.isSettled())) this.checkEnd();
   }
 
@@ -391,7 +394,15 @@ export class SimRun {
     { checker, message, explanation, about }: Omit<RunViolation, "atMicros">,
   ): void {
     if (this.over) return;
-    this.violation = { checker, message, explanation, ...(about && { about }), atMicros: this.now };
+    const checkerAlias = checkerAliases.get(checker);
+    this.violation = {
+      checker,
+      ...(checkerAlias && { checkerAlias }),
+      message,
+      explanation,
+      ...(about && { about }),
+      atMicros: this.now,
+    };
     this.close(verdict);
   }
 

@@ -12,9 +12,9 @@ import type { Retention } from "../core/node/snapshot/retention.ts";
 import type { NodeAtEnd, Violation } from "./checker/checker.ts";
 import type { History } from "./history/history.ts";
 import type { Situation } from "./log/situations.ts";
-import type { Disturbance } from "./nemesis/catalogue.ts";
 import type { Burst, FaultControls } from "./nemesis/fault-controls.ts";
 import type { NemesisPlan } from "./nemesis/plan.ts";
+import type { Disturbance } from "./released-names.ts";
 import type { CreateService } from "./service.ts";
 import type { FaultRanges, FaultSettings } from "./settings.ts";
 import type { Decision } from "./world/decisions.ts";
@@ -248,6 +248,8 @@ export interface RunOptions {
 }
 
 export interface RunViolation extends Pick<Violation, "checker" | "message" | "explanation" | "about"> {
+  /** The checker's name up to 0.3, if it was different. */
+  readonly checkerAlias?: string;
   readonly atMicros: Micros;
 }
 

@@ -39,7 +39,7 @@ export interface Role extends FinalChecks {
   readonly startForeign?: StartForeign;
   /**
    * How many machines of this kind may have lost synced data at the same time, through a wiped disk (`wipe`)
-   * or a flipped bit (`rot`). Default 0; see also `groups`. Crashes, power losses, partitions and full disks
+   * or a flipped bit (`corruptLog`). Default 0; see also `groups`. Crashes, power losses, partitions and full disks
    * may affect all machines, even simultaneously.
    */
   readonly harmedMax?: number;

@@ -1,5 +1,6 @@
 import { type Micros, mebibyte, millisecond, second } from "../core/base/units.ts";
-import { type Disturbance, faultDescriptions, faultNames } from "./nemesis/catalogue.ts";
+import { faultDescriptions, faultNames } from "./nemesis/catalogue.ts";
+import { addAliasKeys, type Disturbance } from "./released-names.ts";
 import type { SeededRandom } from "./world/random.ts";
 import type { WorldKnob } from "./world/settings.ts";
 
@@ -44,7 +45,7 @@ const nemesisKnobs = Object.fromEntries(
 ) as { readonly [path in NemesisKnob]: Knob };
 
 /** Every random fault and nemesis fault, with its fault-free value. Times are microseconds. */
-export const knobs: { readonly [path in KnobPath]: Knob } = {
+export const knobs: { readonly [path in KnobPath]: Knob } = addAliasKeys({
   "network.latencyMin": time(200, "minimum one-way delay of a frame"),
   "network.latencyMax": time(1_500, "maximum normal one-way delay of a frame"),
   "network.slow": probability("a frame is delayed"),
@@ -163,7 +164,7 @@ export const knobs: { readonly [path in KnobPath]: Knob } = {
   },
   // These come last: their intervals are picked elsewhere.
   ...nemesisKnobs,
-};
+});
 
 export function isNemesisKnob(path: KnobPath): path is NemesisKnob {
   return path in nemesisKnobs;

@@ -1,6 +1,6 @@
 import { millisecond, second } from "../core/base/units.ts";
 import type { Plan } from "../guest/protocol.ts";
-import type { Disturbance } from "../sim/nemesis/catalogue.ts";
+import type { NemesisFault } from "../sim/nemesis/catalogue.ts";
 import type { NemesisPlan } from "../sim/nemesis/plan.ts";
 import { type FaultRanges, type KnobPath, knobPaths, knobs, parseKnob } from "../sim/settings.ts";
 import { fieldsOf, invalid, OptionError } from "./values.ts";
@@ -39,17 +39,17 @@ interface RepeatedFaults {
   readonly clockJump?: Duration;
 }
 
-const repeated: { readonly [name in keyof RepeatedFaults]-?: Disturbance } = {
+const repeated: { readonly [name in keyof RepeatedFaults]-?: NemesisFault } = {
   crashNode: "crashNode",
   powerLoss: "powerLoss",
-  gracefulRestart: "orderlyRestart",
+  gracefulRestart: "gracefulRestart",
   pause: "pause",
   partition: "partition",
   clog: "clog",
   slowDisk: "slowDisk",
   fullDisk: "fullDisk",
   readOutage: "readOutage",
-  bitFlip: "rot",
+  bitFlip: "corruptLog",
   wipe: "wipe",
   clockJump: "clockJump",
 };
@@ -146,7 +146,7 @@ export function hasFaults({ faults, nemesis }: Plan): boolean {
   return Object.keys(nemesis).length > 0 || randomFaults.some((path) => (faults[path] ?? 0) !== 0);
 }
 
-function detailsOf(fault: Disturbance, machines: number): object {
+function detailsOf(fault: NemesisFault, machines: number): object {
   // A small service would never use up the default.
   if (fault === "fullDisk") return { freeMax: 0 };
   // In a ring of three, every machine reaches both others.

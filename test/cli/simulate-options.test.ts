@@ -84,7 +84,7 @@ describe("the options of simulate", () => {
       "disk.syncMax": ["1ms", "5ms"],
     };
     const { plan } = await parse({ faults });
-    expect(plan.nemesis.orderlyRestart).to.deep.equal({ min: 1e6, max: 3e6 });
+    expect(plan.nemesis.gracefulRestart).to.deep.equal({ min: 1e6, max: 3e6 });
     expect(plan.faults).to.deep.include({
       "clock.jumpMax": 1e7,
       "network.loss": 1e-7,

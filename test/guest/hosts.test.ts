@@ -124,7 +124,7 @@ describe("simulated hosts @slow", () => {
   it("sends SIGTERM for a graceful restart", async () => {
     const hosts = { a: { entry: "counter.cjs", env: { GRACEFUL: "1" } }, b: "counter.cjs" };
     const faults = { "process.downMax": 100_000 };
-    const nemesis = { orderlyRestart: every(0.3) };
+    const nemesis = { gracefulRestart: every(0.3) };
     const outcome = passed(await run({ hosts, faults, nemesis, seconds: 2, client: async () => {} }));
     expect(printed(outcome, "a")).to.include("stopped");
     expect(outcome.starts).to.be.above(4);

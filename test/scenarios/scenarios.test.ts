@@ -45,11 +45,11 @@ describe("the scenarios", () => {
     // Duplicate processes matter only when votes move to other directories, and swarm runs that scenario
     // unchanged.
     const lostDisk = swarm.services?.find(({ name }) => name === "lost-disk");
-    expect(lostDisk?.disturbances).to.have.property("secondProcess");
+    expect(lostDisk?.disturbances).to.have.property("duplicateProcess");
     // Only services have hand-overs.
     const streams = swarm.services?.find(({ name }) => name === "stream-failover");
     expect(streams?.disturbances).to.have.property("interruptHandOver");
-    const elsewhere = ["secondProcess", "interruptHandOver"];
+    const elsewhere = ["duplicateProcess", "interruptHandOver"];
     expect([...Object.keys(swarm.disturbances ?? {}), ...elsewhere]).to.have.members(faultNames);
     for (const { name, faults } of scenarios.filter(({ nodes }) => nodes.length > 0))
       expect(Object.keys(swarm.faults), name).to.include.members(Object.keys(faults));

@@ -22,7 +22,7 @@ const beside = (createService: CreateService): Scenario => ({
     crashNode: { min: 1 * second, max: 3 * second },
     powerLoss: { min: 4 * second, max: 8 * second },
     partition: { min: 2 * second, max: 6 * second },
-    rot: { min: 1 * second, max: 4 * second },
+    corruptLog: { min: 1 * second, max: 4 * second },
     wipe: { min: 2 * second, max: 5 * second },
   },
 });

@@ -76,7 +76,7 @@ export function report(options: {
   const lines = [...wrapped("", `${scenario}, seed ${seed}, ${size}${about === "" ? "" : `: ${about}`}`), ""];
   if (args.settings) lines.push(...settingsLines(result), "");
   const end = `${(result.simulatedMicros / 1e6).toFixed(1)} s simulated in ${(wallMs / 1e3).toFixed(1)} s; trace hash ${result.traceHash}`;
-  const checked = args.plan.checkDeterminism ? [checkedString(result)] : [];
+  const checked = args.plan.checkDeterminism ? [determinismText(result)] : [];
   if (violation !== undefined) {
     lines.push(`${verdictText(result.verdict)}`, "", ...(short ?? story.failure(violation, histories)), "");
     lines.push(end, ...checked, "", "Run it again:");
@@ -95,7 +95,7 @@ function passedText({ acked, nodes }: RunResult, { budget }: Scenario): string {
   return `${count(acked, "append")} acknowledged, and each is in the log exactly once.`;
 }
 
-function checkedString({ verdict, events }: RunResult): string {
+function determinismText({ verdict, events }: RunResult): string {
   if (verdict === "nondeterminism") return "Ran twice: the two runs differ.";
   return `Ran twice: both runs were identical in all ${count(events, "event")}.`;
 }

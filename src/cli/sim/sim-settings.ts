@@ -1,10 +1,10 @@
-import { type Disturbance, faultNames, isApplicable } from "../../sim/nemesis/catalogue.ts";
+import { faultNames, isApplicable, type NemesisFault } from "../../sim/nemesis/catalogue.ts";
 import type { RunResult } from "../../sim/scenario.ts";
 import { formatKnob, isNemesisKnob, knobPaths, knobs } from "../../sim/settings.ts";
 import { colours } from "./colours.ts";
 
 /** The nemesis faults that were enabled in a run. */
-export function enabledFaults({ settings, nodes, machines }: RunResult): readonly Disturbance[] {
+export function enabledFaults({ settings, nodes, machines }: RunResult): readonly NemesisFault[] {
   return faultNames.filter((name) => settings[`nemesis.${name}`] > 0 && isApplicable(name, nodes, machines));
 }
 

@@ -1,5 +1,6 @@
 import { type Situation, situations } from "../../sim/log/situations.ts";
-import { type Disturbance, faultDescriptions } from "../../sim/nemesis/catalogue.ts";
+import { faultDescriptions, type NemesisFault } from "../../sim/nemesis/catalogue.ts";
+import { addAliasKeys } from "../../sim/released-names.ts";
 import type { RunResult, RunViolation, Scenario, Verdict } from "../../sim/scenario.ts";
 import { Counts } from "./sim-counts.ts";
 import { Medians } from "./sim-medians.ts";
@@ -35,7 +36,7 @@ export class Summary {
     "Rare situations (count, share of the runs)",
     situations,
   );
-  readonly disturbances: Counts<Disturbance> = new Counts(
+  readonly disturbances: Counts<NemesisFault> = new Counts(
     "Nemesis faults (injections, share of the runs in which they were enabled)",
     faultDescriptions,
   );
@@ -102,7 +103,7 @@ export class Summary {
       eventsPerSecond: rate(this.events, wallMs),
       faults: this.faultCounts,
       situations: this.situations.json,
-      disturbances: this.disturbances.json,
+      disturbances: addAliasKeys(this.disturbances.json, true),
       missed: this.missed,
       medians: this.medians.json,
       belowFloor: this.belowFloor,

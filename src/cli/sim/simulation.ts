@@ -6,6 +6,7 @@ import { quoted, root } from "../../prod/base/invocation.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import { faultNames } from "../../sim/nemesis/catalogue.ts";
+import { withStandardKeys } from "../../sim/released-names.ts";
 import { type CreateWorkload, nodeCounts, type RunOptions, type Scenario } from "../../sim/scenario.ts";
 import { knobPaths } from "../../sim/settings.ts";
 import { prodScenarios } from "./prod-scenarios.ts";
@@ -144,7 +145,10 @@ function flawOf(value: unknown): string | undefined {
     return "its scenario's `budget` is neither recoverable nor unrestricted";
   if (typeof scenario.workload !== "object" || scenario.workload === null)
     return "its scenario has no `workload`; use `noWorkload` for an empty one";
-  return unknownIn("faults", faults, knobPaths) ?? unknownIn("disturbances", disturbances ?? {}, faultNames);
+  return (
+    unknownIn("faults", withStandardKeys(faults ?? {}), knobPaths) ??
+    unknownIn("disturbances", withStandardKeys(disturbances ?? {}), faultNames)
+  );
 }
 
 function unknownIn(field: string, value: unknown, known: readonly string[]): string | undefined {

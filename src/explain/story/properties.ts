@@ -72,11 +72,11 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "votes",
     sentence: "A node votes for at most one candidate per term, even across crashes.",
   },
-  "lawful-campaign": {
+  "valid-campaign": {
     subject: "votes",
     sentence: "A node campaigns only if it has lost its leader, or for a leadership transfer.",
   },
-  "lawful-transfer": {
+  "valid-transfer": {
     subject: "votes",
     sentence: "A leader transfers leadership only to a node that has its whole log.",
   },
@@ -97,16 +97,16 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "votes",
     sentence: "A directory votes and leads only once the log gives it the vote.",
   },
-  "lawful-members": {
+  "valid-membership-change": {
     subject: "votes",
     sentence:
       "A leader changes the membership by one vote at a time, and commits each change before the next.",
   },
-  "obeys-its-members": {
+  "uses-latest-membership": {
     subject: "votes",
     sentence: "A node uses the latest membership in its own log, committed or not.",
   },
-  "neither-of-two": {
+  "duplicate-node-id": {
     subject: "votes",
     sentence: "While two directories respond under one node id, neither gains nor loses a vote.",
   },
@@ -124,7 +124,7 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "entries",
     sentence: "A committed entry never changes and is never truncated.",
   },
-  "commits-what-was-told": {
+  "commits-only-acked": {
     subject: "entries",
     sentence: "A leader commits only entries that a majority has acknowledged.",
   },
@@ -139,23 +139,23 @@ export const properties: { readonly [checker: string]: Property } = {
     sentence: "A follower acknowledges an entry only if it has the leader's entry there.",
   },
   monotonic: { subject: "entries", sentence: "The terms and indexes of a running node never decrease." },
-  "damaged-vouches-not": {
+  "corrupt-node-does-not-ack": {
     subject: "entries",
     sentence: "A node acknowledges nothing after an entry that it cannot read, and does not vote or lead.",
   },
-  "sound-start": {
+  "valid-log-start": {
     subject: "entries",
     sentence: "A log deletes its oldest entries only once a snapshot covers them.",
   },
-  "sound-standing": {
+  "no-false-corruption": {
     subject: "service",
     sentence: "A node reports corruption or failure only after a real disk fault.",
   },
-  "undisturbed-leader": {
+  "no-needless-election": {
     subject: "votes",
     sentence: "No node campaigns against a leader that it can reach.",
   },
-  "gives-up-with-cause": {
+  "fails-only-with-cause": {
     subject: "service",
     sentence: "A node fails only after a failed write or sync, or after reads have failed for a long time.",
   },
@@ -226,8 +226,8 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "clients",
     sentence: "A tail delivers every entry once, in order.",
   },
-  "tails-go-on": { subject: "service", sentence: "Every tail reaches the end of the log." },
-  "sound-refusal": {
+  "tails-catch-up": { subject: "service", sentence: "Every tail reaches the end of the log." },
+  "valid-rejections": {
     subject: "service",
     sentence: "A client's call is rejected only for a valid reason, and only temporarily.",
   },
@@ -236,18 +236,21 @@ export const properties: { readonly [checker: string]: Property } = {
     sentence: "Appends are rejected as disk-full only while a disk is full.",
   },
   "bounded-backlog": { subject: "clients", sentence: "Every backlog on a node stays within its limit." },
-  "acknowledged-is-there": {
+  "acknowledged-is-stored": {
     subject: "service",
     sentence: "An acknowledged entry or record stays at the position that was returned.",
   },
-  "refused-is-not-there": { subject: "service", sentence: "A record that was refused is not in its stream." },
+  "rejected-is-not-stored": {
+    subject: "service",
+    sentence: "A record that was refused is not in its stream.",
+  },
   "written-once": { subject: "service", sentence: "A record is written at most once, and has one result." },
   "clients-keep-their-order": {
     subject: "service",
     sentence: "The records of one client are stored in call order.",
   },
   "one-owner-acknowledges": { subject: "service", sentence: "A stream has at most one segment in progress." },
-  "txids-rise": {
+  "txids-increase": {
     subject: "service",
     sentence: "A record has the chosen transaction id or its writer's time, and these never decrease.",
   },
@@ -324,7 +327,7 @@ export const properties: { readonly [checker: string]: Property } = {
   },
   convergence: { subject: "service", sentence: "All nodes converge on the same log after the faults end." },
   liveness: { subject: "service", sentence: "Appends resume after the faults end." },
-  "majority-goes-on": {
+  "majority-makes-progress": {
     subject: "service",
     sentence: "A majority serves its clients without the other nodes.",
   },
@@ -366,12 +369,12 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A fence survives restarts of its bookie, and the loss of its disk.",
   },
-  "fenced-takes-nothing": { subject: "service", sentence: "A fenced ledger accepts only recovery adds." },
+  "fenced-rejects-adds": { subject: "service", sentence: "A fenced ledger accepts only recovery adds." },
   "stored-entry-stays": {
     subject: "service",
     sentence: "A bookie keeps every entry that it has acknowledged or served.",
   },
-  "told-once-synced": {
+  "synced-before-response": {
     subject: "service",
     sentence: "A bookie confirms a write, a fence or a force only after the sync.",
   },
@@ -419,7 +422,7 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A bookie replaces another in a fragment only after it has received the entries.",
   },
-  "each-copy-elsewhere": { subject: "service", sentence: "The bookies of an ensemble are distinct." },
+  "distinct-replicas": { subject: "service", sentence: "The bookies of an ensemble are distinct." },
   "reads-what-is-confirmed": {
     subject: "service",
     sentence: "A reader of an open ledger sees only confirmed entries.",
@@ -433,8 +436,11 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A closed ledger never changes its last entry or its length.",
   },
-  "recovery-is-alone": { subject: "service", sentence: "A ledger in recovery changes only by being closed." },
-  "length-is-that-of-the-entries": {
+  "exclusive-recovery": {
+    subject: "service",
+    sentence: "A ledger in recovery changes only by being closed.",
+  },
+  "ledger-length": {
     subject: "service",
     sentence: "The length of a closed ledger is the size of its entries.",
   },
@@ -455,7 +461,7 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A bookie is ready only when it has all of its entries.",
   },
-  "none-lacking-is-true": {
+  "replication-status": {
     subject: "service",
     sentence: "No bookie reports full replication while a lost entry has not been copied.",
   },
@@ -466,6 +472,10 @@ export const properties: { readonly [checker: string]: Property } = {
   "decommissioned-holds-nothing": {
     subject: "service",
     sentence: "Once a bookie is decommissioned, no entry depends on it.",
+  },
+  "service-quiesces": {
+    subject: "service",
+    sentence: "A service finishes its work once the faults have ended.",
   },
   "private-sessions": {
     subject: "service",

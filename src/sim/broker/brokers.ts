@@ -1,8 +1,8 @@
 import { millisecond, second } from "../../core/base/units.ts";
 import { BrokerState } from "../../core/broker/state/broker-state.ts";
+import { type Dice, worldDice } from "../dice.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { groupName } from "./describe.ts";
-import { Dice } from "./dice.ts";
 import { IndexAccidents } from "./index-accidents.ts";
 import { importMaster } from "./legacy/import.ts";
 import { LegacyMaster } from "./legacy/master.ts";
@@ -42,7 +42,7 @@ class BrokerGroups implements SimService {
   private readonly probe: BrokerClient;
 
   constructor(world: ServiceWorld) {
-    this.dice = new Dice(world, "setup");
+    this.dice = worldDice(world, "setup");
     const setup = drawSetup(this.dice);
     const { capacity, legacy } = setup;
     this.clients = { world, setup, seen: [], acked: 0, isFinished: false };

@@ -1,11 +1,11 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { BrokerService } from "../../core/broker/service.ts";
+import { type Dice, worldDice } from "../dice.ts";
 import type { ServiceWorld } from "../service.ts";
 import { SimDirectory } from "../world/sim-directory.ts";
 import { SimFile } from "../world/sim-file.ts";
 import { aboutGroup, groupName } from "./describe.ts";
-import { Dice } from "./dice.ts";
 import type { ReplicaModel } from "./monitor/replica.ts";
 import { failureReporter } from "./monitor/violations.ts";
 
@@ -24,7 +24,7 @@ export class IndexAccidents {
 
   constructor(world: ServiceWorld) {
     this.world = world;
-    this.dice = new Dice(world, "index-accidents");
+    this.dice = worldDice(world, "index-accidents");
     this.isActive = this.dice.oneIn(2);
   }
 

@@ -7,11 +7,11 @@ import type { Address, Listener } from "../../core/io/network.ts";
 import { NameServer } from "../../core/name-server/name-server.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
 import { carryingFormatVersion } from "../../core/storage/format/format.ts";
+import { worldDice } from "../dice.ts";
 import { coreNode, simulatedLimits } from "../log/core-node.ts";
 import type { Role, ServiceWorld } from "../service.ts";
 import { accessControl } from "./accounts.ts";
 import { groupName } from "./describe.ts";
-import { Dice } from "./dice.ts";
 import type { IndexAccidents } from "./index-accidents.ts";
 import type { ImportedLog } from "./legacy/import.ts";
 import { levelMs } from "./model/delays.ts";
@@ -45,7 +45,7 @@ export interface BrokerRun {
 
 /** Brokers, each with the node of their group, as they run in production. A monitor wraps their ports. */
 export function brokerRole({ world, setup, history, imported, accidents, brokers }: BrokerRun): Role {
-  const dice = new Dice(world, "ports");
+  const dice = worldDice(world, "ports");
   const { diskLimitAt = Number.POSITIVE_INFINITY } = setup;
   const isOverDiskLimit = (): boolean => world.now() >= diskLimitAt && world.now() < diskLimitAt + second;
   return {

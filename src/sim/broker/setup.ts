@@ -2,8 +2,8 @@ import { kibibyte, type Micros, millisecond, second } from "../../core/base/unit
 import { type Capacity, defaultCapacity } from "../../core/broker/capacity.ts";
 import type { MessagingSettings } from "../../core/broker/messaging-settings.ts";
 import type { Clock } from "../../core/io/clock.ts";
+import type { Dice } from "../dice.ts";
 import type { WorkloadWorld } from "../scenario.ts";
-import type { Dice } from "./dice.ts";
 import { defaultDelayLevels, shortDelayLevels } from "./model/delays.ts";
 import { replyTopic } from "./workload/names.ts";
 

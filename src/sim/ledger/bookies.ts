@@ -17,7 +17,7 @@ import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
 import type { StoreLimits } from "../../core/storage/options.ts";
 import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
 import type { Role } from "../service.ts";
-import { Disturbances } from "./faults/client-faults.ts";
+import { ClientFaults } from "./faults/client-faults.ts";
 import { foreignBookie } from "./faults/foreign-bookie.ts";
 import { hangAfterFence } from "./faults/hanging-bookie.ts";
 import { limits as clientLimits, type LedgerCluster } from "./ledger-cluster.ts";
@@ -120,7 +120,7 @@ export interface BookieRoleOptions {
   readonly journal?: StoreLimits;
   readonly extraDirectories?: readonly string[];
   readonly observers?: readonly BookieObserver[];
-  readonly disturbances?: Disturbances;
+  readonly clientFaults?: ClientFaults;
 }
 
 /**
@@ -162,7 +162,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     ports: MachinePorts,
     options: Required<BookieRoleOptions>,
   ) {
-    const { readOnlyOneIn, limits, disturbances, observers } = options;
+    const { readOnlyOneIn, limits, clientFaults, observers } = options;
     this.isReadOnly = readOnlyOneIn > 0 && ports.random.draw("bookie.readOnly", 0) % readOnlyOneIn === 0;
     this.cluster = cluster;
     this.host = address.replace(/:\d+$/, "");
@@ -176,7 +176,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     this.metadata = cluster.metadata(ports);
     cluster.assignNode(this.id, node);
     this.monitor = cluster.watch(this.id);
-    disturbances.follow(node, this.metadata, this.id);
+    clientFaults.follow(node, this.metadata, this.id);
     this.node = this.create();
     for (const observer of observers) observer.booted?.(this);
     if (observers.length > 0) this.pollStatus();
@@ -194,16 +194,16 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     if (this.isStopping) return;
     const { clock, machine, node } = this;
     const { world } = this.cluster;
-    const { disturbances, observers } = this.options;
-    const { isFull, isSmall } = disturbances.diskOf(machine);
+    const { clientFaults, observers } = this.options;
+    const { isFull, isSmall } = clientFaults.diskOf(machine);
     const isSlowed = this.isHanging() || this.hasFailed || isFull || isSmall;
     if (isSlowed) this.slowedAt = world.now();
     if (isSlowed || node.notReady.length > 0 || this.isReadOnly || node.isLeaving)
-      disturbances.disturb(machine);
+      clientFaults.disturb(machine);
     const calmFor = world.now() - Math.max(this.slowedAt, world.undisturbedSince([machine]));
     this.connections = this.connections.filter(({ isOpen }) => isOpen);
     // A journal that has run out of space looks for more once per second.
-    const margin = disturbances.diskOf(machine).wasFull ? 2 * second : 0;
+    const margin = clientFaults.diskOf(machine).wasFull ? 2 * second : 0;
     for (const connection of this.connections) connection.checkProgress(calmFor - margin);
     for (const observer of observers) observer.status?.(this);
     clock.at(clock.monotonic() + statusInterval, () => this.pollStatus());
@@ -211,7 +211,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
 
   conditions(request?: BookieRequest): Conditions {
     const { node, limits } = this;
-    const { hadError, wasFull } = this.options.disturbances.diskOf(this.machine);
+    const { hadError, wasFull } = this.options.clientFaults.diskOf(this.machine);
     const problem = node.metadataProblem;
     return {
       isReadOnly: this.isReadOnly || ((wasFull || this.monitor.isLeaving) && node.bookie?.readOnly === true),
@@ -237,7 +237,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   sending(frame: Uint8Array, request: BookieRequest, response: BookieResponse): Uint8Array {
     const { status } = response;
     if (status === "ETOOMANYREQUESTS" || status === "EIO" || status === "EREADONLY")
-      this.options.disturbances.disturb(this.machine);
+      this.options.clientFaults.disturb(this.machine);
     let sent = frame;
     for (const observer of this.options.observers)
       sent = observer.sending?.(this, frame, request, response) ?? sent;
@@ -331,7 +331,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   /** A bookie restricts its service only with a cause. */
   private nodeEvents(): BookieEvents {
     const { monitor, cluster } = this;
-    const disk = this.options.disturbances.diskOf(this.machine);
+    const disk = this.options.clientFaults.diskOf(this.machine);
     const report = (action: string, reason: string, hasCause: boolean): void => {
       this.ports.events.emit({ action, about: [`bookie ${this.id}`], values: { reason } });
       if (!hasCause)
@@ -380,7 +380,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     runTask(tool, (error) => {
       if (this.isStopping) return;
       if (error === undefined) this.startNode(done);
-      else if (this.options.disturbances.diskOf(this.machine).hadError) this.exitAfter(300 * millisecond);
+      else if (this.options.clientFaults.diskOf(this.machine).hadError) this.exitAfter(300 * millisecond);
       else done(error);
     });
   }
@@ -392,7 +392,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
         // Ignore the result of a start that was interrupted by a stop.
         if (this.isStopping) return;
         if (error === undefined) return done();
-        const disk = this.options.disturbances.diskOf(this.machine);
+        const disk = this.options.clientFaults.diskOf(this.machine);
         const isCaused = this.options.observers.some((observer) => observer.refused?.(this, error) === true);
         if (
           isCaused ||
@@ -420,7 +420,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
 
 /** Complete bookies, as they run in production. Every response is checked against `BookieModel`. */
 export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {}): Role {
-  const disturbances = options.disturbances ?? new Disturbances(cluster.world);
+  const clientFaults = options.clientFaults ?? new ClientFaults(cluster.world);
   const all = {
     readOnlyOneIn: 0,
     limits: smallLimits,
@@ -428,7 +428,7 @@ export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {})
     observers: [],
     extraDirectories: [],
     ...options,
-    disturbances,
+    clientFaults,
   };
   return {
     createNode: (spec, ports) => new BookieMachine(cluster, spec, ports, all),

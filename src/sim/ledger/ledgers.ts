@@ -1,13 +1,13 @@
 import type { Task } from "../../core/base/task.ts";
 import { kibibyte, type Micros, millisecond, second } from "../../core/base/units.ts";
 import { ensureNode } from "../../core/ledger/metadata/ledger-ids.ts";
+import { processDice } from "../dice.ts";
 import type { MachinePorts, SimNode } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { bookies, journal } from "./bookies.ts";
-import { Draws } from "./draws.ts";
 import { AnonymousBookies } from "./faults/anonymous-bookies.ts";
 import { CheckpointCrashes } from "./faults/checkpoint-crashes.ts";
-import { Disturbances } from "./faults/client-faults.ts";
+import { ClientFaults } from "./faults/client-faults.ts";
 import { CorruptResponses } from "./faults/corrupt-responses.ts";
 import { DiskAccidents } from "./faults/disk-accidents.ts";
 import { EntryCorruption } from "./faults/entry-corruption.ts";
@@ -89,7 +89,7 @@ class LedgerService implements SimService {
     );
     cluster.losesResponses = true;
     const registry = new LedgerRegistry(world, cluster);
-    const disturbances = new Disturbances(world);
+    const clientFaults = new ClientFaults(world);
     const limits = drawBookieLimits(world);
     const corruption = new CorruptResponses(world, registry, () => cluster.areFaultsOver);
     const crashes = new JournalCrashes(cluster);
@@ -97,7 +97,7 @@ class LedgerService implements SimService {
     this.workload = {
       cluster,
       registry,
-      disturbances,
+      clientFaults,
       limits: drawClientLimits(world),
       entryBytesMax,
       losesDisks,
@@ -118,7 +118,7 @@ class LedgerService implements SimService {
       (world.machines["bookie"] ?? []).every(({ node }) => cluster.hasRejoined(node)) &&
       this.underReplicatedEntry() === undefined;
     this.salvages = faults.salvages ? new SalvageOperator(cluster, isWhole) : undefined;
-    this.volumes = faults.hasSmallVolumes ? new SmallVolumes(cluster, disturbances) : undefined;
+    this.volumes = faults.hasSmallVolumes ? new SmallVolumes(cluster, clientFaults) : undefined;
     // Disk accidents know only the main ledger directory.
     const mayHaveExtras =
       !hasDiskAccidents && (this.corruption ?? this.salvages ?? this.volumes) !== undefined;
@@ -158,7 +158,7 @@ class LedgerService implements SimService {
           journal: { ...journal, segmentBytes },
           extraDirectories,
           observers,
-          disturbances,
+          clientFaults,
         }),
         harmedMax: losesDisks ? 1 : 0,
         isWhole: (node) => cluster.hasRejoined(node) && this.underReplicatedEntry() === undefined,
@@ -199,7 +199,7 @@ class LedgerService implements SimService {
     cluster.heal();
     const client = new SimLedgerClient(this.workload, this.world.client());
     this.clients.set(client.name, client);
-    const reader = new ReaderWorkload(client, new Draws(client.ports, "read-back"));
+    const reader = new ReaderWorkload(client, processDice(client.ports, "read-back"));
     const { unread } = this;
     function* readBack(model: LedgerModel): Task<void> {
       yield* client.pause(retryAfter);
@@ -255,26 +255,26 @@ class LedgerService implements SimService {
 }
 
 function startWriter(client: SimLedgerClient): void {
-  const draws = new Draws(client.ports, "writer");
-  const admin = new AdminWorkload(client, draws);
+  const dice = processDice(client.ports, "writer");
+  const admin = new AdminWorkload(client, dice);
   function* write(): Task<void> {
-    yield* new WriterWorkload(client, draws, ...(yield* admin.create())).run();
+    yield* new WriterWorkload(client, dice, ...(yield* admin.create())).run();
   }
-  client.repeat(write, () => draws.below(thinkTimeMax));
+  client.repeat(write, () => dice.below(thinkTimeMax));
   client.repeat(
     () => admin.run(),
-    () => draws.below(3 * thinkTimeMax),
+    () => dice.below(3 * thinkTimeMax),
   );
 }
 
 function startReader(client: SimLedgerClient): void {
-  const draws = new Draws(client.ports, "reader");
-  const reader = new ReaderWorkload(client, draws);
+  const dice = processDice(client.ports, "reader");
+  const reader = new ReaderWorkload(client, dice);
   reader.react();
   for (let n = 0; n < 2; n++)
     client.repeat(
       () => reader.run(),
-      () => draws.below(2 * thinkTimeMax),
+      () => dice.below(2 * thinkTimeMax),
     );
 }
 

@@ -1,10 +1,10 @@
 import { kibibyte, type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { AuthenticationPolicy } from "../../core/metadata/authentication.ts";
 import { nonceBytes } from "../../core/metadata/digest-md5.ts";
+import { Dice } from "../dice.ts";
 import { simulatedLimits } from "../log/core-node.ts";
 import type { ClientHost, CreateNode } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
-import { Dice } from "./clients/dice.ts";
 import type { ClientWorld } from "./clients/link.ts";
 import { Participant, type Temperament } from "./clients/participant.ts";
 import { MetadataProber } from "./clients/prober.ts";

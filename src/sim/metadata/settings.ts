@@ -1,6 +1,6 @@
 import { millisecond, second } from "../../core/base/units.ts";
 import { defaultMetadataLimits, type MetadataLimits } from "../../core/metadata/limits.ts";
-import type { Dice } from "./clients/dice.ts";
+import type { Dice } from "../dice.ts";
 
 /** Production's limits, scaled down. Each is within the workload's reach in some runs. */
 export function drawLimits(dice: Dice): MetadataLimits {

@@ -1,9 +1,10 @@
 import type { Micros } from "../../core/base/units.ts";
+import type { Disturbance } from "../released-names.ts";
 import type { FaultSettings } from "../settings.ts";
 import type { SeededRandom } from "../world/random.ts";
 import { aimedCrash, type CrashPoint } from "./aimed-crash.ts";
 import { allReadOnly } from "./all-read-only.ts";
-import { type Disturbance, faultNames, isApplicable } from "./catalogue.ts";
+import { faultNames, isApplicable, type NemesisFault } from "./catalogue.ts";
 import { clockJump } from "./clock-jump.ts";
 import { clog } from "./clog.ts";
 import { corruptAfterShutdown } from "./corrupt-after-shutdown.ts";
@@ -78,12 +79,16 @@ type DetailsOf<Name extends Disturbance> = Name extends keyof Details ? Details[
 /** The faults of a scenario, and their schedules. */
 export type NemesisPlan = { readonly [name in Disturbance]?: Pace & DetailsOf<name> };
 
-type Start<Name extends Disturbance> = (world: FaultControls, every: Every, details: DetailsOf<Name>) => void;
+type Start<Name extends NemesisFault> = (
+  world: FaultControls,
+  every: Every,
+  details: DetailsOf<Name>,
+) => void;
 
-const starts: { readonly [name in Disturbance]: Start<name> } = {
+const starts: { readonly [name in NemesisFault]: Start<name> } = {
   crashLeader,
   crashNode,
-  orderlyRestart: gracefulRestart,
+  gracefulRestart,
   powerLoss,
   aimedCrash,
   partition,
@@ -94,36 +99,36 @@ const starts: { readonly [name in Disturbance]: Start<name> } = {
   pause,
   slowDisk,
   diskError,
-  rot: corruptLog,
+  corruptLog,
   wipe,
   clockJump,
   readOnly,
   allReadOnly,
   fullDisk,
-  outrun: delayVoteRequests,
-  mendingError: repairError,
-  cutTail: crashDuringTruncation,
+  delayVoteRequests,
+  repairError,
+  crashDuringTruncation,
   rollCrash,
-  rotTail: corruptSuffix,
+  corruptSuffix,
   laneLag,
   firstEntriesLag,
-  closedRot: corruptAfterShutdown,
-  heldAnswers: delayHeartbeatResponses,
-  formerAnswers: staleTermResponses,
-  crowd: sessionStorm,
-  lostMending: loseRepair,
-  rivalTails: divergentSuffixes,
-  lostCut: loseTruncation,
+  corruptAfterShutdown,
+  delayHeartbeatResponses,
+  staleTermResponses,
+  sessionStorm,
+  loseRepair,
+  divergentSuffixes,
+  loseTruncation,
   removalCrash,
   loadError,
   hungDisk,
   snapshotCrash,
-  foundingCrash: crashDuringBootstrap,
-  muteHeir: isolateTransferee,
+  crashDuringBootstrap,
+  isolateTransferee,
   readOutage,
   nearlyFull,
-  lull: idleClients,
-  secondProcess: duplicateProcess,
+  idleClients,
+  duplicateProcess,
   interruptHandOver,
   secondFault,
   corruptSnapshots,
@@ -156,9 +161,9 @@ function drawMean(about: Micros, draw: number): Micros {
 export function startFaults(
   world: FaultControls,
   plan: NemesisPlan,
-  struck: (name: Disturbance) => void,
+  struck: (name: NemesisFault) => void,
 ): void {
-  for (const name of new Set([...(Object.keys(plan) as Disturbance[]), ...faultNames]))
+  for (const name of new Set([...(Object.keys(plan) as NemesisFault[]), ...faultNames]))
     startOne(
       withInjectionCount(world, () => struck(name)),
       name,
@@ -178,7 +183,7 @@ function withInjectionCount(world: FaultControls, struck: () => void): FaultCont
   return own;
 }
 
-function startOne<Name extends Disturbance>(
+function startOne<Name extends NemesisFault>(
   world: FaultControls,
   name: Name,
   planned: NemesisPlan[Name],

@@ -67,7 +67,7 @@ export function simulateProgram<P extends Application>(
     },
     disturbances: {
       crashNode: { min: 1 * second, max: 4 * second },
-      orderlyRestart: { min: 2 * second, max: 6 * second },
+      gracefulRestart: { min: 2 * second, max: 6 * second },
       powerLoss: { min: 4 * second, max: 12 * second },
       partition: { min: 1 * second, max: 4 * second },
       pause: { min: 1 * second, max: 5 * second },

@@ -93,7 +93,8 @@ class RetentionService implements SimService {
   private addInvalidMember(): void {
     const change = { kind: "add", node: nodeId("stranger"), address: "stranger:0" } as const;
     this.client.changeMembers(change, { timeout }, (error) => {
-      if (error === undefined) this.fail("lawful-members", `a member was added at ${change.address}`);
+      if (error === undefined)
+        this.fail("valid-membership-change", `a member was added at ${change.address}`);
     });
   }
 
@@ -112,7 +113,7 @@ class RetentionService implements SimService {
       const isDeleted = error instanceof LogError && error.code === "index-below-start";
       if (isDeleted && index >= this.model.first)
         this.fail(
-          "sound-start",
+          "valid-log-start",
           `entry ${index} was reported as deleted, but the log begins at ${this.model.first}`,
         );
     });

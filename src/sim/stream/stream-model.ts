@@ -125,16 +125,21 @@ export class StreamModel {
     const { txid, text } = record;
     const previous = this.records.at(-1)?.txid ?? 0n;
     const chosen = this.submissions.get(text)?.txid;
-    if (txid < previous) this.failAt(record, "txids-rise", `has transaction id ${txid}, after ${previous}`);
+    if (txid < previous)
+      this.failAt(record, "txids-increase", `has transaction id ${txid}, after ${previous}`);
     const isRight = chosen === undefined ? txid === previous || isWallTime(Number(txid)) : txid === chosen;
     if (!isRight && text !== "")
-      this.failAt(record, "txids-rise", `has transaction id ${txid}, not ${chosen ?? "the writer's time"}`);
+      this.failAt(
+        record,
+        "txids-increase",
+        `has transaction id ${txid}, not ${chosen ?? "the writer's time"}`,
+      );
   }
 
   private checkSubmitted(record: ModelRecord): void {
     const outcome = this.submissions.get(record.text)?.outcome;
     if (outcome === undefined || outcome === "refused")
-      return this.failAt(record, "refused-is-not-there", "is written, though it was refused or never sent");
+      return this.failAt(record, "rejected-is-not-stored", "is written, though it was refused or never sent");
     const earlier = this.byText.get(record.text);
     if (earlier !== undefined)
       return this.failAt(record, "written-once", `is also at ${positionText(earlier.dlsn)}`);
@@ -153,7 +158,8 @@ export class StreamModel {
     const kept = this.indexOf({ segment: segment.node.sequence, entryId: lastEntryId + 1, slot: 0 });
     for (const record of this.records.splice(kept)) {
       this.byText.delete(record.text);
-      if (record.index < this.stored) this.failAt(record, "acknowledged-is-there", "was stored, and is lost");
+      if (record.index < this.stored)
+        this.failAt(record, "acknowledged-is-stored", "was stored, and is lost");
     }
     this.stored = kept;
     this.confirmed = kept;
@@ -167,14 +173,14 @@ export class StreamModel {
       return;
     }
     const message = `${recordName(text)} was acknowledged at ${positionText(dlsn)}, but is not stored there`;
-    this.fail("acknowledged-is-there", message, dlsn.segment, text);
+    this.fail("acknowledged-is-stored", message, dlsn.segment, text);
   }
 
   /** The client was notified that the record is certainly not in the stream. */
   refuse(text: string, code: string): void {
     this.setOutcome(text, "refused");
     const record = text === "" ? undefined : this.byText.get(text);
-    if (record !== undefined) this.failAt(record, "refused-is-not-there", `was refused with ${code}`);
+    if (record !== undefined) this.failAt(record, "rejected-is-not-stored", `was refused with ${code}`);
   }
 
   setOutcome(text: string, outcome: Submission["outcome"]): void {

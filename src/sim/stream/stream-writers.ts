@@ -61,7 +61,7 @@ export class StreamWriterClient {
       const message = `${name} connects to ${address} after it was closed`;
       if (this.isClosed)
         process.run.world.fail({
-          checker: "refused-is-not-there",
+          checker: "rejected-is-not-stored",
           kind: "safety",
           message,
           explanation: "",

@@ -65,13 +65,13 @@ describe("a summary of many seeds", () => {
   });
 
   it("exits with 6 when an enabled fault was never injected in 500 seeds", () => {
-    const settings = { ...calmSettings(), "nemesis.crowd": 5 * second };
+    const settings = { ...calmSettings(), "nemesis.sessionStorm": 5 * second };
     expect(summed(499, () => ({ settings })).exitCode).to.equal(0);
     const idle = summed(500, () => ({ settings }));
     expect(idle).to.include({ exitCode: 6 });
-    expect(idle.missed).to.deep.equal(["crowd"]);
+    expect(idle.missed).to.deep.equal(["sessionStorm"]);
     expect(
-      summed(500, (seed) => (seed === 9 ? { settings, disturbances: { crowd: 1 } } : {})).exitCode,
+      summed(500, (seed) => (seed === 9 ? { settings, disturbances: { sessionStorm: 1 } } : {})).exitCode,
     ).to.equal(0);
   });
 

@@ -1,10 +1,10 @@
 import { expect } from "chai";
 import { BrokerState } from "#core/broker/state/broker-state";
-import { Dice } from "#sim/broker/dice";
 import { importMaster } from "#sim/broker/legacy/import";
 import { LegacyMaster } from "#sim/broker/legacy/master";
 import { ReplicaModel } from "#sim/broker/monitor/replica";
 import { drawSetup } from "#sim/broker/setup";
+import { Dice } from "#sim/dice";
 
 /** The differences between the imported state and the one that the generated master expects. */
 function problemsOfImport(

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { Trace } from "./trace-builder.ts";
 import { first, second } from "./valid-trace.ts";
 
-describe("commits-what-was-told", () => {
+describe("commits-only-acked", () => {
   /** All three nodes have synced an entry, but n1 and n2 have only acknowledged the one before it. */
   const held = (): Trace =>
     new Trace().telling
@@ -14,7 +14,7 @@ describe("commits-what-was-told", () => {
 
   it("fails on a leader that counts a follower that has not acknowledged, whatever is on disk", () => {
     expect(held().commit(0, 1, 0, true).verdict).to.equal("none");
-    expect(held().commit(0, 1, 1, true).verdict).to.equal("commits-what-was-told");
+    expect(held().commit(0, 1, 1, true).verdict).to.equal("commits-only-acked");
   });
 
   it("passes one that counts an acknowledgement of its own term, even from a node that has left that term", () => {

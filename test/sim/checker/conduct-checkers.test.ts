@@ -18,7 +18,7 @@ function led(): Trace {
     .commit(0, 1, 0, true);
 }
 
-describe("lawful-campaign", () => {
+describe("valid-campaign", () => {
   const reported = (): Trace =>
     new Trace(3, true)
       .campaign(0, 1)
@@ -39,9 +39,9 @@ describe("lawful-campaign", () => {
   });
 
   it("fails on a term in which no node campaigned, even when it is recovered from disk", () => {
-    expect(reported().role(2, 2, "follower").verdict).to.equal("lawful-campaign");
+    expect(reported().role(2, 2, "follower").verdict).to.equal("valid-campaign");
     expect(reported().recovered(2, emptyLogEnd, { term: 2, votedFor: "" }).verdict).to.equal(
-      "lawful-campaign",
+      "valid-campaign",
     );
   });
 
@@ -49,7 +49,7 @@ describe("lawful-campaign", () => {
     const doubled = (): Trace => reported().fault(2, "second-process");
     expect(doubled().role(2, 2, "follower").verdict).to.equal("none");
     expect(doubled().role(1, 3, "candidate", "transfer").verdict).to.equal("none");
-    expect(doubled().role(1, 2, "candidate").verdict).to.equal("lawful-campaign");
+    expect(doubled().role(1, 2, "candidate").verdict).to.equal("valid-campaign");
   });
 
   it("fails on a campaign without a pre-vote, and on one ordered by a transfer of another term", () => {
@@ -60,18 +60,18 @@ describe("lawful-campaign", () => {
 
   it("fails on an election timeout just after the leader was heard from, unless a hint reported it dead", () => {
     expect(reported().match(1, 1, 0).role(1, 1, "pre-candidate", "timeout").verdict).to.equal(
-      "lawful-campaign",
+      "valid-campaign",
     );
     expect(reported().match(1, 1, 0).role(1, 1, "pre-candidate", "hint").verdict).to.equal("none");
   });
 });
 
-describe("lawful-campaign after a vote", () => {
+describe("valid-campaign after a vote", () => {
   const voted = (): Trace =>
     new Trace(3, true).campaign(0, 1).role(1, 1, "follower", "higher-term").lawfulVote(1, 1, 0);
 
   it("fails on a campaign by a voter that has just granted its vote", () => {
-    expect(voted().role(1, 1, "pre-candidate", "timeout").verdict).to.equal("lawful-campaign");
+    expect(voted().role(1, 1, "pre-candidate", "timeout").verdict).to.equal("valid-campaign");
   });
 
   it("passes a voter that timed out waiting for the winner", () => {
@@ -133,7 +133,7 @@ describe("deposed-steps-down", () => {
   });
 });
 
-describe("lawful-transfer", () => {
+describe("valid-transfer", () => {
   const next = dataEntries(lastOf(first), 1, [1]);
 
   it("passes an abandoned transfer and a completed one", () => {
@@ -187,7 +187,7 @@ describe("lawful-transfer", () => {
   });
 
   it("fails on client entries during a transfer, and after it was reported as done", () => {
-    expect(led().transfer(0, 1, 1, "begun").append(0, 1, next).verdict).to.equal("lawful-transfer");
+    expect(led().transfer(0, 1, 1, "begun").append(0, 1, next).verdict).to.equal("valid-transfer");
     const sent = led().transfer(0, 1, 1, "begun").transfer(0, 1, 1, "sent");
     const done = sent.elect(1, 2, [1, 2]).transfer(0, 1, 1, "done");
     expect(done.append(0, 1, next).violation?.message).to.contain("keeps appending in a term");
@@ -195,22 +195,22 @@ describe("lawful-transfer", () => {
 
   it("fails on a transfer that never ends", () => {
     const open = (): Trace => led().transfer(0, 1, 1, "begun").transfer(0, 1, 1, "sent");
-    expect(open().role(0, 1, "follower").verdict).to.equal("lawful-transfer");
-    expect(led().transfer(0, 1, 1, "begun").role(0, 2, "follower").verdict).to.equal("lawful-transfer");
+    expect(open().role(0, 1, "follower").verdict).to.equal("valid-transfer");
+    expect(led().transfer(0, 1, 1, "begun").role(0, 2, "follower").verdict).to.equal("valid-transfer");
     const left = open().role(0, 2, "follower");
-    expect(left.elect(1, 2, [1, 2]).elect(0, 3, [0, 1]).verdict).to.equal("lawful-transfer");
+    expect(left.elect(1, 2, [1, 2]).elect(0, 3, [0, 1]).verdict).to.equal("valid-transfer");
     expect(
       open()
         .role(0, 2, "follower")
         .wait(2 * second)
         .role(2, 2, "follower")
         .end({ nodes: [], histories: [] }).verdict,
-    ).to.equal("lawful-transfer");
+    ).to.equal("valid-transfer");
     expect(
       open()
         .wait(2 * second)
         .transfer(0, 1, 1, "sent").verdict,
-    ).to.equal("lawful-transfer");
+    ).to.equal("valid-transfer");
     expect(
       open()
         .fault(0, "crash")

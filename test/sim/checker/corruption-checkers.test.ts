@@ -29,58 +29,60 @@ describe("corruption checkers", () => {
     expect(lawful().verdict).to.equal("none");
   });
 
-  describe("sound-standing", () => {
+  describe("no-false-corruption", () => {
     const harmed = (): Trace => lawful().fault(1, "damage", "g0 1..2 header");
 
     it("fails on corruption that was never injected, whether found at run time or by recovery", () => {
-      expect(lawful().standing(1, "damaged").verdict).to.equal("sound-standing");
+      expect(lawful().standing(1, "damaged").verdict).to.equal("no-false-corruption");
       expect(harmed().standing(1, "damaged").verdict).to.equal("none");
       const other = lawful().fault(0, "damage", "g0 1..2 header");
-      expect(other.standing(1, "damaged").verdict).to.equal("sound-standing");
-      expect(lawful().recovered(1, end, hard, "damaged").verdict).to.equal("sound-standing");
+      expect(other.standing(1, "damaged").verdict).to.equal("no-false-corruption");
+      expect(lawful().recovered(1, end, hard, "damaged").verdict).to.equal("no-false-corruption");
     });
 
     it("excuses only the corrupted records, until they are repaired or durably truncated", () => {
       expect(harmed().damage(1, 1, 2).verdict).to.equal("none");
       expect(harmed().damage(1, 2, 2).verdict).to.equal("none");
-      expect(harmed().damage(1, 0, 2).verdict).to.equal("sound-standing");
+      expect(harmed().damage(1, 0, 2).verdict).to.equal("no-false-corruption");
       const later = (): Trace => harmed().wait(2 * second);
       expect(later().damage(1, 1, 2).damage(1, 1, 2, "mended").damage(1, 1, 1).verdict).to.equal(
-        "sound-standing",
+        "no-false-corruption",
       );
       expect(harmed().damage(1, 1, 1, "mended").damage(1, 2, 2).verdict).to.equal("none");
       // A repaired record is intact, unless the node saw an older header than the one on disk, which it finds
       // later.
       const repaired = (trace: Trace): Trace =>
         trace.damage(1, 1, 2).damage(1, 1, 2, "mended").damage(1, 1, 2);
-      expect(repaired(later()).verdict).to.equal("sound-standing");
+      expect(repaired(later()).verdict).to.equal("no-false-corruption");
       expect(repaired(later().fault(1, "stale-read")).verdict).to.equal("none");
-      expect(repaired(later().fault(1, "stale-read").fault(1, "restart")).verdict).to.equal("sound-standing");
+      expect(repaired(later().fault(1, "stale-read").fault(1, "restart")).verdict).to.equal(
+        "no-false-corruption",
+      );
       // The node may also have read it just before the corruption. After that second repair it is intact.
       expect(repaired(harmed()).verdict).to.equal("none");
-      expect(repaired(repaired(harmed())).verdict).to.equal("sound-standing");
+      expect(repaired(repaired(harmed())).verdict).to.equal("no-false-corruption");
       const halfMended = (): Trace => harmed().damage(1, 1, 2).damage(1, 1, 2, "mended");
       expect(halfMended().recovered(1, end, hard).damage(1, 1, 2).verdict, "all was read").to.equal(
-        "sound-standing",
+        "no-false-corruption",
       );
-      expect(repaired(harmed().fault(1, "restart")).verdict).to.equal("sound-standing");
+      expect(repaired(harmed().fault(1, "restart")).verdict).to.equal("no-false-corruption");
       const asItStarts = lawful().fault(1, "restart").fault(1, "damage", "g0 1..2 header");
-      expect(repaired(asItStarts.recovered(1, end, hard, "damaged")).verdict).to.equal("sound-standing");
+      expect(repaired(asItStarts.recovered(1, end, hard, "damaged")).verdict).to.equal("no-false-corruption");
       const passing = lawful().fault(1, "stale-read").fault(1, "damage", "g0 1..2 stale read");
-      expect(repaired(passing).verdict).to.equal("sound-standing");
+      expect(repaired(passing).verdict).to.equal("no-false-corruption");
       expect(harmed().fault(1, "damage", "g0 none slot 0").damage(1, 0, 0).verdict).to.equal(
-        "sound-standing",
+        "no-false-corruption",
       );
       const cut = harmed().truncate(1, 1).append(1, 1, first.slice(1)).sync(1, 2);
-      expect(cut.damage(1, 1, 2).verdict).to.equal("sound-standing");
+      expect(cut.damage(1, 1, 2).verdict).to.equal("no-false-corruption");
       const undone = harmed().truncate(1, 1).recovered(1, end, hard, "damaged");
       expect(undone.damage(1, 1, 2).verdict).to.equal("none");
     });
 
     it("holds a wiped node responsible for what it has received since", () => {
       const emptied = (): Trace => lawful().fault(1, "wipe").recovered(1, end, hard, "wiped");
-      expect(emptied().damage(1, 1, 2).verdict).to.equal("sound-standing");
-      expect(emptied().standing(1, "damaged").verdict).to.equal("sound-standing");
+      expect(emptied().damage(1, 1, 2).verdict).to.equal("no-false-corruption");
+      expect(emptied().standing(1, "damaged").verdict).to.equal("no-false-corruption");
       expect(emptied().fault(1, "damage", "g0 1..2 header").damage(1, 1, 2).verdict).to.equal("none");
     });
 
@@ -89,9 +91,11 @@ describe("corruption checkers", () => {
         trace.fault(1, "crash").fault(1, "restart").recovered(1, end, hard).fault(1, "crash", "power");
       const lost = (trace: Trace): string =>
         back(trace).fault(1, "restart").recovered(1, end, hard, "damaged").verdict;
-      expect(lost(harmed().damage(1, 1, 2))).to.equal("sound-standing");
+      expect(lost(harmed().damage(1, 1, 2))).to.equal("no-false-corruption");
       expect(lost(harmed()), "it may not have been read before").to.equal("none");
-      expect(lost(harmed().damage(1, 1, 2).fault(1, "crash").fault(1, "restart"))).to.equal("sound-standing");
+      expect(lost(harmed().damage(1, 1, 2).fault(1, "crash").fault(1, "restart"))).to.equal(
+        "no-false-corruption",
+      );
       const misled = harmed().damage(1, 1, 2).fault(1, "crash").fault(1, "restart").fault(1, "stale-read");
       expect(misled.recovered(1, end, hard).recovered(1, end, hard, "damaged").verdict).to.equal("none");
     });
@@ -102,38 +106,38 @@ describe("corruption checkers", () => {
       );
       const says = (trace: Trace): Trace =>
         trace.emit({ kind: "disk", node: nodeOf(1), group, code: "io", operation: "sync" });
-      expect(says(lawful()).verdict).to.equal("sound-standing");
+      expect(says(lawful()).verdict).to.equal("no-false-corruption");
       const failed = lawful().fault(1, "io-failed", "sync g0/segment");
       expect(says(failed).standing(1, "failed").verdict).to.equal("none");
-      expect(failed.fault(1, "crash").standing(1, "failed").verdict).to.equal("sound-standing");
+      expect(failed.fault(1, "crash").standing(1, "failed").verdict).to.equal("no-false-corruption");
     });
 
     it("fails on a failed start without a disk error, whether or not the disk is corrupt", () => {
-      expect(lawful().fault(1, "failed-start").verdict).to.equal("sound-standing");
-      expect(harmed().fault(1, "failed-start").verdict).to.equal("sound-standing");
+      expect(lawful().fault(1, "failed-start").verdict).to.equal("no-false-corruption");
+      expect(harmed().fault(1, "failed-start").verdict).to.equal("no-false-corruption");
       expect(lawful().fault(1, "io-failed", "read g0/meta").fault(1, "failed-start").verdict).to.equal(
         "none",
       );
       expect(lawful().fault(1, "data-loss").fault(1, "failed-start").verdict).to.equal("none");
       // A node can start from a wiped directory if there is space to create a log.
       const full = (): Trace => lawful().fault(1, "full-disk", "100");
-      expect(full().fault(1, "failed-start").verdict).to.equal("sound-standing");
+      expect(full().fault(1, "failed-start").verdict).to.equal("no-false-corruption");
       expect(full().fault(1, "wipe").fault(1, "failed-start").verdict).to.equal("none");
       expect(full().fault(1, "wipe").fault(1, "free-disk").fault(1, "failed-start").verdict).to.equal(
-        "sound-standing",
+        "no-false-corruption",
       );
-      expect(lawful().fault(1, "wipe").fault(1, "failed-start").verdict).to.equal("sound-standing");
+      expect(lawful().fault(1, "wipe").fault(1, "failed-start").verdict).to.equal("no-false-corruption");
     });
 
     it("fails on a node that is up at the end but is not a member, even if it was wiped", () => {
       const reported = lawful().recovered(1, end, hard, "wiped");
-      expect(reported.end({ nodes: atEnd("wiped"), histories: [] }).verdict).to.equal("sound-standing");
+      expect(reported.end({ nodes: atEnd("wiped"), histories: [] }).verdict).to.equal("no-false-corruption");
       const damaged = harmed().recovered(1, end, hard, "damaged");
-      expect(damaged.end({ nodes: atEnd("damaged"), histories: [] }).verdict).to.equal("sound-standing");
+      expect(damaged.end({ nodes: atEnd("damaged"), histories: [] }).verdict).to.equal("no-false-corruption");
       expect(lawful().end({ nodes: atEnd("wiped", false), histories: [] }).verdict).to.equal("none");
       const wiped = lawful().fault(1, "wipe").recovered(1, emptyLogEnd, { term: 0, votedFor: "" }, "wiped");
       const nodes = atEnd("wiped").map((node) => ({ ...node, commitIndex: -1 }));
-      expect(wiped.end({ nodes, histories: [] }).verdict).to.equal("sound-standing");
+      expect(wiped.end({ nodes, histories: [] }).verdict).to.equal("no-false-corruption");
     });
   });
 
@@ -191,38 +195,38 @@ describe("corruption checkers", () => {
     });
   });
 
-  describe("damaged-vouches-not", () => {
+  describe("corrupt-node-does-not-ack", () => {
     const damaged = (): Trace =>
       lawful().fault(1, "damage", "g0 1..1 body").damage(1, 1, 1).standing(1, "damaged");
 
     it("fails on a node that acknowledges entries at or after a record it knows to be corrupt", () => {
       expect(damaged().match(1, 1, 0).verdict).to.equal("none");
-      expect(damaged().match(1, 1, 1).verdict).to.equal("damaged-vouches-not");
-      expect(damaged().match(1, 1, 2).verdict).to.equal("damaged-vouches-not");
+      expect(damaged().match(1, 1, 1).verdict).to.equal("corrupt-node-does-not-ack");
+      expect(damaged().match(1, 1, 2).verdict).to.equal("corrupt-node-does-not-ack");
       expect(damaged().damage(1, 1, 1, "mended").standing(1, "member").match(1, 1, 2).verdict).to.equal(
         "none",
       );
     });
 
     it("fails when it votes in a later term, or at all after finding corruption at startup", () => {
-      expect(damaged().lawfulVote(1, 2, 2).verdict).to.equal("damaged-vouches-not");
+      expect(damaged().lawfulVote(1, 2, 2).verdict).to.equal("corrupt-node-does-not-ack");
       expect(damaged().vote(1, 1, 0).verdict).to.equal("none");
       const restarted = lawful().fault(1, "damage", "g0 1..1 body").recovered(1, end, hard, "damaged");
-      expect(restarted.vote(1, 1, 0).verdict).to.equal("damaged-vouches-not");
+      expect(restarted.vote(1, 1, 0).verdict).to.equal("corrupt-node-does-not-ack");
     });
 
     it("fails when it becomes leader", () => {
       expect(damaged().elect(0, 2, [0, 2]).verdict).to.equal("none");
-      expect(damaged().elect(1, 2, [0, 2]).verdict).to.equal("damaged-vouches-not");
+      expect(damaged().elect(1, 2, [0, 2]).verdict).to.equal("corrupt-node-does-not-ack");
     });
 
     it("fails on a leader that keeps leading after it found corruption in its log", () => {
       const more = dataEntries(end, 1, [4]);
       const leader = (): Trace => lawful().fault(0, "damage", "g0 1..1 body").damage(0, 1, 1);
-      expect(leader().append(0, 1, more).verdict).to.equal("damaged-vouches-not");
-      expect(leader().commit(0, 1, 2, true).verdict).to.equal("damaged-vouches-not");
+      expect(leader().append(0, 1, more).verdict).to.equal("corrupt-node-does-not-ack");
+      expect(leader().commit(0, 1, 2, true).verdict).to.equal("corrupt-node-does-not-ack");
       expect(leader().role(0, 1, "follower").append(0, 1, more).verdict).to.equal("none");
-      expect(lawful().append(0, 1, more).damage(0, 1, 1).verdict).to.equal("sound-standing");
+      expect(lawful().append(0, 1, more).damage(0, 1, 1).verdict).to.equal("no-false-corruption");
     });
   });
 });

@@ -184,7 +184,7 @@ describe("checkers on the clients' history", () => {
     });
   });
 
-  describe("sound-refusal", () => {
+  describe("valid-rejections", () => {
     const second = 1_000_000;
     const refused = (invokedAt: number, at: number, ...codes: readonly string[]): AppendOperation => ({
       ...lost(invokedAt, 1, "unknown"),

@@ -91,12 +91,12 @@ describe("needless-refusal", () => {
   });
 });
 
-describe("undisturbed-leader", () => {
+describe("no-needless-election", () => {
   const campaigns: RoleEvent = { ...steppedDown, ...at(1), role: "pre-candidate", reason: "timeout" };
 
   it("fails when a follower campaigns against a leader without any fault between them", () => {
     const { violation } = followed().emit(campaigns);
-    expect(violation).to.include({ checker: "undisturbed-leader", kind: "liveness" });
+    expect(violation).to.include({ checker: "no-needless-election", kind: "liveness" });
     expect(violation?.message).to.contain("n1 campaigns in g0 although n0 leads");
   });
 
@@ -108,11 +108,11 @@ describe("undisturbed-leader", () => {
     );
     expect(followed().fault(1, "loss", "n0>n1/peer-control#7").emit(campaigns).verdict).to.equal("none");
     const other = followed().fault(0, "loss", "n0>n2/peer-control#7").emit(campaigns);
-    expect(other.verdict, "that was meant for another").to.equal("undisturbed-leader");
+    expect(other.verdict, "that was meant for another").to.equal("no-needless-election");
   });
 });
 
-describe("gives-up-with-cause", () => {
+describe("fails-only-with-cause", () => {
   const gaveUp: TraceEvent = { kind: "standing", ...at(1), standing: "failed", reason: "it cannot be read" };
   const refused: TraceEvent = { kind: "disk", ...at(1), code: "io", operation: "read" };
   const read = "read g0/segment-0000000000";
@@ -125,10 +125,10 @@ describe("gives-up-with-cause", () => {
   }
 
   it("fails when reads failed only briefly, even if others had failed earlier", () => {
-    expect(failing(second).violation).to.include({ checker: "gives-up-with-cause", kind: "liveness" });
+    expect(failing(second).violation).to.include({ checker: "fails-only-with-cause", kind: "liveness" });
     const before = followed();
     for (let n = 0; n < 3; n++) before.fault(1, "io-failed", read).wait(3 * second);
-    expect(failing(second, before).verdict).to.equal("gives-up-with-cause");
+    expect(failing(second, before).verdict).to.equal("fails-only-with-cause");
   });
 
   it("is satisfied when reads failed for a long time, or a write failed", () => {

@@ -57,13 +57,13 @@ export class Trace {
     };
     this.checkers = allCheckers(report, { nodes: nodes.slice(0, size), groups }, disks);
     this.judges = this.checkers.all.filter(
-      ({ name }) => name !== "commits-what-was-told" && (campaigns || name !== "lawful-campaign"),
+      ({ name }) => name !== "commits-only-acked" && (campaigns || name !== "valid-campaign"),
     );
   }
 
   /** From here on a leader may only count followers' `match` events, which most traces omit. */
   get telling(): this {
-    this.judges = this.checkers.all.filter(({ name }) => name !== "lawful-campaign");
+    this.judges = this.checkers.all.filter(({ name }) => name !== "valid-campaign");
     return this;
   }
 

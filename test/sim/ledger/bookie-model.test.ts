@@ -50,7 +50,7 @@ describe("the model of a bookie", () => {
   it("allows only recovery adds after a fence, and only the first master key", () => {
     expect(exchange(add(0), "EFENCED")).to.equal("bookie-refuses-with-cause");
     exchange(read(-1, { flag: "FENCE_LEDGER", masterKey }), "ENOENTRY");
-    expect(exchange(add(0), "EOK")).to.equal("fenced-takes-nothing");
+    expect(exchange(add(0), "EOK")).to.equal("fenced-rejects-adds");
     expect(exchange(add(0, { flag: "RECOVERY_ADD" }), "EOK")).to.equal(undefined);
     expect(exchange(add(1, { flag: "RECOVERY_ADD", masterKey: Uint8Array.of(2) }), "EOK")).to.equal(
       "master-key",

@@ -55,6 +55,6 @@ describe("a majority that is healed first", () => {
     ];
     const { verdict, violation } = run(3, { decisions });
     expect(verdict).to.equal("liveness");
-    expect(violation?.checker).to.equal("majority-goes-on");
+    expect(violation?.checker).to.equal("majority-makes-progress");
   });
 });

@@ -23,7 +23,7 @@ function simulate(disturbances: NemesisPlan, nodes: NodeCount): RunResult {
 describe("late responses and session storms", () => {
   it("pauses leaders while their heartbeat responses are in flight", () => {
     const { verdict, violation, faults, elections } = simulate(
-      { heldAnswers: { min: 2 * second, max: 4 * second } },
+      { delayHeartbeatResponses: { min: 2 * second, max: 4 * second } },
       3,
     );
     expect(verdict, violation?.message).to.equal("pass");
@@ -34,7 +34,7 @@ describe("late responses and session storms", () => {
 
   it("re-elects an old leader before the responses from its former term arrive @slow", () => {
     const { verdict, violation, faults } = simulate(
-      { formerAnswers: { min: 2 * second, max: 4 * second } },
+      { staleTermResponses: { min: 2 * second, max: 4 * second } },
       5,
     );
     expect(verdict, violation?.message).to.equal("pass");
@@ -43,13 +43,13 @@ describe("late responses and session storms", () => {
   });
 
   it("skips groups in which two nodes are not a minority", () => {
-    const { faults } = simulate({ formerAnswers: { min: 2 * second, max: 4 * second } }, 3);
+    const { faults } = simulate({ staleTermResponses: { min: 2 * second, max: 4 * second } }, 3);
     expect(faults).not.to.have.any.keys("cut", "clog-control", "crash");
   });
 
   it("sends a new leader more new clients than its session limit @slow", () => {
     const { verdict, violation, faults, situations } = simulate(
-      { crowd: { min: 3 * second, max: 6 * second } },
+      { sessionStorm: { min: 3 * second, max: 6 * second } },
       3,
     );
     expect(verdict, violation?.message).to.equal("pass");

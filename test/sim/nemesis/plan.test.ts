@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
-import { faultAliases, faultNames } from "#sim/nemesis/catalogue";
+import { faultNames } from "#sim/nemesis/catalogue";
 import type { FaultControls } from "#sim/nemesis/fault-controls";
 import { drawIntervals, type NemesisPlan } from "#sim/nemesis/plan";
 import { runSeed } from "#sim/run-seed";
@@ -33,8 +33,7 @@ const crashes = (result: RunResult): number => result.faults["crash"] ?? 0;
 
 describe("a nemesis plan", () => {
   it("has a function and a file for each fault, named after its alias or its knob @slow", async () => {
-    for (const knob of faultNames) {
-      const name = Object.keys(faultAliases).find((alias) => faultAliases[alias] === knob) ?? knob;
+    for (const name of faultNames) {
       const file = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
       const module: Record<string, unknown> = await import(`#sim/nemesis/${file}`);
       expect(module[name], name).to.be.a("function");
@@ -70,8 +69,8 @@ describe("a nemesis plan", () => {
   it("does not count the preparation of a fault as an injection", () => {
     // Toy nodes have no log to truncate or corrupt.
     const plan: NemesisPlan = {
-      cutTail: { min: 1 * second, max: 2 * second },
-      rot: { min: 1 * second, max: 2 * second },
+      crashDuringTruncation: { min: 1 * second, max: 2 * second },
+      corruptLog: { min: 1 * second, max: 2 * second },
     };
     expect(simulate(plan).disturbances).to.deep.equal({});
   });

@@ -11,9 +11,9 @@ import {
 import type { LegacyLog } from "../../../core/broker/raft-log.ts";
 import { BrokerState } from "../../../core/broker/state/broker-state.ts";
 import type { Clock } from "../../../core/io/clock.ts";
+import type { Dice } from "../../dice.ts";
 import type { WorkloadWorld } from "../../scenario.ts";
 import { aboutGroup } from "../describe.ts";
-import type { Dice } from "../dice.ts";
 import { difference } from "../model/difference.ts";
 import { failureReporter } from "../monitor/violations.ts";
 import type { Setup } from "../setup.ts";

@@ -4,7 +4,7 @@ import type { Capacity } from "../../../core/broker/capacity.ts";
 import type { LegacyTables } from "../../../core/broker/import/apache-config.ts";
 import { encodeMessage, withOffsets } from "../../../core/broker/protocol/message.ts";
 import type { ConsumerOffset } from "../../../core/broker/state/entries.ts";
-import type { Dice } from "../dice.ts";
+import type { Dice } from "../../dice.ts";
 import { plainTopic } from "../model/commands.ts";
 import { levelMs } from "../model/delays.ts";
 import { hash, type Message, type Properties, propertiesText, readMessage } from "../model/messages.ts";

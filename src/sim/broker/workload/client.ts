@@ -5,10 +5,10 @@ import { remotingProtocol } from "../../../core/broker/protocol/remoting.ts";
 import type { EventValue } from "../../../core/io/events.ts";
 import type { Address } from "../../../core/io/network.ts";
 import type { OutboundWire } from "../../../core/io/wire.ts";
+import { type Dice, worldDice } from "../../dice.ts";
 import type { ClientHost } from "../../scenario.ts";
 import type { ServiceWorld } from "../../service.ts";
 import { groupName, objectsOfRequest, requestName } from "../describe.ts";
-import { Dice } from "../dice.ts";
 import { brokerPort, namePort, servicePort } from "../machines.ts";
 import {
   decodeText,
@@ -99,7 +99,7 @@ export class BrokerClient {
       (world.machines[kind] ?? []).map(({ address }) => servicePort(address, port));
     this.clients = clients;
     this.host = world.client();
-    this.dice = new Dice(world, this.host.name);
+    this.dice = worldDice(world, this.host.name);
     this.brokers = addresses("broker", brokerPort);
     this.nameServers = addresses("names", namePort);
     this.isBinary = this.dice.oneIn(4);

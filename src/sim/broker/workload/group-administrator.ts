@@ -1,6 +1,6 @@
 import type { Task } from "../../../core/base/task.ts";
 import { requests } from "../../../core/broker/protocol/codes.ts";
-import type { Dice } from "../dice.ts";
+import type { Dice } from "../../dice.ts";
 import { json } from "../model/frames.ts";
 import type { BrokerClient, Request } from "./client.ts";
 import { anyGroup, anyTopic, mainTopic, popGroups, pullGroups, quietTopic } from "./names.ts";

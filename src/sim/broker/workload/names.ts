@@ -1,4 +1,4 @@
-import type { Dice } from "../dice.ts";
+import type { Dice } from "../../dice.ts";
 import { sqlExpressions } from "../model/sql.ts";
 
 /** Topics that are never deleted: a busy one, one with large messages, and one that is mostly idle. */

@@ -1,6 +1,6 @@
 import { requests } from "../../../core/broker/protocol/codes.ts";
+import type { Dice } from "../../dice.ts";
 import { adminAccount, keyedChecksum, secretOf } from "../accounts.ts";
-import type { Dice } from "../dice.ts";
 import { allows, rightsByAccount } from "../model/access.ts";
 import { type Fields, type Frame, noBytes } from "../model/frames.ts";
 

@@ -77,7 +77,7 @@ function appendFlaw(operation: AppendOperation, group: string, progressedAt: Mic
  * - After healing, the appends of every client succeed, not only those of some.
  */
 export class ValidRejections implements Checker {
-  readonly name = "sound-refusal";
+  readonly name = "valid-rejections";
   readonly kinds: readonly TraceKind[] = ["fault"];
   private readonly report: Report;
   private healedAt: Micros = Number.POSITIVE_INFINITY;

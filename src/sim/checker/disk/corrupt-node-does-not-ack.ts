@@ -27,7 +27,7 @@ interface KnownCorruption {
  * corrupt record on: it may need another node's copy to repair the log.
  */
 export class CorruptNodeDoesNotAck implements Checker {
-  readonly name = "damaged-vouches-not";
+  readonly name = "corrupt-node-does-not-ack";
   readonly kinds: readonly TraceKind[] = [
     "damage",
     "truncate",

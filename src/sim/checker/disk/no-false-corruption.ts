@@ -18,7 +18,7 @@ import type { CorruptedRecords } from "./corrupted-records.ts";
  * without it. After healing, every live node is a member again, even if its directory was wiped.
  */
 export class NoFalseCorruption implements Checker {
-  readonly name = "sound-standing";
+  readonly name = "no-false-corruption";
   readonly kinds: readonly TraceKind[] = ["fault", "disk", "damage", "standing", "recovered"];
   private readonly report: Report;
   private readonly corrupted: CorruptedRecords;

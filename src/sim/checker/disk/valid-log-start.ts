@@ -9,7 +9,7 @@ import type { LogStarts } from "../raft/log-starts.ts";
  * informed that an entry was deleted while the log still retains it.
  */
 export class ValidLogStart implements Checker {
-  readonly name = "sound-start";
+  readonly name = "valid-log-start";
   readonly kinds: readonly TraceKind[] = ["snapshot", "start", "recovered"];
   private readonly report: Report;
   private readonly starts: LogStarts;

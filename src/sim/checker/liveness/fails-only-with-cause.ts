@@ -30,7 +30,7 @@ const noErrors: Readonly<DiskErrors> = { permanent: false, readsSince: 0, readAt
  * would need an operator.
  */
 export class FailsOnlyWithCause implements Checker {
-  readonly name = "gives-up-with-cause";
+  readonly name = "fails-only-with-cause";
   readonly kinds: readonly TraceKind[] = ["standing", "fault", "disk"];
   private readonly report: Report;
   private readonly errors = new Map<NodeId | "", DiskErrors>();

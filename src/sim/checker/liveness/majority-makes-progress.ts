@@ -46,7 +46,7 @@ interface Waiting {
  * `overdue` at the deadline.
  */
 export class MajorityMakesProgress implements Checker {
-  readonly name = "majority-goes-on";
+  readonly name = "majority-makes-progress";
   readonly kinds: readonly TraceKind[] = [];
   private readonly report: Report;
   private since: Micros = Number.POSITIVE_INFINITY;

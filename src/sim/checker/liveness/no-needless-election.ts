@@ -25,7 +25,7 @@ const delayFaults: ReadonlySet<string> = new Set(["stall", "queue-full"]);
  * replicate.
  */
 export class NoNeedlessElection implements Checker {
-  readonly name = "undisturbed-leader";
+  readonly name = "no-needless-election";
   readonly kinds: readonly TraceKind[] = ["role", "recovered", "fault"];
   private readonly report: Report;
   private readonly model: ClusterModel;

@@ -23,7 +23,7 @@ interface Laggard {
  * read. The runner polls `isBehind` after the final read, and calls `overdue` at the deadline.
  */
 export class TailsCatchUp implements Checker {
-  readonly name = "tails-go-on";
+  readonly name = "tails-catch-up";
   readonly kinds: readonly TraceKind[] = [];
   private readonly report: Report;
 

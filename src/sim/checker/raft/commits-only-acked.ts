@@ -18,7 +18,7 @@ function innerMap<Outer, Key, Value>(maps: Map<Outer, Map<Key, Value>>, key: Out
  * Raft §5.3, §5.4.2.
  */
 export class CommitsOnlyAcked implements Checker {
-  readonly name = "commits-what-was-told";
+  readonly name = "commits-only-acked";
   readonly kinds: readonly TraceKind[] = ["match", "commit"];
   private readonly report: Report;
   private readonly model: ClusterModel;

@@ -29,7 +29,7 @@ interface Heard {
  * cannot know which one is meant to stay.
  */
 export class DuplicateNodeId implements Checker {
-  readonly name = "neither-of-two";
+  readonly name = "duplicate-node-id";
   readonly kinds: readonly TraceKind[] = ["append", "fault", "peer", "role"];
   private readonly report: Report;
   private readonly model: ClusterModel;

@@ -29,7 +29,7 @@ interface OpenTransfer {
  * Source: dissertation §3.10.
  */
 export class ValidTransfer implements Checker {
-  readonly name = "lawful-transfer";
+  readonly name = "valid-transfer";
   readonly kinds: readonly TraceKind[] = ["transfer", "role", "append", "recovered", "fault"];
   private readonly report: Report;
   private readonly model: ClusterModel;

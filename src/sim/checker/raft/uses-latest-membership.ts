@@ -8,7 +8,7 @@ import { type ClusterModel, forgetNode, type Member } from "../model/cluster-mod
  * votes nor leads, and must use it once the log is repaired. Source: dissertation §4.1.
  */
 export class UsesLatestMembership implements Checker {
-  readonly name = "obeys-its-members";
+  readonly name = "uses-latest-membership";
   readonly kinds: readonly TraceKind[] = ["members", "role", "commit", "fault", "recovered", "standing"];
   private readonly report: Report;
   private readonly model: ClusterModel;

@@ -35,7 +35,7 @@ interface Seen {
  * Source: Raft §5.2; dissertation §3.10, §4.2.3 and §9.6.
  */
 export class ValidCampaign implements Checker {
-  readonly name = "lawful-campaign";
+  readonly name = "valid-campaign";
   readonly kinds: readonly TraceKind[] = ["role", "recovered", "transfer", "match", "sync", "vote", "fault"];
   private readonly report: Report;
   private readonly model: ClusterModel;

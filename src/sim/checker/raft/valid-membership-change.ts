@@ -20,7 +20,7 @@ const undisturbedFor: Micros = 2 * second;
  * It also refuses a change that leaves no majority of running voters, however an operator asks for it.
  */
 export class ValidMembershipChange implements Checker {
-  readonly name = "lawful-members";
+  readonly name = "valid-membership-change";
   readonly kinds: readonly TraceKind[] = ["append", "fault"];
   private readonly report: Report;
   private readonly model: ClusterModel;

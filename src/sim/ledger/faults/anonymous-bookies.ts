@@ -9,10 +9,10 @@ import { encodeBookieService } from "../../../core/ledger/metadata/registration.
 import { unlessMissing } from "../../../core/ledger/metadata/unless-missing.ts";
 import { bookieProtocol, decodeRequest, encodeResponse } from "../../../core/ledger/protocol/frames.ts";
 import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
+import { type Dice, processDice } from "../../dice.ts";
 import { SimEnsemble } from "../../metadata/ensemble.ts";
 import { SimMetadata } from "../../metadata/sim-metadata.ts";
 import type { ClientHost } from "../../scenario.ts";
-import { Draws } from "../draws.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 
 const root = "/anonymous";
@@ -34,7 +34,7 @@ export class AnonymousBookies {
   private readonly cluster: LedgerCluster;
   private readonly host: ClientHost;
   private readonly ip: string;
-  private readonly draws: Draws;
+  private readonly dice: Dice;
   private readonly metadata: SimMetadata;
   private readonly clientMetadata: SimMetadata;
   private readonly client: Bookies;
@@ -51,7 +51,7 @@ export class AnonymousBookies {
     this.cluster = cluster;
     this.host = world.client();
     this.ip = world.world.network.hostOf(this.host.process);
-    this.draws = new Draws(this.host, "anonymous-bookies");
+    this.dice = processDice(this.host, "anonymous-bookies");
     this.metadata = new SimMetadata(ensemble, this.host.process, this.host.clock);
     const { clock, random, wire, process } = world.client();
     this.clientMetadata = new SimMetadata(ensemble, process, clock);
@@ -69,17 +69,17 @@ export class AnonymousBookies {
   private *run(): Task<void> {
     yield* formatCluster(this.metadata, root, { layout: "hierarchical", instanceId: "anonymous" });
     while (!this.cluster.areFaultsOver) {
-      const id = this.draws.of(ids);
+      const id = this.dice.pick(ids);
       yield* this.running.has(id) ? this.stopBookie(id) : this.startBookie(id);
       yield* this.pause(settleTime);
       for (const other of ids) yield* this.check(other);
-      if (this.isReachable(id) && this.draws.oneIn(8)) yield* this.checkWithoutMetadata(id);
+      if (this.isReachable(id) && this.dice.oneIn(8)) yield* this.checkWithoutMetadata(id);
     }
   }
 
   private *startBookie(id: string): Task<void> {
     const taken = [...this.running.values()].map(({ port }) => port);
-    const port = this.draws.of(ports.filter((candidate) => !taken.includes(candidate)));
+    const port = this.dice.pick(ports.filter((candidate) => !taken.includes(candidate)));
     yield* wait<string>((done) => {
       const listener = this.host.wire.listen(
         { address: `${this.ip}:${port}`, protocol: bookieProtocol, connectionsMax: 100 },
@@ -97,7 +97,7 @@ export class AnonymousBookies {
       this.running.set(id, { port, listener });
     });
     // Nothing reveals a wrong bookie yet. The client must drop these connections later.
-    if (this.draws.oneIn(2)) for (const other of ids) yield* this.responderFor(other);
+    if (this.dice.oneIn(2)) for (const other of ids) yield* this.responderFor(other);
     yield* this.unregister(id);
     const endpoints = [{ id: "bookie", host: this.ip, port, protocol: "bookie-rpc" }];
     const data = encodeBookieService({ endpoints, properties: [] });
@@ -108,7 +108,7 @@ export class AnonymousBookies {
   private *stopBookie(id: string): Task<void> {
     this.running.get(id)?.listener.close();
     this.running.delete(id);
-    if (this.draws.oneIn(2)) yield* this.unregister(id);
+    if (this.dice.oneIn(2)) yield* this.unregister(id);
   }
 
   private *unregister(id: string): Task<void> {

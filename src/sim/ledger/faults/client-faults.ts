@@ -18,7 +18,7 @@ export interface DiskHistory {
  * Tracks since when bookies and clients have been calm: free of the world's faults, of those of this service,
  * and of trouble with the metadata. Checks of progress during faults are based on it.
  */
-export class Disturbances {
+export class ClientFaults {
   private readonly world: ServiceWorld;
   private readonly disturbedAt = new Map<string, Micros>();
   private readonly disks = new Map<string, DiskHistory>();

@@ -26,7 +26,7 @@ export class FailedCopies implements BookieObserver {
   ): Uint8Array | undefined {
     if (request.type !== "add" || request.flag !== "RECOVERY_ADD" || response.status !== "EOK")
       return undefined;
-    const { cluster, registry, disturbances } = this.workload;
+    const { cluster, registry, clientFaults } = this.workload;
     const { ledgerId } = request;
     if (cluster.areFaultsOver || this.seen.has(ledgerId) || registry.of(ledgerId)?.state !== "CLOSED")
       return undefined;
@@ -38,7 +38,7 @@ export class FailedCopies implements BookieObserver {
     if (status === undefined) return undefined;
     world.count(kind);
     world.trace.fault(machine, kind, `ledger ${ledgerId}`);
-    disturbances.disturb(machine);
+    clientFaults.disturb(machine);
     return encodeResponse({ ...response, status: "EIO" });
   }
 }

@@ -1,8 +1,8 @@
 import type { AcceptedEvents, WireConnection } from "../../../core/io/wire.ts";
 import { bookieProtocol, decodeRequest, encodeResponse } from "../../../core/ledger/protocol/frames.ts";
 import { asksIdentity } from "../../../core/ledger/protocol/request.ts";
+import { processDice } from "../../dice.ts";
 import type { StartForeign } from "../../reused-addresses.ts";
-import { Draws } from "../draws.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 
 /**
@@ -14,7 +14,7 @@ import type { LedgerCluster } from "../ledger-cluster.ts";
 export function foreignBookie(cluster: LedgerCluster, port: number): StartForeign {
   return (host, ip, replaced) => {
     const bookieId = replaced.address.replace(/\d+$/, String(port));
-    const draws = new Draws(host, "foreign-bookie");
+    const dice = processDice(host, "foreign-bookie");
     const respond = (connection: WireConnection, frame: Uint8Array): void => {
       const request = decodeRequest(frame);
       if (!asksIdentity(request))
@@ -25,7 +25,7 @@ export function foreignBookie(cluster: LedgerCluster, port: number): StartForeig
           explanation: "",
           about: [`bookie ${bookieId}`],
         });
-      const identity = draws.oneIn(2) ? { bookieId, instanceId: "another cluster" } : undefined;
+      const identity = dice.oneIn(2) ? { bookieId, instanceId: "another cluster" } : undefined;
       connection.send(encodeResponse({ type: "bookie-info", txnId: request.txnId, status: "EOK", identity }));
     };
     const accept = (connection: WireConnection): AcceptedEvents => ({

@@ -58,7 +58,7 @@ export class LateAcknowledgements implements BookieObserver {
     response: BookieResponse,
   ): Uint8Array | undefined {
     if (request.type !== "add" || !this.failing.delete(keyOf(bookie, request))) return undefined;
-    this.workload.disturbances.disturb(bookie.machine);
+    this.workload.clientFaults.disturb(bookie.machine);
     return encodeResponse({ ...response, status: "EIO" });
   }
 
@@ -89,7 +89,7 @@ export class LateAcknowledgements implements BookieObserver {
   }
 
   private hold(bookie: BookieProcess, request: AddRequest, respond: () => void): void {
-    const { cluster, registry, models, disturbances } = this.workload;
+    const { cluster, registry, models, clientFaults } = this.workload;
     const { world } = cluster;
     const { ledgerId, entryId, writeFlags = 0 } = request;
     const { clock, machine } = bookie;
@@ -106,7 +106,7 @@ export class LateAcknowledgements implements BookieObserver {
     const release = (): void => {
       this.held.delete(ledgerId);
       if (isDeferred) this.failing.add(keyOf(bookie, request));
-      disturbances.disturb(machine);
+      clientFaults.disturb(machine);
       respond();
     };
     const poll = (): void => {

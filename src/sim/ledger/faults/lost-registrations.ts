@@ -18,7 +18,7 @@ export class LostRegistrations implements BookieObserver {
   }
 
   serving({ id, machine }: BookieProcess): void {
-    const { cluster, disturbances } = this.workload;
+    const { cluster, clientFaults } = this.workload;
     const { world, draw } = cluster.world;
     const path = `${cluster.root}/available/${id}`;
     const n = this.starts++;
@@ -30,7 +30,7 @@ export class LostRegistrations implements BookieObserver {
       if (target === undefined) return;
       world.count(kind);
       world.trace.fault(machine, kind, "");
-      disturbances.disturb(machine);
+      clientFaults.disturb(machine);
       cluster.singleTree.write(0n, { op: "delete", path, version: anyVersion });
     });
   }

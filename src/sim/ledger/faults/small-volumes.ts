@@ -3,7 +3,7 @@ import type { EntryStore } from "../../../core/ledger/bookie/store/entry-store.t
 import type { SimVolume } from "../../world/disk.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
-import type { Disturbances } from "./client-faults.ts";
+import type { ClientFaults } from "./client-faults.ts";
 
 const kind = "small-volume";
 const pauseMax: Micros = 4 * second;
@@ -22,13 +22,13 @@ const slackBytes = 4 * kibibyte;
  */
 export class SmallVolumes implements BookieObserver {
   private readonly cluster: LedgerCluster;
-  private readonly disturbances: Disturbances;
+  private readonly clientFaults: ClientFaults;
   private readonly processes = new Map<string, BookieProcess>();
   private lastTest: Map<BookieProcess, SimVolume> | undefined;
 
-  constructor(cluster: LedgerCluster, disturbances: Disturbances) {
+  constructor(cluster: LedgerCluster, clientFaults: ClientFaults) {
     this.cluster = cluster;
-    this.disturbances = disturbances;
+    this.clientFaults = clientFaults;
     this.schedule(0);
   }
 
@@ -75,7 +75,7 @@ export class SmallVolumes implements BookieObserver {
   }
 
   private mount({ machine }: BookieProcess, volumes: readonly SimVolume[]): void {
-    const history = this.disturbances.diskOf(machine);
+    const history = this.clientFaults.diskOf(machine);
     this.cluster.world.diskOf(machine).volumes = volumes;
     // The main directory must have space for a checkpoint, so a limit on it is a cause too.
     history.isSmall = volumes.some(({ directories }) => directories.includes("ledgers"));

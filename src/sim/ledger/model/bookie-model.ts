@@ -222,9 +222,9 @@ export class BookieModel {
     }
     if (response.status !== "EOK") return wrong("expected EOK");
     if (flag === undefined && !ledger.isCollected) {
-      if (ledger.known.fencedAt < tick) return ["fenced-takes-nothing", "the ledger is fenced"];
+      if (ledger.known.fencedAt < tick) return ["fenced-rejects-adds", "the ledger is fenced"];
       if (ledger.denied.has(entryId) || entryId > ledger.deniedAbove)
-        return ["fenced-takes-nothing", "it has reported to a recovery that it lacks this entry"];
+        return ["fenced-rejects-adds", "it has reported to a recovery that it lacks this entry"];
     }
     const isDurable = (writeFlags & 1) === 0;
     const version = ledger.entries.get(entryId)?.findLast((version) => sameBytes(version.body, body));

@@ -174,7 +174,7 @@ export class LedgerModel {
     const { lastEntryId, length } = metadata;
     const ends = `ends at entry ${lastEntryId}, but`;
     if (lastEntryId < this.confirmed)
-      this.fail("acknowledged-is-there", `${ends} entry ${this.confirmed} was acknowledged`);
+      this.fail("acknowledged-is-stored", `${ends} entry ${this.confirmed} was acknowledged`);
     if (lastEntryId < this.visible)
       this.fail("what-was-read-stays", `${ends} a reader has seen entry ${this.visible}`);
     if (lastEntryId >= this.firstRefused)
@@ -183,7 +183,7 @@ export class LedgerModel {
       this.fail("entry-as-written", `${ends} that was never appended`);
     if (this.isOrdered && length !== this.lengthAt(lastEntryId))
       this.fail(
-        "length-is-that-of-the-entries",
+        "ledger-length",
         `has the length ${length}, but its entries have ${this.lengthAt(lastEntryId)} bytes`,
       );
   }

@@ -144,7 +144,7 @@ export class LedgerRegistry {
     });
     for (const { bookies } of now.fragments)
       if (new Set(bookies).size < bookies.length)
-        this.fail("each-copy-elsewhere", ledgerId, `has the ensemble ${bookies.join(", ")}`);
+        this.fail("distinct-replicas", ledgerId, `has the ensemble ${bookies.join(", ")}`);
     if (before === undefined) return this.added(ledgerId, creatorOf(now));
     // Repair may replace a bookie of an earlier fragment, because a recovery that cannot finish must not block it.
     const current = (version: LedgerMetadata): string =>
@@ -154,7 +154,7 @@ export class LedgerRegistry {
       now.state !== "CLOSED" &&
       (!isMoved || current(now) !== current(before))
     )
-      this.fail("recovery-is-alone", ledgerId, "was modified while it was in recovery");
+      this.fail("exclusive-recovery", ledgerId, "was modified while it was in recovery");
     const end = ({ state, lastEntryId, length }: LedgerMetadata): string =>
       `${state} ${lastEntryId} ${length}`;
     if (before.state === "CLOSED" && end(now) !== end(before))

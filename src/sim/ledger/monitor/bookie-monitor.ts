@@ -226,7 +226,7 @@ export class BookieMonitor {
             !this.isCollected(ledgerId)
           )
             this.fail(
-              "told-once-synced",
+              "synced-before-response",
               `answers a ${type} of ledger ${ledgerId} before the sync`,
               ledgerId,
             );

@@ -53,7 +53,7 @@ interface Loss {
  *
  * - `ready-has-its-copies`: a ready bookie stores every entry that it lost and that the metadata still places
  *   on it.
- * - `none-lacking-is-true`: no bookie reports 0 under-replicated ledgers while such an entry is missing on
+ * - `replication-status`: no bookie reports 0 under-replicated ledgers while such an entry is missing on
  *   any bookie, or while a ledger that is older than the last change of the registrations lacks any copy.
  * - `no-needless-fence`: repair fences a ledger only if a bookie of its ensemble was lost while a spare one
  *   was registered.
@@ -234,7 +234,7 @@ export class RepairMonitor implements BookieObserver {
         other === bookie || this.now - visibleAt > noticedWithin ? this.missingOn(other) : undefined;
       if (missing !== undefined)
         this.fail(
-          "none-lacking-is-true",
+          "replication-status",
           missing.ledgerId,
           `${missing.text}, but ${bookie} reports that no ledger is under-replicated`,
         );
@@ -258,7 +258,7 @@ export class RepairMonitor implements BookieObserver {
     );
     if (missing === undefined) return;
     const text = `${missing.text}, but ${reporter} reports that no ledger is under-replicated`;
-    this.fail("none-lacking-is-true", missing.ledgerId, text);
+    this.fail("replication-status", missing.ledgerId, text);
   }
 
   /** The copies on an unregistered bookie do not count. */
@@ -271,7 +271,7 @@ export class RepairMonitor implements BookieObserver {
       const ledgerId = register.ids.find((id) => register.changedAt(id) < from && isOn(id));
       if (ledgerId === undefined) continue;
       const text = `${bookie} of ledger ${ledgerId} is not registered, but ${reporter} reports that no ledger is under-replicated`;
-      this.fail("none-lacking-is-true", ledgerId, text);
+      this.fail("replication-status", ledgerId, text);
     }
   }
 

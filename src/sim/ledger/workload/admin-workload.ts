@@ -4,7 +4,7 @@ import type { LedgerWriter } from "../../../core/ledger/client/ledger-writer.ts"
 import type { CreateLedger } from "../../../core/ledger/client/ledgers.ts";
 import { LedgerFault } from "../../../core/ledger/fault.ts";
 import { LedgerStore } from "../../../core/ledger/metadata/ledger-store.ts";
-import type { Draws } from "../draws.ts";
+import type { Dice } from "../../dice.ts";
 import { LedgerModel } from "../model/ledger-model.ts";
 import { creatorKey } from "../model/ledger-registry.ts";
 import { callOf, isLedgerFault, type SimLedgerClient } from "./ledger-client.ts";
@@ -34,48 +34,48 @@ const encoder = new TextEncoder();
 /** Creates, lists, describes and deletes ledgers, with invalid and stale requests among them. */
 export class AdminWorkload {
   private readonly client: SimLedgerClient;
-  private readonly draws: Draws;
+  private readonly dice: Dice;
   private readonly store: LedgerStore;
 
-  constructor(client: SimLedgerClient, draws: Draws) {
+  constructor(client: SimLedgerClient, dice: Dice) {
     this.client = client;
-    this.draws = draws;
+    this.dice = dice;
     this.store = new LedgerStore(client.metadata, client.workload.cluster.root, "hierarchical");
   }
 
   private options(): CreateLedger {
-    const { draws } = this;
+    const { dice } = this;
     const { cluster, losesDisks, spareBookies, registry } = this.client.workload;
     const bookies = cluster.bookieIds.length - spareBookies;
     // With an ack quorum of 1, a lost disk may take the only copy of an entry.
     const usable = quorums.filter(([size, , ack]) => size <= bookies && (!losesDisks || ack > 1));
-    const [ensembleSize, writeQuorumSize, ackQuorumSize] = draws.of(usable);
+    const [ensembleSize, writeQuorumSize, ackQuorumSize] = dice.pick(usable);
     return {
       ensembleSize,
       writeQuorumSize,
       ackQuorumSize,
-      digestType: draws.of(digests),
-      password: encoder.encode(draws.of(passwords)),
+      digestType: dice.pick(digests),
+      password: encoder.encode(dice.pick(passwords)),
       customMetadata: new Map([
         [creatorKey, encoder.encode(registry.newCreator())],
         ["empty", new Uint8Array(0)],
       ]),
-      ownEntryIds: draws.oneIn(5),
-      deferredSync: draws.oneIn(5),
+      ownEntryIds: dice.oneIn(5),
+      deferredSync: dice.oneIn(5),
     };
   }
 
   /** Creates a ledger with an id that is allocated for it, allocated in advance, or chosen. */
   *create(): Task<readonly [LedgerWriter, LedgerModel]> {
-    const { client, draws } = this;
-    const { registry, models, disturbances, cluster } = client.workload;
-    const how = draws.below(12);
+    const { client, dice } = this;
+    const { registry, models, clientFaults, cluster } = client.workload;
+    const how = dice.below(12);
     let ledgerId =
       how === 0
         ? yield* client.call<bigint>("allocate an id", undefined, (done) => client.ledgers.newId(done))
         : undefined;
     if (ledgerId !== undefined) registry.claim(ledgerId);
-    if (how === 1) ledgerId = registry.chooseId(draws.of([2n ** 31n - 1n, 2n ** 53n, 2n ** 63n - 1_000n]));
+    if (how === 1) ledgerId = registry.chooseId(dice.pick([2n ** 31n - 1n, 2n ** 53n, 2n ** 63n - 1_000n]));
     const options = { ...this.options(), ledgerId };
     const startedAt = client.now;
     let writer: LedgerWriter;
@@ -90,7 +90,7 @@ export class AdminWorkload {
       if (error instanceof LedgerFault && error.retry !== "unknown") registry.refusedCreate(options);
       if (
         isLedgerFault(error, "not-enough-bookies") &&
-        disturbances.someCalmSince(client.name, cluster.bookieIds, options.ensembleSize) <
+        clientFaults.someCalmSince(client.name, cluster.bookieIds, options.ensembleSize) <
           startedAt - 4 * second
       )
         client.fail("ledger-progress", undefined, `create failed without a cause: ${error.message}`);
@@ -106,23 +106,23 @@ export class AdminWorkload {
   }
 
   *run(): Task<void> {
-    const { client, draws } = this;
+    const { client, dice } = this;
     const { models } = client.workload;
-    const kind = draws.below(12);
+    const kind = dice.below(12);
     if (models.length === 0 || kind === 0) return yield* this.createInvalid();
     if (kind === 1) return yield* this.list();
-    if (kind === 2) return yield* draws.oneIn(2) ? this.createInOldFormat() : this.useMissing(missingId);
-    if (kind <= 5) return yield* this.inspect(draws.of(models));
+    if (kind === 2) return yield* dice.oneIn(2) ? this.createInOldFormat() : this.useMissing(missingId);
+    if (kind <= 5) return yield* this.inspect(dice.pick(models));
     // A ledger is sometimes deleted under its writer and its readers.
-    const candidates = (draws.oneIn(12) ? models : models.slice(0, -retainedLedgers)).filter(
+    const candidates = (dice.oneIn(12) ? models : models.slice(0, -retainedLedgers)).filter(
       ({ isDeleted }) => !isDeleted,
     );
-    if (candidates.length > 3) yield* this.remove(draws.of(candidates));
+    if (candidates.length > 3) yield* this.remove(dice.pick(candidates));
   }
 
   private *createInvalid(): Task<void> {
-    const { client, draws } = this;
-    const flaw = draws.of<Partial<CreateLedger>>([
+    const { client, dice } = this;
+    const flaw = dice.pick<Partial<CreateLedger>>([
       { ensembleSize: 2, writeQuorumSize: 3, ackQuorumSize: 2 },
       { ensembleSize: 3, writeQuorumSize: 2, ackQuorumSize: 3 },
       { ackQuorumSize: 0 },
@@ -161,7 +161,7 @@ export class AdminWorkload {
   }
 
   private *inspect(model: LedgerModel): Task<void> {
-    const { client, draws } = this;
+    const { client, dice } = this;
     const { ledgerId, options } = model;
     const isGone = model.metadata === undefined;
     yield* client.sync();
@@ -173,9 +173,9 @@ export class AdminWorkload {
     );
     if (seen !== undefined) model.checkMetadata(seen);
     else if (!model.isDeleted) client.fail("ledger-metadata", model, "it has no metadata");
-    const password = draws.of([Uint8Array.of(...options.password, 0), encoder.encode("Secret")]);
+    const password = dice.pick([Uint8Array.of(...options.password, 0), encoder.encode("Secret")]);
     yield* client.expectRefusal("open with a wrong password", model, "wrong-password", (done) =>
-      client.ledgers.open(ledgerId, { password, recover: draws.oneIn(2) }, done),
+      client.ledgers.open(ledgerId, { password, recover: dice.oneIn(2) }, done),
     );
     // The first ledger is never deleted, so its id stays taken.
     if (model !== client.workload.models[0]) return;
@@ -187,7 +187,7 @@ export class AdminWorkload {
 
   private *useMissing(ledgerId: bigint): Task<void> {
     const { client } = this;
-    const options = { password: new Uint8Array(0), recover: this.draws.oneIn(2) };
+    const options = { password: new Uint8Array(0), recover: this.dice.oneIn(2) };
     yield* client.expectRefusal(`open ledger ${ledgerId}`, undefined, "no-such-ledger", (done) =>
       client.ledgers.open(ledgerId, options, done),
     );

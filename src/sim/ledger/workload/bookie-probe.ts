@@ -8,8 +8,8 @@ import {
   encodeOutgoingRequest,
   type OutgoingRequest,
 } from "../../../core/ledger/protocol/frames.ts";
+import { type Dice, processDice } from "../../dice.ts";
 import type { ClientHost } from "../../scenario.ts";
-import { Draws } from "../draws.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 import { protocolLimits } from "../model/bookie-refusals.ts";
 import { headerOf, type LedgerBounds } from "../model/bookie-state.ts";
@@ -45,7 +45,7 @@ export class BookieProbe {
   private readonly cluster: LedgerCluster;
   private readonly host: ClientHost;
   private readonly limits: BookieLimits;
-  private readonly draws: Draws;
+  private readonly dice: Dice;
   private readonly scratches = new Map<BookieId, Scratch>();
   private count = 0;
   /** An entry of megabytes is expensive, so a run sends few. */
@@ -56,7 +56,7 @@ export class BookieProbe {
     this.host = cluster.world.client();
     cluster.probeHost = cluster.world.world.network.hostOf(this.host.process);
     this.limits = limits;
-    this.draws = new Draws(this.host, "probe");
+    this.dice = processDice(this.host, "probe");
     cluster.whenFormatted(this.host.clock, () => this.after(300 * millisecond, () => this.connect()));
   }
 
@@ -65,26 +65,26 @@ export class BookieProbe {
   }
 
   private connect(): void {
-    const { draws, cluster } = this;
+    const { dice, cluster } = this;
     if (cluster.areFaultsOver) return;
-    this.after(draws.below(700 * millisecond), () => this.connect());
-    const bookie = draws.of(cluster.bookieIds);
+    this.after(dice.below(700 * millisecond), () => this.connect());
+    const bookie = dice.pick(cluster.bookieIds);
     // The probe verifies no identity, and its wrong keys are harmless only at the bookie that they are chosen for.
     if (cluster.world.world.network.isReassigned(bookie)) return;
-    const usedKeys = draws.oneIn(3) ? new Set<string>() : undefined;
+    const usedKeys = dice.oneIn(3) ? new Set<string>() : undefined;
     let isOpen = true;
     const burst = (left: number): void => {
       if (!isOpen) return;
       if (left === 0 || cluster.areFaultsOver) return this.leave(wire);
-      const size = draws.oneIn(25) ? 40 : 1 + draws.below(6);
+      const size = dice.oneIn(25) ? 40 : 1 + dice.below(6);
       for (let n = 0; n < size; n++) {
         const frame = this.frameOf(bookie, usedKeys);
         if (frame !== undefined) wire.send(frame);
       }
-      this.after(draws.below(burstInterval), () => burst(left - 1));
+      this.after(dice.below(burstInterval), () => burst(left - 1));
     };
     const wire = this.host.wire.connect(bookie, bookieProtocol, {
-      opened: () => burst(2 + draws.below(8)),
+      opened: () => burst(2 + dice.below(8)),
       frame: () => undefined,
       drained: () => undefined,
       closed: () => {
@@ -95,35 +95,35 @@ export class BookieProbe {
 
   /** Disconnects with requests in flight, sends a malformed frame, or half-closes and takes the responses. */
   private leave(wire: OutboundWire): void {
-    const how = this.draws.below(8);
+    const how = this.dice.below(8);
     if (how === 0) return wire.close();
-    if (how === 1) wire.send(Uint8Array.from(this.draws.of(malformedFrames)));
+    if (how === 1) wire.send(Uint8Array.from(this.dice.pick(malformedFrames)));
     wire.end();
     this.after(6 * second, () => wire.close());
   }
 
   /** @param usedKeys set for a connection of version 2, whose responses must be distinguishable. */
   private frameOf(bookie: BookieId, usedKeys: Set<string> | undefined): Uint8Array | undefined {
-    const { draws } = this;
-    const drawn = draws.oneIn(3) ? this.readOfAnyLedger(bookie) : this.requestOnScratch(bookie);
-    const outgoing = draws.oneIn(60) ? { ...drawn, version: 2 } : drawn;
-    const txnId = BigInt(++this.count) + (draws.oneIn(8) ? 2n ** 63n : 0n);
+    const { dice } = this;
+    const drawn = dice.oneIn(3) ? this.readOfAnyLedger(bookie) : this.requestOnScratch(bookie);
+    const outgoing = dice.oneIn(60) ? { ...drawn, version: 2 } : drawn;
+    const txnId = BigInt(++this.count) + (dice.oneIn(8) ? 2n ** 63n : 0n);
     if (usedKeys === undefined) {
       const frame = encodeOutgoingRequest(outgoing, txnId);
-      if (!draws.oneIn(150)) return frame;
+      if (!dice.oneIn(150)) return frame;
       // An unknown field of 3 bytes plus its content, which ends at or just past the limit on overhead.
       const bytes =
         overheadBytesMax -
         frame.length +
         (outgoing.type === "add" ? outgoing.body.length : 0) -
         3 +
-        draws.below(2);
+        dice.below(2);
       return concatBytes([frame, Uint8Array.of(122, 128 | (bytes & 127), bytes >> 7), new Uint8Array(bytes)]);
     }
     if (outgoing.type !== "add" && outgoing.type !== "read" && outgoing.type !== "auth") return undefined;
     if (outgoing.type === "add" && outgoing.body.length < 32) return undefined;
     const request = { ...outgoing, txnId };
-    const isBatch = request.type === "read" && draws.oneIn(2);
+    const isBatch = request.type === "read" && dice.oneIn(2);
     const call: V2Call = isBatch ? { request, batch: this.batchOf(bookie, request) } : { request };
     if (call.request.type === "add" && headerOf(call.request.body).entryId !== call.request.entryId)
       return undefined;
@@ -137,13 +137,13 @@ export class BookieProbe {
     bookie: BookieId,
     first: { ledgerId: bigint; entryId: number },
   ): NonNullable<V2Call["batch"]> {
-    const { draws } = this;
+    const { dice } = this;
     const { entries } = this.boundsOf(bookie, first.ledgerId);
     let exact = 36;
-    for (let n = draws.below(4); n >= 0; n--)
+    for (let n = dice.below(4); n >= 0; n--)
       exact += 4 + (entries.get(first.entryId + n)?.at(-1)?.body.length ?? 0);
-    const bytesMax = draws.of([exact, exact, exact - 1, 0, 64 * kibibyte]);
-    return { requestId: BigInt(this.count), entriesMax: draws.of([0, -1, 1, 2, 3, 50]), bytesMax };
+    const bytesMax = dice.pick([exact, exact, exact - 1, 0, 64 * kibibyte]);
+    return { requestId: BigInt(this.count), entriesMax: dice.pick([0, -1, 1, 2, 3, 50]), bytesMax };
   }
 
   private boundsOf(bookie: BookieId, ledgerId: bigint): LedgerBounds {
@@ -151,13 +151,13 @@ export class BookieProbe {
   }
 
   private readOfAnyLedger(bookie: BookieId): OutgoingRequest {
-    const { draws } = this;
+    const { dice } = this;
     const ids = [...this.cluster.watch(bookie).model.ledgers.keys()];
-    const ledgerId = draws.of([scratchIdMin - 1n, ...(draws.oneIn(2) ? ids : ids.slice(-6))]);
+    const ledgerId = dice.pick([scratchIdMin - 1n, ...(dice.oneIn(2) ? ids : ids.slice(-6))]);
     const bounds = this.boundsOf(bookie, ledgerId);
     // A wrong key would become the ledger's if the bookie did not know it yet.
-    if (bounds.durable.key !== undefined && draws.oneIn(10))
-      return draws.oneIn(2)
+    if (bounds.durable.key !== undefined && dice.oneIn(10))
+      return dice.oneIn(2)
         ? { type: "read", ledgerId, entryId: -1, flag: "FENCE_LEDGER", masterKey: wrongKey }
         : {
             type: "write-lac",
@@ -170,29 +170,29 @@ export class BookieProbe {
   }
 
   private readOf(ledgerId: bigint, { known }: LedgerBounds): OutgoingRequest {
-    const { draws } = this;
+    const { dice } = this;
     const last = Math.min(known.lastEntryId, 1_000);
-    const entryId = draws.oneIn(5) ? draws.of([-1, -1, -1, -2, known.lastEntryId]) : draws.below(last + 3);
-    const previousLac = Math.max(-1, Math.min(known.lac, 1_000) - draws.of([0, 0, 0, 1, 3, -1]));
+    const entryId = dice.oneIn(5) ? dice.pick([-1, -1, -1, -2, known.lastEntryId]) : dice.below(last + 3);
+    const previousLac = Math.max(-1, Math.min(known.lac, 1_000) - dice.pick([0, 0, 0, 1, 3, -1]));
     const poll = {
       type: "read",
       ledgerId,
       previousLac,
-      timeoutMs: draws.of([0, 50, 400, 3_000, 60_000]),
+      timeoutMs: dice.pick([0, 50, 400, 3_000, 60_000]),
     } as const;
-    return draws.of<OutgoingRequest>([
+    return dice.pick<OutgoingRequest>([
       { type: "read", ledgerId, entryId },
       { type: "read", ledgerId, entryId },
       { type: "read", ledgerId, entryId },
       { type: "read-lac", ledgerId },
       { type: "list-entries", ledgerId },
-      { ...poll, entryId: draws.oneIn(10) ? entryId : -1, flag: "ENTRY_PIGGYBACK" },
-      draws.oneIn(3) ? { ...poll, entryId } : { type: "force", ledgerId },
+      { ...poll, entryId: dice.oneIn(10) ? entryId : -1, flag: "ENTRY_PIGGYBACK" },
+      dice.oneIn(3) ? { ...poll, entryId } : { type: "force", ledgerId },
     ]);
   }
 
   private scratchOf(bookie: BookieId): Scratch {
-    const { draws } = this;
+    const { dice } = this;
     const current = this.scratches.get(bookie);
     if (
       current !== undefined &&
@@ -200,56 +200,56 @@ export class BookieProbe {
       !this.boundsOf(bookie, current.ledgerId).isCollected
     )
       return current;
-    const masterKey = new Uint8Array(draws.oneIn(8) ? keyBytesMax : 20).fill(10 + draws.below(200));
+    const masterKey = new Uint8Array(dice.oneIn(8) ? keyBytesMax : 20).fill(10 + dice.below(200));
     const scratch = {
       ledgerId: scratchIdMin + BigInt(this.count),
       masterKey,
       next: 0,
-      requestsLeft: 10 + draws.below(60),
+      requestsLeft: 10 + dice.below(60),
     };
     this.scratches.set(bookie, scratch);
     return scratch;
   }
 
   private requestOnScratch(bookie: BookieId): OutgoingRequest {
-    const { draws } = this;
+    const { dice } = this;
     const scratch = this.scratchOf(bookie);
     const bounds = this.boundsOf(bookie, scratch.ledgerId);
-    const ledgerId = draws.oneIn(80) ? -5n : scratch.ledgerId;
+    const ledgerId = dice.oneIn(80) ? -5n : scratch.ledgerId;
     const oddKeys = [
       wrongKey,
       new Uint8Array(0),
       new Uint8Array(keyBytesMax + 1),
       scratch.masterKey.subarray(1),
     ];
-    const masterKey = draws.oneIn(15) ? draws.of(oddKeys) : scratch.masterKey;
-    const kind = draws.below(40);
+    const masterKey = dice.oneIn(15) ? dice.pick(oddKeys) : scratch.masterKey;
+    const kind = dice.below(40);
     if (kind < 20) return this.addOf(scratch, bounds, { ledgerId, masterKey });
     if (kind < 33) return this.readOf(ledgerId, bounds);
     if (kind < 37) {
-      const lac = draws.oneIn(10)
-        ? draws.of([-2, -1, entryIdMax, entryIdMax + 1])
-        : scratch.next - 1 - draws.below(2);
-      const bytes = draws.oneIn(5)
-        ? draws.of([lacBytesMin - 1, lacBytesMin, lacBytesMax, lacBytesMax + 1])
+      const lac = dice.oneIn(10)
+        ? dice.pick([-2, -1, entryIdMax, entryIdMax + 1])
+        : scratch.next - 1 - dice.below(2);
+      const bytes = dice.oneIn(5)
+        ? dice.pick([lacBytesMin - 1, lacBytesMin, lacBytesMax, lacBytesMax + 1])
         : 24;
       const body = new Uint8Array(bytes);
-      body.set(int64s(draws.oneIn(20) ? 1n : ledgerId, lac, this.count).subarray(0, bytes));
+      body.set(int64s(dice.oneIn(20) ? 1n : ledgerId, lac, this.count).subarray(0, bytes));
       return { type: "write-lac", ledgerId, lac, masterKey, body };
     }
     if (kind === 37 || (kind === 38 && bounds.possible.isFenced))
       return {
         type: "read",
         ledgerId,
-        entryId: draws.of([-1, -1, scratch.next - 1, scratch.next]),
+        entryId: dice.pick([-1, -1, scratch.next - 1, scratch.next]),
         flag: "FENCE_LEDGER",
         masterKey,
       };
-    return draws.of<OutgoingRequest>([
-      { type: "bookie-info", requested: draws.below(4) },
+    return dice.pick<OutgoingRequest>([
+      { type: "bookie-info", requested: dice.below(4) },
       { type: "auth", authPluginName: "none", payload: new Uint8Array(0) },
       { type: "start-tls" },
-      { type: "unserved", operation: draws.of([3, 4, 12]) },
+      { type: "unserved", operation: dice.pick([3, 4, 12]) },
     ]);
   }
 
@@ -258,36 +258,36 @@ export class BookieProbe {
     bounds: LedgerBounds,
     keys: { ledgerId: bigint; masterKey: Uint8Array },
   ): OutgoingRequest {
-    const { draws } = this;
-    const old = draws.below(scratch.next + 1);
-    const replaces = draws.oneIn(8) && bounds.isDurable(old);
+    const { dice } = this;
+    const old = dice.below(scratch.next + 1);
+    const replaces = dice.oneIn(8) && bounds.isDurable(old);
     // Gaps, as striping leaves them.
-    scratch.next += draws.of([0, 0, 0, 0, 1, 2]);
-    const odd = draws.oneIn(40) ? draws.of([-1, entryIdMax, entryIdMax + 1, 2 ** 32 + old]) : undefined;
+    scratch.next += dice.pick([0, 0, 0, 0, 1, 2]);
+    const odd = dice.oneIn(40) ? dice.pick([-1, entryIdMax, entryIdMax + 1, 2 ** 32 + old]) : undefined;
     const entryId = odd !== undefined && !bounds.entries.has(odd) ? odd : replaces ? old : scratch.next++;
-    const lac = draws.oneIn(100)
-      ? entryIdMax + draws.below(2)
-      : Math.max(-1, Math.min(entryId, scratch.next) - 1 - draws.below(3));
+    const lac = dice.oneIn(100)
+      ? entryIdMax + dice.below(2)
+      : Math.max(-1, Math.min(entryId, scratch.next) - 1 - dice.below(3));
     const body = new Uint8Array(this.entryBytes()).fill(this.count);
     body.set(int64s(keys.ledgerId, entryId, lac, this.count).subarray(0, body.length));
-    const isRecovery = draws.oneIn(replaces || bounds.possible.isFenced ? 2 : 12);
-    const isMislabelled = draws.oneIn(50);
+    const isRecovery = dice.oneIn(replaces || bounds.possible.isFenced ? 2 : 12);
+    const isMislabelled = dice.oneIn(50);
     return {
       type: "add",
       ...keys,
       entryId: isMislabelled ? scratch.next++ : entryId,
       body,
       flag: isRecovery ? "RECOVERY_ADD" : undefined,
-      writeFlags: draws.oneIn(4) ? 1 : undefined,
-      priority: draws.oneIn(10) ? draws.of([99, 100]) : undefined,
+      writeFlags: dice.oneIn(4) ? 1 : undefined,
+      priority: dice.oneIn(10) ? dice.pick([99, 100]) : undefined,
     };
   }
 
   private entryBytes(): number {
-    const { draws } = this;
+    const { dice } = this;
     const { entryBytesMax } = this.limits;
-    if (!draws.oneIn(20)) return 40 + draws.below(draws.oneIn(10) ? 2_000 : 100);
-    const isLargest = draws.oneIn(2) && (entryBytesMax < 100 * kibibyte || this.hugeLeft-- > 0);
-    return isLargest ? entryBytesMax + draws.of([0, 0, 0, 1]) : draws.of([31, 32]);
+    if (!dice.oneIn(20)) return 40 + dice.below(dice.oneIn(10) ? 2_000 : 100);
+    const isLargest = dice.oneIn(2) && (entryBytesMax < 100 * kibibyte || this.hugeLeft-- > 0);
+    return isLargest ? entryBytesMax + dice.pick([0, 0, 0, 1]) : dice.pick([31, 32]);
   }
 }

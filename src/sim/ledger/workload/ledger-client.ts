@@ -7,7 +7,7 @@ import type { LedgerClientLimits } from "../../../core/ledger/client/limits.ts";
 import { ledgerEvent, ledgerName } from "../../../core/ledger/events.ts";
 import { LedgerFault, type LedgerFaultCode } from "../../../core/ledger/fault.ts";
 import { ledgerIdOf } from "../../../core/ledger/metadata/ledger-path.ts";
-import type { Disturbances } from "../faults/client-faults.ts";
+import type { ClientFaults } from "../faults/client-faults.ts";
 import type { JournalCrashes } from "../faults/journal-crashes.ts";
 import type { ClusterPorts, LedgerCluster } from "../ledger-cluster.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
@@ -22,7 +22,7 @@ const attemptsMax = 3;
 export interface Workload {
   readonly cluster: LedgerCluster;
   readonly registry: LedgerRegistry;
-  readonly disturbances: Disturbances;
+  readonly clientFaults: ClientFaults;
   readonly limits: LedgerClientLimits;
   /** The largest entry that the bookies accept. */
   readonly entryBytesMax: number;
@@ -70,7 +70,7 @@ export class SimLedgerClient {
   private isClosed = false;
 
   constructor(workload: Workload, ports: ClusterPorts) {
-    const { cluster, limits, disturbances } = workload;
+    const { cluster, limits, clientFaults } = workload;
     const { clock, random, wire, events, process } = ports;
     this.workload = workload;
     this.ports = ports;
@@ -83,7 +83,7 @@ export class SimLedgerClient {
       { root: cluster.root, limits },
     );
     this.wakes = new WakeMonitor(this);
-    disturbances.follow(this.name, metadata);
+    clientFaults.follow(this.name, metadata);
     this.watchMetadataReads();
     this.watchProgress();
   }
@@ -161,14 +161,14 @@ export class SimLedgerClient {
 
   /** Since when this client has been calm with a quorum of the ledger's bookies, or with all bookies. */
   calmSince(model: LedgerModel | undefined): Micros {
-    const { disturbances, cluster, registry } = this.workload;
+    const { clientFaults, cluster, registry } = this.workload;
     if (model === undefined)
-      return disturbances.someCalmSince(this.name, cluster.bookieIds, cluster.bookieIds.length);
+      return clientFaults.someCalmSince(this.name, cluster.bookieIds, cluster.bookieIds.length);
     const { metadata } = model;
     if (metadata === undefined) return Number.POSITIVE_INFINITY;
     return Math.max(
       registry.ensembleChangedAt(model.ledgerId),
-      disturbances.quorumCalmSince(this.name, metadata),
+      clientFaults.quorumCalmSince(this.name, metadata),
     );
   }
 

@@ -3,7 +3,7 @@ import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import { EntryStream, type EntryStreamOptions } from "../../../core/ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../../../core/ledger/client/ledger-reader.ts";
 import type { Entry } from "../../../core/ledger/protocol/entry.ts";
-import type { Draws } from "../draws.ts";
+import type { Dice } from "../../dice.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
 import { callOf, type SimLedgerClient } from "./ledger-client.ts";
 
@@ -14,13 +14,13 @@ const all: number = Number.POSITIVE_INFINITY;
 /** Opens ledgers with and without recovery, and reads, scans and follows them. */
 export class ReaderWorkload {
   private readonly client: SimLedgerClient;
-  private readonly draws: Draws;
+  private readonly dice: Dice;
   /** Readers that are used again much later, when their metadata may be stale. */
   private readonly kept: [LedgerModel, LedgerReader][] = [];
 
-  constructor(client: SimLedgerClient, draws: Draws) {
+  constructor(client: SimLedgerClient, dice: Dice) {
     this.client = client;
-    this.draws = draws;
+    this.dice = dice;
   }
 
   /**
@@ -28,53 +28,53 @@ export class ReaderWorkload {
    * entry as soon as the metadata is unreachable.
    */
   react(): void {
-    const { client, draws, kept } = this;
+    const { client, dice, kept } = this;
     client.workload.onCreated.set(client.name, (model) => {
-      if (!client.isActive || draws.oneIn(2)) return;
+      if (!client.isActive || dice.oneIn(2)) return;
       client.ports.clock.soon(() => client.spawn(this.openNew(model)));
     });
     client.metadata.onSession((state) => {
       if (state !== "connected" && kept.length > 0 && client.isActive)
-        client.spawn(this.readBeyondEnd(...draws.of(kept)));
+        client.spawn(this.readBeyondEnd(...dice.pick(kept)));
     });
   }
 
   /** Tails some new ledgers, so that their writers have readers to wake. */
   private *openNew(model: LedgerModel): Task<void> {
     const reader = yield* this.openAndKeep(model, false);
-    if (this.draws.oneIn(2)) yield* this.scan(model, reader, { from: 0, to: all, follow: true }, 3 * second);
+    if (this.dice.oneIn(2)) yield* this.scan(model, reader, { from: 0, to: all, follow: true }, 3 * second);
   }
 
   private *openAndKeep(model: LedgerModel, recover: boolean): Task<LedgerReader> {
-    const { draws, kept } = this;
+    const { dice, kept } = this;
     const reader = yield* this.open(model, recover);
-    kept[draws.below(Math.min(kept.length + 1, 6))] = [model, reader];
+    kept[dice.below(Math.min(kept.length + 1, 6))] = [model, reader];
     return reader;
   }
 
   *run(): Task<void> {
-    const { client, draws, kept } = this;
+    const { client, dice, kept } = this;
     const { models } = client.workload;
     if (models.length === 0) return;
-    const old = kept.length > 0 && draws.oneIn(4) ? kept[draws.below(kept.length)] : undefined;
+    const old = kept.length > 0 && dice.oneIn(4) ? kept[dice.below(kept.length)] : undefined;
     const model =
-      old?.[0] ?? draws.of(draws.oneIn(5) ? models : models.slice(draws.oneIn(4) ? -1 : -readWindow));
+      old?.[0] ?? dice.pick(dice.oneIn(5) ? models : models.slice(dice.oneIn(4) ? -1 : -readWindow));
     if (model.isDeleted) return;
-    const reader = old?.[1] ?? (yield* this.openAndKeep(model, !model.isLeftOpen && draws.oneIn(3)));
+    const reader = old?.[1] ?? (yield* this.openAndKeep(model, !model.isLeftOpen && dice.oneIn(3)));
     const last = reader.lastAddConfirmed;
-    const from = draws.oneIn(2) ? Math.max(0, last + 1 - draws.below(4)) : draws.below(last + 2);
-    const to = draws.oneIn(3) ? from - 1 + draws.below(12) : all;
-    const kind = draws.below(6);
+    const from = dice.oneIn(2) ? Math.max(0, last + 1 - dice.below(4)) : dice.below(last + 2);
+    const to = dice.oneIn(3) ? from - 1 + dice.below(12) : all;
+    const kind = dice.below(6);
     if (kind === 0) yield* this.readSome(model, reader);
     else if (kind === 1 || (kind === 2 && !reader.isClosed)) yield* this.readEnd(model, reader);
     else if (kind === 3 || reader.isClosed)
-      yield* this.scan(model, reader, { from, to, follow: draws.oneIn(2) && reader.isClosed });
-    else client.spawn(this.scan(model, reader, { from, to, follow: true }, draws.of([1, 3, 15]) * second));
+      yield* this.scan(model, reader, { from, to, follow: dice.oneIn(2) && reader.isClosed });
+    else client.spawn(this.scan(model, reader, { from, to, follow: true }, dice.pick([1, 3, 15]) * second));
   }
 
   *open(model: LedgerModel, recover: boolean): Task<LedgerReader> {
     const { client } = this;
-    const options = { password: model.options.password, recover, isBrief: this.draws.oneIn(4) };
+    const options = { password: model.options.password, recover, isBrief: this.dice.oneIn(4) };
     const reader = yield* client.retried<LedgerReader>(recover ? "recover" : "open", model, (done) =>
       client.ledgers.open(model.ledgerId, options, done),
     );
@@ -92,9 +92,9 @@ export class ReaderWorkload {
   }
 
   private *readSome(model: LedgerModel, reader: LedgerReader): Task<void> {
-    const { client, draws } = this;
+    const { client, dice } = this;
     for (let left = Math.min(4, reader.lastAddConfirmed + 1); left > 0; left--) {
-      const entryId = draws.below(reader.lastAddConfirmed + 1);
+      const entryId = dice.below(reader.lastAddConfirmed + 1);
       model.checkEntry(
         entryId,
         yield* client.retried<Entry>(`read ${entryId}`, model, (done) => reader.read(entryId, done)),
@@ -167,20 +167,20 @@ export class ReaderWorkload {
         client.fail("reader-finds-the-end", model, `a scan up to entry ${options.to} returned entry ${next}`);
       model.checkEntry(next, entry);
       model.checkVisible(next);
-      if (this.draws.oneIn(40)) yield* client.pause(this.draws.below(100 * millisecond));
+      if (this.dice.oneIn(40)) yield* client.pause(this.dice.below(100 * millisecond));
     }
   }
 
   /** Since when a follower could have learned about an entry, or about the end of the ledger. */
   private dueSince(model: LedgerModel, entryId: number): Micros {
-    const { disturbances, registry } = this.client.workload;
+    const { clientFaults, registry } = this.client.workload;
     const { metadata, idleWriter, confirmedAt } = model;
     if (metadata === undefined) return all;
-    const calmSince = disturbances.quorumCalmSince(this.client.name, metadata, true);
+    const calmSince = clientFaults.quorumCalmSince(this.client.name, metadata, true);
     if (metadata.state === "CLOSED") return Math.max(calmSince, registry.changedAt(model.ledgerId));
     if (metadata.state !== "OPEN" || entryId > model.confirmed || idleWriter?.isRunning !== true) return all;
     // An explicit LAC is sent once, so a fault at that moment loses it.
-    const wasSent = disturbances.quorumCalmSince(idleWriter.name, metadata, true) < confirmedAt - second;
+    const wasSent = clientFaults.quorumCalmSince(idleWriter.name, metadata, true) < confirmedAt - second;
     return wasSent ? Math.max(calmSince, confirmedAt) : all;
   }
 }

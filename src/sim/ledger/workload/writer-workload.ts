@@ -3,7 +3,7 @@ import { kibibyte, type Micros, millisecond, second } from "../../../core/base/u
 import type { LedgerWriter } from "../../../core/ledger/client/ledger-writer.ts";
 import { LedgerFault, type LedgerFaultCode } from "../../../core/ledger/fault.ts";
 import type { Entry } from "../../../core/ledger/protocol/entry.ts";
-import type { Draws } from "../draws.ts";
+import type { Dice } from "../../dice.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
 import { isLedgerFault, type SimLedgerClient } from "./ledger-client.ts";
 
@@ -15,7 +15,7 @@ const digestBytes = { CRC32: 8, CRC32C: 4, HMAC: 20, DUMMY: 0 } as const;
 /** Writes one ledger in pipelined bursts, with invalid calls among them, and checks every result. */
 export class WriterWorkload {
   private readonly client: SimLedgerClient;
-  private readonly draws: Draws;
+  private readonly dice: Dice;
   private readonly writer: LedgerWriter;
   private readonly model: LedgerModel;
   private nextId = 0;
@@ -25,9 +25,9 @@ export class WriterWorkload {
   private isClosing = false;
   private onDrained: (() => void) | undefined;
 
-  constructor(client: SimLedgerClient, draws: Draws, writer: LedgerWriter, model: LedgerModel) {
+  constructor(client: SimLedgerClient, dice: Dice, writer: LedgerWriter, model: LedgerModel) {
     this.client = client;
-    this.draws = draws;
+    this.dice = dice;
     this.writer = writer;
     this.model = model;
     client.wakes.watch(writer, model);
@@ -35,47 +35,46 @@ export class WriterWorkload {
 
   /** Some ledgers are left open, and their writer resumes after a silence in which they may have been recovered. */
   *run(): Task<void> {
-    const { client, draws } = this;
-    const isAbandoned = draws.oneIn(3);
-    this.model.isLeftOpen = isAbandoned && draws.oneIn(2);
-    yield* this.appendBursts(draws.below(10));
+    const { client, dice } = this;
+    const isAbandoned = dice.oneIn(3);
+    this.model.isLeftOpen = isAbandoned && dice.oneIn(2);
+    yield* this.appendBursts(dice.below(10));
     if (!isAbandoned) return yield* this.close();
     client.spawn(this.resume());
   }
 
   private *resume(): Task<void> {
-    const { client, draws } = this;
-    yield* client.pause(draws.below(silentMax));
-    yield* this.appendBursts(1 + draws.below(2));
-    if (client.isActive && !this.model.isLeftOpen && draws.oneIn(2)) yield* this.close();
+    const { client, dice } = this;
+    yield* client.pause(dice.below(silentMax));
+    yield* this.appendBursts(1 + dice.below(2));
+    if (client.isActive && !this.model.isLeftOpen && dice.oneIn(2)) yield* this.close();
   }
 
   private *appendBursts(count: number): Task<void> {
-    const { client, draws, model } = this;
+    const { client, dice, model } = this;
     for (let burst = 0; burst < count && client.isActive && !this.hasFailed; burst++) {
-      const size = draws.oneIn(25) ? 70 : 1 + draws.below(8);
+      const size = dice.oneIn(25) ? 70 : 1 + dice.below(8);
       const ids = Array.from({ length: size }, () => this.nextId++);
-      if (model.options.ownEntryIds && size <= 4 && draws.oneIn(2)) ids.reverse();
+      if (model.options.ownEntryIds && size <= 4 && dice.oneIn(2)) ids.reverse();
       for (const entryId of ids)
         yield* this.append(entryId, this.payloadOf(entryId, size <= 4 && model.options.ownEntryIds));
-      if (draws.oneIn(8)) this.appendInvalid();
-      if (draws.oneIn(2)) yield* this.drain();
-      if (model.options.deferredSync && draws.oneIn(16)) yield* this.forceAfterCrash();
-      else if (draws.oneIn(model.options.deferredSync ? 2 : 20)) client.spawn(this.force());
-      if (draws.oneIn(10)) client.spawn(this.readOwn());
-      if (burst + 1 < count || draws.oneIn(2))
-        yield* client.pause(draws.below(draws.oneIn(3) ? 5 * millisecond : thinkTimeMax));
+      if (dice.oneIn(8)) this.appendInvalid();
+      if (dice.oneIn(2)) yield* this.drain();
+      if (model.options.deferredSync && dice.oneIn(16)) yield* this.forceAfterCrash();
+      else if (dice.oneIn(model.options.deferredSync ? 2 : 20)) client.spawn(this.force());
+      if (dice.oneIn(10)) client.spawn(this.readOwn());
+      if (burst + 1 < count || dice.oneIn(2))
+        yield* client.pause(dice.below(dice.oneIn(3) ? 5 * millisecond : thinkTimeMax));
     }
   }
 
   private payloadOf(entryId: number, isSmall: boolean): Uint8Array {
-    const { draws, model } = this;
+    const { dice, model } = this;
     const largest =
       Math.min(this.client.workload.entryBytesMax, 20 * kibibyte) -
       32 -
       digestBytes[model.options.digestType];
-    const bytes =
-      !isSmall && draws.oneIn(40) ? draws.of([0, 0, 1_500, 1_500, largest]) : 1 + draws.below(120);
+    const bytes = !isSmall && dice.oneIn(40) ? dice.pick([0, 0, 1_500, 1_500, largest]) : 1 + dice.below(120);
     return new Uint8Array(bytes).fill(1 + ((entryId + Number(model.ledgerId % 97n)) % 250));
   }
 
@@ -180,22 +179,22 @@ export class WriterWorkload {
   }
 
   private appendInvalid(): void {
-    const { draws, model } = this;
+    const { dice, model } = this;
     const { ownEntryIds } = model.options;
     const small = new Uint8Array(1);
-    if (draws.oneIn(4))
+    if (dice.oneIn(4))
       this.expectRefusal(
         "entry-too-large",
         new Uint8Array(payloadBytesMax + 1),
         ownEntryIds ? this.nextId : undefined,
       );
     else if (!ownEntryIds) this.expectRefusal("bad-arguments", small, this.nextId);
-    else if (draws.oneIn(2)) this.expectRefusal("duplicate-entry", small, draws.of([0, this.nextId - 1]));
+    else if (dice.oneIn(2)) this.expectRefusal("duplicate-entry", small, dice.pick([0, this.nextId - 1]));
     else
       this.expectRefusal(
         "bad-arguments",
         small,
-        draws.oneIn(2) ? undefined : draws.of([-1, this.nextId + 0.5]),
+        dice.oneIn(2) ? undefined : dice.pick([-1, this.nextId + 0.5]),
       );
   }
 
@@ -211,10 +210,10 @@ export class WriterWorkload {
 
   /** The writer is idle while one of its bookies restarts, so no append tells it about the restart. */
   private *forceAfterCrash(): Task<void> {
-    const { client, draws, model } = this;
+    const { client, dice, model } = this;
     yield* this.drain();
     const bookies = model.metadata?.fragments.at(-1)?.bookies;
-    if (bookies !== undefined) client.workload.crashes.crash(draws.of(bookies));
+    if (bookies !== undefined) client.workload.crashes.crash(dice.pick(bookies));
     yield* client.pause(thinkTimeMax);
     client.spawn(this.force());
   }
@@ -255,16 +254,16 @@ export class WriterWorkload {
 
   /** Closes the ledger, often with appends in flight, and sometimes with a gap in the caller's entry ids. */
   private *close(): Task<void> {
-    const { client, draws, model, writer } = this;
+    const { client, dice, model, writer } = this;
     // After a failed force, the entry beyond the gap would wait for the next close.
-    if (model.options.ownEntryIds && !model.options.deferredSync && draws.oneIn(3)) {
+    if (model.options.ownEntryIds && !model.options.deferredSync && dice.oneIn(3)) {
       yield* this.drain();
       this.hasGap = true;
       yield* this.append(this.nextId + 1, Uint8Array.of(1));
     }
     this.isClosing = true;
     model.idleWriter = undefined;
-    for (let attempt = draws.of([1, 1, 2]); attempt > 0; attempt--) {
+    for (let attempt = dice.pick([1, 1, 2]); attempt > 0; attempt--) {
       const last = yield* client.call<number>("close", model, (done) => {
         writer.close(done);
         this.expectRefusal(
@@ -288,7 +287,7 @@ export class WriterWorkload {
         client.calmSince(model) < model.confirmedAt - client.completesWithin &&
         metadata?.lastEntryId === writer.lastAddConfirmed
       )
-        client.fail("acknowledged-is-there", model, `close did not force entry ${model.acknowledged}`);
+        client.fail("acknowledged-is-stored", model, `close did not force entry ${model.acknowledged}`);
     }
   }
 }

@@ -1,11 +1,11 @@
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import type { Timer } from "../../../core/io/clock.ts";
 import type { Address } from "../../../core/io/network.ts";
+import { Dice } from "../../dice.ts";
 import type { ClientHost } from "../../scenario.ts";
 import { superCredentials } from "../model/acls.ts";
 import { readBytes } from "../model/fields.ts";
 import { type Request, type Sasl, sessionName } from "../model/requests.ts";
-import { Dice } from "./dice.ts";
 import { type ClientWorld, type Credentials, connectFrame, noSession, SessionLink } from "./link.ts";
 import { RequestGenerator } from "./request-generator.ts";
 

@@ -1,11 +1,11 @@
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import type { Address } from "../../../core/io/network.ts";
 import type { OutboundWire } from "../../../core/io/wire.ts";
+import { Dice } from "../../dice.ts";
 import type { ClientHost } from "../../scenario.ts";
 import { padded, type Request } from "../model/requests.ts";
 import { firstFrameBytesMax } from "../monitor/connection-monitor.ts";
 import { statusWords } from "../monitor/status.ts";
-import { Dice } from "./dice.ts";
 import {
   type ClientWorld,
   type Credentials,

@@ -1,6 +1,7 @@
 import { kibibyte } from "../../../core/base/units.ts";
 import { utf8 } from "../../../core/base/utf8.ts";
 import { respondTo } from "../../../core/metadata/digest-md5.ts";
+import type { Dice } from "../../dice.ts";
 import {
   type AclEntry,
   digests,
@@ -13,7 +14,6 @@ import {
 import type { Create, Path, PathRead, Request, SetWatches, Update } from "../model/requests.ts";
 import type { ModelState } from "../model/state.ts";
 import { isValidPath, parentPath } from "../model/znodes.ts";
-import type { Dice } from "./dice.ts";
 
 /** Few names, so that clients collide. Some are prefixes of others, and one is not ASCII. */
 const names = ["a", "a", "b", "ab", "é"];

@@ -29,7 +29,7 @@ function judged(history: Recorder, takesAppends = true): Trace {
   return trace;
 }
 
-describe("majority-goes-on", () => {
+describe("majority-makes-progress", () => {
   it("ends once every client has had a response, and not before two seconds", () => {
     const { majority } = new Trace().checkers;
     const all = asked({ appends: true, reads: true });
@@ -42,7 +42,7 @@ describe("majority-goes-on", () => {
 
   it("fails when one client's appends or reads do not succeed while another's do", () => {
     const append = judged(asked({ appends: false, reads: true }));
-    expect(append.violation).to.include({ checker: "majority-goes-on", kind: "liveness" });
+    expect(append.violation).to.include({ checker: "majority-makes-progress", kind: "liveness" });
     expect(append.violation?.message).to.contain("no append of client 2");
     expect(judged(asked({ appends: true, reads: false })).violation?.message).to.contain(
       "no linearizable read of client 2",

@@ -34,7 +34,7 @@ function judged(history: History): Trace {
   return trace;
 }
 
-describe("tails-go-on", () => {
+describe("tails-catch-up", () => {
   it("is satisfied by tails that received everything the final read did", () => {
     const { checkers } = new Trace();
     expect(checkers.tails.isBehind([watched(5)])).to.equal(false);
@@ -44,7 +44,7 @@ describe("tails-go-on", () => {
   it("fails when a tail stopped earlier, and reports its position", () => {
     expect(new Trace().checkers.tails.isBehind([watched(4)])).to.equal(true);
     const { violation } = judged(watched(4));
-    expect(violation).to.include({ checker: "tails-go-on", kind: "liveness" });
+    expect(violation).to.include({ checker: "tails-catch-up", kind: "liveness" });
     expect(violation?.message).to.equal(
       `tail 1 of client 2 on ${group} is stuck at index 4, but the log extends to 4`,
     );

@@ -6,7 +6,7 @@ import type { TraceEvent } from "#core/io/trace";
 import type { Member } from "#core/raft/members";
 import { group, lastOf, nodes, noOp, Trace } from "../trace-builder.ts";
 
-describe("neither-of-two", () => {
+describe("duplicate-node-id", () => {
   /**
    * n0 leads, and removes n1's vote `seconds` after a second process started with the id `doubled`.
    * @param heard when the leader hears from that process, and then from the first one again.
@@ -14,7 +14,7 @@ describe("neither-of-two", () => {
   function changedAfter(seconds: number, doubled: number, heard: readonly number[] = []): string {
     const trace = new Trace();
     const [leader, other] = nodes as [Member["node"], Member["node"]];
-    const judge = trace.checkers.all.filter(({ name }) => name === "model" || name === "neither-of-two");
+    const judge = trace.checkers.all.filter(({ name }) => name === "model" || name === "duplicate-node-id");
     const emit = (event: TraceEvent, at = 0): void => {
       for (const checker of judge) if (checker.kinds.includes(event.kind)) checker.onEvent(event, at);
     };

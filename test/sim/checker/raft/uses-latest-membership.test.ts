@@ -3,7 +3,7 @@ import { emptyLogEnd, encodeEntries } from "#core/base/entry";
 import { changeContent } from "#core/commitlog/group-entry";
 import { group, lastOf, nodeOf, noOp, Trace } from "../trace-builder.ts";
 
-describe("obeys-its-members", () => {
+describe("uses-latest-membership", () => {
   const members = [0, 1, 2].map((i) => ({
     node: nodeOf(i),
     address: `h${i}:1`,
@@ -20,7 +20,7 @@ describe("obeys-its-members", () => {
 
   it("fails on a node that uses a truncated membership entry, or not the latest one", () => {
     expect(obeying(1).role(1, 1, "follower").verdict).to.equal("none");
-    expect(obeying(-1).role(1, 1, "follower").verdict).to.equal("obeys-its-members");
-    expect(obeying(1).truncate(1, 1).role(1, 1, "follower").verdict).to.equal("obeys-its-members");
+    expect(obeying(-1).role(1, 1, "follower").verdict).to.equal("uses-latest-membership");
+    expect(obeying(1).truncate(1, 1).role(1, 1, "follower").verdict).to.equal("uses-latest-membership");
   });
 });

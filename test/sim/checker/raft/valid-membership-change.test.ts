@@ -13,7 +13,7 @@ function list(...directories: readonly string[]): Member[] {
   }));
 }
 
-describe("lawful-members", () => {
+describe("valid-membership-change", () => {
   /**
    * n0 leads term 1, has appended these member lists, and commits its no-op and the first `committed` of
    * them.
@@ -21,7 +21,9 @@ describe("lawful-members", () => {
   function changed(lists: readonly Member[][], committed: number): Trace {
     const trace = new Trace();
     const at = { node: nodes[0] as Member["node"], group };
-    const judge = trace.checkers.all.filter(({ name }) => name === "model" || name === "lawful-members");
+    const judge = trace.checkers.all.filter(
+      ({ name }) => name === "model" || name === "valid-membership-change",
+    );
     const emit = (event: Parameters<(typeof judge)[0]["onEvent"]>[0]): void => {
       for (const checker of judge) if (checker.kinds.includes(event.kind)) checker.onEvent(event, 0);
     };

@@ -1,3 +1,5 @@
+import type { ClientHost, WorkloadWorld } from "./scenario.ts";
+
 /** Seeded choices from one stream of random numbers. */
 export class Dice {
   private readonly next: (key: number) => number;
@@ -20,7 +22,7 @@ export class Dice {
     return this.below(count) === 0;
   }
 
-  pick<T>(items: readonly T[]): T {
+  pick<const T>(items: readonly T[]): T {
     return items[this.below(items.length)] as T;
   }
 
@@ -37,4 +39,18 @@ export class Dice {
     }
     throw new RangeError("no choice has a weight");
   }
+}
+
+/** The choices of one named stream of a run. */
+export function worldDice(world: Pick<WorkloadWorld, "draw">, stream: string): Dice {
+  return new Dice((key) => world.draw(stream, key));
+}
+
+/** The choices of one activity of a process. They do not depend on other processes, which helps shrinking. */
+export function processDice(
+  { random, process }: Pick<ClientHost, "random" | "process">,
+  activity: string,
+): Dice {
+  const stream = `${activity}.${process.life}`;
+  return new Dice((key) => random.draw(stream, key));
 }
