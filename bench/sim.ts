@@ -1,3 +1,4 @@
+import { ProgressLine } from "#cli/command/progress-line";
 import { type AsyncMeasurement, countProcessorTime, type Row } from "./sim/measurement.ts";
 import { memory } from "./sim/memory.ts";
 import { parseOptions, type SimBenchOptions, usage } from "./sim/options.ts";
@@ -75,12 +76,12 @@ async function measure(
 
 /** Interleaves the measurements, so that other activity on the machine affects all of them equally. */
 async function runInterleaved(all: readonly AsyncMeasurement[], rounds: number): Promise<void> {
-  const clear = "\r\u001b[2K";
+  const progress = new ProgressLine();
   for (let round = 1; round <= rounds; round++) {
     for (const one of all) {
-      if (process.stderr.isTTY) process.stderr.write(`${clear}round ${round} of ${rounds}: (${one.letter})`);
+      progress.showOnTerminal(() => `round ${round} of ${rounds}: (${one.letter})`);
       await one.round();
     }
   }
-  if (process.stderr.isTTY) process.stderr.write(clear);
+  progress.stop();
 }

@@ -4,13 +4,13 @@ import { mebibyte } from "../../core/base/units.ts";
 import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
 import type { AppendSource } from "../command/client-options.ts";
 import { inputOf, linesOf, readSource } from "../command/entry-source.ts";
+import { ProgressLine } from "../command/progress-line.ts";
 import type { ClientRun } from "./run.ts";
 
 /** Above the limit of every service, which reports its own. It only bounds the memory for an endless input. */
 const itemBytesMax = 8 * mebibyte;
 const inFlightMax = 256;
 const inFlightBytesMax = 4 * mebibyte;
-const progressMs = 250;
 
 export interface Appended<Result> {
   readonly count: number;
@@ -66,8 +66,7 @@ export async function appendLines<Result>(
     failed.abort();
   };
   const showsProgress = process.stderr.isTTY && !(source.kind === "stdin" && process.stdin.isTTY);
-  const show = (): void => void process.stderr.write(`\r${appended.count} ${noun} stored`);
-  const progress = showsProgress ? setInterval(show, progressMs) : undefined;
+  const progress = showsProgress ? new ProgressLine(() => `${appended.count} ${noun} stored`) : undefined;
   try {
     for await (const line of linesOf(source, input, itemBytesMax)) {
       while (inFlight.length >= inFlightMax || bytes > inFlightBytesMax) {
@@ -87,8 +86,7 @@ export async function appendLines<Result>(
   }
   await previous;
   input.destroy();
-  clearInterval(progress);
-  if (showsProgress) process.stderr.write("\r\u001b[K");
+  progress?.stop();
   const interrupted = run.signal.aborted
     ? { error: new CommandFault("cancelled", "interrupted") }
     : undefined;

@@ -1,10 +1,10 @@
 import { LogError } from "../../core/base/errors.ts";
-import { MetadataFault } from "../../core/io/metadata.ts";
+import { isFault } from "../../core/io/faults.ts";
 import { denialOf } from "../../core/ledger/denial.ts";
-import { LedgerFault } from "../../core/ledger/fault.ts";
-import { StreamFault } from "../../core/stream/fault.ts";
+import { CommandFault } from "../../prod/base/command-fault.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
+import { isUnavailable } from "./fault.ts";
 import { exitOnOutputError, outputErrorOf } from "./output-fault.ts";
 
 /** Prints a message to standard error. Data goes to standard output. */
@@ -13,7 +13,7 @@ export const printError = (text: string): void => void process.stderr.write(`${t
 /**
  * Runs a command of one of Apache's tools, and reports any error.
  * @param usage is printed after a usage error.
- * @returns the exit code.
+ * @returns the exit code. @throws a bug, which the caller reports with its stack.
  */
 export async function runAndReport(name: string, usage: string, run: () => Promise<number>): Promise<number> {
   try {
@@ -21,7 +21,7 @@ export async function runAndReport(name: string, usage: string, run: () => Promi
   } catch (error) {
     const unwritten = outputErrorOf(error);
     if (unwritten !== undefined) exitOnOutputError(unwritten);
-    if (!(error instanceof Error)) throw error;
+    if (!isExpected(error)) throw error;
     const fault = denialOf(error) ?? error;
     printError(`${name}: ${fault.message}${fault instanceof UsageError ? `\n${usage}` : ""}`);
     return codeOf(fault);
@@ -31,15 +31,11 @@ export async function runAndReport(name: string, usage: string, run: () => Promi
 function codeOf(error: Error): number {
   if (error instanceof UsageError) return exitCodes.usage;
   if (error instanceof LogError) return exitCodeOf(error);
-  const isFault = error instanceof StreamFault || error instanceof LedgerFault;
-  if (!isFault && !(error instanceof MetadataFault)) return exitCodes.failed;
-  return unavailable.has(error.code) ? exitCodes.unavailable : exitCodes.failed;
+  // Like the originals, these tools do not distinguish transient failures.
+  return isFault(error) && isUnavailable(error.code) ? exitCodes.unavailable : exitCodes.failed;
 }
 
-const unavailable: ReadonlySet<string> = new Set([
-  "unavailable",
-  "bookies-unavailable",
-  "not-enough-bookies",
-  "metadata-unavailable",
-  "connection-lost",
-]);
+function isExpected(error: unknown): error is Error {
+  if (isFault(error) || error instanceof UsageError || error instanceof CommandFault) return true;
+  return error instanceof Error && "syscall" in error;
+}

@@ -2,6 +2,7 @@ import * as fs from "node:fs";
 import type { Task } from "../../core/base/task.ts";
 import type { LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { decodeLedgerMetadata, encodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
+import { CommandFault } from "../../prod/base/command-fault.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import { awaited } from "../../prod/ledger/cluster-tools.ts";
@@ -64,7 +65,10 @@ function metadataIn(file: string): LedgerMetadata {
   try {
     return decodeLedgerMetadata(data);
   } catch (cause) {
-    throw new Error(`${file} does not contain ledger metadata: ${(cause as Error).message}`, { cause });
+    throw new CommandFault(
+      "unreadable-input",
+      `${file} does not contain ledger metadata: ${(cause as Error).message}`,
+    );
   }
 }
 

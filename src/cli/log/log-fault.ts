@@ -1,23 +1,18 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { InputError } from "../../prod/base/command-fault.ts";
 import { defaultGroup } from "../../prod/base/defaults.ts";
-import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { parseNodes } from "../../prod/base/peer-list.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
 import { batchEntriesMax } from "../../prod/client/append-all.ts";
 import { errorJson } from "../command/error-json.ts";
+import { faultExitCode, faultReport } from "../command/fault.ts";
 import { isStream, type LogRequest } from "./log-options.ts";
 import { recoveryHint } from "./log-output.ts";
 
 /** What failed, why, and what to do: a line each. */
 export function faultText(request: LogRequest, error: LogError): string {
-  // The message may come from a server, so escape it.
-  const lines = error.message.split("\n").map(escapeControls);
-  const text = [`quorumlog log ${request.command}: ${error.code}`, ...lines, advice(request, error)].join(
-    "\n  ",
-  );
-  return `${text}\n${request.json ? errorJson(error) : ""}`;
+  return faultReport(`quorumlog log ${request.command}`, error, request.json, advice(request, error));
 }
 
 /** The same for entries that cannot be read. */
@@ -27,13 +22,6 @@ export function inputFaultText(request: LogRequest, error: InputError): string {
   if (isStream(request))
     return `quorumlog log ${command}: cannot read the entries\n  ${error.message}\n${json ? errorJson(fault) : ""}`;
   return `quorumlog log append: cannot read the entry\n  ${error.message}\n  Nothing was appended. Specify the entry with --file PATH, --data TEXT, or - for standard input.\n${json ? errorJson(fault) : ""}`;
-}
-
-export function faultExitCode(error: LogError): number {
-  if (error.code === "unavailable" || (error.code === "timeout" && causeOf(error) === "unavailable"))
-    return exitCodes.unavailable;
-  if (error.code === "bad-configuration") return exitCodes.configuration;
-  return error.retry === "never" ? exitCodes.failed : exitCodes.temporary;
 }
 
 function causeOf({ cause }: LogError): string | undefined {

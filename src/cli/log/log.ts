@@ -10,9 +10,11 @@ import { exitBySignal, onStopSignal, stopExitCodes } from "../../prod/service/st
 import type { AppendSource } from "../command/client-options.ts";
 import { readClientTls } from "../command/client-tls.ts";
 import { inputOf, linesOf, readSource } from "../command/entry-source.ts";
+import { faultExitCode } from "../command/fault.ts";
+import { ProgressLine } from "../command/progress-line.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { appendMany } from "./append-many.ts";
-import { faultExitCode, faultText, inputFaultText } from "./log-fault.ts";
+import { faultText, inputFaultText } from "./log-fault.ts";
 import { printedEntries } from "./log-load.ts";
 import { members } from "./log-members.ts";
 import { isStream, type LogRequest, parseLog } from "./log-options.ts";
@@ -156,8 +158,6 @@ async function get(client: LogClient, { index, json }: Of<"get">, signal: AbortS
   return exitCodes.ok;
 }
 
-const progressMs = 100;
-
 async function appendStream(
   client: LogClient,
   { json }: LogRequest,
@@ -166,32 +166,16 @@ async function appendStream(
   signal: AbortSignal,
 ): Promise<number> {
   const since = performance.now();
-  let shownAt = since;
-  let shown = 0;
-  const show = (entries: number, now: number): void => {
-    const rate = Math.round((entries * 1_000) / Math.max(1, now - since));
-    writeError(`\r${entries} entries, ${rate}/s`);
-    [shownAt, shown] = [now, entries];
-  };
-  let appended = 0;
-  const progress = (entries: number): void => {
-    appended = entries;
-    if (!process.stderr.isTTY) return;
-    const now = performance.now();
-    if (now - shownAt >= progressMs) show(entries, now);
-  };
-  try {
-    const report = await appendMany(client, input, entriesOf, { signal, progress });
-    const { entries, first, last } = report;
-    const where = entries === 0 ? "" : `, index ${first} to ${last}`;
-    print(json ? JSON.stringify(report) : `appended ${entries} entries${where}`);
-    return exitCodes.ok;
-  } finally {
-    if (shown > 0) {
-      show(appended, performance.now());
-      writeError("\n");
-    }
-  }
+  const line = new ProgressLine();
+  const progress = (entries: number): void =>
+    line.showOnTerminal(
+      () => `${entries} entries, ${Math.round((entries * 1_000) / (performance.now() - since))}/s`,
+    );
+  const report = await appendMany(client, input, entriesOf, { signal, progress }).finally(() => line.stop());
+  const { entries, first, last } = report;
+  const where = entries === 0 ? "" : `, index ${first} to ${last}`;
+  print(json ? JSON.stringify(report) : `appended ${entries} entries${where}`);
+  return exitCodes.ok;
 }
 
 async function status(

@@ -1,5 +1,6 @@
 import { expect } from "chai";
-import { faultExitCode, faultText } from "#cli/log/log-fault";
+import { faultExitCode } from "#cli/command/fault";
+import { faultText } from "#cli/log/log-fault";
 import { members } from "#cli/log/log-members";
 import type { LogRequest } from "#cli/log/log-options";
 import { nodeId } from "#core/base/brand";

@@ -4,6 +4,7 @@ import { LogError } from "../../../base/errors.ts";
 import { type Task, wait } from "../../../base/task.ts";
 import { DiskFault, type DiskFile } from "../../../io/disk.ts";
 import { getBigint, getInteger } from "../../protocol/entry.ts";
+import { isSealed } from "../small-file.ts";
 import { type CorruptData, type Finding, PartFindings } from "./findings.ts";
 import { getId } from "./ledger-state.ts";
 import type { EntryCache } from "./read-cache.ts";
@@ -228,7 +229,7 @@ export class EntryLog {
     const cachedIndex =
       known?.index === undefined
         ? yield* unlessUnreadable(
-            cache.readValidated(number, file, part.indexOffset, indexBytes(part), hasValidChecksum),
+            cache.readValidated(number, file, part.indexOffset, indexBytes(part), isSealed),
           )
         : undefined;
     const index = cachedIndex ?? (yield* this.checkIndex(ledgerId, part));
@@ -280,7 +281,7 @@ export class EntryLog {
   }
 
   private *checkIndex(ledgerId: bigint, part: EntryLogPart): Task<Uint8Array | undefined> {
-    const { isIntact, bytes } = yield* this.check(part.indexOffset, indexBytes(part), hasValidChecksum);
+    const { isIntact, bytes } = yield* this.check(part.indexOffset, indexBytes(part), isSealed);
     const known = this.findings.get(ledgerId);
     if (isIntact && known?.index?.isResolved === false) known.index = undefined;
     if (isIntact) return bytes;
@@ -384,11 +385,6 @@ export function isRecordOf(
 
 function indexBytes({ count }: EntryLogPart): number {
   return count * indexRowBytes + 4;
-}
-
-function hasValidChecksum(index: Uint8Array): boolean {
-  const end = index.length - 4;
-  return getU32(index, end) === crc32c(index, 0, end);
 }
 
 function locationAt(index: Uint8Array, at: number): EntryLocation {
