@@ -25,7 +25,7 @@ const messages: readonly (readonly [file: string, service: string, method: strin
 describe("a service of a .proto file", () => {
   const options = { longs: Number, enums: String, defaults: true, oneofs: true } as const;
 
-  it("is embedded as it is in the file (after an edit, run scripts/embed-protos.mjs)", () => {
+  it("is embedded unchanged by the build", () => {
     for (const [file, text] of Object.entries(protoSources))
       expect(text).to.equal(fs.readFileSync(path.join(projectRoot, `src/prod/proto/${file}.proto`), "utf8"));
   });
