@@ -17,7 +17,7 @@ interface Site extends Range {
   readonly isBlock: boolean;
 }
 
-const switchImport = 'import { isActive as $isActive } from "./switchboard.ts";';
+const switchImport = 'import { isActive as $isActive } from "#mutants/switchboard";';
 
 /** Compiles one source file. The sources are erasable TypeScript, so this needs no other file. */
 export function javaScriptOf(source: string): string {
