@@ -7,10 +7,6 @@ import * as fs from "node:fs";
 const derivedSeeds = 1;
 const derivedMutants = 5;
 const changedMutantsMax = 5;
-/** A mutant that needs more runs than this is left to `npm run mutants`. */
-const recordedSeedMax = 5;
-/** Changes move the seed that finds a mutant, so CI searches beyond the recorded one. */
-const mutantSeedsMax = 60;
 
 /** Only the simulated code counts: editing a document does not change the choice. */
 function sourceDigest() {
@@ -37,14 +33,14 @@ function mutants() {
   const diff = spawnSync("git", ["diff", "--name-only", "HEAD~1", "HEAD"], { encoding: "utf8" });
   if (diff.status !== 0) console.error("No parent commit: mutants of changed files are not selected.");
   const changedFiles = new Set(diff.stdout?.split("\n"));
-  const candidates = Object.entries(read("test/golden/mutants.json"))
-    // The search turns assertions on only after all of its seeds have passed without them.
-    .filter(([, { seed, assertions }]) => seed <= recordedSeedMax && assertions !== true)
+  const candidates = fs
+    .readdirSync("test/mutants")
+    .filter((file) => file.endsWith(".json"))
+    .map((file) => [file.slice(0, -5)])
     .sort(([a], [b]) => numberFor(a) - numberFor(b));
   const changed = candidates.filter(([name]) => changedFiles.has(read(`test/mutants/${name}.json`).file));
   const chosen = new Map([...candidates.slice(0, derivedMutants), ...changed.slice(0, changedMutantsMax)]);
-  const choices = [...chosen].flatMap(([name, { scenario }]) => ["--only", name, "--scenario", scenario]);
-  return [...choices, "--seeds", mutantSeedsMax];
+  return [...chosen.keys()].flatMap((name) => ["--only", name]);
 }
 
 console.log({ seeds, mutants }[process.argv[2]]().join("\n"));

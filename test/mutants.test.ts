@@ -31,17 +31,6 @@ const areas = [
   "members",
 ];
 
-/** The run in which a mutant was found. */
-interface Found {
-  readonly scenario: string;
-  readonly seed: number;
-  /** The number of runs over all scenarios, up to and including that one. */
-  readonly runs: number;
-  readonly checker: string;
-  /** Whether it is found only with core's assertions on. */
-  readonly assertions?: true;
-}
-
 interface Injected {
   readonly file: string;
   readonly mutant: Mutant;
@@ -91,10 +80,9 @@ describe("the catalogue of mutants", () => {
     ]);
   }).timeout(60_000);
 
-  it("names scenarios that exist", () => {
+  it("names a scenario for each", () => {
     const names = scenarios.map((scenario) => scenario.name);
-    for (const { mutant } of injected)
-      if (mutant.scenario !== undefined) expect(names, mutant.name).to.include(mutant.scenario);
+    for (const { mutant } of injected) expect(names, mutant.name).to.include(mutant.scenario);
   });
 
   it("mutates only core, and states the rule that each breaks and its source", () => {
@@ -105,18 +93,8 @@ describe("the catalogue of mutants", () => {
     }
   });
 
-  it("records a scenario and a seed for each, and credits few to assertions alone", () => {
-    const golden = fs.readFileSync(path.join(projectRoot, "test/golden/mutants.json"), "utf8");
-    const found = JSON.parse(golden) as Readonly<Record<string, Found>>;
-    expect(Object.keys(found)).to.have.members(injected.map(({ mutant }) => mutant.name));
-    for (const [name, { scenario, seed, runs }] of Object.entries(found)) {
-      expect(
-        scenarios.map((one) => one.name),
-        name,
-      ).to.include(scenario);
-      expect(Math.min(seed, runs), name).to.be.at.least(1);
-    }
-    const byAssertions = Object.values(found).filter(({ checker }) => checker === "assertion");
-    expect(byAssertions.length).to.be.at.most(injected.length / 10);
+  it("bounds every search, and leaves few mutants to the assertions", () => {
+    for (const { mutant } of injected) expect(mutant.seeds ?? 1, mutant.name).to.be.at.most(300);
+    expect(injected.filter(({ mutant }) => mutant.assertions).length).to.be.at.most(injected.length / 10);
   });
 });

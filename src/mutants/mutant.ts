@@ -15,8 +15,12 @@ export interface Mutant {
   readonly breaks: string;
   /** Where the bug was seen, or where the rule is documented. */
   readonly source: string;
-  /** The scenario that is tried first. */
+  /** The scenario that must find it. Every mutant in the catalogue has one. */
   readonly scenario?: string;
+  /** Its budget: one of the seeds from 1 to this must find it. */
+  readonly seeds?: number;
+  /** Whether it is found only with the assertions in core on. */
+  readonly assertions?: boolean;
 }
 
 const namePattern = /^[a-z0-9][a-z0-9-]{0,63}$/;
@@ -42,6 +46,10 @@ export function parseMutant(text: string): Mutant | string {
   if (!filePattern.test(mutant.file) || mutant.file.includes(".."))
     return '"file" must be a TypeScript source under src or scenarios, relative to the root of the repository';
   if (mutant.find === "") return '"find" must not be empty';
+  if (mutant.seeds !== undefined && !(Number.isSafeInteger(mutant.seeds) && mutant.seeds >= 1))
+    return '"seeds" must be a whole number from 1, or be omitted';
+  if (mutant.assertions !== undefined && typeof mutant.assertions !== "boolean")
+    return '"assertions" must be true or false, or be omitted';
   return mutant;
 }
 

@@ -5,17 +5,13 @@ import { type MutantResult, type ShrunkResult, shrunkText } from "./result.ts";
 import { Runner } from "./runner.ts";
 import { Scratch } from "./scratch.ts";
 import { MutantShrinker } from "./shrink.ts";
-import { type Detection, Trial, type TrialOutcome, type TrialRun } from "./trial.ts";
+import { type SearchOptions, searchOrder, Trial, type TrialOutcome, type TrialRun } from "./trial.ts";
 import type { EditedFile } from "./type-check.ts";
 
 export interface PoolOptions {
   readonly repository: string;
-  readonly scenarios: readonly string[];
-  readonly seedMax: number;
+  readonly search: SearchOptions;
   readonly jobs: number;
-  /** The run that found a mutant before. It is tried first. */
-  readonly recordedRun: (name: string) => TrialRun | undefined;
-  readonly onFound: (name: string, detection: Detection) => void;
   /** Runs each mutant in its own process. */
   readonly isolate: boolean;
   /** Keeps the scratch copy of each mutant that was found, for inspection. */
@@ -82,7 +78,7 @@ export class MutantPool {
 
   /** Creates the tasks. @returns the process of each worker. */
   private async prepare(mutants: readonly Mutant[]): Promise<readonly Runner[]> {
-    const { repository, scenarios, seedMax, jobs, isolate, recordedRun } = this.options;
+    const { repository, search, jobs, isolate } = this.options;
     const edits: EditedFile[] = [];
     for (const [name, edit] of await editsOf(repository, mutants)) {
       if (typeof edit === "string") this.notFound(name, "invalid", `: ${edit}`);
@@ -96,9 +92,8 @@ export class MutantPool {
     if (reachedAtLoad === undefined) throw new UsageError("the program without a mutant does not start");
     // Code that runs while the modules load has had its effect before a switch can be turned on.
     for (const number of reachedAtLoad) switched.delete(number);
-    const ownScenarios = new Map(mutants.map(({ name, scenario }) => [name, scenario]));
     for (const [number, edit] of edits.entries()) {
-      const trial = new Trial(scenarios, ownScenarios.get(edit.name), seedMax, recordedRun(edit.name));
+      const trial = new Trial(searchOrder(mutants.find(({ name }) => name === edit.name) ?? {}, search));
       const switchNumber = switched.has(number) ? number : undefined;
       this.tasks.add({ edit, trial, switchNumber, workers: 0, elapsedMs: 0 });
     }
@@ -166,7 +161,6 @@ export class MutantPool {
       this.options.log(
         `${name}: ${checker} in ${run.scenario} seed ${run.seed}, run ${runs}${assertions}\n  ${message}`,
       );
-      this.options.onFound(name, detection);
       const shrunk = this.options.shrink ? { shrunk: await this.shrunk(this.ownCopyOf(task), run) } : {};
       const { scenario } = run;
       this.results.set(name, {

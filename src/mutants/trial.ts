@@ -1,3 +1,5 @@
+import type { Mutant } from "./mutant.ts";
+
 /** One simulated run of a mutant. */
 export interface TrialRun {
   readonly scenario: string;
@@ -38,16 +40,15 @@ const brokenRunsMax = 3;
  */
 const ownSeedsPerRound = 12;
 
-/** If the recorded run no longer finds a mutant, this many seeds of its scenario are tried before any other. */
-const recordedScenarioSeeds = 60;
+export const defaultSeeds = 10;
+/** The budget of a mutant that names no scenario. */
+const searchSeeds = 500;
 
 /**
- * The search for a detection: the recorded run and more seeds of its scenario, if there is a record. Then seed 1 of every scenario, then seed 2, and so on, with core's assertions off,
- * and then again with them on. Each round starts with twelve seeds of the mutant's own scenario. Several
- * workers may execute runs in parallel. The first detection in this order wins, whichever run finishes first.
+ * The search for a detection. Several workers may execute its runs in parallel. The first detection in their
+ * order wins, whichever run finishes first.
  */
 export class Trial {
-  /** Lazy, because it has tens of thousands of runs, and most searches end with the first. */
   private readonly order: Iterator<TrialRun, undefined>;
   private readonly taken: TrialRun[] = [];
   private next: TrialRun | undefined;
@@ -60,8 +61,8 @@ export class Trial {
   /** Why the search was abandoned, or "". */
   givenUp: "" | "hung" | "died" = "";
 
-  constructor(scenarios: readonly string[], first: string | undefined, seedMax: number, recorded?: TrialRun) {
-    this.order = searchOrder(scenarios, first, seedMax, recorded);
+  constructor(order: Iterator<TrialRun, undefined>) {
+    this.order = order;
     this.next = this.order.next().value;
   }
 
@@ -117,25 +118,27 @@ export class Trial {
   }
 }
 
-function* searchOrder(
-  scenarios: readonly string[],
-  own: string | undefined,
-  seedMax: number,
-  recorded: TrialRun | undefined,
+export interface SearchOptions {
+  /** Whether to search `scenarios` even for a mutant that names its own. */
+  readonly isWide: boolean;
+  readonly scenarios: readonly string[];
+  /** Replaces the budget of every mutant. */
+  readonly seeds?: number | undefined;
+}
+
+/**
+ * The runs that may find a mutant: its budget of seeds of its scenario. A wide search runs seed 1 of every
+ * scenario, then seed 2, and so on, with core's assertions off, and then again with them on.
+ */
+export function* searchOrder(
+  mutant: Pick<Mutant, "scenario" | "seeds" | "assertions">,
+  { isWide, scenarios, seeds }: SearchOptions,
 ): Generator<TrialRun, undefined> {
-  const first: TrialRun[] = [];
-  if (recorded !== undefined && scenarios.includes(recorded.scenario)) {
-    if (recorded.seed <= seedMax) first.push(recorded);
-    for (let seed = 1; seed <= Math.min(seedMax, recordedScenarioSeeds); seed++)
-      if (seed !== recorded.seed) first.push({ ...recorded, seed });
-  }
-  yield* first;
-  for (const assertions of [false, true])
-    for (const { scenario, seed } of rounds(scenarios, own, seedMax))
-      if (
-        !first.some((run) => run.scenario === scenario && run.seed === seed && run.assertions === assertions)
-      )
-        yield { scenario, seed, assertions };
+  const { scenario } = mutant;
+  const seedMax = seeds ?? mutant.seeds ?? (scenario === undefined ? searchSeeds : defaultSeeds);
+  const isOwn = scenario !== undefined && !isWide;
+  for (const assertions of mutant.assertions ? [true] : isOwn ? [false] : [false, true])
+    for (const run of rounds(isOwn ? [scenario] : scenarios, scenario, seedMax)) yield { ...run, assertions };
 }
 
 function* rounds(

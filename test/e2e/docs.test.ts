@@ -45,7 +45,7 @@ const skipped: readonly { readonly command: RegExp; readonly reason: string }[] 
   },
   { command: /^\.ci\/run$/, reason: "it runs this test" },
   {
-    command: /^npm run mutants( -- --(shrink|update))?$/,
+    command: /^npm run mutants( -- --shrink)?$/,
     reason: "running all mutants takes many minutes; the README test runs one",
   },
   { command: /^npm run bench -- ledger --fill /, reason: "it writes 15 GiB to the disk" },

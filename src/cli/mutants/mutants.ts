@@ -4,7 +4,6 @@ import { fileURLToPath } from "node:url";
 import { scenarios } from "#scenarios/index";
 import { type Mutant, parseMutant } from "../../mutants/mutant.ts";
 import { MutantPool } from "../../mutants/pool.ts";
-import { FoundRecord } from "../../mutants/record.ts";
 import { type MutantResult, reportOf } from "../../mutants/result.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
@@ -106,16 +105,16 @@ async function runAll(
   options: MutantsOptions,
 ): Promise<{ readonly results: readonly MutantResult[]; readonly interrupted: number | undefined }> {
   const log = (line: string): void => void process.stderr.write(`${line}\n`);
-  const record = options.record === undefined ? undefined : new FoundRecord(options.record);
-  if (options.update && record === undefined)
-    throw new UsageError("--update with --dir needs --record, the file to write");
+  if (options.record !== undefined || options.update)
+    log("Ignoring --record and --update: each mutant's file names its scenario and its budget of seeds.");
   const pool = new MutantPool({
     repository,
-    scenarios: names,
-    seedMax: options.seeds,
+    search: {
+      scenarios: names,
+      seeds: options.seeds,
+      isWide: options.search || options.scenarios.length > 0,
+    },
     jobs: options.jobs,
-    recordedRun: (name) => record?.runOf(name),
-    onFound: (name, detection) => (options.update ? record?.update(name, detection) : undefined),
     isolate: options.isolate,
     keep: options.keep,
     shrink: options.shrink,

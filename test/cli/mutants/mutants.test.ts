@@ -63,18 +63,15 @@ describe("the mutants command", function () {
       replace: "Math.ceil(voters / 2) - 1",
       scenario: "failover",
     });
-    plant("b-harmless", {});
+    plant("b-harmless", { scenario: "kill-leader", seeds: 2 });
     const record = path.join(folder, "record");
-    const other = '  "other": {"scenario": "swarm", "seed": 3, "runs": 4, "checker": "liveness"}';
-    fs.writeFileSync(record, `{\n${other}\n}\n`);
     plant("c-matches-nothing", { find: "no such text" });
     plant("d-does-not-compile", { replace: "  if (index <= s.commitIndex.length) return false;" });
     plant("e-unknown-scenario", { scenario: "kill-leadr" });
     plant("f-no-json", "{");
     plant("g-does-not-parse", { replace: "  if (index <= ) return false;" });
-    const only = ["--scenario", "kill-leader", "--scenario", "failover"];
     const { code, stdout, stderr } = await mutants(
-      ...["--dir", folder, "--seeds", "1", "--jobs", "2", "--json", "--record", record, "--update", ...only],
+      ...["--dir", folder, "--jobs", "2", "--json", "--record", record, "--update"],
     );
     expect(code, stderr).to.equal(1);
     expect(stdout.split("\n")).to.have.length(2);
@@ -98,11 +95,9 @@ describe("the mutants command", function () {
     });
     expect(bug?.checker).to.be.a("string");
     expect(bug?.seconds).to.be.greaterThan(0);
-    // Both scenarios, with core's assertions off and then on.
-    expect(survivor).to.include({ scenario: null, checker: null, seeds: 4 });
+    expect(survivor).to.include({ scenario: null, checker: null, seeds: 2 });
     expect(report).to.include({ found: 1, survived: 6 });
-    const updated = `  "a-bug": {"scenario": "failover", "seed": 1, "runs": 1, "checker": "${bug?.checker}"}`;
-    expect(fs.readFileSync(record, "utf8")).to.equal(`{\n${updated},\n${other}\n}\n`);
+    expect(stderr).to.contain("Ignoring --record and --update");
     expect(stderr).to.contain("matches 0 times");
     expect(stderr).to.contain("does not compile");
     expect(fs.readFileSync(path.join(projectRoot, harmless.file), "utf8")).to.equal(before);
@@ -115,8 +110,6 @@ describe("the mutants command", function () {
       [["--seeds", "0"], "from 1"],
       [["--jobs", "many"], "from 1"],
       [["--dir", path.join(folder, "nowhere")], "no such directory"],
-      [["--dir", folder, "--update"], "needs --record"],
-      [["--dir", folder, "--record", path.join(folder, "a-bug.json")], 'needs a "scenario"'],
       [["--dir", folder, "--only", "a-bag"], "Did you mean a-bug?"],
       [["--dir", folder, "--scenario", "failovr"], "Did you mean failover?"],
     ];

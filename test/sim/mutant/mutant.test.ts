@@ -17,6 +17,8 @@ describe("mutants", () => {
     for (const key of Object.keys(good))
       expect(parsed({ [key]: 1 }), key).to.contain(`"${key}" must be a string`);
     expect(parsed({ scenario: 1 })).to.contain('"scenario"');
+    for (const seeds of [0, 1.5, "10", null]) expect(parsed({ seeds })).to.contain('"seeds"');
+    expect(parsed({ assertions: "yes" })).to.contain('"assertions"');
     expect(parsed({ name: "A b" })).to.contain('"name"');
     expect(parsed({ find: "" })).to.contain('"find"');
     for (const file of ["/etc/passwd", "../src/a.ts", "src/../a.ts", "package.json", "src/a.js"])

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import * as fc from "fast-check";
-import { Trial, type TrialOutcome } from "#mutants/trial";
+import { searchOrder, Trial, type TrialOutcome } from "#mutants/trial";
 
 const unnoticed: TrialOutcome = { kind: "unnoticed", checker: "", verdict: "pass" };
 const detected: TrialOutcome = {
@@ -23,9 +23,13 @@ function carryOut(trial: Trial, outcomeOf: (run: string) => TrialOutcome): strin
   return runs;
 }
 
+function wideTrial(scenarios: string[], scenario: string | undefined, seeds: number): Trial {
+  return new Trial(searchOrder({ scenario }, { isWide: true, scenarios, seeds }));
+}
+
 describe("a mutant's trial", () => {
   it("runs seed 1 of every scenario, then seed 2, and all again with assertions on", () => {
-    const trial = new Trial(["a", "b", "c"], undefined, 2);
+    const trial = wideTrial(["a", "b", "c"], undefined, 2);
     expect(carryOut(trial, () => unnoticed)).to.deep.equal([
       ...["a 1", "b 1", "c 1", "a 2", "b 2", "c 2"],
       ...["a 1", "b 1", "c 1", "a 2", "b 2", "c 2"].map((run) => `${run} asserting`),
@@ -36,7 +40,7 @@ describe("a mutant's trial", () => {
   });
 
   it("runs twelve seeds of the mutant's own scenario for every one of the others, and none twice", () => {
-    const trial = new Trial(["a", "b", "c"], "b", 13);
+    const trial = wideTrial(["a", "b", "c"], "b", 13);
     const runs = carryOut(trial, () => unnoticed);
     const ownFirst = Array.from({ length: 12 }, (_, n) => `b ${n + 1}`);
     expect(runs.slice(0, 19)).to.deep.equal([
@@ -48,30 +52,26 @@ describe("a mutant's trial", () => {
     expect(new Set(runs).size).to.equal(78);
   });
 
-  it("begins with the recorded run and the other seeds of its scenario, and repeats none of them", () => {
-    const trial = new Trial(["a", "b"], "a", 2, { scenario: "b", seed: 2, assertions: true });
-    expect(carryOut(trial, () => unnoticed)).to.deep.equal([
-      ...["b 2 asserting", "b 1 asserting", "a 1", "a 2", "b 1", "b 2"],
-      ...["a 1 asserting", "a 2 asserting"],
-    ]);
-  });
-
-  it("skips a recorded run that the chosen scenarios or seeds exclude", () => {
-    for (const recorded of [
-      { scenario: "b", seed: 1 },
-      { scenario: "a", seed: 2 },
-    ]) {
-      const trial = new Trial(["a"], undefined, 1, { ...recorded, assertions: false });
-      expect(carryOut(trial, () => unnoticed)).to.deep.equal(["a 1", "a 1 asserting"]);
-    }
+  it("runs only the mutant's scenario, and ends with its budget", () => {
+    const runs = (mutant: object, seeds?: number): string[] =>
+      carryOut(
+        new Trial(searchOrder(mutant, { isWide: false, scenarios: ["a", "b"], seeds })),
+        () => unnoticed,
+      );
+    const seedsOfB = (length: number): string[] => Array.from({ length }, (_, n) => `b ${n + 1}`);
+    expect(runs({ scenario: "b" })).to.deep.equal(seedsOfB(10));
+    expect(runs({ scenario: "b", seeds: 30 })).to.deep.equal(seedsOfB(30));
+    expect(runs({ scenario: "b", seeds: 30 }, 2)).to.deep.equal(seedsOfB(2));
+    expect(runs({ scenario: "b", seeds: 1, assertions: true })).to.deep.equal(["b 1 asserting"]);
+    expect(runs({ seeds: 1 })).to.deep.equal(["a 1", "b 1", "a 1 asserting", "b 1 asserting"]);
   });
 
   it("ignores an own scenario that is not in the list", () => {
-    expect(carryOut(new Trial(["a"], "b", 1), () => unnoticed)).to.deep.equal(["a 1", "a 1 asserting"]);
+    expect(carryOut(wideTrial(["a"], "b", 1), () => unnoticed)).to.deep.equal(["a 1", "a 1 asserting"]);
   });
 
   it("ends at the first detection and counts the runs up to it", () => {
-    const trial = new Trial(["a", "b"], undefined, 5);
+    const trial = wideTrial(["a", "b"], undefined, 5);
     expect(carryOut(trial, (run) => (run === "b 2" ? detected : unnoticed))).to.deep.equal([
       "a 1",
       "b 1",
@@ -88,7 +88,7 @@ describe("a mutant's trial", () => {
   });
 
   it("gives up on a program that hangs three times, and does not count that as a detection", () => {
-    const trial = new Trial(["a"], undefined, 500);
+    const trial = wideTrial(["a"], undefined, 500);
     expect(carryOut(trial, () => hung)).to.have.length(3);
     expect(trial.givenUp).to.equal("hung");
     expect(trial.detection).to.equal(undefined);
@@ -101,7 +101,7 @@ describe("a mutant's trial", () => {
         fc.array(fc.nat(), { minLength: 200, maxLength: 200 }),
         fc.integer({ min: 1, max: 8 }),
         (detections, picks, workers) => {
-          const trial = new Trial(["a", "b"], undefined, 10);
+          const trial = wideTrial(["a", "b"], undefined, 10);
           const inFlight: number[] = [];
           for (const pick of picks) {
             while (inFlight.length < workers) {
