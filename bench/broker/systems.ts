@@ -1,10 +1,12 @@
 import { drive } from "../compare/drive.ts";
 import type { Load, System, Turn } from "../compare/system.ts";
 import { ApacheRocketMq, benchTopic } from "../peers/rocketmq.ts";
+import { startBrokerGroup } from "../servers/broker-group.ts";
+import { Processes } from "../servers/processes.ts";
+import { leaderFirst } from "../servers/server.ts";
 import { missingJava } from "../support/java.ts";
 import { ownVersion } from "../support/project.ts";
 import { LightClient, type Prepared, prepareSend, queueCount } from "./light-client.ts";
-import { LocalBrokerGroup } from "./local-broker-group.ts";
 
 interface Brokers {
   readonly leader: string;
@@ -28,11 +30,18 @@ export const quorumlogBrokers: System = {
   name: "quorumlog brokers",
   note: "after a majority has synced it",
   start: async (directory) => {
-    const group = await LocalBrokerGroup.start(directory);
+    const group = await startBrokerGroup(new Processes(directory));
     await group.createTopic(benchTopic);
     return {
       version: ownVersion,
-      drive: async (load, seconds) => driveSends(await group.roles(), load, seconds),
+      drive: async (load, seconds) => {
+        const leader = await group.leader();
+        return driveSends(
+          { leader: leader.address, pids: leaderFirst(group.brokers, leader) },
+          load,
+          seconds,
+        );
+      },
       stop: () => group.stop(),
     };
   },

@@ -4,8 +4,9 @@ import type { ReadHandle } from "#prod/ledger/read-handle";
 import { drive } from "../compare/drive.ts";
 import type { Figures, Running, System } from "../compare/system.ts";
 import { ApacheBookKeeper } from "../peers/bookkeeper.ts";
+import { Processes } from "../servers/processes.ts";
+import { startDlogLocal } from "../servers/stream-cluster.ts";
 import { missingJava } from "../support/java.ts";
-import { LocalCluster } from "../support/local-cluster.ts";
 import { memoryOf } from "../support/process-stats.ts";
 import { ownVersion } from "../support/project.ts";
 
@@ -33,11 +34,12 @@ export function ledgerSystems({ alone, readsBack }: { alone: boolean; readsBack:
 }
 
 async function startLocal(directory?: string) {
-  const local = await LocalCluster.start(directory);
+  const processes = directory === undefined ? Processes.temporary("bench") : new Processes(directory);
+  const local = await startDlogLocal(processes);
   const client = new LedgerClient({ zkServers: local.servers, ledgersRoot: local.ledgersRoot });
   const stop = async (): Promise<void> => {
     await client.close();
-    await local.stop();
+    await (directory === undefined ? processes.dispose() : processes.stop());
   };
   return { local, client, stop };
 }
@@ -60,7 +62,7 @@ async function startOurs(directory: string, readsBack: boolean): Promise<Running
     version: ownVersion,
     drive: async (load, seconds) => {
       const ledger = await open();
-      const pids = [...local.metadataPids, ...local.bookiePids];
+      const pids = [...local.pids("metadata"), ...local.pids("bookie")];
       return drive({ pids, send: (data) => ledger.append(data) }, load, seconds);
     },
     ...(readsBack && { finishLoad }),
@@ -81,7 +83,7 @@ export async function fillLedger(bytes: number, entryBytes: number): Promise<rea
     await Promise.all(Array.from({ length: 256 }, worker));
     await ledger.close();
     await readAll((await client.open(ledger.ledgerId)).read());
-    return local.bookiePids.map((pid) => memoryOf(pid)?.residentMaxMiB ?? Number.NaN);
+    return local.pids("bookie").map((pid) => memoryOf(pid)?.residentMaxMiB ?? Number.NaN);
   } finally {
     await stop();
   }

@@ -1,9 +1,10 @@
 import * as fs from "node:fs";
-import * as net from "node:net";
 import * as path from "node:path";
-import { freePorts } from "../support/free-ports.ts";
+import { Processes } from "../servers/processes.ts";
+import { metadataServers } from "../servers/roles.ts";
+import { leaderFirst } from "../servers/server.ts";
+import { metadataLeader, word } from "../servers/stream-cluster.ts";
 import { classPathOf, missingJava } from "../support/java.ts";
-import { Children, retry } from "../support/processes.ts";
 import { cacheDirectory, compiledProgram, projectRoot } from "../support/project.ts";
 
 const program = compiledProgram("dlog");
@@ -73,69 +74,27 @@ export async function startSystem(
   servers: number,
   more: readonly string[] = [],
 ): Promise<RunningSystem> {
-  const children = new Children();
-  const ports = await freePorts(3 * servers);
-  const clientPorts = ports.slice(0, servers);
-  const peers = clientPorts.map((_, at) => {
-    const [peer, election] = ports.slice(servers + 2 * at);
-    return `server.${at + 1}=127.0.0.1:${peer}:${election}`;
-  });
-  for (const [at, port] of clientPorts.entries()) {
-    const data = path.join(directory, `${at + 1}`);
-    fs.mkdirSync(data, { recursive: true });
-    fs.writeFileSync(path.join(data, "myid"), `${at + 1}\n`);
-    const config = `${data}.cfg`;
-    const own = [`dataDir=${data}`, `clientPort=${port}`, "clientPortAddress=127.0.0.1"];
-    const times = ["tickTime=2000", "initLimit=10", "syncLimit=5"];
+  const processes = new Processes(directory);
+  const settings = [
+    ...["clientPortAddress=127.0.0.1", "tickTime=2000", "initLimit=10", "syncLimit=5"],
     // The default: a write is on the disk before it is acknowledged.
-    const rest = ["forceSync=yes", "admin.enableServer=false", "4lw.commands.whitelist=srvr"];
-    fs.writeFileSync(
-      config,
-      [...own, ...times, ...rest, ...more, ...(servers > 1 ? peers : []), ""].join("\n"),
-    );
-    children.start(file, [...(await args()), config], "ignore");
-  }
-  const stop = (): Promise<void> => children.stop();
+    ...["forceSync=yes", "admin.enableServer=false", "4lw.commands.whitelist=srvr", ...more],
+  ];
+  const members = await metadataServers(processes, servers, { settings });
+  for (const member of members) member.execute([file, ...(await args()), member.config]);
   try {
-    const { leader, version } = await retry(name, () => leaderOf(clientPorts), startMsMax);
-    const { pids } = children;
-    const followers = pids.filter((_, at) => at !== leader);
-    const dataDir = path.join(directory, `${leader + 1}`);
+    const leader = await metadataLeader(members, startMsMax);
     return {
       name,
-      version,
-      dataDir,
-      ports: clientPorts,
-      port: clientPorts[leader] ?? 0,
-      pids: [pids[leader] ?? 0, ...followers],
-      stop,
+      version: /^Zookeeper version: ([\d.]+)/.exec(await word(leader.port, "srvr"))?.[1] ?? "unknown",
+      dataDir: leader.data,
+      ports: members.map(({ port }) => port),
+      port: leader.port,
+      pids: leaderFirst(members, leader),
+      stop: () => processes.stop(),
     };
   } catch (error) {
-    await stop();
+    await processes.stop();
     throw error;
   }
-}
-
-async function leaderOf(ports: readonly number[]): Promise<{ leader: number; version: string }> {
-  for (const [leader, port] of ports.entries()) {
-    const summary = await summaryOf(port);
-    const version = /^Zookeeper version: ([\d.]+)/.exec(summary)?.[1] ?? "unknown";
-    if (/^Mode: (leader|standalone)$/m.test(summary)) return { leader, version };
-  }
-  throw new Error("no server reports that it is the leader");
-}
-
-/** The server's response to `srvr`, or an empty string if it does not respond. */
-function summaryOf(port: number): Promise<string> {
-  return new Promise((resolve) => {
-    let answer = "";
-    const socket = net.connect(port, "127.0.0.1", () => socket.write("srvr"));
-    // A server that is still starting may accept a connection and never respond.
-    socket.setTimeout(2_000, () => socket.destroy());
-    socket.on("data", (bytes) => {
-      answer += bytes.toString();
-    });
-    socket.on("error", () => undefined);
-    socket.on("close", () => resolve(answer));
-  });
 }

@@ -2,8 +2,9 @@ import * as path from "node:path";
 import { Client, credentials } from "@grpc/grpc-js";
 import { drive } from "../compare/drive.ts";
 import type { Running, System } from "../compare/system.ts";
+import { Processes } from "../servers/processes.ts";
 import { freePorts } from "../support/free-ports.ts";
-import { Children, isInstalled, retry } from "../support/processes.ts";
+import { isInstalled, retry } from "../support/processes.ts";
 
 /** A three-member etcd cluster. Each append is a put of a new key. */
 export const etcd: System = {
@@ -16,7 +17,7 @@ export const etcd: System = {
 const callTimeoutMs = 10_000;
 
 async function start(directory: string): Promise<Running> {
-  const children = new Children();
+  const children = new Processes(directory);
   const ports = await freePorts(6);
   const url = (port: number | undefined): string => `http://127.0.0.1:${port}`;
   const members = [0, 1, 2].map((at) => `m${at}=${url(ports[3 + at])}`).join(",");
@@ -32,7 +33,7 @@ async function start(directory: string): Promise<Running> {
       "--initial-cluster-state=new",
       "--quota-backend-bytes=8000000000",
     ];
-    children.start("etcd", [...own, ...client, ...peer, ...cluster], "ignore");
+    children.spawn("server", ["etcd", ...own, ...client, ...peer, ...cluster]);
   }
   const clients = ports
     .slice(0, 3)

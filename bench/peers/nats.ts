@@ -5,8 +5,9 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { drive } from "../compare/drive.ts";
 import type { Running, System } from "../compare/system.ts";
+import { Processes } from "../servers/processes.ts";
 import { freePorts } from "../support/free-ports.ts";
-import { Children, isInstalled, retry } from "../support/processes.ts";
+import { isInstalled, retry } from "../support/processes.ts";
 
 export const natsUsage = "  --nats-server FILE the NATS server (nats-server on the PATH)";
 const install = "run `go install github.com/nats-io/nats-server/v2@v2.15.3`, or use --nats-server FILE";
@@ -77,7 +78,7 @@ interface StartOptions {
 }
 
 async function start({ program, always, directory, streams }: StartOptions): Promise<Running> {
-  const children = new Children();
+  const children = new Processes(directory);
   const ports = await freePorts(6);
   const routes = ports.slice(3).map((port) => `nats://127.0.0.1:${port}`);
   for (let at = 0; at < 3; at++) {
@@ -86,7 +87,7 @@ async function start({ program, always, directory, streams }: StartOptions): Pro
     const own = configuration({ port: ports[at] ?? 0, name: `n${at}`, store, always });
     const listen = `listen: "127.0.0.1:${ports[3 + at]}"`;
     fs.writeFileSync(file, `${own}cluster { name: bench, ${listen}, routes: ${JSON.stringify(routes)} }\n`);
-    children.start(program, ["-c", file], "ignore");
+    children.spawn("server", [program, "-c", file]);
   }
   let client: NatsClient | undefined;
   const stop = (): Promise<void> => {

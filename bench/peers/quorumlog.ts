@@ -2,7 +2,9 @@ import type { LogClientOptions } from "#prod/client/client-options";
 import { LogClient } from "#prod/client/log-client";
 import { drive } from "../compare/drive.ts";
 import type { Running, System } from "../compare/system.ts";
-import { type ClusterOptions, LogCluster } from "../support/cluster.ts";
+import { type LogGroupOptions, startLogGroup } from "../servers/log-group.ts";
+import { Processes } from "../servers/processes.ts";
+import { leaderFirst } from "../servers/server.ts";
 import type { OtherBuild } from "../support/other-build.ts";
 import { retry } from "../support/processes.ts";
 import { ownVersion } from "../support/project.ts";
@@ -36,12 +38,16 @@ export function quorumlogWithRetention(bytes: string): System {
   };
 }
 
-interface StartOptions extends Pick<ClusterOptions, "directory" | "flags" | "secured"> {
+interface StartOptions extends LogGroupOptions {
+  readonly directory: string;
   readonly build?: OtherBuild;
 }
 
-async function start({ build, ...options }: StartOptions): Promise<Running> {
-  const cluster = await LogCluster.start({ ...options, ...(build && { program: build.program }) });
+async function start({ build, directory, flags = [], ...options }: StartOptions): Promise<Running> {
+  const cluster = await startLogGroup(new Processes(directory, build?.root), {
+    ...options,
+    flags: ["--log-level", "error", ...flags],
+  });
   const { peers, clientTls: tls } = cluster;
   const clientOptions: LogClientOptions = { peers, name: "bench", ...(tls && { tls }) };
   const client = build?.newClient(clientOptions) ?? new LogClient(clientOptions);
@@ -52,9 +58,8 @@ async function start({ build, ...options }: StartOptions): Promise<Running> {
   try {
     await retry("quorumlog", () => client.append("first"));
     const leader = await cluster.leader();
-    const followers = cluster.nodes.filter((node) => node !== leader);
     const driven = {
-      pids: [leader, ...followers].map(({ pid }) => pid),
+      pids: leaderFirst(cluster.nodes, leader),
       send: (payload: Uint8Array) => client.append(payload),
       syncs: async () => (await leader.metrics()).get("quorumlog_syncs_total") ?? 0,
     };

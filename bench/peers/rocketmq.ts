@@ -1,7 +1,7 @@
 import * as path from "node:path";
 import { requests } from "#core/broker/protocol/codes";
 import { RemotingClient } from "#prod/broker/remoting-client";
-import { registeredBrokers } from "../broker/local-broker-group.ts";
+import { registeredBrokers } from "../servers/broker-group.ts";
 import { writeConfig } from "../support/config-file.ts";
 import { freePort, freePortRange, freePorts } from "../support/free-ports.ts";
 import { isListening } from "../support/processes.ts";

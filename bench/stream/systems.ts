@@ -4,8 +4,9 @@ import { StreamClient } from "#prod/stream/stream-client";
 import { drive, type LoadTarget } from "../compare/drive.ts";
 import type { Load, System } from "../compare/system.ts";
 import { ApacheBookKeeper } from "../peers/bookkeeper.ts";
+import { Processes } from "../servers/processes.ts";
+import { startDlogLocal } from "../servers/stream-cluster.ts";
 import { missingJava } from "../support/java.ts";
-import { LocalCluster } from "../support/local-cluster.ts";
 import { compiledProgram, ownVersion } from "../support/project.ts";
 
 type Sender = (client: StreamClient, names: readonly string[]) => Promise<LoadTarget["send"]>;
@@ -13,7 +14,7 @@ type Sender = (client: StreamClient, names: readonly string[]) => Promise<LoadTa
 /** The streams of `dlog local`. Each has one record when `sender` is called. */
 function localStreams(streams: number, sender: Sender): System {
   const start: System["start"] = async (directory) => {
-    const local = await LocalCluster.start(directory);
+    const local = await startDlogLocal(new Processes(directory));
     const client = new StreamClient({ namespace: local.namespace });
     const stop = async (): Promise<void> => {
       await client.close();
@@ -23,7 +24,7 @@ function localStreams(streams: number, sender: Sender): System {
       const names = Array.from({ length: streams }, (_, at) => `bench-${at}`);
       await Promise.all(names.map((name) => client.create(name)));
       await Promise.all(names.map((name) => client.append(name, "first")));
-      const pids = [...local.metadataPids, ...local.bookiePids, ...local.proxyPids];
+      const pids = [...local.pids("metadata"), ...local.pids("bookie"), ...local.pids("write proxy")];
       const target = { pids, send: await sender(client, names) };
       return { version: ownVersion, drive: (load, seconds) => drive(target, load, seconds), stop };
     } catch (error) {

@@ -9,8 +9,7 @@ const repository = fileURLToPath(new URL("../../..", import.meta.url));
 
 /** Another build of quorumlog, whose nodes and clients run beside this one's. */
 export interface OtherBuild {
-  /** Its CLI entry point. */
-  readonly program: string;
+  readonly root: string;
   newClient(options: LogClientOptions): LogClient;
 }
 
@@ -24,7 +23,7 @@ export async function otherBuild(from: string, directory: string): Promise<Other
   if (!fs.existsSync(program)) throw new UsageError(`${root} was not built`);
   const library = pathToFileURL(path.join(root, "dist/prod/index.js")).href;
   const { LogClient: Client } = (await import(library)) as { LogClient: typeof LogClient };
-  return { program, newClient: (options) => new Client(options) };
+  return { root, newClient: (options) => new Client(options) };
 }
 
 function make(commit: string, directory: string): string {

@@ -13,8 +13,13 @@ process.on("exit", () => {
 });
 
 /** Starts a process that does not outlive this one, unless this one is killed. */
-export function spawnOwned(program: string, args: readonly string[], stdio: StdioOptions): ChildProcess {
-  const child = spawn(program, [...args], { stdio });
+export function spawnOwned(
+  program: string,
+  args: readonly string[],
+  stdio: StdioOptions,
+  environment: object = {},
+): ChildProcess {
+  const child = spawn(program, [...args], { stdio, env: { ...process.env, ...environment } });
   owned.add(child);
   child.on("error", (error) => process.stderr.write(`${program}: ${error.message}\n`));
   child.once("exit", () => owned.delete(child));
@@ -28,26 +33,6 @@ export function stopOwned(child: ChildProcess): Promise<void> {
   const gone = new Promise<void>((resolve) => child.once("exit", () => resolve()));
   child.kill("SIGKILL");
   return gone;
-}
-
-/** Child processes of a benchmark; none outlives it. */
-export class Children {
-  private readonly children: ChildProcess[] = [];
-
-  /** @param errors whether to show or discard its standard error. */
-  start(program: string, args: readonly string[], errors: "inherit" | "ignore"): ChildProcess {
-    const child = spawnOwned(program, args, ["ignore", "ignore", errors]);
-    this.children.push(child);
-    return child;
-  }
-
-  get pids(): readonly number[] {
-    return this.children.flatMap(({ pid }) => (pid === undefined ? [] : [pid]));
-  }
-
-  async stop(): Promise<void> {
-    await Promise.all(this.children.splice(0).map(stopOwned));
-  }
 }
 
 /** Whether a local port accepts connections. */

@@ -12,6 +12,6 @@ export const ownVersion: string = createRequire(import.meta.url)("quorumlog/pack
 export const cacheDirectory: string = path.join(projectRoot, ".cache");
 
 /** The path of a compiled command. */
-export function compiledProgram(name: "quorumlog" | "dlog" | "mq"): string {
-  return path.join(projectRoot, "dist/cli", `${name}.js`);
+export function compiledProgram(name: "quorumlog" | "dlog" | "mq", build: string = projectRoot): string {
+  return path.join(build, "dist/cli", `${name}.js`);
 }

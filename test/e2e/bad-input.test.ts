@@ -2,7 +2,8 @@ import * as fs from "node:fs";
 import * as net from "node:net";
 import * as path from "node:path";
 import { expect } from "chai";
-import { Cluster, eventually, sleep } from "./support/cluster.ts";
+import type { Server } from "#bench/servers/server";
+import { eventually, sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { rudeFrames, sayRudely, services } from "./support/invalid-frames.ts";
 import { callRudely, methods, rudeMessages } from "./support/invalid-grpc.ts";
 import { Load } from "./support/load.ts";
@@ -30,12 +31,12 @@ function throwAt(port: number, bytes: Buffer): Promise<void> {
 
 describe("e2e: bad input", function () {
   this.timeout(60_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   const load = new Load();
 
   before(async () => {
     // Small segments, so that the corrupt one is not the active one.
-    cluster = await Cluster.create(3, [
+    cluster = await testCluster(3, [
       "--segment-bytes",
       "1048576",
       "--reserve-bytes",
@@ -51,8 +52,8 @@ describe("e2e: bad input", function () {
   after(() => cluster.dispose());
 
   /** Starts a node that must refuse to start, and returns its output and exit code. */
-  const refusalOf = async (node: Cluster["nodes"][number]): Promise<string> => {
-    const error = await cluster.start(node).then(
+  const refusalOf = async (node: Server, flags: readonly string[] = []): Promise<string> => {
+    const error = await node.start({ flags }).then(
       () => undefined,
       (thrown: Error) => thrown,
     );
@@ -101,85 +102,74 @@ describe("e2e: bad input", function () {
   });
 
   it("a second process on one directory is refused, with the first one's pid", async () => {
-    const [first, second] = cluster.nodes as [Cluster["nodes"][number], Cluster["nodes"][number]];
+    const [first, second] = cluster.nodes as [Server, Server];
     const [port = 0, httpPort = 0] = [first.port, first.httpPort].map((used) =>
       used < 50_000 ? used + 7_000 : used - 7_000,
     );
     const peers = `n0-127.0.0.1:${port};n1-127.0.0.1:${second.port};${cluster.peers.split(";")[2]}`;
-    const twin = { ...first, port, httpPort, child: undefined, log: path.join(cluster.root, "twin.log") };
-    const original = cluster.command.bind(cluster);
-    Object.assign(cluster, { command: () => original(twin, ["--peers", peers]) });
-    try {
-      const reported = await refusalOf(twin);
-      expect(reported).to.contain("ended with 69").and.to.contain("directory-in-use");
-      expect(reported).to.contain(`in use by process ${first.child?.pid}`);
-    } finally {
-      Object.assign(cluster, { command: original });
-    }
+    const twin = cluster.processes.add({ ...first, port, httpPort, data: cluster.processes.path("twin") });
+    const reported = await refusalOf(twin, ["--peers", peers, "--http-port", `${httpPort}`]);
+    expect(reported).to.contain("exited with 69").and.to.contain("directory-in-use");
+    expect(reported).to.contain(`in use by process ${first.pid}`);
   });
 
   it("a directory of another node or group is refused by name", async () => {
     const node = cluster.node("n2");
-    await cluster.kill(node, "SIGTERM");
+    await node.stop();
     const aside = `${node.data}.aside`;
     fs.renameSync(node.data, aside);
     const other = cluster.node("n1");
-    await cluster.kill(other, "SIGTERM");
+    await other.stop();
     fs.cpSync(other.data, node.data, { recursive: true });
     expect(await refusalOf(node))
-      .to.contain("ended with 78")
+      .to.contain("exited with 78")
       .and.to.contain("n1");
     fs.rmSync(node.data, { recursive: true });
     fs.renameSync(aside, node.data);
-    const original = cluster.command.bind(cluster);
-    Object.assign(cluster, { command: (which: typeof node) => original(which, ["--group", "another"]) });
-    expect(await refusalOf(node))
-      .to.contain("ended with 78")
+    expect(await refusalOf(node, ["--group", "another"]))
+      .to.contain("exited with 78")
       .and.to.contain("another");
-    Object.assign(cluster, { command: original });
-    await Promise.all([cluster.start(node), cluster.start(other)]);
+    await Promise.all([node.start(), other.start()]);
     await cluster.leader(cluster.client());
   });
 
   it("a node with an empty directory in an existing group reports `wiped` and replicates as a learner", async () => {
     const client = cluster.client();
-    const node = cluster.nodes.find(
-      (one) => one.child !== undefined && one.id !== "n0",
-    ) as Cluster["nodes"][number];
-    await cluster.kill(node, "SIGKILL");
+    const node = cluster.nodes.find((one) => one.isRunning && one.id !== "n0") as Server;
+    await node.kill();
     const aside = `${node.data}.aside`;
     fs.renameSync(node.data, aside);
-    await cluster.start(node);
+    await node.start();
     const ready = async (): Promise<Response> => fetch(`http://127.0.0.1:${node.httpPort}/readyz`);
     await sleep(500);
     const answer = await ready();
     expect(answer.status).to.equal(503);
     expect(await answer.text()).to.contain("wiped");
     expect((await client.status(node.id)).standing).to.equal("wiped");
-    expect(fs.readFileSync(node.log, "utf8")).to.contain("wiped");
+    expect(fs.readFileSync(node.logFile, "utf8")).to.contain("wiped");
     const before = load.history.acked;
     await eventually("two of three voters going on", async () =>
       load.history.acked > before + 20 ? true : undefined,
     );
-    await cluster.kill(node, "SIGTERM");
+    await node.stop();
     fs.rmSync(node.data, { recursive: true });
     fs.renameSync(aside, node.data);
-    await cluster.start(node);
+    await node.start();
     await eventually("the node ready again", async () => ((await ready()).status === 200 ? true : undefined));
   });
 
   it("a node with another cluster's directory cannot join, and reports why", async () => {
-    const other = await Cluster.create(3);
+    const other = await testCluster(3);
     const node = cluster.node("n2");
     const aside = `${node.data}.aside`;
     try {
       await other.startAll();
       await other.client().append("an entry of the other cluster");
-      await Promise.all(other.nodes.map((one) => other.kill(one, "SIGTERM")));
-      await cluster.kill(node, "SIGTERM");
+      await Promise.all(other.nodes.map((one) => one.stop()));
+      await node.stop();
       fs.renameSync(node.data, aside);
       fs.cpSync(other.node("n2").data, node.data, { recursive: true });
-      await cluster.start(node);
+      await node.start();
       const reported = await eventually("the node out", async () => {
         const answer = await fetch(`http://127.0.0.1:${node.httpPort}/readyz`);
         const text = await answer.text();
@@ -188,12 +178,12 @@ describe("e2e: bad input", function () {
       expect(reported).to.match(
         /group default on n2 belongs to cluster [0-9a-f]{32}, on n[01] to [0-9a-f]{32}|on n[01] belongs/,
       );
-      expect(fs.readFileSync(node.log, "utf8")).to.match(/cluster/);
+      expect(fs.readFileSync(node.logFile, "utf8")).to.match(/cluster/);
     } finally {
-      await cluster.kill(node, "SIGKILL");
+      await node.kill();
       fs.rmSync(node.data, { recursive: true, force: true });
       fs.renameSync(aside, node.data);
-      await cluster.start(node);
+      await node.start();
       await other.dispose();
     }
   });
@@ -201,7 +191,7 @@ describe("e2e: bad input", function () {
   it("a corrupt segment is repaired from a peer, and no acknowledged entry is lost", async () => {
     const client = cluster.client();
     const node = cluster.node("n1");
-    await cluster.kill(node, "SIGTERM");
+    await node.stop();
     const group = path.join(node.data, "g0");
     const segments = fs
       .readdirSync(group)
@@ -216,7 +206,7 @@ describe("e2e: bad input", function () {
       bytes[place] = (bytes[place] as number) ^ 0x40;
     }
     fs.writeFileSync(file, bytes);
-    await cluster.start(node);
+    await node.start();
     await eventually(
       "the node mended and ready",
       async () => {
@@ -225,7 +215,7 @@ describe("e2e: bad input", function () {
       },
       15_000,
     );
-    expect(fs.readFileSync(node.log, "utf8")).to.match(/records \d+ to \d+: mended/);
+    expect(fs.readFileSync(node.logFile, "utf8")).to.match(/records \d+ to \d+: mended/);
     await load.stop();
     await cluster.convergedCrc(client);
     await load.check(client);

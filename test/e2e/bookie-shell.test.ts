@@ -3,9 +3,9 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { LedgerClient } from "quorumlog";
-import { retry, stopOwned } from "#bench/support/processes";
-import { StreamServers } from "#soak/nodes/stream-servers";
-import { freePort } from "../support/free-ports.ts";
+import { Processes } from "#bench/servers/processes";
+import { type StreamCluster, startStreamCluster } from "#bench/servers/stream-cluster";
+import { retry } from "#bench/support/processes";
 
 const pulsar = { ensembleSize: 2, writeQuorumSize: 2, ackQuorumSize: 2 };
 const settings = ["zkTimeout=2000", "openLedgerRereplicationGracePeriod=0"];
@@ -13,7 +13,7 @@ const settings = ["zkTimeout=2000", "openLedgerRereplicationGracePeriod=0"];
 describe("e2e: planned work with the bookie shell", function () {
   this.timeout(120_000);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-bkshell-"));
-  let servers: StreamServers;
+  let servers: StreamCluster;
   let client: LedgerClient;
   let [first, named, ledgerId] = [];
   const shell = (...args) => servers.bkshell(first, ...args);
@@ -29,8 +29,7 @@ describe("e2e: planned work with the bookie shell", function () {
     );
 
   before(async () => {
-    servers = new StreamServers(directory, await freePort());
-    await servers.startMetadata();
+    servers = await startStreamCluster(new Processes(directory));
     [first, named] = await Promise.all([
       servers.startBookie(settings),
       servers.startBookie([...settings, "bookieId=rack1-b"]),
@@ -42,7 +41,7 @@ describe("e2e: planned work with the bookie shell", function () {
     ledgerId = String(ledger.ledgerId);
   });
   after(async () => {
-    await Promise.all([client?.close(), servers?.stop()]);
+    await Promise.all([client?.close(), servers?.processes.stop()]);
     fs.rmSync(directory, { recursive: true, force: true });
   });
 
@@ -63,7 +62,7 @@ describe("e2e: planned work with the bookie shell", function () {
 
   it("lists the ledgers of a failed bookie, and recovers them while auto-recovery is disabled", async () => {
     expect(await json("autorecovery", "-disable")).to.deep.equal([{ enabled: false }]);
-    await Promise.all([stopOwned(named.child), servers.startBookie(settings)]);
+    await Promise.all([named.kill(), servers.startBookie(settings)]);
     const isDown = async () =>
       expect((await json("bookieinfo")).at(-1)).to.include({ bookie: "rack1-b", state: "down" });
     await retry("the bookie is still registered", isDown, 60_000);
@@ -82,7 +81,7 @@ describe("e2e: planned work with the bookie shell", function () {
       .to.match(/is running and writable/)
       .and.not.contain("Waiting");
     expect(await shell("decommissionbookie")).to.equal(`Moved 1 ledgers (3 entries) off ${first.id}.\n`);
-    await stopOwned(first.child);
+    await first.kill();
     expect(await shell("listunderreplicated", "-c")).to.equal("0\n");
   });
 });

@@ -3,12 +3,11 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
+import { Processes } from "#bench/servers/processes";
 import { formatDlsn, LedgerClient, LedgerFault, LogError, StreamClient, StreamFault } from "#prod/index";
 import { clientContract } from "../prod/client-contract.suite.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { projectRoot } from "../support/sources.ts";
-import { Cluster } from "./support/cluster.ts";
-import { type Ports, portNames, Servers } from "./support/servers.ts";
+import { type TestCluster, testCluster } from "./support/cluster.ts";
+import { type SingleServers, singleServers } from "./support/servers.ts";
 
 async function texts(records: AsyncIterable<{ readonly data: Uint8Array }>): Promise<string[]> {
   const all: string[] = [];
@@ -25,35 +24,30 @@ const faultOf = (call: Promise<unknown>): Promise<string> =>
 describe("e2e: the three clients", function () {
   this.timeout(60_000);
   let root = "";
-  let servers: Servers;
-  let log: Cluster;
+  let servers: SingleServers;
+  let log: TestCluster;
   let streams = 0;
 
   before(async () => {
     root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-clients-"));
-    log = await Cluster.create(1);
+    log = await testCluster(1);
     await log.startAll();
-    const free = await freePorts(portNames.length);
-    servers = new Servers(
-      projectRoot,
-      root,
-      Object.fromEntries(portNames.map((name, at) => [name, free[at]])) as Ports,
-    );
-    await servers.metadata();
-    servers.format();
-    await Promise.all([servers.bookie(), servers.proxy()]);
+    servers = await singleServers(new Processes(root));
+    await servers.metadata.start();
+    await servers.format();
+    await Promise.all([servers.bookie.start(), servers.proxy.start()]);
   });
   after(async () => {
     await log?.dispose();
-    await servers?.killAll();
+    await servers?.processes.stop();
     fs.rmSync(root, { recursive: true, force: true });
   });
 
   clientContract("LogClient", {
     errorClass: LogError,
     codes: { closed: "cancelled", badArgument: "bad-configuration" },
-    suspend: () => log.node("n0").child?.kill("SIGSTOP"),
-    resume: () => log.node("n0").child?.kill("SIGCONT"),
+    suspend: () => log.node("n0").signal("SIGSTOP"),
+    resume: () => log.node("n0").signal("SIGCONT"),
     async open() {
       const client = log.client();
       return {
@@ -75,8 +69,8 @@ describe("e2e: the three clients", function () {
   clientContract("LedgerClient", {
     errorClass: LedgerFault,
     codes: { closed: "client-closed", badArgument: "bad-arguments" },
-    suspend: () => servers.signal("bookie", "SIGSTOP"),
-    resume: () => servers.signal("bookie", "SIGCONT"),
+    suspend: () => servers.bookie.signal("SIGSTOP"),
+    resume: () => servers.bookie.signal("SIGCONT"),
     async open() {
       const client = new LedgerClient({ zkServers: servers.zkServers });
       const ledger = await client.create({ ensembleSize: 1 });
@@ -101,8 +95,8 @@ describe("e2e: the three clients", function () {
   clientContract("StreamClient", {
     errorClass: StreamFault,
     codes: { closed: "closed", badArgument: "bad-arguments" },
-    suspend: () => servers.signal("proxy", "SIGSTOP"),
-    resume: () => servers.signal("proxy", "SIGCONT"),
+    suspend: () => servers.proxy.signal("SIGSTOP"),
+    resume: () => servers.proxy.signal("SIGCONT"),
     async open() {
       const client = new StreamClient({ namespace: servers.namespace });
       const stream = `contract-${streams++}`;
@@ -127,7 +121,7 @@ describe("e2e: the three clients", function () {
     const { ledgerId } = await ledgers.create({ ensembleSize: 1 });
     await client.create("slow");
     const timeoutMs = 100;
-    servers.signal("metadata", "SIGSTOP");
+    servers.metadata.signal("SIGSTOP");
     const faults = await Promise.all(
       [
         client.list({ timeoutMs }),
@@ -137,7 +131,7 @@ describe("e2e: the three clients", function () {
         ledgers.delete(ledgerId, { timeoutMs }),
       ].map(faultOf),
     );
-    servers.signal("metadata", "SIGCONT");
+    servers.metadata.signal("SIGCONT");
     const read = "timeout later";
     expect(faults).to.deep.equal([read, read, read, "outcome-unknown unknown", "timeout unknown"]);
   });
@@ -220,10 +214,10 @@ describe("e2e: the three clients", function () {
       const second = await client.append("truncated", "b");
       expect(formatDlsn(await client.truncate("truncated", second))).to.equal("1:0:0");
       // A proxy that stops completes its segments.
-      await servers.stop("proxy", "SIGTERM");
+      await servers.proxy.stop("SIGTERM");
       expect(await client.truncate("truncated", formatDlsn(second))).to.deep.equal(second);
       expect(await texts(client.tail("truncated", { follow: false }))).to.deep.equal(["b"]);
-      await servers.proxy();
+      await servers.proxy.start();
     });
   });
 });

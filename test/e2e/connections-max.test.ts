@@ -2,14 +2,14 @@ import * as fs from "node:fs";
 import { expect } from "chai";
 import type { LogError } from "#core/base/errors";
 import { LogClient } from "#prod/client/log-client";
-import { Cluster } from "./support/cluster.ts";
+import { type TestCluster, testCluster } from "./support/cluster.ts";
 
 describe("e2e: more clients than connectionsMax", function () {
   this.timeout(40_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   before(async () => {
     // A limit of one: peers need more connections, and must be exempt.
-    cluster = await Cluster.create(3, ["--connections-max", "1"]);
+    cluster = await testCluster(3, ["--connections-max", "1"]);
     await cluster.startAll();
   });
   after(() => cluster.dispose());
@@ -29,7 +29,9 @@ describe("e2e: more clients than connectionsMax", function () {
     const page = await (await fetch(`http://127.0.0.1:${node.httpPort}/metrics`)).text();
     expect(page).to.match(/quorumlog_connections_refused_total\{reason="too-many"\} [1-9]/);
     expect(page).to.contain("quorumlog_client_connections 1\n");
-    const lines = fs.readFileSync(node.log, "utf8").match(/rejected a connection: .*connectionsMax is 1/g);
+    const lines = fs
+      .readFileSync(node.logFile, "utf8")
+      .match(/rejected a connection: .*connectionsMax is 1/g);
     expect(lines).to.have.length(1);
     await first.close();
     await second.append("of the next one", { timeoutMs: 10_000 });

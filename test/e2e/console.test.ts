@@ -4,7 +4,11 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { type Browser, chromium, type Page } from "playwright-core";
+import type { Process } from "#bench/servers/process";
+import { Processes } from "#bench/servers/processes";
+import { freePortRange } from "#bench/support/free-ports";
 import { stopOwned } from "#bench/support/processes";
+import { portCount } from "#cli/dev/ports";
 import { requests } from "#core/broker/protocol/codes";
 import { MetadataSession } from "#inspect/collect/metadata-session";
 import { promised } from "#prod/base/promised";
@@ -14,7 +18,7 @@ import { LogClient } from "#prod/client/log-client";
 import { StreamClient } from "#prod/stream/stream-client";
 import { skipLoudly } from "../support/skip.ts";
 import { program } from "./support/cluster.ts";
-import { Background, freeRange, type Ready } from "./support/dev.ts";
+import type { Ready } from "./support/dev.ts";
 import { jsonOf, quorumlog } from "./support/run.ts";
 
 const html = '<img src=x onerror="document.title=1"><b>bold</b>';
@@ -28,7 +32,7 @@ const executablePath = ["chromium", "google-chrome"]
 describe("e2e: the console of quorumlog dev, in a browser", function () {
   this.timeout(240_000);
   let data = "";
-  let dev: Background | undefined;
+  let dev: Process | undefined;
   let ready: Ready;
   let browser: Browser | undefined;
   let page: Page;
@@ -40,12 +44,23 @@ describe("e2e: the console of quorumlog dev, in a browser", function () {
   const see = (selector: string, hasText: string | RegExp) =>
     page.locator(selector, { hasText }).first().waitFor();
 
+  let processes: Processes;
+
   before(async function () {
+    processes = Processes.temporary("commands");
     if (executablePath === undefined) skipLoudly(this, "no Chromium is installed");
     data = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-console-"));
-    dev = new Background(["dev", "--data", data, "--base-port", String(await freeRange())]);
+    dev = processes.background([
+      "quorumlog",
+      "dev",
+      "--data",
+      data,
+      "--base-port",
+      String(await freePortRange(portCount)),
+      "--json",
+    ]);
     browser = await chromium.launch({ executablePath });
-    ready = await dev.next<Ready>();
+    ready = await dev.nextJson<Ready>();
     page = await browser.newPage();
     page.setDefaultTimeout(120_000);
     page.on("pageerror", (error) => complaints.push(error.message));
@@ -61,8 +76,9 @@ describe("e2e: the console of quorumlog dev, in a browser", function () {
   });
   after(async () => {
     await Promise.all([browser?.close(), ...restarted.map(stopOwned)]);
-    await dev?.interrupt();
+    await dev?.stop("SIGINT");
     if (data !== "") fs.rmSync(data, { recursive: true, force: true });
+    await processes.dispose();
   });
 
   it("shows new entries of the log as text, and pages through old ones", async () => {

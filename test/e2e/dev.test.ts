@@ -2,15 +2,19 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
+import type { Process } from "#bench/servers/process";
+import { Processes } from "#bench/servers/processes";
+import { freePortRange } from "#bench/support/free-ports";
 import { hasExited } from "#cli/command/pid-file";
+import { portCount } from "#cli/dev/ports";
 import type { Overview } from "#inspect/diagnose/overview";
-import { Background, freeRange, type Ready } from "./support/dev.ts";
+import type { Ready } from "./support/dev.ts";
 import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 
 describe("e2e: quorumlog dev and the client commands", function () {
   this.timeout(180_000);
   let [data, base] = ["", 0];
-  let dev: Background;
+  let dev: Process;
   let ready: Ready;
   const run = (line: string, input = ""): Promise<Run> =>
     quorumlog([...line.split(" "), "--json"], { env: ready.environment, input, timeoutMs: 90_000 });
@@ -30,17 +34,23 @@ describe("e2e: quorumlog dev and the client commands", function () {
   };
   const numbers = Array.from({ length: 600 }, (_, at) => String(at));
 
+  let processes: Processes;
+
   before(async () => {
+    processes = Processes.temporary("commands");
     data = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog dev "));
-    base = await freeRange();
+    base = await freePortRange(portCount);
     // A variable that is meant for a server of the user's own must not reach these.
-    dev = new Background(["dev", "--data", data, "--base-port", String(base)], { QUORUMLOG_SELF_ID: "n7" });
-    ready = await dev.next<Ready>();
+    dev = processes.background(["quorumlog", "dev", "--data", data, "--base-port", String(base), "--json"], {
+      QUORUMLOG_SELF_ID: "n7",
+    });
+    ready = await dev.nextJson<Ready>();
     ready.environment.QUORUMLOG_TIMEOUT = "60s";
   });
   after(async () => {
-    await dev.interrupt();
+    await dev.stop("SIGINT");
     fs.rmSync(data, { recursive: true, force: true });
+    await processes.dispose();
   });
 
   it("runs every role, and refuses to start on ports that are in use", async () => {
@@ -52,10 +62,18 @@ describe("e2e: quorumlog dev and the client commands", function () {
     const seeds = ["log", "metadata", "name-server"].map(
       (kind) => ready.services.find(({ role }) => role === kind)?.address,
     );
-    const watch = new Background(["status", ...seeds, "--watch", "--interval", "100ms"]);
+    const watch = processes.background([
+      "quorumlog",
+      "status",
+      ...seeds,
+      "--watch",
+      "--interval",
+      "100ms",
+      "--json",
+    ]);
     try {
       for (;;) {
-        const { health, services } = await watch.next<Overview>();
+        const { health, services } = await watch.nextJson<Overview>();
         const found = services.flatMap(({ role, servers }) =>
           servers.map(({ address, pid }) => ({ role, address, pid })),
         );
@@ -67,7 +85,7 @@ describe("e2e: quorumlog dev and the client commands", function () {
         break;
       }
     } finally {
-      expect(await watch.interrupt()).to.equal(130);
+      expect(await watch.stop("SIGINT")).to.equal(130);
     }
   });
 
@@ -147,27 +165,30 @@ describe("e2e: quorumlog dev and the client commands", function () {
     await rows("topic create events --queues 3");
     await rows("topic send events - --lines", numbers.join("\n"));
     expect(await texts("topic tail events")).to.deep.equal(numbers);
-    const follower = new Background(["topic", "tail", "events", "-n", "1", "-f"], ready.environment);
+    const follower = processes.background(
+      ["quorumlog", "topic", "tail", "events", "-n", "1", "-f", "--json"],
+      ready.environment,
+    );
     try {
-      expect((await follower.next()).data).to.equal("599");
+      expect((await follower.nextJson()).data).to.equal("599");
       const [{ queues }] = await rows("topic describe events");
       const leader = ready.services.find(({ address }) => address === queues[0].leader);
       process.kill(leader?.pid as number, "SIGKILL");
-      expect(await dev.next()).to.include({ event: "exited", pid: leader?.pid });
+      expect(await dev.nextJson()).to.include({ event: "exited", pid: leader?.pid });
       await rows("topic send events after");
-      expect((await follower.next()).data).to.equal("after");
+      expect((await follower.nextJson()).data).to.equal("after");
     } finally {
-      expect(await follower.interrupt()).to.equal(130);
+      expect(await follower.stop("SIGINT")).to.equal(130);
     }
     await rows("topic delete events --yes");
     expect(await failure("topic send events lost")).to.deep.equal([1, "no-such-topic"]);
   });
 
   it("stops every server on Ctrl-C, and finds its data and ports again", async () => {
-    expect(await dev.interrupt()).to.equal(0);
+    expect(await dev.stop("SIGINT")).to.equal(0);
     expect(ready.services.filter(({ pid }) => !hasExited(pid))).to.deep.equal([]);
-    dev = new Background(["dev", "streams", "--data", data]);
-    await dev.next();
+    dev = processes.background(["quorumlog", "dev", "streams", "--data", data, "--json"]);
+    await dev.nextJson();
     await rows("stream append kept new");
     const [{ before }] = await rows("stream truncate kept --before 2:0:0 --yes");
     expect(before).to.equal("2:0:0");

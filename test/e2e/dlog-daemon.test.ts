@@ -2,9 +2,9 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
+import { word } from "#bench/servers/stream-cluster";
 import { freePorts } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
-import { word } from "./support/ensemble.ts";
 import { type Run, run } from "./support/run.ts";
 
 describe("e2e: bin/dlog-daemon.sh", function () {

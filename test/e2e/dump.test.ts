@@ -1,13 +1,14 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
-import { Cluster, type NodeProcess, sleep } from "./support/cluster.ts";
+import type { Server } from "#bench/servers/server";
+import { sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { quorumlog, type Run } from "./support/run.ts";
 
 describe("e2e: quorumlog dump", function () {
   this.timeout(40_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   before(async () => {
-    cluster = await Cluster.create(3);
+    cluster = await testCluster(3);
     await cluster.startAll();
   });
   after(() => cluster.dispose());
@@ -18,7 +19,7 @@ describe("e2e: quorumlog dump", function () {
     const texts = Array.from({ length: 40 }, (_, at) => `entry ${at}`);
     const placed = await client.appendBatch(texts);
     await cluster.convergedCrc(client);
-    const [kept, ...lost] = cluster.nodes as readonly [NodeProcess, ...NodeProcess[]];
+    const [kept, ...lost] = cluster.nodes as readonly [Server, ...Server[]];
     const dump = (...more: string[]): Promise<Run> => quorumlog(["dump", "--data", kept.data, ...more]);
 
     const running = await dump();
@@ -28,7 +29,7 @@ describe("e2e: quorumlog dump", function () {
 
     // An idle log writes a sync marker, so corruption before it is not mistaken for a torn tail.
     await sleep(1_000);
-    for (const node of cluster.nodes) await cluster.kill(node, "SIGKILL");
+    for (const node of cluster.nodes) await node.kill();
     for (const node of lost) fs.rmSync(node.data, { recursive: true });
     const files = (): string[] =>
       fs

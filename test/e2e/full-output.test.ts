@@ -3,7 +3,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { skipLoudly } from "../support/skip.ts";
-import { Cluster, program } from "./support/cluster.ts";
+import { program, type TestCluster, testCluster } from "./support/cluster.ts";
 import { quorumlog, type Run, run } from "./support/run.ts";
 
 /** Every write fails as on a full disk. */
@@ -12,11 +12,11 @@ const small = ["sim", "--seed", "1", "--scenario", "failover", "--duration", "2s
 
 describe("e2e: output that cannot be written", function () {
   this.timeout(40_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
 
   before(async function () {
     if (!fs.existsSync(full)) return skipLoudly(this, `this system has no ${full}`);
-    cluster = await Cluster.create(1);
+    cluster = await testCluster(1);
     await cluster.startAll();
     await cluster.leader(cluster.client());
   });

@@ -4,7 +4,7 @@ import { expect } from "chai";
 import { operations } from "#core/metadata/codes";
 import { setDataRequest } from "#core/metadata/records";
 import { projectRoot } from "../support/sources.ts";
-import { Ensemble } from "./support/ensemble.ts";
+import { type TestEnsemble, testEnsemble } from "./support/ensemble.ts";
 import { quorumlog } from "./support/run.ts";
 import { connectAsSuper, readAllZnodes, superLine } from "./support/znodes.ts";
 
@@ -15,9 +15,9 @@ const session = { sessionId: BigInt(seen.session), passwd: Buffer.from(seen.pass
 
 describe("e2e: quorumlog import zookeeper", function () {
   this.timeout(120_000);
-  let ensemble: Ensemble;
+  let ensemble: TestEnsemble;
   before(async () => {
-    ensemble = await Ensemble.create(3, [superLine]);
+    ensemble = await testEnsemble(3, [superLine]);
   });
   after(() => ensemble.dispose());
 
@@ -30,12 +30,11 @@ describe("e2e: quorumlog import zookeeper", function () {
     expect(run.stdout.toString()).to.match(/digest +matches/);
     expect(fs.readdirSync(to)).to.deep.equal(["server.1", "server.2", "server.3"]);
     const [first, second, third] = ensemble.servers;
-    for (const { id } of [first, second]) {
-      const dataDir = path.join(ensemble.root, `data${id}`);
+    for (const [at, { data: dataDir }] of [first, second].entries()) {
       fs.rmSync(dataDir, { recursive: true });
-      fs.renameSync(path.join(to, `server.${id}`), dataDir);
+      fs.renameSync(path.join(to, `server.${at + 1}`), dataDir);
     }
-    await Promise.all([first, second].map((server) => ensemble.start(server)));
+    await Promise.all([first, second].map((server) => server.start()));
     const resumed = await connectAsSuper(second.port, { session, lastZxidSeen: BigInt(seen.zxid) });
     expect(resumed.session.sessionId).to.equal(session.sessionId);
     expect(await readAllZnodes(resumed.client)).to.deep.equal(seen.znodes);
@@ -45,7 +44,7 @@ describe("e2e: quorumlog import zookeeper", function () {
     expect(zxid).to.equal(BigInt(seen.zxid) + 1n);
     const expected = await readAllZnodes(resumed.client);
 
-    await ensemble.start(third);
+    await third.start();
     const { client } = await connectAsSuper(third.port);
     expect(await readAllZnodes(client)).to.deep.equal(expected);
   });

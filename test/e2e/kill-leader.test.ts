@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
 import { metricsOfManual, metricsOfPage } from "../support/metrics-manual.ts";
-import { Cluster, sleep } from "./support/cluster.ts";
+import { sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { Load } from "./support/load.ts";
 import { quorumlog } from "./support/run.ts";
 
@@ -13,9 +13,9 @@ const recoveryMsMax = 15_000;
 
 describe("e2e: three processes under load", function () {
   this.timeout(120_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   before(async () => {
-    cluster = await Cluster.create(3, ["--log-level", "info"]);
+    cluster = await testCluster(3, ["--log-level", "info"]);
   });
   after(() => cluster.dispose());
 
@@ -33,14 +33,14 @@ describe("e2e: three processes under load", function () {
       await sleep(400);
       const leader = await cluster.leader(client);
       const killedAt = performance.now();
-      await cluster.kill(leader, "SIGKILL");
+      await leader.kill();
       let acked: number | undefined;
       while (acked === undefined && performance.now() < killedAt + recoveryMsMax) {
         await sleep(5);
         acked = load.firstAckAfter(killedAt);
       }
       times.push(Math.round((acked ?? Number.POSITIVE_INFINITY) - killedAt));
-      await cluster.start(leader);
+      await leader.start();
     }
     await load.stop();
     const crc = await cluster.convergedCrc(client);
@@ -56,8 +56,8 @@ describe("e2e: three processes under load", function () {
 
   it("the logs record elections but never an entry, and the metrics match the manual", async () => {
     const manual = metricsOfManual();
-    for (const { log, httpPort } of cluster.nodes) {
-      const lines = fs.readFileSync(log, "utf8").trim().split("\n");
+    for (const { logFile, httpPort } of cluster.nodes) {
+      const lines = fs.readFileSync(logFile, "utf8").trim().split("\n");
       expect(lines.filter((line) => /"msg":"(leader|follower of n\d) in term|"kind":"role"/.test(line))).to
         .not.be.empty;
       // By now there have been thousands of entries and about twenty elections.
@@ -76,9 +76,9 @@ describe("e2e: three processes under load", function () {
   it("a command started as the leader is killed appends to the next leader", async () => {
     const client = cluster.client();
     const leader = await cluster.leader(client);
-    await cluster.kill(leader, "SIGKILL");
+    await leader.kill();
     const result = await quorumlog(["log", "append", "--data", "from a shell", "--peers", cluster.peers]);
-    await cluster.start(leader);
+    await leader.start();
     expect(result.code, result.stderr).to.equal(0);
     console.log(`      from kill to the end of the command: ${Math.round(result.ms)} ms`);
     expect(result.ms).to.be.below(recoveryMsMax);
@@ -90,7 +90,7 @@ describe("e2e: three processes under load", function () {
     const before = await client.readIndex();
     load.append(client, 16, 1_024);
     await sleep(500);
-    await Promise.all(cluster.nodes.map((node) => cluster.kill(node, "SIGKILL")));
+    await Promise.all(cluster.nodes.map((node) => node.kill()));
     await cluster.startAll();
     await sleep(500);
     await load.stop();

@@ -8,7 +8,7 @@ import { entryBodyBytesMax } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
 import type { LogClient } from "#prod/client/log-client";
 import { projectRoot } from "../support/sources.ts";
-import { Cluster, sleep } from "./support/cluster.ts";
+import { sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { run } from "./support/run.ts";
 
 async function faultOf(promise: Promise<unknown>): Promise<LogError> {
@@ -57,10 +57,10 @@ const unary = (stub: LogStub, method: "Append" | "Get" | "ReadIndex" | "Status",
 
 describe("e2e: the library and the service", function () {
   this.timeout(40_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   let client: LogClient;
   before(async () => {
-    cluster = await Cluster.create(3);
+    cluster = await testCluster(3);
     await cluster.startAll();
     client = cluster.client();
     await client.append("first");
@@ -168,7 +168,7 @@ describe("e2e: the library and the service", function () {
   it("honours deadlines and aborts while no node responds, and reports whether an append may be in the log", async () => {
     const leader = await cluster.leader(client);
     const { index } = await client.append("a session is open");
-    for (const node of cluster.nodes) if (node !== leader) node.child?.kill("SIGSTOP");
+    for (const node of cluster.nodes) if (node !== leader) node.signal("SIGSTOP");
     try {
       const begun = performance.now();
       const abort = new AbortController();
@@ -184,7 +184,7 @@ describe("e2e: the library and the service", function () {
       expect(codes).to.deep.equal(["outcome-unknown", "outcome-unknown", "timeout", "timeout"]);
       expect(performance.now() - begun).to.be.at.least(690);
     } finally {
-      for (const node of cluster.nodes) node.child?.kill("SIGCONT");
+      for (const node of cluster.nodes) node.signal("SIGCONT");
     }
     await client.append("again");
   });
@@ -203,8 +203,8 @@ describe("e2e: the library and the service", function () {
       await client.append(`entry ${at}`);
       if (at === count / 2) {
         const leader = await cluster.leader(client);
-        await cluster.kill(leader, "SIGKILL");
-        void sleep(300).then(() => cluster.start(leader));
+        await leader.kill();
+        void sleep(300).then(() => leader.start());
       }
     }
     await reading;

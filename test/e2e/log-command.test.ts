@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
 import { entryBodyBytesMax } from "#core/base/entry";
-import { Cluster, program, sleep } from "./support/cluster.ts";
+import { program, sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 
 interface Status {
@@ -15,7 +15,7 @@ interface Status {
 
 describe("e2e: quorumlog log", function () {
   this.timeout(40_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   const log = (args: readonly string[], input?: string | Uint8Array): Promise<Run> =>
     quorumlog(["log", ...args], {
       env: { QUORUMLOG_PEERS: cluster.peers },
@@ -23,7 +23,7 @@ describe("e2e: quorumlog log", function () {
     });
 
   before(async () => {
-    cluster = await Cluster.create(3);
+    cluster = await testCluster(3);
     await cluster.startAll();
     await cluster.leader(cluster.client());
   });
@@ -104,14 +104,14 @@ describe("e2e: quorumlog log", function () {
   });
 
   it("does not mix nodes of two clusters", async () => {
-    const stranger = await Cluster.create(1);
+    const stranger = await testCluster(1);
     try {
       await stranger.startAll();
       await stranger.leader(stranger.client());
       const peers = [stranger.peers, ...cluster.peers.split(";").slice(1)].join(";");
       // The first node to respond determines the cluster, and may know a better address for the stray node.
       const text = (await log(["status", "--peers", peers])).stdout.toString();
-      const answered = (of: Cluster): number =>
+      const answered = (of: TestCluster): number =>
         text.match(new RegExp(` (${of.nodes.map(({ child }) => child?.pid).join("|")})$`, "gm"))?.length ?? 0;
       const strays = text.match(/^n\d: .*cluster [0-9a-f]{32}, .*[0-9a-f]{32}$/gm)?.length ?? 0;
       expect(Math.min(answered(stranger), answered(cluster)), text).to.equal(0);
@@ -221,9 +221,9 @@ describe("e2e: quorumlog log", function () {
   it("a failed transfer reports what is wrong with the transferee", async () => {
     const leader = await cluster.leader(cluster.client());
     const still = cluster.nodes.find((node) => node !== leader);
-    still?.child?.kill("SIGSTOP");
+    still?.signal("SIGSTOP");
     const failed = await log(["transfer", "--to", still?.id ?? "", "--timeout", "20s"]);
-    still?.child?.kill("SIGCONT");
+    still?.signal("SIGCONT");
     expect(failed.code, failed.stderr).to.equal(75);
     expect(failed.stderr).to.match(new RegExp(`transfer-failed[\\s\\S]*${still?.id} does not respond`));
   });
@@ -242,10 +242,10 @@ describe("e2e: quorumlog log", function () {
     // The command waits for its input. When that arrives, the leader is still in office but no follower
     // responds.
     await sleep(4_000);
-    for (const node of cluster.nodes) if (node !== leader) node.child?.kill("SIGSTOP");
+    for (const node of cluster.nodes) if (node !== leader) node.signal("SIGSTOP");
     child.stdin.end("perhaps");
     const code = await ended;
-    for (const node of cluster.nodes) node.child?.kill("SIGCONT");
+    for (const node of cluster.nodes) node.signal("SIGCONT");
     expect(code, reported).to.equal(75);
     expect(reported).to.contain("outcome-unknown");
     expect(reported).to.match(/The outcome is unknown: the entry may or may not be in the log/);

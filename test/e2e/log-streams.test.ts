@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { expect } from "chai";
 import { entryBodyBytesMax } from "#core/base/entry";
-import { Cluster, program, sleep } from "./support/cluster.ts";
+import { program, sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 
 interface Loaded {
@@ -13,12 +13,12 @@ interface Loaded {
 
 describe("e2e: many entries on the command line", function () {
   this.timeout(40_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   const texts = Array.from({ length: 600 }, (_, at) => `entry ${at}`);
   const bytes = Uint8Array.of(0xff, 0xfe, 0);
 
   before(async () => {
-    cluster = await Cluster.create(1);
+    cluster = await testCluster(1);
     await cluster.startAll();
     await cluster.leader(cluster.client());
   });
@@ -131,9 +131,9 @@ describe("e2e: many entries on the command line", function () {
     };
     // The tail has started.
     await once(child.stdout, "data");
-    await cluster.kill(node, "SIGKILL");
+    await node.kill();
     await until("the log is unavailable; still waiting: ");
-    await cluster.start(node);
+    await node.start();
     await until("the log is available again");
     const exit = once(child, "exit");
     child.kill("SIGTERM");

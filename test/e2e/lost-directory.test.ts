@@ -4,14 +4,14 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { Cluster, eventually, program, sleep } from "./support/cluster.ts";
+import { eventually, program, sleep, testCluster } from "./support/cluster.ts";
 import { freeBase } from "./support/terminal.ts";
 
 describe("e2e: a directory that is removed under running nodes", function () {
   this.timeout(60_000);
 
   it("makes them report the failure within five seconds, stop acknowledging, and keep running", async () => {
-    const cluster = await Cluster.create(3);
+    const cluster = await testCluster(3);
     try {
       await cluster.startAll();
       const client = cluster.client({ timeoutMs: 2_000 });
@@ -36,7 +36,7 @@ describe("e2e: a directory that is removed under running nodes", function () {
       expect(late).to.be.instanceOf(Error);
       await sleep(100);
       expect(cluster.nodes.map(({ child }) => child?.exitCode)).to.deep.equal([null, null, null]);
-      for (const node of cluster.nodes) expect(await cluster.kill(node, "SIGTERM")).to.include({ code: 0 });
+      for (const node of cluster.nodes) expect(await node.stop()).to.equal(0);
     } finally {
       await cluster.dispose();
     }

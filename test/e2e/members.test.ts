@@ -1,8 +1,9 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
+import type { Server } from "#bench/servers/server";
 import type { LogClient } from "#prod/client/log-client";
 import { OneNode } from "../prod/support/one-node.ts";
-import { Cluster, eventually, type NodeProcess } from "./support/cluster.ts";
+import { eventually, type TestCluster, testCluster } from "./support/cluster.ts";
 import { jsonOf, quorumlog } from "./support/run.ts";
 
 interface Members {
@@ -12,12 +13,12 @@ interface Members {
 
 describe("e2e: membership changes", function () {
   this.timeout(120_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   let client: LogClient;
   const texts: string[] = [];
   beforeEach(async () => {
     texts.length = 0;
-    cluster = await Cluster.create(3);
+    cluster = await testCluster(3);
     await cluster.startAll();
     client = cluster.client();
     await cluster.leader(client);
@@ -58,18 +59,18 @@ describe("e2e: membership changes", function () {
   it("a node that lost its directory becomes a voter again automatically, so the group survives another loss", async () => {
     await append();
     const leader = await cluster.leader(client);
-    const [first, second] = cluster.nodes.filter((node) => node !== leader) as [NodeProcess, NodeProcess];
+    const [first, second] = cluster.nodes.filter((node) => node !== leader) as [Server, Server];
     const lost = (await members("members")).find(({ id }) => id === first.id)?.directory;
-    await cluster.kill(first, "SIGKILL");
+    await first.kill();
     fs.rmSync(first.data, { recursive: true });
-    await cluster.start(first);
+    await first.start();
     await append();
     await votes(["n0", "n1", "n2"], lost);
 
-    await cluster.kill(second, "SIGKILL");
+    await second.kill();
     fs.rmSync(second.data, { recursive: true });
     await append();
-    await cluster.start(second);
+    await second.start();
     await append();
     await cluster.convergedCrc(client);
     await expectAll(client);
@@ -108,7 +109,7 @@ describe("e2e: membership changes", function () {
       expect((await members("remove", id)).map((member) => member.id)).to.not.include(id);
       await append();
     }
-    for (const node of gone) await cluster.kill(node, "SIGTERM");
+    for (const node of gone) await node.stop();
     await append();
     await votes(["n2", "n3", "n4"]);
     await expectAll(client);

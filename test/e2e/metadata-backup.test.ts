@@ -1,38 +1,39 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
+import type { Server } from "#bench/servers/server";
 import { LogClient } from "#prod/client/log-client";
 import { eventually } from "./support/cluster.ts";
-import { Ensemble, type ServerProcess } from "./support/ensemble.ts";
+import { type TestEnsemble, testEnsemble } from "./support/ensemble.ts";
 import { quorumlog } from "./support/run.ts";
 import { call, connected } from "./support/zookeeper.ts";
 
 describe("e2e: a backup of a metadata server", function () {
   this.timeout(60_000);
-  let ensemble: Ensemble;
+  let ensemble: TestEnsemble;
   before(async () => {
-    ensemble = await Ensemble.create(1);
+    ensemble = await testEnsemble(1);
     await ensemble.startAll();
   });
   after(() => ensemble.dispose());
 
   it("is taken while the server runs, and contains the tree and its sessions", async () => {
-    const [server] = ensemble.servers as readonly [ServerProcess];
-    const data = path.join(ensemble.root, "data1");
+    const [server] = ensemble.servers as readonly [Server];
+    const data = ensemble.servers[0].data;
     const backup = path.join(ensemble.root, "backup");
     const client = await connected(ensemble.hosts);
     await call<string>((done) => client.create("/kept", Buffer.from("data"), done));
     await call<string>((done) => client.create("/here", Buffer.from(""), 1 /* ephemeral */, done));
     const made = await quorumlog(["dump", "--data", data, "--out", backup]);
     expect(made.code, made.stderr).to.equal(0);
-    await ensemble.kill(server, "SIGKILL");
+    await server.kill();
     fs.rmSync(path.join(data, "quorumlog"), { recursive: true });
 
     const restored = await quorumlog(["recover", "--from", backup, "--data", data, "--yes"]);
     expect(restored.code, restored.stderr).to.equal(0);
     // The session is in the backup, so its client reconnects and keeps its ephemeral znode.
     const back = new Promise<void>((resolve) => client.once("connected", resolve));
-    await ensemble.start(server);
+    await server.start();
     await back;
     expect((await call<Buffer>((done) => client.getData("/kept", done))).toString()).to.equal("data");
     const names = await call<string[]>((done) => client.getChildren("/", done));
@@ -54,28 +55,25 @@ describe("e2e: a backup of a metadata server", function () {
 
 describe("e2e: a metadata server that lost its disk", function () {
   this.timeout(120_000);
-  let ensemble: Ensemble;
+  let ensemble: TestEnsemble;
   before(async () => {
-    ensemble = await Ensemble.create(3);
+    ensemble = await testEnsemble(3);
     await ensemble.startAll();
   });
   after(() => ensemble.dispose());
 
   it("becomes a voter again, so the ensemble survives another loss", async () => {
     const leader = await ensemble.leader();
-    const [lost, other] = ensemble.servers.filter((server) => server !== leader) as [
-      ServerProcess,
-      ServerProcess,
-    ];
+    const [lost, other] = ensemble.servers.filter((server) => server !== leader) as [Server, Server];
     const client = await connected(`127.0.0.1:${leader.port}`);
     await call<string>((done) => client.create("/kept", Buffer.from("data"), done));
     // Operators access the group's log like any other, on the servers' peer port.
     const [, peer] = /^server\.1=(\S+):\d+$/m.exec(fs.readFileSync(leader.config, "utf8")) ?? [];
     const operator = new LogClient({ group: "metadata", peers: peer ?? "" });
-    const before = (await operator.members()).find(({ node }) => node === `zk${lost.id}`)?.directory;
-    await ensemble.kill(lost, "SIGKILL");
-    fs.rmSync(path.join(ensemble.root, `data${lost.id}`, "quorumlog"), { recursive: true });
-    await ensemble.start(lost);
+    const before = (await operator.members()).find(({ node }) => node === lost.id)?.directory;
+    await lost.kill();
+    fs.rmSync(path.join(lost.data, "quorumlog"), { recursive: true });
+    await lost.start();
     await eventually("three votes", async () => {
       const members = await operator.members();
       return (
@@ -84,7 +82,7 @@ describe("e2e: a metadata server that lost its disk", function () {
       );
     });
     await operator.close();
-    await ensemble.kill(other, "SIGKILL");
+    await other.kill();
     await call<string>((done) => client.create("/later", Buffer.from("data"), done));
     client.close();
   });

@@ -1,19 +1,19 @@
 import { expect } from "chai";
 import { LogError } from "#core/base/errors";
-import { Cluster } from "./support/cluster.ts";
+import { type TestCluster, testCluster } from "./support/cluster.ts";
 import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 
 describe("e2e: one node of three", function () {
   this.timeout(40_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   const log = (...args: readonly string[]): Promise<Run> =>
     quorumlog(["log", ...args], { env: { QUORUMLOG_PEERS: cluster.peers } });
 
   before(async () => {
-    cluster = await Cluster.create(3);
+    cluster = await testCluster(3);
     await cluster.startAll();
     await cluster.leader(cluster.client());
-    for (const id of ["n1", "n2"]) await cluster.kill(cluster.node(id), "SIGKILL");
+    for (const id of ["n1", "n2"]) await cluster.node(id).kill();
   });
   after(() => cluster.dispose());
 

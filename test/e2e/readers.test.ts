@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { expect } from "chai";
 import { RawClient } from "#soak/nodes/raw-client";
-import { Cluster, eventually } from "./support/cluster.ts";
+import { eventually, type TestCluster, testCluster } from "./support/cluster.ts";
 import { Load } from "./support/load.ts";
 
 const readers = 8;
@@ -9,10 +9,10 @@ const tails = 64;
 
 describe("e2e: clients that pipeline their reads", function () {
   this.timeout(120_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
 
   before(async () => {
-    cluster = await Cluster.create(3);
+    cluster = await testCluster(3);
     await cluster.startAll();
   });
   after(() => cluster.dispose());

@@ -1,7 +1,8 @@
 import { expect } from "chai";
+import type { Server } from "#bench/servers/server";
 import { LogError } from "#core/base/errors";
 import type { LogClient } from "#prod/client/log-client";
-import { Cluster, eventually, type NodeProcess } from "./support/cluster.ts";
+import { eventually, type TestCluster, testCluster } from "./support/cluster.ts";
 import { Load } from "./support/load.ts";
 import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 
@@ -13,17 +14,17 @@ interface Row {
 
 describe("e2e: read-only nodes", function () {
   this.timeout(60_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   let client: LogClient;
   const log = (...args: readonly string[]): Promise<Run> =>
     quorumlog(["log", ...args], { env: { QUORUMLOG_PEERS: cluster.peers } });
   const rows = async (): Promise<readonly Row[]> =>
     jsonOf<{ readonly nodes: readonly Row[] }>(await log("status", "--json")).nodes;
-  const page = async ({ httpPort }: NodeProcess, path: string): Promise<string> =>
+  const page = async ({ httpPort }: Server, path: string): Promise<string> =>
     (await fetch(`http://127.0.0.1:${httpPort}${path}`)).text();
 
   before(async () => {
-    cluster = await Cluster.create(3);
+    cluster = await testCluster(3);
     await cluster.startAll();
     client = cluster.client();
     await cluster.leader(client);
@@ -86,8 +87,8 @@ describe("e2e: read-only nodes", function () {
   it("a node started with readOnly=true follows and serves, and never takes leadership from a writable one", async () => {
     const node = cluster.node("n2");
     if ((await cluster.leader(client)) === node) await client.transfer("n0");
-    await cluster.kill(node, "SIGTERM");
-    await cluster.start(node, [], ["--readonly"]);
+    await node.stop();
+    await node.start({ flags: ["--readonly"] });
     await cluster.convergedCrc(client);
     expect((await client.status("n2")).readOnly).to.equal(true);
     const { code, stderr } = await log("transfer", "--to", "n2");

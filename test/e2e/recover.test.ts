@@ -1,8 +1,9 @@
 import * as fs from "node:fs";
 import { expect } from "chai";
+import type { Server } from "#bench/servers/server";
 import type { LogError } from "#core/base/errors";
 import { LogClient } from "#prod/client/log-client";
-import { Cluster, eventually, type NodeProcess, sleep } from "./support/cluster.ts";
+import { eventually, sleep, type TestCluster, testCluster } from "./support/cluster.ts";
 import { quorumlog, type Run } from "./support/run.ts";
 
 interface Line {
@@ -27,9 +28,9 @@ const smallSegments = [
 
 describe("e2e: a backup of a log whose oldest entries were deleted", function () {
   this.timeout(60_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   before(async () => {
-    cluster = await Cluster.create(1, smallSegments);
+    cluster = await testCluster(1, smallSegments);
     await cluster.startAll();
   });
   after(() => cluster.dispose());
@@ -50,10 +51,10 @@ describe("e2e: a backup of a log whose oldest entries were deleted", function ()
     const copied = await entriesIn(backup);
     expect(copied[0]?.index).to.be.greaterThan(100);
     expect(copied).to.deep.equal(await entriesIn(node.data));
-    await cluster.kill(node, "SIGTERM");
+    await node.stop();
     const recovered = await quorumlog(["recover", "--from", backup, "--data", node.data, "--yes"]);
     expect(recovered.code, recovered.stderr).to.equal(0);
-    await cluster.start(node);
+    await node.start();
     const restored = new LogClient({ peers: cluster.peers });
     const fault = await restored.get(0).catch((error: LogError) => error);
     expect(fault).to.include({ code: "index-below-start", firstIndex: (copied.at(-20)?.index ?? 0) - 1 });
@@ -64,9 +65,9 @@ describe("e2e: a backup of a log whose oldest entries were deleted", function ()
 
 describe("e2e: recovery of a corrupt log", function () {
   this.timeout(60_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   before(async () => {
-    cluster = await Cluster.create(1);
+    cluster = await testCluster(1);
     await cluster.startAll();
   });
   after(() => cluster.dispose());
@@ -76,7 +77,7 @@ describe("e2e: recovery of a corrupt log", function () {
     const node = cluster.node("n0");
     const { indexes } = await client.appendBatch(Array.from({ length: 20 }, (_, at) => `entry ${at}`));
     // A clean stop writes a sync marker, so corruption before it is not mistaken for a torn tail.
-    await cluster.kill(node, "SIGTERM");
+    await node.stop();
     const segment = `${node.data}/g0/segment-0000000000`;
     const bytes = fs.readFileSync(segment);
     bytes.write("E", bytes.indexOf("entry 7"));
@@ -106,17 +107,17 @@ describe("e2e: recovery of a corrupt log", function () {
 
 describe("e2e: quorumlog recover", function () {
   this.timeout(60_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   beforeEach(async () => {
-    cluster = await Cluster.create(3);
+    cluster = await testCluster(3);
     await cluster.startAll();
   });
   afterEach(() => cluster.dispose());
 
   /** Starts a node as the only member of its group. */
-  async function startAlone(node: NodeProcess): Promise<LogClient> {
+  async function startAlone(node: Server): Promise<LogClient> {
     const peers = `${node.id}-127.0.0.1:${node.port}`;
-    await cluster.start(node, [], ["--peers", peers]);
+    await node.start({ flags: ["--peers", peers] });
     return new LogClient({ peers });
   }
 
@@ -124,13 +125,13 @@ describe("e2e: quorumlog recover", function () {
 
   it("creates a new group from the longest surviving log after two nodes are lost, preserving every index", async () => {
     const client = cluster.client();
-    const lagging = cluster.nodes.find(({ id }) => id !== "n0") as NodeProcess;
+    const lagging = cluster.nodes.find(({ id }) => id !== "n0") as Server;
     await client.appendBatch(["one", "two"]);
     await cluster.convergedCrc(client);
-    await cluster.kill(lagging, "SIGKILL");
+    await lagging.kill();
     const { indexes } = await client.appendBatch(["three", "four"]);
     await client.close();
-    for (const node of cluster.nodes) await cluster.kill(node, "SIGKILL");
+    for (const node of cluster.nodes) await node.kill();
     const kept = cluster.node("n0");
     const before = await entriesIn(kept.data);
     expect(before.map(({ data }) => data)).to.deep.equal(["one", "two", "three", "four"]);
@@ -150,20 +151,20 @@ describe("e2e: quorumlog recover", function () {
     expect(await entriesIn(aside?.[1] ?? "")).to.deep.equal(before);
 
     // The others rejoin with empty directories and become voters again. They are refused with their old data.
-    await cluster.start(kept);
+    await kept.start();
     const renewed = cluster.client();
     const next = await renewed.append("five");
     expect(next.index).to.be.greaterThan(indexes.at(-1) as number);
-    await cluster.start(lagging);
+    await lagging.start();
     await eventually("why the node is not let in", async () => {
       const answer = await fetch(`http://127.0.0.1:${lagging.httpPort}/readyz`);
       return (await answer.text()).includes("belongs to cluster") || undefined;
     });
-    await cluster.kill(lagging, "SIGKILL");
+    await lagging.kill();
     for (const node of cluster.nodes) {
       if (node === kept) continue;
       fs.rmSync(node.data, { recursive: true });
-      await cluster.start(node);
+      await node.start();
     }
     await eventually("three votes", async () => {
       const members = await renewed.members();
@@ -171,9 +172,9 @@ describe("e2e: quorumlog recover", function () {
         members.every(({ directory, answers }) => directory !== "" && directory === answers) || undefined
       );
     });
-    await cluster.kill(kept, "SIGKILL");
+    await kept.kill();
     expect(Buffer.from((await renewed.get(indexes[1] as number)).data).toString()).to.equal("four");
-    await cluster.start(kept);
+    await kept.start();
     const busy = await recover("--data", kept.data, "--yes");
     expect([busy.code, busy.stderr.split("\n")[0]]).to.deep.equal([
       69,
@@ -207,7 +208,7 @@ describe("e2e: quorumlog recover", function () {
     const live = await entriesIn(leader.data);
     expect(live.slice(0, copied.length)).to.deep.equal(copied);
 
-    for (const node of cluster.nodes) await cluster.kill(node, "SIGKILL");
+    for (const node of cluster.nodes) await node.kill();
     fs.rmSync(cluster.node("n2").data, { recursive: true });
     const restored = await recover(
       "--from",

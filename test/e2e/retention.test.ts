@@ -1,6 +1,7 @@
 import { expect } from "chai";
+import type { Server } from "#bench/servers/server";
 import type { LogError } from "#core/base/errors";
-import { Cluster, type NodeProcess } from "./support/cluster.ts";
+import { type TestCluster, testCluster } from "./support/cluster.ts";
 import { quorumlog } from "./support/run.ts";
 
 const entryBytes = 16_384;
@@ -12,9 +13,9 @@ const smallSegments = [
 
 describe("e2e: a log whose oldest entries are deleted", function () {
   this.timeout(60_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   before(async () => {
-    cluster = await Cluster.create(3, smallSegments);
+    cluster = await testCluster(3, smallSegments);
     await cluster.startAll();
   });
   after(() => cluster.dispose());
@@ -22,7 +23,7 @@ describe("e2e: a log whose oldest entries are deleted", function () {
   it("looks the same to clients, to dump and to a node that was down", async () => {
     const client = cluster.client();
     const leader = await cluster.leader(client);
-    const away = cluster.nodes.find((node) => node !== leader) as NodeProcess;
+    const away = cluster.nodes.find((node) => node !== leader) as Server;
     const append = async (count: number): Promise<number[]> => {
       const all = Array.from({ length: count }, (_, at) =>
         client.append(new Uint8Array(entryBytes).fill(at)),
@@ -30,7 +31,7 @@ describe("e2e: a log whose oldest entries are deleted", function () {
       return (await Promise.all(all)).map(({ index }) => index);
     };
     await append(20);
-    await cluster.kill(away, "SIGKILL");
+    await away.kill();
     const indexes = await append(400);
 
     // There is no snapshot yet. One is taken after the last entry, and is usable because every earlier entry
@@ -43,10 +44,10 @@ describe("e2e: a log whose oldest entries are deleted", function () {
     const { firstIndex = 0 } = fault as LogError;
     expect(firstIndex).to.be.greaterThan(indexes[0] ?? 0);
 
-    await cluster.start(away);
+    await away.start();
     const kept = await append(8);
     await cluster.convergedCrc(client);
-    for (const node of cluster.nodes) await cluster.kill(node, "SIGTERM");
+    for (const node of cluster.nodes) await node.stop();
     for (const { id, data } of cluster.nodes) {
       const dump = await quorumlog(["dump", "--data", data, "--json"]);
       expect(dump.code, `${id}: ${dump.stderr}`).to.equal(0);

@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { Cluster, eventually, program } from "./support/cluster.ts";
+import { eventually, program, testCluster } from "./support/cluster.ts";
 import { freeBase } from "./support/terminal.ts";
 
 const signals = ["SIGHUP", "SIGUSR1", "SIGUSR2"] as const;
@@ -14,20 +14,20 @@ describe("e2e: a log rotation signal", function () {
   this.timeout(40_000);
 
   it("does not terminate a node that logs to standard error, or open a debugger port", async () => {
-    const cluster = await Cluster.create(1);
+    const cluster = await testCluster(1);
     try {
       const [node] = cluster.nodes;
       if (node === undefined) throw new Error();
       await cluster.startAll();
       for (const signal of signals) {
-        node.child?.kill(signal);
+        node.signal(signal);
         await eventually(
           `heard ${signal}`,
-          async () => textOf(node.log).includes(`${signal}: `) || undefined,
+          async () => textOf(node.logFile).includes(`${signal}: `) || undefined,
         );
       }
       await cluster.client().append("still here");
-      expect(textOf(node.log)).to.not.match(/debugger/i);
+      expect(textOf(node.logFile)).to.not.match(/debugger/i);
     } finally {
       await cluster.dispose();
     }

@@ -5,13 +5,13 @@ import { get } from "node:https";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
+import { Processes } from "#bench/servers/processes";
 import { writeConfig } from "#bench/support/config-file";
 import { retry, stopOwned } from "#bench/support/processes";
 import type { Overview } from "#inspect/diagnose/overview";
 import { readLogin } from "#prod/tls/jaas";
 import { freePorts } from "../support/free-ports.ts";
 import { program } from "./support/cluster.ts";
-import { Background } from "./support/dev.ts";
 import { jsonOf, quorumlog } from "./support/run.ts";
 
 describe("e2e: quorumlog status and console with TLS and a login", function () {
@@ -29,7 +29,10 @@ describe("e2e: quorumlog status and console with TLS and a login", function () {
     return args.includes("--json") ? jsonOf(result) : undefined;
   };
 
+  let processes: Processes;
+
   before(async () => {
+    processes = Processes.temporary("commands");
     directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-status-"));
     const [log, http, metadata, bookie, proxy, names, broker, raft, grpc] = await freePorts(9);
     const at = (port: number): string => `127.0.0.1:${port}`;
@@ -103,6 +106,7 @@ describe("e2e: quorumlog status and console with TLS and a login", function () {
   after(async () => {
     await Promise.all(children.map(stopOwned));
     fs.rmSync(directory, { recursive: true, force: true });
+    await processes.dispose();
   });
 
   it("finds all seven kinds of server with a reader's certificate", async () => {
@@ -123,7 +127,8 @@ describe("e2e: quorumlog status and console with TLS and a login", function () {
   it("serves the console beyond loopback only with HTTPS and a login, and shows what its credentials allow", async () => {
     const https = ["--https-cert", file("n0.pem"), "--https-key", file("n0-key.pem")];
     expect((await quorumlog(["console", ...seeds, "--host", "0.0.0.0", ...https])).code).to.equal(78);
-    const server = new Background([
+    const server = processes.background([
+      "quorumlog",
       "console",
       ...seeds,
       ...tlsOf("client-reader"),
@@ -134,9 +139,10 @@ describe("e2e: quorumlog status and console with TLS and a login", function () {
       ...https,
       "--users",
       file("users.jaas"),
+      "--json",
     ]);
     try {
-      const { url } = await server.next<{ url: string }>();
+      const { url } = await server.nextJson<{ url: string }>();
       const { user, password } = readLogin(file("login.jaas"));
       const status = async (path: string, options: object = {}): Promise<number> => {
         const trust = {
@@ -156,7 +162,7 @@ describe("e2e: quorumlog status and console with TLS and a login", function () {
         expect(await status(`api/page/${view}`), view).to.equal(200);
       expect(await status("api/page/znodes?path=/else/where")).to.equal(403);
     } finally {
-      expect(await server.interrupt()).to.equal(0);
+      expect(await server.stop("SIGINT")).to.equal(0);
     }
   });
 

@@ -7,7 +7,8 @@ import { promisify } from "node:util";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { expect } from "chai";
 import { StreamClient } from "quorumlog";
-import { LocalCluster } from "#bench/support/local-cluster";
+import { Processes } from "#bench/servers/processes";
+import { type DlogLocal, startDlogLocal } from "#bench/servers/stream-cluster";
 import { Turns } from "#prod/base/turn";
 import { dialProxy } from "#prod/stream/grpc-proxy-link";
 import { freePort } from "../support/free-ports.ts";
@@ -23,12 +24,12 @@ describe("e2e: write proxies with TLS", function () {
     cert: file(`client-${who}`),
     key: file(`client-${who}-key`),
   });
-  let cluster: LocalCluster;
+  let cluster: DlogLocal;
   let proxy: ChildProcess | undefined;
   let namespace = "";
 
   before(async () => {
-    cluster = await LocalCluster.start();
+    cluster = await startDlogLocal(new Processes(path.join(directory, "cluster")));
     // It inherits its bookies, and has no proxies yet.
     namespace = `${cluster.namespace}/secure`;
     const port = await freePort();

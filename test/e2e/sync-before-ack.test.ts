@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
 import { skipLoudly } from "../support/skip.ts";
-import { Cluster } from "./support/cluster.ts";
+import { type TestCluster, testCluster } from "./support/cluster.ts";
 
 interface Sync {
   readonly node: string;
@@ -44,26 +44,19 @@ const appends = 40;
 
 describe("e2e: acknowledged entries are synced", function () {
   this.timeout(40_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   after(() => cluster?.dispose());
 
   it("with one append in flight, two nodes finish a sync between each append and its acknowledgement", async function () {
     const works = spawnSync("strace", ["-f", "-e", `trace=${calls}`, "true"]).status === 0;
     if (!works) skipLoudly(this, "strace is not installed, or tracing is not permitted");
-    cluster = await Cluster.create(3);
+    cluster = await testCluster(3);
     const traces = new Map(cluster.nodes.map(({ id }) => [id, path.join(cluster.root, `${id}.strace`)]));
     await Promise.all(
       cluster.nodes.map((node) =>
-        cluster.start(node, [
-          "strace",
-          "-f",
-          "-ttt",
-          "-T",
-          "-e",
-          `trace=${calls}`,
-          "-o",
-          traces.get(node.id) ?? "",
-        ]),
+        node.start({
+          wrapper: ["strace", "-f", "-ttt", "-T", "-e", `trace=${calls}`, "-o", traces.get(node.id) ?? ""],
+        }),
       ),
     );
     const client = cluster.client();

@@ -1,9 +1,10 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
+import type { Server } from "#bench/servers/server";
 import type { LogError } from "#core/base/errors";
 import type { LogClient } from "#prod/client/log-client";
-import { Cluster, eventually, type NodeProcess, program } from "./support/cluster.ts";
+import { eventually, program, type TestCluster, testCluster } from "./support/cluster.ts";
 import { jsonOf, quorumlog, type Run, run } from "./support/run.ts";
 
 interface Made {
@@ -12,7 +13,7 @@ interface Made {
 
 describe("e2e: TLS with the credentials from `quorumlog certs`", function () {
   this.timeout(60_000);
-  let cluster: Cluster;
+  let cluster: TestCluster;
   let certs: string;
   let client: LogClient;
   const file = (name: string): string => path.join(certs, `${name}.pem`);
@@ -33,7 +34,7 @@ describe("e2e: TLS with the credentials from `quorumlog certs`", function () {
   };
 
   before(async () => {
-    cluster = await Cluster.create(3);
+    cluster = await testCluster(3);
     certs = path.join(cluster.root, "certs");
     const made = jsonOf<Made>(await quorumlog(["certs", "--out", certs, "--peers", cluster.peers, "--json"]));
     expect(made.credentials.map(({ name }) => name)).to.deep.equal([
@@ -49,7 +50,7 @@ describe("e2e: TLS with the credentials from `quorumlog certs`", function () {
       expect(fresh, key).to.equal(true);
       expect(fs.statSync(key).mode & 0o077, key).to.equal(0);
     }
-    await Promise.all(cluster.nodes.map((node) => cluster.start(node, [], flagsOf(node.id))));
+    await Promise.all(cluster.nodes.map((node) => node.start({ flags: flagsOf(node.id) })));
     const tls = { ca: file("ca"), cert: file("client-admin"), key: file("client-admin-key") };
     client = cluster.client({ tls });
     await cluster.leader(client);
@@ -64,9 +65,9 @@ describe("e2e: TLS with the credentials from `quorumlog certs`", function () {
     const old = await cluster.leader(client);
     const next = old.id === "n1" ? "n2" : "n1";
     expect((await log("admin", "transfer", "--to", next)).code).to.equal(0);
-    await cluster.kill(cluster.node(next), "SIGKILL");
+    await cluster.node(next).kill();
     await client.append("after");
-    await cluster.start(cluster.node(next), [], flagsOf(next));
+    await cluster.node(next).start({ flags: flagsOf(next) });
     await cluster.convergedCrc(client);
   });
 
@@ -108,7 +109,7 @@ describe("e2e: TLS with the credentials from `quorumlog certs`", function () {
 
   it("a node that its peers do not trust reports why it is not ready, and recovers with the right certificate", async () => {
     const node = cluster.node("n2");
-    await cluster.kill(node, "SIGTERM");
+    await node.stop();
     const wrong = await startOnce(node, flagsOf("n1"));
     expect(wrong.code, wrong.stderr).to.equal(78);
     expect(wrong.stderr).to.match(
@@ -119,7 +120,7 @@ describe("e2e: TLS with the credentials from `quorumlog certs`", function () {
     const other = path.join(cluster.root, "other");
     await quorumlog(["certs", "--out", other, "--peers", cluster.peers]);
     const flags = flagsOf("n2").map((flag) => flag.replace(certs, other));
-    await cluster.start(node, [], flags);
+    await node.start({ flags });
     const reasons = await eventually("the reasons why", async () => {
       const answer = await fetch(`http://127.0.0.1:${node.httpPort}/readyz`);
       const text = await answer.text();
@@ -127,8 +128,8 @@ describe("e2e: TLS with the credentials from `quorumlog certs`", function () {
     });
     expect(reasons).to.match(/peer n\d refused: the certificate of 127\.0\.0\.1:\d+ is not signed by/);
     await client.append("the others go on");
-    await cluster.kill(node, "SIGTERM");
-    await cluster.start(node, [], flagsOf("n2"));
+    await node.stop();
+    await node.start({ flags: flagsOf("n2") });
     await cluster.convergedCrc(client);
   });
 
@@ -155,8 +156,8 @@ describe("e2e: TLS with the credentials from `quorumlog certs`", function () {
   });
 
   /** Runs a node that is expected not to start. */
-  function startOnce(node: NodeProcess, flags: readonly string[]): Promise<Run> {
-    const [, ...args] = cluster.command(node, flags);
+  function startOnce(node: Server, flags: readonly string[]): Promise<Run> {
+    const [, ...args] = [...node.command, ...flags];
     return run(process.execPath, [program, ...args]);
   }
 });

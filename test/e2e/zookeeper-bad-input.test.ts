@@ -2,11 +2,12 @@ import * as fs from "node:fs";
 import * as net from "node:net";
 import { expect } from "chai";
 import { PlainClient } from "#bench/metadata/plain-client";
+import { word } from "#bench/servers/stream-cluster";
 import type { ByteWriter } from "#core/base/bytes";
 import { openAcl } from "#core/metadata/acl";
 import { operations } from "#core/metadata/codes";
 import { createRequest, pathType, setDataRequest } from "#core/metadata/records";
-import { Ensemble, word } from "./support/ensemble.ts";
+import { type TestEnsemble, testEnsemble } from "./support/ensemble.ts";
 
 const randomFrames = Number(process.env["RANDOM_FRAMES"] ?? 5_000);
 const mebibyte = 1_024 * 1_024;
@@ -24,12 +25,12 @@ function chance(seed: number): (count: number) => number {
 
 describe("e2e: a metadata server and clients that misbehave", function () {
   this.timeout(180_000);
-  let ensemble: Ensemble;
+  let ensemble: TestEnsemble;
   let port = 0;
   let good: PlainClient;
 
   before(async () => {
-    ensemble = await Ensemble.create(1, ["maxClientCnxns=0"]);
+    ensemble = await testEnsemble(1, ["maxClientCnxns=0"]);
     await ensemble.startAll();
     port = ensemble.servers[0]?.port ?? 0;
     good = (await PlainClient.connect({ port, timeOut: 40_000 })).client;

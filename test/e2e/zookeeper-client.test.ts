@@ -2,14 +2,15 @@ import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
-import { Ensemble, program } from "./support/ensemble.ts";
+import { compiledProgram } from "#bench/support/project";
+import { type TestEnsemble, testEnsemble } from "./support/ensemble.ts";
 import { call, connected } from "./support/zookeeper.ts";
 
 describe("e2e: node-zookeeper-client against a metadata server", function () {
   this.timeout(60_000);
-  let ensemble: Ensemble;
+  let ensemble: TestEnsemble;
   before(async () => {
-    ensemble = await Ensemble.create(1);
+    ensemble = await testEnsemble(1);
     await ensemble.startAll();
   });
   after(() => ensemble.dispose());
@@ -20,9 +21,9 @@ describe("e2e: node-zookeeper-client against a metadata server", function () {
     const client = await connected(ensemble.hosts);
     const path = await call<string>((done) => client.create("/kept", Buffer.from("data"), done));
     expect(path).to.equal("/kept");
-    expect(await ensemble.kill(server, "SIGTERM")).to.equal(0);
+    expect(await server.stop()).to.equal(0);
     const back = new Promise<void>((resolve) => client.once("connected", resolve));
-    await ensemble.start(server);
+    await server.start();
     await back;
     const data = await call<Buffer>((done) => client.getData("/kept", done));
     expect(data.toString()).to.equal("data");
@@ -35,7 +36,7 @@ describe("e2e: node-zookeeper-client against a metadata server", function () {
     const config = path.join(ensemble.root, "second.cfg");
     const [server] = ensemble.servers;
     fs.writeFileSync(config, `dataDir=${path.join(ensemble.root, "second")}\nclientPort=${server?.port}\n`);
-    const { status, stderr } = spawnSync(process.execPath, [program, "zookeeper", config], {
+    const { status, stderr } = spawnSync(process.execPath, [compiledProgram("dlog"), "zookeeper", config], {
       timeout: 50_000,
     });
     expect(status).to.equal(69);

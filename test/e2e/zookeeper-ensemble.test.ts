@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import type { Client, Stat } from "node-zookeeper-client";
 import zookeeper from "node-zookeeper-client";
-import { Ensemble } from "./support/ensemble.ts";
+import { type TestEnsemble, testEnsemble } from "./support/ensemble.ts";
 import { call, connected } from "./support/zookeeper.ts";
 
 function sessionOf(client: Client): string {
@@ -10,9 +10,9 @@ function sessionOf(client: Client): string {
 
 describe("e2e: node-zookeeper-client against three metadata servers", function () {
   this.timeout(120_000);
-  let ensemble: Ensemble;
+  let ensemble: TestEnsemble;
   before(async () => {
-    ensemble = await Ensemble.create(3);
+    ensemble = await testEnsemble(3);
     await ensemble.startAll();
   });
   after(() => ensemble.dispose());
@@ -30,10 +30,10 @@ describe("e2e: node-zookeeper-client against three metadata servers", function (
     await call<string>((done) => writer.create("/count", Buffer.from("0"), done));
     const session = sessionOf(holder);
     const back = new Promise<void>((resolve) => holder.once("connected", resolve));
-    await ensemble.kill(leader, "SIGKILL");
+    await leader.kill();
     for (let i = 1; i <= 20; i++)
       await call<Stat>((done) => writer.setData("/count", Buffer.from(String(i)), i - 1, done));
-    await ensemble.start(leader);
+    await leader.start();
     await back;
     expect(sessionOf(holder)).to.equal(session);
     const stat = await call<Stat | null>((done) => writer.exists("/held", done));

@@ -4,14 +4,15 @@ import * as path from "node:path";
 import { promisify } from "node:util";
 import { expect } from "chai";
 import zookeeper from "node-zookeeper-client";
+import { word } from "#bench/servers/stream-cluster";
 import { compiledProgram } from "#bench/support/project";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "./support/cluster.ts";
-import { Ensemble, word } from "./support/ensemble.ts";
+import { type TestEnsemble, testEnsemble } from "./support/ensemble.ts";
 
 describe("two participants and an observer, listed in a dynamic configuration file", function () {
   this.timeout(120_000);
-  let ensemble: Ensemble;
+  let ensemble: TestEnsemble;
   let client: zookeeper.Client;
   let lines: string[];
   const call = (method: string, ...args: unknown[]) => promisify(client[method]).call(client, ...args);
@@ -23,10 +24,10 @@ describe("two participants and an observer, listed in a dynamic configuration fi
     );
 
   before(async () => {
-    ensemble = await Ensemble.create(3, ["jute.maxbuffer=0x400000", "reconfigEnabled=true"]);
+    ensemble = await testEnsemble(3, ["jute.maxbuffer=0x400000", "reconfigEnabled=true"]);
     const ports = await freePorts(3);
-    lines = ensemble.servers.map(({ id, port }, at) => {
-      return `server.${id}=127.0.0.1:${ports[at]}:3888:${id === 3 ? "observer" : "participant"};127.0.0.1:${port}`;
+    lines = ensemble.servers.map(({ port }, at) => {
+      return `server.${at + 1}=127.0.0.1:${ports[at]}:3888:${at === 2 ? "observer" : "participant"};127.0.0.1:${port}`;
     });
     const dynamic = path.join(ensemble.root, "zoo.cfg.dynamic");
     fs.writeFileSync(dynamic, [...lines, "version=100000000"].join("\n"));
@@ -61,11 +62,11 @@ describe("two participants and an observer, listed in a dynamic configuration fi
     // The client library refuses more than 1 MiB of data, but not a long path.
     const name = "x".repeat(3 << 20);
     await call("create", `/${name}`);
-    await ensemble.kill(observer, "SIGKILL");
-    fs.rmSync(path.join(ensemble.root, "data3/quorumlog"), { recursive: true });
-    await ensemble.start(observer);
+    await observer.kill();
+    fs.rmSync(path.join(observer.data, "quorumlog"), { recursive: true });
+    await observer.start();
     await until(observer.port, "srvr", "Mode: observer\nNode count: 5");
-    expect(fs.readFileSync(observer.log, "utf8")).to.contain("reconfigEnabled has no effect");
+    expect(fs.readFileSync(observer.logFile, "utf8")).to.contain("reconfigEnabled has no effect");
   });
 
   it("keep the observer while their files list it", () => {
@@ -90,14 +91,14 @@ describe("two participants and an observer, listed in a dynamic configuration fi
 
   it("have no quorum without one participant, although the observer runs", async () => {
     const leader = await ensemble.leader();
-    await ensemble.kill(ensemble.servers[leader.id === 1 ? 1 : 0], "SIGKILL");
+    await ensemble.servers[leader.id === "zk1" ? 1 : 0].kill();
     await until(leader.port, "srvr", "not currently serving");
     await until(ensemble.servers[2].port, "isro", "null");
   });
 
   it("move a vote when their file does, and log the difference meanwhile", async () => {
     const [, second, third] = ensemble.servers;
-    for (const server of ensemble.servers) await ensemble.kill(server, "SIGKILL");
+    for (const server of ensemble.servers) await server.kill();
     const moved = [
       lines[0],
       lines[1].replace("participant", "observer"),
@@ -107,7 +108,7 @@ describe("two participants and an observer, listed in a dynamic configuration fi
     await ensemble.startAll();
     await until(second.port, "srvr", "Mode: observer");
     await until(third.port, "conf", moved.join("\n"));
-    expect(fs.readFileSync(second.log, "utf8")).to.contain(
+    expect(fs.readFileSync(second.logFile, "utf8")).to.contain(
       "zk2 is configured as an observer, but the log lists it as a voter",
     );
   });

@@ -1,11 +1,11 @@
-import { Ensemble } from "../e2e/support/ensemble.ts";
+import { testEnsemble } from "../e2e/support/ensemble.ts";
 import { metadataSuite } from "./metadata.suite.ts";
 import { socketWorld } from "./metadata-prod-world.ts";
 
 describe("metadata through node-zookeeper-client, on our server", function () {
   this.timeout(60_000);
   metadataSuite(async () => {
-    const ensemble = await Ensemble.create(1);
+    const ensemble = await testEnsemble(1);
     await ensemble.startAll();
     return socketWorld(ensemble.hosts, () => ensemble.dispose());
   });

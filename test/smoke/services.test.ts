@@ -2,15 +2,15 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
+import { Processes } from "#bench/servers/processes";
+import { startAll } from "#bench/servers/server";
 import { requests } from "#core/broker/protocol/codes";
 import { decodeMessages } from "#core/broker/protocol/message";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { LedgerClient, StreamClient } from "#prod/index";
-import { Cluster } from "../e2e/support/cluster.ts";
-import { type Ports, portNames, Servers } from "../e2e/support/servers.ts";
+import { testCluster } from "../e2e/support/cluster.ts";
+import { type SingleServers, singleServers } from "../e2e/support/servers.ts";
 import { call, connected } from "../e2e/support/zookeeper.ts";
-import { freePorts } from "../support/free-ports.ts";
-import { projectRoot } from "../support/sources.ts";
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
 
@@ -18,34 +18,32 @@ const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? [])
 describe("real processes", function () {
   this.timeout(60_000);
   let root = "";
-  let servers: Servers;
+  let servers: SingleServers;
   const cleanups: (() => unknown)[] = [];
 
   before(async () => {
     root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-smoke-"));
-    const free = await freePorts(portNames.length);
-    const ports = Object.fromEntries(portNames.map((name, at) => [name, free[at]])) as Ports;
-    servers = new Servers(projectRoot, root, ports);
-    await servers.metadata();
-    servers.format();
-    await servers.bookie();
+    servers = await singleServers(new Processes(root));
+    await servers.metadata.start();
+    await servers.format();
+    await servers.bookie.start();
   });
   afterEach(async () => {
     for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
   });
   after(async () => {
-    await servers.killAll();
+    await servers.processes.stop();
     fs.rmSync(root, { recursive: true, force: true });
   });
 
   it("a log of three nodes keeps an entry and accepts the next after its leader is killed", async () => {
-    const cluster = await Cluster.create(3);
+    const cluster = await testCluster(3);
     cleanups.push(() => cluster.dispose());
     await cluster.startAll();
     const client = cluster.client();
     cleanups.push(() => client.close());
     const first = await client.append("first");
-    await cluster.kill(await cluster.leader(client), "SIGKILL");
+    await (await cluster.leader(client)).kill();
     const second = await client.append("second");
     expect(second.term).to.be.above(first.term);
     expect(text((await client.get(first.index))?.data)).to.equal("first");
@@ -57,8 +55,8 @@ describe("real processes", function () {
     const ledger = await client.create({ ensembleSize: 1 });
     await ledger.append("entry");
     await ledger.close();
-    await servers.stop("bookie", "SIGTERM");
-    await servers.bookie();
+    await servers.bookie.stop("SIGTERM");
+    await servers.bookie.start();
     expect(text((await (await client.open(ledger.ledgerId)).get(0)).data)).to.equal("entry");
   });
 
@@ -67,9 +65,9 @@ describe("real processes", function () {
     cleanups.push(() => client.close());
     await client.create("orders");
     for (const record of ["first", "second"]) {
-      await servers.proxy();
+      await servers.proxy.start();
       await client.append("orders", record);
-      await servers.stop("proxy", "SIGTERM");
+      await servers.proxy.stop("SIGTERM");
     }
     const records: string[] = [];
     for await (const { data } of client.read("orders")) if (records.push(text(data)) === 2) break;
@@ -80,12 +78,12 @@ describe("real processes", function () {
     const client = new RemotingClient();
     cleanups.push(() => client.close());
     const queue = { topic: "orders", queueId: 0 };
-    await servers.broker();
+    await startAll([servers.nameServer, servers.broker]);
     const sizes = { readQueueNums: 1, writeQueueNums: 1, perm: 6 };
     await servers.askBroker(client, requests.createTopic, { topic: queue.topic, ...sizes });
     await servers.askBroker(client, requests.sendMessage, queue, "message");
-    for (const name of ["broker", "name server"]) await servers.stop(name, "SIGKILL");
-    await servers.broker();
+    await Promise.all([servers.broker.kill(), servers.nameServer.kill()]);
+    await startAll([servers.nameServer, servers.broker]);
     const pull = { consumerGroup: "reader", queueOffset: 0, maxMsgNums: 32, sysFlag: 4, subscription: "*" };
     const { body } = await servers.askBroker(client, requests.pullMessage, { ...queue, ...pull });
     expect(decodeMessages(body).map((message) => text(message.body))).to.deep.equal(["message"]);
@@ -95,8 +93,8 @@ describe("real processes", function () {
     const writer = await connected(servers.zkServers);
     await call((done) => writer.create("/znode", Buffer.from("data"), done));
     writer.close();
-    await servers.stop("metadata", "SIGKILL");
-    await servers.metadata();
+    await servers.metadata.stop("SIGKILL");
+    await servers.metadata.start();
     const reader = await connected(servers.zkServers);
     cleanups.push(() => reader.close());
     expect(text(await call<Buffer>((done) => reader.getData("/znode", done)))).to.equal("data");

@@ -1,7 +1,8 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { LogCluster } from "#bench/support/cluster";
+import { type LogGroup, startLogGroup } from "#bench/servers/log-group";
+import { Processes } from "#bench/servers/processes";
 import { retry } from "#bench/support/processes";
 import { AckLoad } from "./nodes/ack-load.ts";
 import { stalledCalls } from "./nodes/grpc-pressure.ts";
@@ -54,7 +55,7 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
   const connections = integerOption(values, "connections", short ? 100 : 2_000, 1);
   const inFlight = integerOption(values, "in-flight", 256, 1);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-backpressure-"));
-  const cluster = await LogCluster.start({ directory });
+  const cluster = await startLogGroup(new Processes(directory));
   const load = new AckLoad(cluster.peers, inFlight, 1_024);
   onStop(() => void Promise.all([cluster.stop(), load.stop()]));
   try {
@@ -82,7 +83,7 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
   }
 }
 
-function addressOf(cluster: LogCluster, id: string): string {
+function addressOf(cluster: LogGroup, id: string): string {
   const found = cluster.peers.split(";").find((peer) => peer.startsWith(`${id}-`));
   return found?.slice(id.length + 1) ?? "";
 }

@@ -1,8 +1,8 @@
+import type { Server } from "#bench/servers/server";
 import { BookieAccidents } from "./nodes/bookie-accidents.ts";
 import { secondsUntil } from "./nodes/bookie-status.ts";
 import { quorums } from "./nodes/ledger-load.ts";
 import { type LedgerCluster, onLedgerCluster, verifyAll } from "./nodes/on-ledger-cluster.ts";
-import type { BookieServer } from "./nodes/stream-servers.ts";
 import type { Soak, SoakContext, SoakResult } from "./support/soak.ts";
 
 /** With three, a writer has no spare and its bookie misses entries. */
@@ -38,7 +38,7 @@ async function run({ progress, short }: SoakContext, cluster: LedgerCluster): Pr
   }
   await load.stop();
   for (const ledgerId of load.ledgers.keys()) await client.open(ledgerId);
-  const shell = accidents.bookies[0] as BookieServer;
+  const shell = accidents.bookies[0] as Server;
   const isAudited = async (): Promise<boolean> =>
     (await servers.bkshell(shell, "listunderreplicated", "-c")).trim() === "0";
   await secondsUntil(progress, "the last audit", isAudited, 120).catch((error: Error) =>

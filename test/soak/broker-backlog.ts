@@ -10,7 +10,8 @@ import {
   prepareSend,
   queueCount,
 } from "#bench/broker/light-client";
-import { LocalBrokerGroup } from "#bench/broker/local-broker-group";
+import { type BrokerGroup, startBrokerGroup } from "#bench/servers/broker-group";
+import { Processes } from "#bench/servers/processes";
 import { memoryOf } from "#bench/support/process-stats";
 import { retry } from "#bench/support/processes";
 import { requests } from "#core/broker/protocol/codes";
@@ -53,13 +54,13 @@ interface Stage {
 }
 
 class Backlog {
-  private readonly group: LocalBrokerGroup;
+  private readonly group: BrokerGroup;
   private readonly context: SoakContext;
   private readonly keys: string[] = [];
   private sent = 0;
   private turn = 0;
 
-  constructor(group: LocalBrokerGroup, context: SoakContext) {
+  constructor(group: BrokerGroup, context: SoakContext) {
     this.group = group;
     this.context = context;
   }
@@ -67,9 +68,11 @@ class Backlog {
   async grow(messages: number): Promise<Stage> {
     const sentPerSecond = await this.connected((client) => this.send(client, messages));
     const readPerSecond = await this.connected((client) => this.read(client));
-    const { leader, pids } = await this.group.roles();
-    const memoryMiB = Math.max(...pids.map((pid) => memoryOf(pid)?.residentMaxMiB ?? Number.NaN));
-    await this.group.kill(leader);
+    const leader = await this.group.leader();
+    const memoryMiB = Math.max(
+      ...this.group.brokers.map(({ pid }) => memoryOf(pid)?.residentMaxMiB ?? Number.NaN),
+    );
+    await leader.kill();
     const killedAt = performance.now();
     await this.group.restart(leader);
     const restartMs = Math.round(performance.now() - killedAt);
@@ -80,7 +83,8 @@ class Backlog {
   }
 
   private async connected(work: (client: LightClient) => Promise<number>): Promise<number> {
-    const client = await LightClient.connect(await retry("waiting for a leader", () => this.group.leader()));
+    const { address } = await retry("waiting for a leader", () => this.group.leader());
+    const client = await LightClient.connect(address);
     return work(client).finally(() => client.close());
   }
 
@@ -189,7 +193,7 @@ function problemsOf(stages: readonly Stage[]): readonly string[] {
 async function run(context: SoakContext): Promise<SoakResult> {
   const total = integerOption(context.values, "messages", context.short ? short : long, 1_000);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-broker-backlog-"));
-  const group = await LocalBrokerGroup.start(directory);
+  const group = await startBrokerGroup(new Processes(directory));
   context.onStop(() => void group.stop());
   const stages: Stage[] = [];
   try {

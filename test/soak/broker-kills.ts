@@ -2,7 +2,9 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { LocalBrokerGroup } from "#bench/broker/local-broker-group";
+import { type BrokerGroup, startBrokerGroup } from "#bench/servers/broker-group";
+import { Processes } from "#bench/servers/processes";
+import { brokerProxy } from "#bench/servers/roles";
 import { retry } from "#bench/support/processes";
 import { BrokerSender } from "./nodes/broker-sender.ts";
 import { integerOption, type Soak, type SoakContext, type SoakResult } from "./support/soak.ts";
@@ -31,18 +33,19 @@ interface Kill {
   readonly shownMs: number;
 }
 
-async function killLeader(group: LocalBrokerGroup, sender: BrokerSender): Promise<Kill> {
+async function killLeader(group: BrokerGroup, sender: BrokerSender): Promise<Kill> {
   const leader = await group.leader();
   await sender.send();
   const killedAt = performance.now();
   const since = (): number => Math.round(performance.now() - killedAt);
-  void group.kill(leader);
+  void leader.kill();
   const shown = async (): Promise<number> => {
     while ((await group.leader().catch(() => leader)) === leader) await pause(10);
     return since();
   };
   const acknowledged = retry("waiting for a message to be acknowledged", () => sender.send()).then(since);
   const [sendMs, shownMs] = await Promise.all([acknowledged, shown()]);
+  await leader.waitForExit();
   await group.restart(leader);
   await pause(settleMs);
   return { sendMs, shownMs };
@@ -51,13 +54,16 @@ async function killLeader(group: LocalBrokerGroup, sender: BrokerSender): Promis
 async function run({ values, short: brief, progress, onStop }: SoakContext): Promise<SoakResult> {
   const count = integerOption(values, "kills", brief ? short : long, 1);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-broker-kills-"));
-  const group = await LocalBrokerGroup.start(directory);
+  const processes = new Processes(directory);
+  const group = await startBrokerGroup(processes);
   onStop(() => void group.stop());
   const kills: Kill[] = [];
   let sender: BrokerSender | undefined;
   try {
     await group.createTopic(topic);
-    const begun = new BrokerSender(await group.startProxy(), topic);
+    const proxy = await brokerProxy(processes, group.nameServer);
+    await proxy.start();
+    const begun = new BrokerSender(proxy.address, topic);
     sender = begun;
     await retry("waiting for the proxy to accept messages", () => begun.send());
     progress.begin("SIGKILL of the leader", count);

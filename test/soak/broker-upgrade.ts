@@ -1,12 +1,16 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { LocalBrokerGroup } from "#bench/broker/local-broker-group";
+import { type BrokerGroup, startBrokerGroup } from "#bench/servers/broker-group";
+import { Processes } from "#bench/servers/processes";
+import type { Server } from "#bench/servers/server";
 import { otherBuild } from "#bench/support/other-build";
 import { retry } from "#bench/support/processes";
+import { projectRoot } from "#bench/support/project";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { decodeMessages, propertyOf } from "#core/broker/protocol/message";
 import type { Fields, RemotingCommand } from "#core/broker/protocol/remoting";
+import { formatVersionHighest } from "#core/node/peers/peer-frame";
 import { UsageError } from "#prod/base/usage-error";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import type { Soak, SoakContext, SoakResult } from "./support/soak.ts";
@@ -32,15 +36,15 @@ class Traffic {
   readonly client = new RemotingClient();
   readonly sent: string[] = [];
   private readonly acknowledged = new Set<string>();
-  private readonly group: LocalBrokerGroup;
+  private readonly group: BrokerGroup;
 
-  constructor(group: LocalBrokerGroup) {
+  constructor(group: BrokerGroup) {
     this.group = group;
   }
 
   private ask(code: number, fields: Fields, bytes?: Uint8Array): Promise<RemotingCommand> {
     const attempt = async (): Promise<RemotingCommand> => {
-      const response = await this.client.send(await this.group.leader(), code, fields, bytes);
+      const response = await this.client.send((await this.group.leader()).address, code, fields, bytes);
       if ([responseCodes.systemError, responseCodes.notServing].some((code) => code === response.code))
         throw new Error(response.remark);
       return response;
@@ -103,20 +107,18 @@ async function run({ values, progress, onStop }: SoakContext): Promise<SoakResul
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-broker-upgrade-"));
   const rows: (string | number)[][] = [];
   const problems: string[] = [];
-  let group: LocalBrokerGroup | undefined;
+  let group: BrokerGroup | undefined;
   onStop(() => void group?.stop());
   try {
-    const old = path.join(path.dirname((await otherBuild(from, directory)).program), "mq.js");
-    const brokers = await LocalBrokerGroup.start(directory, {}, old);
+    const old = (await otherBuild(from, directory)).root;
+    const brokers = await startBrokerGroup(new Processes(directory, old));
     group = brokers;
     const traffic = new Traffic(brokers);
     const formats = (): string =>
-      [0, 1, 2]
+      brokers.brokers
         .map(
-          (n) =>
-            /formatVersion=(\d)/.exec(
-              fs.readFileSync(`${directory}/n${n}/quorumlog/log/identity`, "utf8"),
-            )?.[1],
+          ({ data }) =>
+            /formatVersion=(\d)/.exec(fs.readFileSync(`${data}/quorumlog/log/identity`, "utf8"))?.[1],
         )
         .join(" ");
     const step = async (name: string, messages: number): Promise<void> => {
@@ -125,13 +127,15 @@ async function run({ values, progress, onStop }: SoakContext): Promise<SoakResul
       for (const acknowledges of [true, false, true]) await traffic.pop(acknowledges);
       rows.push([name, traffic.sent.length, formats()]);
     };
-    const replace = async (broker: string, program?: string): Promise<void> => {
-      await brokers.kill(broker);
-      await brokers.restart(broker, program);
+    const replace = async (broker: Server, build = projectRoot): Promise<void> => {
+      await broker.kill();
+      broker.build = build;
+      await brokers.restart(broker);
     };
     await step("all old", firstMessages);
-    const [a = "", b = "", c = ""] = brokers.addresses;
-    const plan = [
+    const [a, b, c] = brokers.brokers as [Server, Server, Server];
+    const oldFormats = formats();
+    const plan: readonly [name: string, broker: Server, build?: string][] = [
       ["one new", a],
       ["one new, killed", a],
       ["downgraded", a, old],
@@ -139,16 +143,21 @@ async function run({ values, progress, onStop }: SoakContext): Promise<SoakResul
       ["two new", b],
       ["old one killed", c, old],
     ];
-    for (const [name = "", broker = "", program] of plan) {
-      await replace(broker, program);
+    for (const [name, broker, build] of plan) {
+      await replace(broker, build);
       await step(name, laterMessages);
     }
-    if (formats().includes("3")) problems.push("the format changed while a broker ran the older build");
+    if (formats() !== oldFormats) problems.push("the format changed while a broker ran the older build");
     await replace(c);
     await retry(
       "waiting for the new format",
       async () => {
-        if (formats() !== "3 3 3") throw new Error(`the formats are ${formats()}`);
+        if (
+          formats()
+            .split(" ")
+            .some((format) => Number(format) !== formatVersionHighest)
+        )
+          throw new Error(`the formats are ${formats()}`);
       },
       waitMsMax,
     );

@@ -1,7 +1,8 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { LogCluster } from "#bench/support/cluster";
+import { type LogGroup, startLogGroup } from "#bench/servers/log-group";
+import { Processes } from "#bench/servers/processes";
 import { SmallDisk } from "#bench/support/small-disk";
 import { LogClient } from "#prod/client/log-client";
 import { DiskFullRun } from "./nodes/disk-full-run.ts";
@@ -27,14 +28,14 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
   const mebibytes = integerOption(values, "mebibytes", short ? 24 : 64, 16);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-disk-full-"));
   const disks = ["n0", "n1"].map((id) => new SmallDisk(path.join(directory, id)));
-  let cluster: LogCluster | undefined;
+  let cluster: LogGroup | undefined;
   let client: LogClient | undefined;
   try {
     for (const [at, disk] of disks.entries()) {
       const refused = disk.mount(mebibytes * (at + 1));
       if (refused !== undefined) return skipped(refused);
     }
-    cluster = await LogCluster.start({ directory, flags });
+    cluster = await startLogGroup(new Processes(directory), { flags });
     const started = cluster;
     onStop(() => void started.stop());
     client = new LogClient({ peers: cluster.peers, name: "soak", timeoutMs: 20_000 });

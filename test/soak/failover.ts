@@ -1,7 +1,8 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { LogCluster } from "#bench/support/cluster";
+import { startLogGroup } from "#bench/servers/log-group";
+import { Processes } from "#bench/servers/processes";
 import { quantile } from "#bench/support/figures";
 import { FailoverRun } from "./nodes/failover-run.ts";
 import type { Failover } from "./nodes/timeline.ts";
@@ -44,7 +45,7 @@ async function run({ values, short: brief, progress, onStop }: SoakContext): Pro
   const seconds = integerOption(values, "seconds", usual.seconds);
   const inFlight = integerOption(values, "in-flight", 64, 1);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-failover-"));
-  const cluster = await LogCluster.start({ directory, logLevel: "info" });
+  const cluster = await startLogGroup(new Processes(directory));
   const test = new FailoverRun(cluster, { inFlight, progress });
   onStop(() => void Promise.all([cluster.stop(), test.end()]));
   try {

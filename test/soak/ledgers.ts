@@ -1,11 +1,9 @@
-import type { ChildProcess } from "node:child_process";
 import * as fs from "node:fs";
+import type { Server } from "#bench/servers/server";
 import { round } from "#bench/support/figures";
 import { cpuSecondsOf, memoryOf } from "#bench/support/process-stats";
-import { stopOwned } from "#bench/support/processes";
 import { isAllWell, lackingLedgers, secondsUntil } from "./nodes/bookie-status.ts";
 import { forEach, type LedgerCluster, onLedgerCluster, verifyAll } from "./nodes/on-ledger-cluster.ts";
-import { type BookieServer, metricOf } from "./nodes/stream-servers.ts";
 import type { Progress } from "./support/progress.ts";
 import { integerOption, type Soak, type SoakContext, type SoakResult } from "./support/soak.ts";
 
@@ -62,9 +60,9 @@ async function measure(
   cluster: LedgerCluster,
   size: number,
 ): Promise<Figures> {
-  const { servers, load, metadata } = cluster;
-  const start = (): Promise<BookieServer> =>
-    servers.startBookie([`lostBookieRecoveryDelay=${lostAfterSeconds}`]);
+  const { servers, load } = cluster;
+  const metadata = servers.metadata[0] as Server;
+  const start = (): Promise<Server> => servers.startBookie([`lostBookieRecoveryDelay=${lostAfterSeconds}`]);
   const [watched, third, wiped, lost] = [await start(), await start(), await start(), await start()];
   const items = Array.from({ length: size });
   await forEach(progress, { what: "writing ledgers", items, width: 256 }, () =>
@@ -73,25 +71,22 @@ async function measure(
   // A bookie that joins makes the auditor check all ledgers.
   const joined = await start();
   const audit = await secondsUntil(progress, "the audit", () => isAllWell([watched, joined]));
-  await stopOwned(joined.child);
+  await joined.kill();
   await secondsUntil(progress, "a bookie to leave", async () => (await lackingLedgers(watched)) !== 0);
   const recheck = await secondsUntil(progress, "the next audit", () => isAllWell([watched]));
   const idle = await measureIdle(progress, metadata, [watched, third, wiped, lost], short ? 2 : 60);
-  await stopOwned(lost.child);
+  await lost.kill();
   const notice = await secondsUntil(progress, "noticing", async () => (await lackingLedgers(watched)) !== 0);
   const repair =
     notice + (await secondsUntil(progress, "repairing", () => isAllWell([watched, third, wiped])));
-  await stopOwned(wiped.child);
-  fs.rmSync(wiped.directory, { recursive: true });
-  const renewed = servers.spawnBookie(wiped);
-  const isServing = async (): Promise<boolean> =>
-    (await metricOf(renewed, "quorumlog_bookie_connections")) > 0;
+  await wiped.kill();
+  fs.rmSync(wiped.data, { recursive: true });
+  wiped.spawn();
+  const isServing = async (): Promise<boolean> => (await wiped.metric("quorumlog_bookie_connections")) > 0;
   const serve = await secondsUntil(progress, "starting from a new disk", isServing);
   const refill =
-    serve + (await secondsUntil(progress, "refilling", () => isAllWell([watched, third, renewed])));
-  const peaks = [watched, third, renewed].map(
-    ({ child }) => memoryOf(child.pid ?? 0)?.residentMaxMiB ?? Number.NaN,
-  );
+    serve + (await secondsUntil(progress, "refilling", () => isAllWell([watched, third, wiped])));
+  const peaks = [watched, third, wiped].map(({ pid }) => memoryOf(pid)?.residentMaxMiB ?? Number.NaN);
   return {
     ...idle,
     "audit the remaining new ledgers, s": audit,
@@ -107,11 +102,11 @@ async function measure(
 
 async function measureIdle(
   progress: Progress,
-  metadata: ChildProcess,
-  bookies: readonly BookieServer[],
+  metadata: Server,
+  bookies: readonly Server[],
   seconds: number,
 ): Promise<Figures> {
-  const pids = [metadata, ...bookies.map(({ child }) => child)].map(({ pid = 0 }) => pid);
+  const pids = [metadata, ...bookies].map(({ pid }) => pid);
   const before = pids.map((pid) => cpuSecondsOf(pid) ?? Number.NaN);
   const until = performance.now() + 1_000 * seconds;
   const elapsed = await secondsUntil(

@@ -1,24 +1,13 @@
-import * as fs from "node:fs";
-import * as os from "node:os";
-import * as path from "node:path";
+import type { Processes } from "#bench/servers/processes";
+import type { Server } from "#bench/servers/server";
 import { retry } from "#bench/support/processes";
 import { exitCodes } from "#prod/base/exit-codes";
-import type { Role } from "#prod/base/roles";
+import { withProcesses } from "./nodes/on-cluster.ts";
 import { type ServiceLoad, startLoads } from "./nodes/service-loads.ts";
-import { type Process, type Stack, WholeCluster } from "./nodes/whole-cluster.ts";
+import { serviceOfRole, stacks, startStack } from "./nodes/whole-cluster.ts";
 import { integerOption, type Soak, type SoakContext, type SoakResult, selectByName } from "./support/soak.ts";
 
-const stacks = [{ name: "log" }, { name: "streams" }, { name: "brokers" }] as const;
 const waitMsMax = 120_000;
-const serviceOf: { readonly [role in Role]: string } = {
-  log: "log",
-  metadata: "metadata",
-  bookie: "streams",
-  "write-proxy": "streams",
-  broker: "brokers",
-  "name-server": "brokers",
-  "broker-proxy": "brokers",
-};
 
 export const soak: Soak = {
   summary:
@@ -31,71 +20,42 @@ export const soak: Soak = {
   ],
   options: { only: { type: "string" }, rounds: { type: "string" }, dir: { type: "string" } },
   async run(context) {
-    const { values, short, onStop } = context;
+    const { values, short } = context;
     const chosen = selectByName({ only: values["only"] ?? (short ? "log" : undefined) }, "only", stacks);
     const rounds = integerOption(values, "rounds", short ? 1 : 2, 1);
-    const base = typeof values["dir"] === "string" ? values["dir"] : os.tmpdir();
-    const directory = fs.mkdtempSync(path.join(base, "quorumlog-rolling-"));
-    const cluster = new WholeCluster(directory);
-    const loads: ServiceLoad[] = [];
-    onStop(() => void cluster.stop());
-    try {
-      const names = chosen.map(({ name }) => name);
-      await startAll(cluster, names);
-      for (const stack of names) loads.push(...(await startLoads(cluster, stack)));
-      return await restartAll(context, cluster, loads, rounds);
-    } finally {
-      await Promise.all(loads.map((load) => load.close()));
-      await cluster.stop();
-      fs.rmSync(directory, { recursive: true, force: true });
-    }
+    return await withProcesses(context, "rolling", async (cluster) => {
+      const loads: ServiceLoad[] = [];
+      for (const { name } of chosen) await startStack(cluster, name);
+      for (const server of cluster.servers) await server.ready();
+      for (const { name } of chosen) loads.push(...(await startLoads(cluster, name)));
+      return restartAll(context, cluster, loads, rounds);
+    });
   },
 };
 
-async function startAll(cluster: WholeCluster, names: readonly Stack[]): Promise<void> {
-  for (const stack of names) await cluster.plan(stack);
-  for (const server of cluster.processes) cluster.start(server);
-  if (names.includes("streams"))
-    for (const command of [
-      ["ledger", "format"],
-      ["namespace", "create"],
-    ])
-      await retry("cannot create the stream cluster", () => cluster.run(...command), waitMsMax);
-  await allReady(cluster);
-}
-
-async function allReady(cluster: WholeCluster): Promise<void> {
-  for (const server of cluster.processes) {
-    const check = async (): Promise<void> => {
-      if (!(await cluster.isReady(server))) throw new Error("/readyz does not return 200");
-    };
-    await retry(`${server.role} ${server.name} is not ready`, check, waitMsMax);
-  }
-}
-
 async function restartAll(
   { progress }: SoakContext,
-  cluster: WholeCluster,
+  cluster: Processes,
   loads: readonly ServiceLoad[],
   rounds: number,
 ): Promise<SoakResult> {
   const problems: string[] = [];
   const rows: (string | number)[][] = [];
-  progress.begin("restarts", rounds * cluster.processes.length);
+  progress.begin("restarts", rounds * cluster.servers.length);
   for (let round = 0; round < rounds; round++)
-    for (const [at, server] of cluster.processes.entries()) {
+    for (const [at, server] of cluster.servers.entries()) {
       const signal = (at + round) % 2 === 0 ? "SIGKILL" : "SIGTERM";
       rows.push([
         server.role,
-        server.name,
+        server.id,
         signal,
         ...(await restart(cluster, loads, server, signal, problems)),
       ]);
       progress.step(rows.length);
       await progress.yieldToEventLoop();
     }
-  await allReady(cluster);
-  await retry("the cluster is not healthy", () => cluster.run("status"), waitMsMax);
+  for (const server of cluster.servers) await server.ready();
+  await retry("the cluster is not healthy", () => cluster.run("quorumlog", "status"), waitMsMax);
   for (const load of loads) {
     const lost = await load.lost();
     if (lost.length > 0)
@@ -115,47 +75,40 @@ async function restartAll(
 
 /** Only the command's answer decides when to stop. The previous process may have been started a moment ago. */
 async function restart(
-  cluster: WholeCluster,
+  cluster: Processes,
   loads: readonly ServiceLoad[],
-  server: Process,
+  server: Server,
   signal: NodeJS.Signals,
   problems: string[],
 ): Promise<readonly number[]> {
-  const what = `${server.role} ${server.name}`;
+  const what = `${server.role} ${server.id}`;
   const askedAt = performance.now();
-  const verdict = await cluster.command([
-    "status",
-    "--safe-to-stop",
-    server.name,
-    "--watch",
-    "--interval",
-    "100ms",
-  ]);
+  const verdict = await cluster.command(
+    ["quorumlog", "status", "--safe-to-stop", server.id, "--watch", "--interval", "100ms"],
+    waitMsMax,
+  );
   if (verdict.code !== 0)
-    throw new Error(
-      `${what} did not become safe to stop:\n${verdict.stdout}${verdict.stderr}${cluster.exits()}`,
-    );
+    throw new Error(`${what} did not become safe to stop:\n${verdict.stdout}${verdict.stderr}`);
   // Each service has exactly one process to spare.
-  const others = cluster.ofRole(server.role).filter((other) => other !== server);
+  const others = cluster.withRole(server.role).filter((other) => other !== server);
   for (const other of others)
-    if (!(await cluster.isReady(other)))
-      problems.push(`${what} was safe to stop while ${other.name} was not ready`);
+    if (!(await other.isReady())) problems.push(`${what} was safe to stop while ${other.id} was not ready`);
   const safeAt = performance.now();
-  await cluster.signal(server, signal);
+  await server.stop(signal);
   const stoppedAt = performance.now();
   const served = async (): Promise<number> => {
-    const own = loads.filter(({ service }) => service === serviceOf[server.role]);
+    const own = loads.filter(({ service }) => service === serviceOfRole[server.role]);
     if (own.some(({ servedFrom }) => servedFrom > stoppedAt)) return performance.now();
     throw new Error("no write was acknowledged");
   };
   const [servedAt, second] = await Promise.all([
     retry(`without ${what}`, served, waitMsMax),
-    cluster.command(["status", "--safe-to-stop", others[0]?.name ?? ""]),
+    cluster.command(["quorumlog", "status", "--safe-to-stop", others[0]?.id ?? ""], waitMsMax),
   ]);
   if (second.code !== exitCodes.notSafe)
     problems.push(
-      `while ${what} was down, the answer for ${others[0]?.name} was: ${second.stdout}${second.stderr}`,
+      `while ${what} was down, the answer for ${others[0]?.id} was: ${second.stdout}${second.stderr}`,
     );
-  cluster.start(server);
+  server.spawn();
   return [Math.round(safeAt - askedAt), Math.round(servedAt - stoppedAt)];
 }

@@ -1,9 +1,7 @@
-import * as fs from "node:fs";
-import * as os from "node:os";
-import * as path from "node:path";
-import { freePort } from "#bench/support/free-ports";
+import type { Server } from "#bench/servers/server";
+import { startStreamCluster } from "#bench/servers/stream-cluster";
 import { StreamClient } from "#prod/stream/stream-client";
-import { StreamServers } from "./nodes/stream-servers.ts";
+import { withProcesses } from "./nodes/on-cluster.ts";
 import { type IdleUsage, lostAfterSeconds, type StreamsReport, StreamsRun } from "./nodes/streams-run.ts";
 import { integerOption, type Soak, type SoakContext, type SoakResult } from "./support/soak.ts";
 
@@ -33,26 +31,14 @@ async function run(context: SoakContext): Promise<SoakResult> {
   return resultOf(reports);
 }
 
-async function measure(
-  { values, short, progress, onStop }: SoakContext,
-  streams: number,
-): Promise<StreamsReport> {
-  const base = typeof values["dir"] === "string" ? values["dir"] : os.tmpdir();
-  const directory = fs.mkdtempSync(path.resolve(base, "quorumlog-streams-"));
-  const servers = new StreamServers(directory, await freePort());
-  const client = new StreamClient({ namespace: servers.namespace });
-  const stop = (): Promise<unknown> => Promise.all([client.close(), servers.stop()]);
-  onStop(() => void stop());
-  try {
-    const metadata = await servers.startMetadata();
-    return await new StreamsRun(servers, progress, { streams, idleSeconds: short ? 2 : 15 }).run(
-      client,
-      metadata,
-    );
-  } finally {
-    await stop();
-    fs.rmSync(directory, { recursive: true, force: true });
-  }
+async function measure(context: SoakContext, streams: number): Promise<StreamsReport> {
+  return await withProcesses(context, "streams", async (processes) => {
+    const servers = await startStreamCluster(processes);
+    const client = new StreamClient({ namespace: servers.namespace });
+    processes.onStop(() => client.close());
+    const test = new StreamsRun(servers, context.progress, { streams, idleSeconds: context.short ? 2 : 15 });
+    return test.run(client, servers.metadata[0] as Server);
+  });
 }
 
 function resultOf(reports: readonly StreamsReport[]): SoakResult {

@@ -1,7 +1,9 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { type ClusterNode, LogCluster } from "#bench/support/cluster";
+import { type LogGroup, startLogGroup } from "#bench/servers/log-group";
+import { Processes } from "#bench/servers/processes";
+import type { Server } from "#bench/servers/server";
 import { otherBuild } from "#bench/support/other-build";
 import { UsageError } from "#prod/base/usage-error";
 import { waitForConvergence } from "./nodes/convergence.ts";
@@ -39,11 +41,11 @@ async function run({ values, short: brief, progress, onStop }: SoakContext): Pro
   if (typeof from !== "string") throw new UsageError("--from is missing: the build to upgrade from");
   const perSecond = integerOption(values, "rate", brief ? perSecondShort : perSecondLong, 2);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-upgrade-"));
-  let cluster: LogCluster | undefined;
+  let cluster: LogGroup | undefined;
   let test: UpgradeRun | undefined;
   try {
     const old = await otherBuild(from, directory);
-    cluster = await LogCluster.start({ directory, logLevel: "info", program: old.program });
+    cluster = await startLogGroup(new Processes(directory, old.root));
     onStop(() => void cluster?.stop());
     const flags = ["--retention-bytes", String(64 * mebibyte)];
     await waitForConvergence(cluster);
@@ -72,7 +74,7 @@ async function upgrade(test: UpgradeRun, progress: Progress): Promise<Step[]> {
     progress.step(steps.length);
     await progress.yieldToEventLoop();
   };
-  const restart = async (node: ClusterNode, build: "old" | "new", why: string): Promise<void> =>
+  const restart = async (node: Server, build: "old" | "new", why: string): Promise<void> =>
     add({ what: `${node.id} runs the ${build} build${why}`, took: `${await test.restart(node, build)} ms` });
   progress.begin("steps of the upgrade", 12);
   const first = await test.next();

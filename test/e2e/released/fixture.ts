@@ -1,6 +1,6 @@
 import * as path from "node:path";
+import type { Processes } from "#bench/servers/processes";
 import { projectRoot } from "../../support/sources.ts";
-import type { Servers } from "../support/servers.ts";
 
 export const releases = ["54a7d8e", "5c70247"];
 /** Whether a release has transactions, access keys and SASL. */
@@ -14,7 +14,10 @@ export const adminKeys = { accessKey: "operator", secretKey: "operator-secret" }
 export const readerKeys = { accessKey: "reader", secretKey: "reader-secret" };
 
 /** The settings that enable access control, if the release has it. */
-export function accessSettings(servers: Servers, release: string): { metadata: string[]; broker: string[] } {
+export function accessSettings(
+  processes: Processes,
+  release: string,
+): { metadata: string[]; broker: string[] } {
   if (!isExtended(release)) return { metadata: [], broker: [] };
   const users =
     'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="password"; };';
@@ -23,8 +26,11 @@ export function accessSettings(servers: Servers, release: string): { metadata: s
     { ...readerKeys, defaultTopicPerm: "SUB", defaultGroupPerm: "SUB", topicPerms: ["payments=DENY"] },
   ];
   return {
-    metadata: [`java.security.auth.login.config=${servers.conf("users", [users])}`],
-    broker: ["aclEnable=true", `aclFile=${servers.conf("accounts", [JSON.stringify({ accounts })])}`],
+    metadata: [`java.security.auth.login.config=${processes.writeConfig("users", [users])}`],
+    broker: [
+      "aclEnable=true",
+      `aclFile=${processes.writeConfig("accounts", [JSON.stringify({ accounts })])}`,
+    ],
   };
 }
 
@@ -39,3 +45,16 @@ export const ports = {
   program: 11_816,
   programHttp: 11_817,
 };
+
+/** For `loadConfig`. */
+export function programFlags(root: string): Record<string, string> {
+  return {
+    dLegerSelfId: "n0",
+    dLegerPeers: `n0-127.0.0.1:${ports.program}`,
+    storePathRootDir: `${root}/program`,
+    httpPort: String(ports.programHttp),
+    segmentBytes: "262144",
+    reserveBytes: "131072",
+    uncommittedBytesMax: "65536",
+  };
+}

@@ -3,20 +3,23 @@
  *
  *     node --conditions=quorumlog-source --import=tsx test/e2e/released/generate.ts CHECKOUT RELEASE
  */
+
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import zookeeper from "node-zookeeper-client";
+import { Processes } from "#bench/servers/processes";
+import { startAll } from "#bench/servers/server";
 import { requests } from "#core/broker/protocol/codes";
 import { commitLogOffsetOf, joinProperties } from "#core/broker/protocol/message";
 import { RemotingClient } from "#prod/broker/remoting-client";
-import { Servers } from "../support/servers.ts";
+import { singleServers } from "../support/servers.ts";
 import { call, connected } from "../support/zookeeper.ts";
 import { pack } from "./archive.ts";
 import * as contents from "./contents.ts";
-import { accessSettings, adminKeys, fixtureFileOf, isExtended, ports } from "./fixture.ts";
+import { accessSettings, adminKeys, fixtureFileOf, isExtended, ports, programFlags } from "./fixture.ts";
 
 const release = process.argv[3];
 if (release === undefined) throw new Error("Usage: generate.ts CHECKOUT RELEASE");
@@ -25,8 +28,8 @@ const released = (file: string) => import(pathToFileURL(path.join(checkout, "dis
 const { LedgerClient, LogClient, StreamClient } = await released("index.js");
 const { loadConfig, makeLogger, Program, QuorumServer } = await released("server-exports.js");
 const root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-released-"));
-const servers = new Servers(checkout, root, ports);
-const access = accessSettings(servers, release);
+const processes = new Processes(root, checkout);
+const servers = await singleServers(processes, ports, accessSettings(processes, release));
 
 async function writeZnodes(): Promise<void> {
   const { plain, versioned, sequential, deleted, secret } = contents.znodes;
@@ -57,7 +60,7 @@ async function writeZnodes(): Promise<void> {
 }
 
 async function writeSegment(segment: number): Promise<void> {
-  await servers.proxy();
+  await servers.proxy.start();
   const client = new StreamClient({ namespace: servers.namespace });
   for (const [name, segments] of Object.entries(contents.streams)) {
     await client.create(name);
@@ -68,8 +71,9 @@ async function writeSegment(segment: number): Promise<void> {
 }
 
 async function writeLedgersAndStreams(): Promise<void> {
-  servers.format();
-  await servers.bookie(1_000);
+  await servers.format();
+  fs.appendFileSync(servers.bookie.config, "gcWaitTime=1000\n");
+  await servers.bookie.start();
   const client = new LedgerClient({ zkServers: servers.zkServers });
   const create = (ledgerId: number, digestType: string) =>
     client.create({ ledgerId, digestType, ensembleSize: 1, password: contents.ledgerPassword });
@@ -81,20 +85,21 @@ async function writeLedgersAndStreams(): Promise<void> {
   }
   await (await create(contents.deletedLedger, "CRC32C")).append("deleted");
   await writeSegment(0);
-  await servers.stop("proxy", "SIGTERM");
+  await servers.proxy.stop("SIGTERM");
   // Collecting a deleted ledger makes the bookie flush all of this to an entry log.
   await client.delete(contents.deletedLedger);
   await pause(5_000);
-  await servers.stop("bookie", "SIGTERM");
-  await servers.bookie();
+  await servers.bookie.stop("SIGTERM");
+  fs.appendFileSync(servers.bookie.config, "gcWaitTime=3600000\n");
+  await servers.bookie.start();
   await pause(3_000);
   for (const { ledger, writer } of writers) {
     for (const entry of ledger.journaled) await writer.append(entry);
     if (ledger.closed) await writer.close();
   }
   await writeSegment(1);
-  await servers.stop("proxy", "SIGKILL");
-  await servers.stop("bookie", "SIGKILL");
+  await servers.proxy.stop("SIGKILL");
+  await servers.bookie.stop("SIGKILL");
   await client.close();
   // Their sessions expire here, so that the test need not wait for that.
   await pause(15_000);
@@ -134,11 +139,13 @@ async function writeWaiting(client: RemotingClient, stage: string): Promise<void
 async function writeMessages(): Promise<void> {
   const { topic, queues, positions } = contents;
   // The broker's clock is in the past, so that its delayed messages are due whenever the test runs.
-  const clock = servers.conf("clock", [
+  const clock = processes.writeConfig("clock", [
     `const { now } = Date; Date.now = () => now() - ${Date.now() - Date.UTC(2025, 0)};`,
   ]);
   const checks = isExtended(release) ? ["transactionCheckMax=1", "transactionCheckInterval=1000"] : [];
-  await servers.broker([...access.broker, ...checks], { NODE_OPTIONS: `--require ${clock}` });
+  fs.appendFileSync(servers.broker.config, checks.join("\n"));
+  servers.broker.environment["NODE_OPTIONS"] = `--require ${clock}`;
+  await startAll([servers.nameServer, servers.broker]);
   const client = new RemotingClient(undefined, adminKeys);
   const sizes = { readQueueNums: queues.length, writeQueueNums: queues.length };
   await servers.askBroker(client, requests.createTopic, { topic, ...sizes, perm: 6 });
@@ -172,12 +179,12 @@ async function writeMessages(): Promise<void> {
     await writeWaiting(client, contents.stages[1]);
   }
   await client.close();
-  await servers.stop("broker", isExtended(release) ? "SIGKILL" : "SIGTERM");
+  await servers.broker.stop(isExtended(release) ? "SIGKILL" : "SIGTERM");
 }
 
 async function writeProgram(): Promise<void> {
   const { before, after, counters } = contents.commands;
-  const flags = servers.programFlags();
+  const flags = programFlags(root);
   const server = new QuorumServer(loadConfig({ environment: {}, flags }), makeLogger("warn", 2), {
     application: () => contents.countersOf(Program),
   });
@@ -193,15 +200,15 @@ async function writeProgram(): Promise<void> {
 }
 
 try {
-  await servers.metadata(access.metadata);
+  await servers.metadata.start();
   await writeZnodes();
   await writeLedgersAndStreams();
-  await servers.stop("metadata", "SIGTERM");
+  await servers.metadata.stop("SIGTERM");
   await writeMessages();
   await writeProgram();
   fs.mkdirSync(path.dirname(fixtureFileOf(release)), { recursive: true });
   fs.writeFileSync(fixtureFileOf(release), pack(root, ["metadata", "bookie", "broker", "program"]));
 } finally {
-  await servers.killAll();
+  await servers.processes.stop();
   fs.rmSync(root, { recursive: true, force: true });
 }

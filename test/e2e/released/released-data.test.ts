@@ -5,13 +5,15 @@ import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "chai";
 import type { Stat } from "node-zookeeper-client";
 import zookeeper from "node-zookeeper-client";
+import { Processes } from "#bench/servers/processes";
+import { startAll } from "#bench/servers/server";
 import { requests } from "#core/broker/protocol/codes";
 import { decodeMessages, propertyOf } from "#core/broker/protocol/message";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { LedgerClient, StreamClient } from "#prod/index";
 import { loadConfig, makeLogger, Program, QuorumServer } from "#prod/server-exports";
 import { projectRoot } from "../../support/sources.ts";
-import { Servers } from "../support/servers.ts";
+import { type SingleServers, singleServers } from "../support/servers.ts";
 import { call, connected } from "../support/zookeeper.ts";
 import { filesContaining, unpack } from "./archive.ts";
 import * as contents from "./contents.ts";
@@ -21,6 +23,7 @@ import {
   fixtureFileOf,
   isExtended,
   ports,
+  programFlags,
   readerKeys,
   releases,
 } from "./fixture.ts";
@@ -41,22 +44,26 @@ for (const release of releases)
 function testRelease(release: string): void {
   const packed = fs.readFileSync(fixtureFileOf(release));
   let root = "";
-  let servers: Servers;
+  let servers: SingleServers;
   const closing: (() => unknown)[] = [];
 
   before(async () => {
     root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-released-"));
     unpack(packed, root);
-    servers = new Servers(projectRoot, root, ports);
-    const access = accessSettings(servers, release);
-    await servers.metadata(access.metadata);
-    await Promise.all([servers.bookie(), servers.proxy(), servers.broker(access.broker)]);
+    const processes = new Processes(root, projectRoot);
+    servers = await singleServers(processes, ports, accessSettings(processes, release));
+    await servers.metadata.start();
+    await Promise.all([
+      servers.bookie.start(),
+      servers.proxy.start(),
+      startAll([servers.nameServer, servers.broker]),
+    ]);
   });
   afterEach(async () => {
     for (const close of closing.splice(0)) await close();
   });
   after(async () => {
-    await servers.killAll();
+    await servers.processes.stop();
     fs.rmSync(root, { recursive: true, force: true });
   });
 
@@ -150,7 +157,7 @@ function testRelease(release: string): void {
   it("have a program's state, from its snapshot and the commands after it", async () => {
     const { before, after, counters } = contents.commands;
     const program = contents.countersOf(Program);
-    const config = loadConfig({ environment: {}, flags: servers.programFlags() });
+    const config = loadConfig({ environment: {}, flags: programFlags(root) });
     const server = new QuorumServer(config, makeLogger("silent", 2), { application: () => program });
     closing.push(() => server.stop());
     await server.start();

@@ -3,7 +3,7 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { apacheRelease, type RunningSystem, startSystem } from "#bench/metadata/systems";
 import { shortLivedJvm } from "#bench/support/java";
-import { Ensemble } from "../../e2e/support/ensemble.ts";
+import { type TestEnsemble, testEnsemble } from "../../e2e/support/ensemble.ts";
 import { quorumlog } from "../../e2e/support/run.ts";
 import { freePortRange } from "../../support/free-ports.ts";
 import { AcceptanceProgram } from "./run-checks.ts";
@@ -12,7 +12,7 @@ describe("acceptance: Kafka moves from Apache ZooKeeper to three metadata server
   this.timeout(20 * 60_000);
   const program = new AcceptanceProgram("kafka");
   let apache: RunningSystem;
-  let ensemble: Ensemble;
+  let ensemble: TestEnsemble;
   after(() => Promise.all([apache?.stop(), ensemble?.dispose()]));
 
   async function migrate(): Promise<void> {
@@ -29,16 +29,15 @@ describe("acceptance: Kafka moves from Apache ZooKeeper to three metadata server
       "1,2,3",
     ]);
     expect(run.code, run.stderr).to.equal(0);
-    for (const { id } of ensemble.servers) {
-      const dataDir = path.join(ensemble.root, `data${id}`);
+    for (const [at, { data: dataDir }] of ensemble.servers.entries()) {
       fs.rmSync(dataDir, { recursive: true });
-      fs.renameSync(path.join(to, `server.${id}`), dataDir);
+      fs.renameSync(path.join(to, `server.${at + 1}`), dataDir);
     }
     await ensemble.startAll();
   }
 
   it("keeps its topics, records and committed offsets", async () => {
-    ensemble = await Ensemble.create(3, ["tickTime=2000", "maxClientCnxns=0"]);
+    ensemble = await testEnsemble(3, ["tickTime=2000", "maxClientCnxns=0"]);
     const release = apacheRelease("3.9.3", ["-Xmx128m", ...shortLivedJvm]);
     apache = await startSystem(release, path.join(ensemble.root, "apache"), 1, ["snapCount=100"]);
     const places = [

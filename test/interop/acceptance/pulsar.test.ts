@@ -3,7 +3,7 @@ import * as path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { writeConfig } from "#bench/support/config-file";
 import { stopOwned } from "#bench/support/processes";
-import { Ensemble } from "../../e2e/support/ensemble.ts";
+import { type TestEnsemble, testEnsemble } from "../../e2e/support/ensemble.ts";
 import { freePort, freePortRange, freePorts } from "../../support/free-ports.ts";
 import { startBookie } from "../support/bookie-process.ts";
 import { AcceptanceProgram, restartLeader } from "./run-checks.ts";
@@ -30,7 +30,7 @@ const jvmOptions = [
 describe("acceptance: Apache Pulsar on a metadata server and three bookies @slow", function () {
   this.timeout(30 * 60_000);
   const bookies = new Map<string, ChildProcess>();
-  let ensemble: Ensemble | undefined;
+  let ensemble: TestEnsemble | undefined;
   after(async () => {
     await Promise.all([...bookies.values()].map(stopOwned));
     await ensemble?.dispose();
@@ -55,7 +55,7 @@ describe("acceptance: Apache Pulsar on a metadata server and three bookies @slow
   }
 
   it("passes all 17 checks, before and after a crash of its broker", async () => {
-    const metadata = await Ensemble.create(1);
+    const metadata = await testEnsemble(1);
     ensemble = metadata;
     await metadata.startAll();
     const port = await freePortRange(2);

@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { LocalBrokerGroup } from "#bench/broker/local-broker-group";
+import { startBrokerGroup } from "#bench/servers/broker-group";
+import { Processes } from "#bench/servers/processes";
 import { AcceptanceProgram } from "./run-checks.ts";
 
 describe("acceptance: RocketMQ's Java client on three brokers @slow", function () {
@@ -14,10 +15,14 @@ describe("acceptance: RocketMQ's Java client on three brokers @slow", function (
       "accounts:\n  - { accessKey: checks, secretKey: checks-secret, admin: true }\n",
     );
     // The keys that Apache RocketMQ needs for these checks.
-    const keys = { enablePropertyFilter: true, traceTopicEnable: true, transactionCheckInterval: 5_000 };
-    const group = await LocalBrokerGroup.start(program.directory, { ...keys, aclEnable: true, aclFile });
+    const keys = ["enablePropertyFilter=true", "traceTopicEnable=true", "transactionCheckInterval=5000"];
+    const group = await startBrokerGroup(new Processes(program.directory), [
+      ...keys,
+      "aclEnable=true",
+      `aclFile=${aclFile}`,
+    ]);
     try {
-      await program.run(["-Dacl=checks:checks-secret", "RocketMqChecks", group.nameService]);
+      await program.run(["-Dacl=checks:checks-secret", "RocketMqChecks", group.nameServer]);
     } finally {
       await group.stop();
     }

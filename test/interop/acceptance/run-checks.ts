@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "chai";
 import { shortLivedJvm } from "#bench/support/java";
 import { spawnOwned, stopOwned } from "#bench/support/processes";
-import type { Ensemble } from "../../e2e/support/ensemble.ts";
+import type { TestEnsemble } from "../../e2e/support/ensemble.ts";
 import { requireJava } from "../support/java.ts";
 
 export interface Outcomes {
@@ -100,9 +100,9 @@ export class AcceptanceProgram {
 }
 
 /** Kills the leader with SIGKILL, and restarts it three seconds later. */
-export async function restartLeader(ensemble: Ensemble): Promise<void> {
+export async function restartLeader(ensemble: TestEnsemble): Promise<void> {
   const leader = await ensemble.leader();
-  await ensemble.kill(leader, "SIGKILL");
+  await leader.kill();
   await sleep(3_000);
-  await ensemble.start(leader);
+  await leader.start();
 }

@@ -1,7 +1,8 @@
 import type { ChildProcess } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { LocalCluster } from "#bench/support/local-cluster";
+import { Processes } from "#bench/servers/processes";
+import { startDlogLocal } from "#bench/servers/stream-cluster";
 import { stopOwned } from "#bench/support/processes";
 import { freePort, freePorts } from "../../support/free-ports.ts";
 import { startBookie } from "../support/bookie-process.ts";
@@ -20,7 +21,7 @@ export interface KillableBookies {
 
 /** One more than the ensemble size: Apache's writer fails if it finds no replacement for a failed bookie. */
 export async function ourBookies(directory: string): Promise<KillableBookies> {
-  const cluster = await LocalCluster.start(directory);
+  const cluster = await startDlogLocal(new Processes(directory));
   const third = fs.readFileSync(path.join(directory, "bookie-3.conf"), "utf8");
   const fourth = third
     .replaceAll("bookie-3/", "bookie-4/")
@@ -30,7 +31,7 @@ export async function ourBookies(directory: string): Promise<KillableBookies> {
   const kill = async (at: number): Promise<void> => {
     const child = again.get(at);
     again.delete(at);
-    if (child === undefined) return void process.kill(cluster.bookiePids[at] ?? 0, "SIGKILL");
+    if (child === undefined) return void process.kill(cluster.pids("bookie")[at] ?? 0, "SIGKILL");
     await stopOwned(child);
   };
   const start = async (at: number): Promise<void> => {

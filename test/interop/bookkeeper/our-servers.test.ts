@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { StreamClient } from "quorumlog";
-import { LocalCluster } from "#bench/support/local-cluster";
+import { Processes } from "#bench/servers/processes";
+import { type DlogLocal, startDlogLocal } from "#bench/servers/stream-cluster";
 import { requireJava } from "../support/java.ts";
 import { ApacheDriver, type ApacheRecord } from "./apache-driver.ts";
 import { sharesLedgers } from "./shared-ledgers.ts";
@@ -14,19 +15,21 @@ const numbers = (from: number, count: number): number[] =>
 describe("interop: Apache's libraries on our servers", function () {
   this.timeout(180_000);
   let apache: ApacheDriver;
-  let cluster: LocalCluster;
+  let processes: Processes;
+  let cluster: DlogLocal;
   let client: StreamClient;
   let namespace = "";
 
   requireJava("test/interop/bookkeeper");
   before(async () => {
-    [apache, cluster] = await Promise.all([ApacheDriver.start(), LocalCluster.start()]);
+    processes = Processes.temporary("interop");
+    [apache, cluster] = await Promise.all([ApacheDriver.start(), startDlogLocal(processes)]);
     namespace = cluster.namespace;
     client = new StreamClient({ namespace });
   });
   after(async () => {
     await client?.close();
-    await cluster?.stop();
+    await processes?.dispose();
     await apache?.stop();
   });
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { digestIdentity } from "#core/metadata/acl";
-import { Ensemble } from "../../e2e/support/ensemble.ts";
+import { type TestEnsemble, testEnsemble } from "../../e2e/support/ensemble.ts";
 import { requireJava } from "../support/java.ts";
 import { ApacheServer } from "./apache-zookeeper.ts";
 import { Stage, type Turn } from "./differential/player.ts";
@@ -16,13 +16,13 @@ const settings = [
 
 describe("interop: our metadata server and Apache ZooKeeper, side by side", function () {
   this.timeout(20 * 60_000);
-  let ensemble: Ensemble | undefined;
+  let ensemble: TestEnsemble | undefined;
   let apache: ApacheServer | undefined;
   const stages: Stage[] = [];
 
   const classPath = requireJava("test/interop/zookeeper/server-3.9");
   before(async () => {
-    ensemble = await Ensemble.create(1, settings);
+    ensemble = await testEnsemble(1, settings);
     [apache] = await Promise.all([ApacheServer.start(classPath(), settings), ensemble.startAll()]);
     for (const { hosts } of [ensemble, apache])
       stages.push(await Stage.open(Number(hosts.split(":")[1]), superUser));

@@ -3,16 +3,16 @@ import { expect } from "chai";
 import type { Stat } from "node-zookeeper-client";
 import { shortLivedJvm } from "#bench/support/java";
 import { eventually } from "../../e2e/support/cluster.ts";
-import { Ensemble } from "../../e2e/support/ensemble.ts";
+import { type TestEnsemble, testEnsemble } from "../../e2e/support/ensemble.ts";
 import { call, connected } from "../../e2e/support/zookeeper.ts";
 import { requireJava } from "../support/java.ts";
 
 describe("interop: Apache's zkCli on three of our metadata servers", function () {
   this.timeout(120_000);
-  let ensemble: Ensemble;
+  let ensemble: TestEnsemble;
   const classPath = requireJava("bench/peers/zookeeper");
   before(async () => {
-    ensemble = await Ensemble.create(3);
+    ensemble = await testEnsemble(3);
     await ensemble.startAll();
   });
   after(() => ensemble?.dispose());
@@ -46,7 +46,7 @@ describe("interop: Apache's zkCli on three of our metadata servers", function ()
       const owner = async (): Promise<string | undefined> =>
         (await call<Stat | null>((done) => watcher.exists("/cli", done)))?.ephemeralOwner.toString("hex");
       const before = await owner();
-      await ensemble.kill(leader, "SIGKILL");
+      await leader.kill();
       // Commands fail immediately while the shell is disconnected, so repeat this one.
       const from = output.length;
       const session = await eventually(

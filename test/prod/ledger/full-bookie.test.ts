@@ -3,7 +3,8 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { LedgerClient } from "quorumlog";
-import { LocalCluster } from "#bench/support/local-cluster";
+import { Processes } from "#bench/servers/processes";
+import { type DlogLocal, startDlogLocal } from "#bench/servers/stream-cluster";
 import { SmallDisk } from "#bench/support/small-disk";
 import { eventually } from "../../e2e/support/cluster.ts";
 import { run } from "../../e2e/support/run.ts";
@@ -19,13 +20,13 @@ describe("a bookie whose disk is full @slow", function () {
   this.timeout(120_000);
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-full-bookie-"));
   const disk = new SmallDisk(path.join(directory, "bookie-1"));
-  let cluster: LocalCluster;
+  let cluster: DlogLocal;
   let client: LedgerClient;
 
   before(async function () {
     const refused = disk.mount(mebibytes);
     if (refused !== undefined) skipLoudly(this, `this user cannot mount a small disk: ${refused}`);
-    cluster = await LocalCluster.start(directory);
+    cluster = await startDlogLocal(new Processes(directory));
     client = new LedgerClient({ zkServers: cluster.servers, ledgersRoot: "/messaging/bookkeeper/ledgers" });
   });
   after(async () => {

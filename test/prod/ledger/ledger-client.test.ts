@@ -10,7 +10,7 @@ import { loadBookieSettings } from "#prod/ledger/bookie-config";
 import { BookieServer } from "#prod/ledger/bookie-server";
 import { formatMetadata, withMetadata } from "#prod/ledger/cluster-tools";
 import { LedgerClient } from "#prod/ledger/ledger-client";
-import { Ensemble } from "../../e2e/support/ensemble.ts";
+import { type TestEnsemble, testEnsemble } from "../../e2e/support/ensemble.ts";
 import { run } from "../../e2e/support/run.ts";
 import { freePorts } from "../../support/free-ports.ts";
 
@@ -28,14 +28,14 @@ async function codeOf(promise: Promise<unknown>): Promise<string> {
 describe("LedgerClient, against quorumlog's bookies and metadata server", function () {
   this.timeout(60_000);
   let work: string;
-  let ensemble: Ensemble;
+  let ensemble: TestEnsemble;
   let zkServers: string;
   let client: LedgerClient;
   const bookies: BookieServer[] = [];
 
   before(async () => {
     work = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-ledgers-"));
-    ensemble = await Ensemble.create(1);
+    ensemble = await testEnsemble(1);
     await ensemble.startAll();
     zkServers = ensemble.hosts;
     const zk = { zkServers, zkTimeoutMs: 10_000 };

@@ -14,7 +14,7 @@ import { loadProxySettings } from "#prod/stream/proxy-config";
 import { ProxyServer } from "#prod/stream/proxy-server";
 import { StreamClient } from "#prod/stream/stream-client";
 import { eventually } from "../../e2e/support/cluster.ts";
-import { Ensemble } from "../../e2e/support/ensemble.ts";
+import { testEnsemble } from "../../e2e/support/ensemble.ts";
 import { freePorts } from "../../support/free-ports.ts";
 
 const logger = pino({ level: "silent" });
@@ -33,7 +33,7 @@ describe("a stream client, when another cluster's server gets an address @slow",
   }
 
   async function startCluster() {
-    const ensemble = await Ensemble.create(1, ["tickTime=500"]);
+    const ensemble = await testEnsemble(1, ["tickTime=500"]);
     ends.push(() => ensemble.dispose());
     await ensemble.startAll();
     const { hosts: servers, root } = ensemble;

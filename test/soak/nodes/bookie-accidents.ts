@@ -1,11 +1,11 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { stopOwned } from "#bench/support/processes";
+import type { Server } from "#bench/servers/server";
+import type { StreamCluster } from "#bench/servers/stream-cluster";
 import { SmallDisk } from "#bench/support/small-disk";
 import type { Progress } from "../support/progress.ts";
 import { isAllWell, secondsUntil } from "./bookie-status.ts";
-import { type BookieServer, metricOf, type StreamServers } from "./stream-servers.ts";
 
 const diskMiB = 768;
 const stepSecondsMax = 240;
@@ -18,17 +18,17 @@ const settings = [
 
 /** Bookies on small disks, and what happens to them in a year. Each accident ends when its cause is removed. */
 export class BookieAccidents {
-  readonly bookies: BookieServer[] = [];
-  private readonly servers: StreamServers;
+  readonly bookies: Server[] = [];
+  private readonly servers: StreamCluster;
   private readonly progress: Progress;
   private readonly disks: SmallDisk[] = [];
 
-  constructor(servers: StreamServers, progress: Progress) {
+  constructor(servers: StreamCluster, progress: Progress) {
     this.servers = servers;
     this.progress = progress;
   }
 
-  add(): Promise<BookieServer> {
+  add(): Promise<Server> {
     return this.servers.startBookie(settings, (directory) => {
       const disk = new SmallDisk(directory);
       this.disks.push(disk);
@@ -50,15 +50,15 @@ export class BookieAccidents {
     return secondsUntil(this.progress, what, holds, stepSecondsMax);
   }
 
-  private at(index: number): BookieServer {
-    return this.bookies[index] as BookieServer;
+  private at(index: number): Server {
+    return this.bookies[index] as Server;
   }
 
-  private async whileStopped(index: number, work: (bookie: BookieServer) => Promise<unknown>): Promise<void> {
+  private async whileStopped(index: number, work: (bookie: Server) => Promise<unknown>): Promise<void> {
     const bookie = this.at(index);
-    await stopOwned(bookie.child);
+    await bookie.kill();
     await work(bookie);
-    this.bookies[index] = this.servers.spawnBookie(bookie);
+    bookie.spawn();
   }
 
   restart(index: number): Promise<void> {
@@ -68,7 +68,7 @@ export class BookieAccidents {
   /** Flips bits in the records of its largest entry log, and waits for the scrub to find that. */
   async corrupt(index: number): Promise<void> {
     const bookie = this.at(index);
-    const directory = path.join(bookie.directory, "ledgers");
+    const directory = path.join(bookie.data, "ledgers");
     const logs = (): string[] => fs.readdirSync(directory).filter((name) => name.startsWith("entries-"));
     await this.until("the first entry log", async () => logs().length > 0);
     const files = logs().map((name) => path.join(directory, name));
@@ -85,30 +85,27 @@ export class BookieAccidents {
   /** Corrupts its checkpoint, so that it cannot start, and saves its entries. */
   salvage(index: number): Promise<void> {
     return this.whileStopped(index, (bookie) => {
-      flip(path.join(bookie.directory, "ledgers", "checkpoint"), 20);
+      flip(path.join(bookie.data, "ledgers", "checkpoint"), 20);
       return this.servers.bkshell(bookie, "salvage", "-f");
     });
   }
 
   async fill(index: number): Promise<void> {
     const bookie = this.at(index);
-    const ballast = path.join(bookie.directory, "ballast");
+    const ballast = path.join(bookie.data, "ballast");
     const block = Buffer.alloc(1 << 20);
     try {
       for (;;) await fs.promises.appendFile(ballast, block);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "ENOSPC") throw error;
     }
-    await this.until(
-      "read-only mode",
-      async () => (await metricOf(bookie, "quorumlog_bookie_read_only")) === 1,
-    );
+    await this.until("read-only mode", async () => (await bookie.metric("quorumlog_bookie_read_only")) === 1);
     await pause(3_000);
     fs.rmSync(ballast);
   }
 
   replaceDisk(index: number): Promise<void> {
-    return this.whileStopped(index, async ({ directory }) => {
+    return this.whileStopped(index, async ({ data: directory }) => {
       for (const name of fs.readdirSync(directory))
         fs.rmSync(path.join(directory, name), { recursive: true });
     });
@@ -118,8 +115,8 @@ export class BookieAccidents {
     const bookie = this.at(index);
     this.bookies[index] = await this.add();
     await this.servers.bkshell(bookie, "decommissionbookie");
-    await stopOwned(bookie.child);
-    this.disks.find((disk) => disk.path === bookie.directory)?.unmount();
+    await bookie.kill();
+    this.disks.find((disk) => disk.path === bookie.data)?.unmount();
   }
 }
 

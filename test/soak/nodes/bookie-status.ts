@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
+import type { Server } from "#bench/servers/server";
 import { round } from "#bench/support/figures";
 import type { Progress } from "../support/progress.ts";
-import { metricOf, type Server } from "./stream-servers.ts";
 
 const waitSecondsMax = 1_800;
 
@@ -25,18 +25,12 @@ export async function secondsUntil(
 }
 
 export function lackingLedgers(bookie: Server): Promise<number> {
-  return metricOf(bookie, "quorumlog_bookie_lacking_ledgers");
-}
-
-export async function isReady({ httpPort }: Server): Promise<boolean> {
-  const response = await fetch(`http://127.0.0.1:${httpPort}/readyz`);
-  await response.text();
-  return response.ok;
+  return bookie.metric("quorumlog_bookie_lacking_ledgers");
 }
 
 /** The condition that an operator must wait for between two disk replacements. */
 export async function isAllWell(bookies: readonly Server[]): Promise<boolean> {
   for (const bookie of bookies)
-    if (!(await isReady(bookie)) || (await lackingLedgers(bookie)) !== 0) return false;
+    if (!(await bookie.isReady()) || (await lackingLedgers(bookie)) !== 0) return false;
   return true;
 }

@@ -1,4 +1,4 @@
-import type { LogCluster } from "#bench/support/cluster";
+import type { LogGroup } from "#bench/servers/log-group";
 import { retry } from "#bench/support/processes";
 
 const healMsMax = 120_000;
@@ -6,11 +6,11 @@ const healMsMax = 120_000;
 const lagMax = 4_096;
 
 /** Waits until every node knows the leader and is not far behind it. */
-export function waitForConvergence(cluster: LogCluster): Promise<void> {
+export function waitForConvergence(cluster: LogGroup): Promise<void> {
   return retry("the nodes did not converge", () => checkConverged(cluster), healMsMax);
 }
 
-async function checkConverged(cluster: LogCluster): Promise<void> {
+async function checkConverged(cluster: LogGroup): Promise<void> {
   const all = await Promise.all(cluster.nodes.map((node) => node.metrics(5_000)));
   const last = Math.max(...all.map((metrics) => metrics.get("quorumlog_last_index") ?? -1));
   const terms = new Set(all.map((metrics) => metrics.get("quorumlog_term")));

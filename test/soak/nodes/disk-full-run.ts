@@ -1,4 +1,5 @@
-import type { ClusterNode, LogCluster } from "#bench/support/cluster";
+import { isLeader, type LogGroup } from "#bench/servers/log-group";
+import type { Server } from "#bench/servers/server";
 import { retry } from "#bench/support/processes";
 import type { LogClient } from "#prod/client/log-client";
 import type { Progress } from "../support/progress.ts";
@@ -11,7 +12,7 @@ const resumeMsMax = 30_000;
 const probes = 20;
 
 interface Options {
-  readonly cluster: LogCluster;
+  readonly cluster: LogGroup;
   readonly client: LogClient;
   readonly progress: Progress;
   readonly mebibytes: number;
@@ -44,7 +45,7 @@ export class DiskFullRun {
     progress.begin("steps", 4);
     await retry("the cluster", () => client.append("first"));
     const full = cluster.node("n0");
-    if (!(await full.isLeader())) await client.transfer(full.id);
+    if (!(await isLeader(full))) await client.transfer(full.id);
     await this.fillOne(full);
     await this.step(1);
     await this.freeOne(full);
@@ -77,9 +78,9 @@ export class DiskFullRun {
     return "never full";
   }
 
-  private async fillOne(full: ClusterNode): Promise<void> {
+  private async fillOne(full: Server): Promise<void> {
     const { cluster } = this.options;
-    const code = await this.append(async () => !(await full.isLeader()), 20_000);
+    const code = await this.append(async () => !(await isLeader(full)), 20_000);
     const leader = await cluster.leader();
     this.record("one disk full", `${this.acknowledged} appends, then ${full.id} handed over to ${leader.id}`);
     this.check(code === undefined, `an append failed (${code}) while one disk of three filled`);
@@ -95,7 +96,7 @@ export class DiskFullRun {
     this.check(more === undefined, `an append failed (${more}) with one disk of three full`);
   }
 
-  private async freeOne(full: ClusterNode): Promise<void> {
+  private async freeOne(full: Server): Promise<void> {
     const { disks, mebibytes } = this.options;
     disks[0]?.resize(2 * mebibytes);
     this.record("freed", `${full.id} caught up in ${await this.caughtUp([full])} ms`);
@@ -139,7 +140,7 @@ export class DiskFullRun {
   }
 
   /** @returns after how many milliseconds these nodes had applied what is committed now. */
-  private async caughtUp(nodes: readonly ClusterNode[]): Promise<number> {
+  private async caughtUp(nodes: readonly Server[]): Promise<number> {
     const leader = await this.options.cluster.leader();
     const last = (await leader.metrics()).get("quorumlog_commit_index") ?? 0;
     const begun = performance.now();

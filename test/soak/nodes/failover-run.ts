@@ -1,4 +1,5 @@
-import type { ClusterNode, LogCluster } from "#bench/support/cluster";
+import type { LogGroup } from "#bench/servers/log-group";
+import type { Server } from "#bench/servers/server";
 import type { Progress } from "../support/progress.ts";
 import { AckLoad, pause, wallMs } from "./ack-load.ts";
 import { waitForConvergence } from "./convergence.ts";
@@ -25,10 +26,10 @@ export interface Quiet {
 /** Injects leader faults one at a time, and waits for recovery after each. */
 export class FailoverRun {
   readonly load: AckLoad;
-  private readonly cluster: LogCluster;
+  private readonly cluster: LogGroup;
   private readonly options: Options;
 
-  constructor(cluster: LogCluster, options: Options) {
+  constructor(cluster: LogGroup, options: Options) {
     this.cluster = cluster;
     this.options = options;
     this.load = new AckLoad(cluster.peers, options.inFlight, entryBytes);
@@ -59,7 +60,7 @@ export class FailoverRun {
     const leader = await this.cluster.leader();
     const failover = await this.measure(leader, () => leader.signal("SIGKILL"));
     await leader.kill();
-    leader.start();
+    leader.spawn();
     await this.healed();
     return failover;
   }
@@ -74,7 +75,7 @@ export class FailoverRun {
     }
   }
 
-  private async measure(leader: ClusterNode, fault: () => void): Promise<Failover> {
+  private async measure(leader: Server, fault: () => void): Promise<Failover> {
     const logs = logEnds(this.cluster.nodes.filter((node) => node !== leader));
     const term = (await leader.metrics()).get("quorumlog_term") ?? 0;
     const next = this.load.next(term, acknowledgedMsMax);

@@ -1,10 +1,10 @@
-import type { ClusterNode } from "#bench/support/cluster";
+import type { Server } from "#bench/servers/server";
 import { readClientEntries } from "#prod/copy/open-to-read";
 import { type NumberedLoad, NumberedVerifier } from "./numbered-load.ts";
 
 /** Reads all entries that a stopped node retains, and compares them with the acknowledged appends. */
 export async function compareFiles(
-  { data }: ClusterNode,
+  { data }: Server,
   loads: readonly NumberedLoad[],
 ): Promise<NumberedVerifier> {
   const reading = new NumberedVerifier();

@@ -1,5 +1,6 @@
 import * as fs from "node:fs";
-import type { ClusterNode, LogCluster } from "#bench/support/cluster";
+import type { LogGroup } from "#bench/servers/log-group";
+import type { Server } from "#bench/servers/server";
 import { retry } from "#bench/support/processes";
 import { LogClient } from "#prod/client/log-client";
 import type { Progress } from "../support/progress.ts";
@@ -38,12 +39,12 @@ export interface Step extends Stalls {
 export class MembersRun {
   readonly steps: Step[] = [];
   readonly load: NumberedLoad;
-  private readonly cluster: LogCluster;
+  private readonly cluster: LogGroup;
   private readonly options: Options;
   private readonly client: LogClient;
   private readonly operator: LogClient;
 
-  constructor(cluster: LogCluster, options: Options) {
+  constructor(cluster: LogGroup, options: Options) {
     this.cluster = cluster;
     this.options = options;
     const { peers } = cluster;
@@ -57,25 +58,25 @@ export class MembersRun {
   async run(): Promise<void> {
     await this.fill();
     const leader = await this.cluster.leader();
-    const [lost, other] = this.cluster.nodes.filter((node) => node !== leader) as [ClusterNode, ClusterNode];
+    const [lost, other] = this.cluster.nodes.filter((node) => node !== leader) as [Server, Server];
     const before = await this.directoryOf(lost.id);
     await this.step(`${lost.id} loses its disk`, false, async () => {
       await lost.kill();
       fs.rmSync(lost.data, { recursive: true });
       const since = performance.now();
-      lost.start();
+      lost.spawn();
       await this.waitForAllVoters(before);
       return performance.now() - since;
     });
     await this.step(`${other.id} is killed`, false, () => other.kill());
-    other.start();
+    other.spawn();
     await waitForConvergence(this.cluster);
     await this.step("the leader is killed", false, () => leader.kill());
-    leader.start();
+    leader.spawn();
     await waitForConvergence(this.cluster);
     for (const id of ["n3", "n4"]) await this.step(`${id} joins`, true, () => this.add(id));
     const last = await this.cluster.leader();
-    const gone = [this.cluster.nodes.find((node) => node !== last) as ClusterNode, last];
+    const gone = [this.cluster.nodes.find((node) => node !== last) as Server, last];
     for (const node of gone)
       await this.step(`${node.id} is removed${node === last ? ", the leader" : ""}`, true, async () => {
         await this.operator.removeMember(node.id);
@@ -109,7 +110,9 @@ export class MembersRun {
   }
 
   private async add(id: string): Promise<number> {
-    const { address } = await this.cluster.join(id);
+    const joined = await this.cluster.join(id);
+    this.cluster.nodes.push(joined);
+    const { address } = joined;
     const since = performance.now();
     await this.operator.addMember(id, address);
     await this.waitForAllVoters();

@@ -1,7 +1,5 @@
-import * as fs from "node:fs";
-import * as os from "node:os";
-import * as path from "node:path";
-import { LogCluster } from "#bench/support/cluster";
+import { type LogGroup, startLogGroup } from "#bench/servers/log-group";
+import { Processes } from "#bench/servers/processes";
 import type { SoakContext } from "../support/soak.ts";
 
 export interface OnCluster {
@@ -14,18 +12,31 @@ export interface OnCluster {
  * Runs a soak test on three new nodes under `--dir`. Afterwards it stops them and deletes their directories.
  */
 export async function onCluster<T>(
-  { values, onStop }: Pick<SoakContext, "values" | "onStop">,
+  context: SoakContext,
   { name, flags = [] }: OnCluster,
-  run: (cluster: LogCluster) => Promise<T>,
+  run: (cluster: LogGroup) => Promise<T>,
 ): Promise<T> {
-  const base = typeof values["dir"] === "string" ? values["dir"] : os.tmpdir();
-  const directory = fs.mkdtempSync(path.join(base, `quorumlog-${name}-`));
-  const cluster = await LogCluster.start({ directory, logLevel: "info", flags });
-  onStop(() => void cluster.stop());
+  return await withProcesses(context, name, async (processes) =>
+    run(await startLogGroup(processes, { flags })),
+  );
+}
+
+/** Runs `work` in a new directory under `--dir`, and then stops its processes. The logs are kept if it throws. */
+export async function withProcesses<T>(
+  { values, onStop, progress }: SoakContext,
+  name: string,
+  work: (processes: Processes) => Promise<T>,
+): Promise<T> {
+  const processes = Processes.temporary(name, typeof values["dir"] === "string" ? values["dir"] : undefined);
+  onStop(() => void processes.stop());
+  let keepsLogs = false;
   try {
-    return await run(cluster);
+    return await work(processes);
+  } catch (error) {
+    keepsLogs = !progress.stopped && processes.all.length > 0;
+    if (keepsLogs && error instanceof Error) error.message += `; the logs are in ${processes.directory}`;
+    throw error;
   } finally {
-    await cluster.stop();
-    fs.rmSync(directory, { recursive: true, force: true });
+    await (keepsLogs ? processes.stop() : processes.dispose());
   }
 }

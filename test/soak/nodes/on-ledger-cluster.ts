@@ -1,18 +1,13 @@
-import type { ChildProcess } from "node:child_process";
-import * as fs from "node:fs";
-import * as os from "node:os";
-import * as path from "node:path";
-import { freePort } from "#bench/support/free-ports";
+import { type StreamCluster, startStreamCluster } from "#bench/servers/stream-cluster";
 import { LedgerClient } from "#prod/ledger/ledger-client";
 import { LedgerTools } from "#prod/ledger/ledger-tools";
 import type { Progress } from "../support/progress.ts";
 import type { SoakContext } from "../support/soak.ts";
 import { LedgerLoad } from "./ledger-load.ts";
-import { StreamServers } from "./stream-servers.ts";
+import { withProcesses } from "./on-cluster.ts";
 
 export interface LedgerCluster {
-  readonly servers: StreamServers;
-  readonly metadata: ChildProcess;
+  readonly servers: StreamCluster;
   readonly client: LedgerClient;
   readonly load: LedgerLoad;
   /** Run when the servers have stopped. */
@@ -20,30 +15,23 @@ export interface LedgerCluster {
 }
 
 /** Runs `work` with a formatted cluster that has no bookies yet. The logs are kept if it throws. */
-export async function onLedgerCluster<T>(
-  { values, onStop, progress }: SoakContext,
+export function onLedgerCluster<T>(
+  context: SoakContext,
   work: (cluster: LedgerCluster) => Promise<T>,
 ): Promise<T> {
-  const base = typeof values["dir"] === "string" ? values["dir"] : os.tmpdir();
-  const directory = fs.mkdtempSync(path.resolve(base, "quorumlog-bookies-"));
-  const servers = new StreamServers(directory, await freePort());
-  const client = new LedgerClient(servers.cluster);
-  const load = new LedgerLoad(client);
-  const cleanups: (() => void)[] = [];
-  const stop = (): Promise<unknown> => Promise.all([load.stop(), client.close(), servers.stop()]);
-  onStop(() => void stop());
-  let keepsLogs = false;
-  try {
-    return await work({ servers, metadata: await servers.startMetadata(), client, load, cleanups });
-  } catch (error) {
-    keepsLogs = !progress.stopped;
-    if (keepsLogs && error instanceof Error) error.message += `; the logs are in ${directory}`;
-    throw error;
-  } finally {
-    await stop();
-    for (const cleanup of cleanups) cleanup();
-    if (!keepsLogs) fs.rmSync(directory, { recursive: true, force: true });
-  }
+  return withProcesses(context, "bookies", async (processes) => {
+    const servers = await startStreamCluster(processes);
+    const client = new LedgerClient(servers.cluster);
+    const load = new LedgerLoad(client);
+    const cleanups: (() => void)[] = [];
+    processes.onStop(() => Promise.all([load.stop(), client.close()]));
+    try {
+      return await work({ servers, client, load, cleanups });
+    } finally {
+      await processes.stop();
+      for (const cleanup of cleanups) cleanup();
+    }
+  });
 }
 
 /** Calls `work` for each item, `width` at a time. */

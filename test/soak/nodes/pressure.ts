@@ -1,4 +1,5 @@
-import type { ClusterNode, LogCluster } from "#bench/support/cluster";
+import type { LogGroup } from "#bench/servers/log-group";
+import type { Server } from "#bench/servers/server";
 import { memoryOf } from "#bench/support/process-stats";
 import { retry } from "#bench/support/processes";
 import type { LogClient } from "#prod/client/log-client";
@@ -44,7 +45,7 @@ export async function applyPressure(
     seconds,
     progress,
   }: {
-    readonly cluster: LogCluster;
+    readonly cluster: LogGroup;
     readonly load: AckLoad;
     readonly seconds: number;
     readonly progress: Progress;
@@ -88,8 +89,8 @@ export function nothing(): Pressure {
 }
 
 /** A follower neither reads nor answers, and its connections stay open. */
-export function stoppedFollower(cluster: LogCluster, leader: ClusterNode): Pressure {
-  const follower = cluster.nodes.find((node) => node !== leader) as ClusterNode;
+export function stoppedFollower(cluster: LogGroup, leader: Server): Pressure {
+  const follower = cluster.nodes.find((node) => node !== leader) as Server;
   return {
     name: "a follower under SIGSTOP",
     begin: async () => follower.signal("SIGSTOP"),

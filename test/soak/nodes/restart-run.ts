@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { ClusterNode, LogCluster } from "#bench/support/cluster";
+import type { LogGroup } from "#bench/servers/log-group";
+import type { Server } from "#bench/servers/server";
 import { memoryOf } from "#bench/support/process-stats";
 import { retry } from "#bench/support/processes";
 import { segmentName } from "#core/storage/format/segment";
@@ -36,10 +37,10 @@ interface Filling {
 }
 
 /** Appends the given number of entries while sampling the nodes' memory. */
-export async function fill(cluster: LogCluster, filling: Filling, progress: Progress): Promise<FillReport> {
+export async function fill(cluster: LogGroup, filling: Filling, progress: Progress): Promise<FillReport> {
   const { appends, entryBytes, inFlight } = filling;
   const client = new LogClient({ peers: cluster.peers, name: "soak", timeoutMs: 60_000 });
-  const heaps = new Map<ClusterNode, number[]>(cluster.nodes.map((node) => [node, []]));
+  const heaps = new Map<Server, number[]>(cluster.nodes.map((node) => [node, []]));
   let begun = 0;
   let done = 0;
   try {
@@ -74,7 +75,7 @@ export async function fill(cluster: LogCluster, filling: Filling, progress: Prog
   }
 }
 
-async function heapOf(node: ClusterNode): Promise<number> {
+async function heapOf(node: Server): Promise<number> {
   try {
     return ((await node.metrics(5_000)).get("process_heap_used_bytes") ?? 0) / mebibyte;
   } catch {
@@ -82,7 +83,7 @@ async function heapOf(node: ClusterNode): Promise<number> {
   }
 }
 
-function memoryReport(node: ClusterNode, samples: readonly number[]): NodeMemory {
+function memoryReport(node: Server, samples: readonly number[]): NodeMemory {
   const half = Math.floor(samples.length / 2);
   const most = (some: readonly number[]): number => Math.round(Math.max(0, ...some));
   return {
@@ -104,9 +105,9 @@ export interface RestartReport {
   readonly residentMaxMiB: number;
 }
 
-async function aFollower(cluster: LogCluster): Promise<ClusterNode> {
+async function aFollower(cluster: LogGroup): Promise<Server> {
   const leader = await cluster.leader();
-  return cluster.nodes.find((candidate) => candidate !== leader) as ClusterNode;
+  return cluster.nodes.find((candidate) => candidate !== leader) as Server;
 }
 
 export interface CorruptionReport {
@@ -121,7 +122,7 @@ export interface CorruptionReport {
  * Corrupts a record in the oldest segment of a stopped follower, and starts it. The follower must detect the
  * corruption and fetch the record again.
  */
-export async function corruptAndRepair(cluster: LogCluster): Promise<CorruptionReport> {
+export async function corruptAndRepair(cluster: LogGroup): Promise<CorruptionReport> {
   const node = await aFollower(cluster);
   await node.stop();
   const file = fs.openSync(path.join(node.data, groupDirectory, segmentName(0)), "r+");
@@ -130,7 +131,7 @@ export async function corruptAndRepair(cluster: LogCluster): Promise<CorruptionR
   fs.writeSync(file, Buffer.of((byte[0] ?? 0) ^ 1), 0, 1, mebibyte);
   fs.closeSync(file);
   const started = performance.now();
-  node.start();
+  node.spawn();
   const records = async (change: "found" | "mended"): Promise<number> =>
     (await node.metrics()).get(`quorumlog_damaged_records_total{group="default",change="${change}"}`) ?? 0;
   await until(async () => (await records("found")) > 0);
@@ -141,14 +142,14 @@ export async function corruptAndRepair(cluster: LogCluster): Promise<CorruptionR
 }
 
 /** Stops a follower with `signal` and restarts it. */
-export async function restart(cluster: LogCluster, signal: NodeJS.Signals): Promise<RestartReport> {
+export async function restart(cluster: LogGroup, signal: NodeJS.Signals): Promise<RestartReport> {
   const leader = await cluster.leader();
   const node = await aFollower(cluster);
   node.signal(signal);
   await node.waitForExit();
   const logEnd = Buffer.byteLength(node.logFrom(0));
   const started = wallMs();
-  node.start();
+  node.spawn();
   const since = (): number => Math.round(wallMs() - started);
   await until(async () => (await fetch(`http://127.0.0.1:${node.httpPort}/readyz`)).status === 200);
   const readyMs = since();

@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { ClusterNode, LogCluster } from "#bench/support/cluster";
+import type { LogGroup } from "#bench/servers/log-group";
+import type { Server } from "#bench/servers/server";
 import { retry } from "#bench/support/processes";
 import { LogClient } from "#prod/client/log-client";
 import type { Progress } from "../support/progress.ts";
@@ -46,10 +47,10 @@ export class RetentionRun {
   readonly seconds: Second[] = [];
   returned: Rejoin | undefined;
   private readonly client: LogClient;
-  private readonly cluster: LogCluster;
+  private readonly cluster: LogGroup;
   private readonly options: Options;
 
-  constructor(cluster: LogCluster, options: Options) {
+  constructor(cluster: LogGroup, options: Options) {
     this.cluster = cluster;
     this.options = options;
     const { perSecond, entryBytes } = options;
@@ -88,7 +89,7 @@ export class RetentionRun {
 
   private async leaveAndReturn(): Promise<void> {
     const leader = await this.cluster.leader();
-    const node = this.cluster.nodes.find((candidate) => candidate !== leader) as ClusterNode;
+    const node = this.cluster.nodes.find((candidate) => candidate !== leader) as Server;
     const end = (await node.metrics()).get("quorumlog_last_index") ?? 0;
     const left = performance.now();
     await node.stop();
@@ -102,7 +103,7 @@ export class RetentionRun {
       goneMsMax,
     );
     const started = performance.now();
-    node.start();
+    node.spawn();
     await waitForConvergence(this.cluster);
     this.returned = {
       node: node.id,
@@ -135,7 +136,7 @@ export class RetentionRun {
   }
 }
 
-async function firstIndexOf(nodes: readonly ClusterNode[]): Promise<number> {
+async function firstIndexOf(nodes: readonly Server[]): Promise<number> {
   let first = 0;
   for (const node of nodes) {
     // Ignore nodes that are stopped or busy.

@@ -1,11 +1,11 @@
 import { setTimeout as pause } from "node:timers/promises";
+import type { Processes } from "#bench/servers/processes";
 import { MetadataSession } from "#inspect/collect/metadata-session";
 import { promised } from "#prod/base/promised";
 import { plainAccess } from "#prod/client/cluster-access";
-import { LogClient } from "#prod/client/log-client";
-import { StreamClient } from "#prod/stream/stream-client";
+import * as ownClients from "#prod/index";
 import { BrokerSender } from "./broker-sender.ts";
-import type { Stack, WholeCluster } from "./whole-cluster.ts";
+import type { Stack } from "./whole-cluster.ts";
 
 /** One way of writing to a service. Each write has a number, which is also its content. */
 interface Writer {
@@ -14,6 +14,9 @@ interface Writer {
   stored(): Promise<readonly number[]>;
   close(): Promise<void> | void;
 }
+
+/** The client library of some release. */
+export type Clients = typeof ownClients;
 
 const pauseMs = 10;
 const timeoutMs = 60_000;
@@ -62,11 +65,25 @@ export class ServiceLoad {
   }
 }
 
-/** Creates what the writers need, and starts them. */
-export async function startLoads(cluster: WholeCluster, stack: Stack): Promise<readonly ServiceLoad[]> {
+/** Creates what the writers need, and starts them. They stop with the cluster. */
+export async function startLoads(
+  cluster: Processes,
+  stack: Stack,
+  clients: Clients = ownClients,
+): Promise<readonly ServiceLoad[]> {
+  const loads = await createLoads(cluster, stack, clients);
+  for (const load of loads) cluster.onStop(() => load.close());
+  return loads;
+}
+
+async function createLoads(
+  cluster: Processes,
+  stack: Stack,
+  { LogClient, StreamClient }: Clients,
+): Promise<readonly ServiceLoad[]> {
   const { QUORUMLOG_PEERS: peers = "", QUORUMLOG_METADATA: servers = "" } = cluster.environment;
   const read = async (...args: readonly string[]): Promise<number[]> =>
-    (await cluster.run(...args, "--json", "--timeout", "60s"))
+    (await cluster.run("quorumlog", ...args, "--json", "--timeout", "60s"))
       .split("\n")
       .filter(Boolean)
       .map((line) => Number((JSON.parse(line) as { data: string }).data.replace("message ", "")));
@@ -79,9 +96,9 @@ export async function startLoads(cluster: WholeCluster, stack: Stack): Promise<r
   }
   if (stack === "brokers") {
     const loads: ServiceLoad[] = [];
-    for (const [n, { address }] of cluster.ofRole("broker-proxy").entries()) {
+    for (const [n, { address }] of cluster.withRole("broker-proxy").entries()) {
       const topic = `load${n}`;
-      await cluster.run("topic", "create", topic);
+      await cluster.run("quorumlog", "topic", "create", topic);
       const sender = new BrokerSender(address, topic);
       const stored = (): Promise<number[]> => read("topic", "tail", topic);
       loads.push(
@@ -90,7 +107,7 @@ export async function startLoads(cluster: WholeCluster, stack: Stack): Promise<r
     }
     return loads;
   }
-  await cluster.run("stream", "create", "load");
+  await cluster.run("quorumlog", "stream", "create", "load");
   const streams = new StreamClient({ namespace: cluster.environment["QUORUMLOG_NAMESPACE"] ?? "" });
   const session = new MetadataSession(servers, plainAccess, timeoutMs);
   const create = (path: string): Promise<string> =>

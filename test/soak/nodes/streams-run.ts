@@ -1,11 +1,10 @@
-import type { ChildProcess } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
+import type { Server } from "#bench/servers/server";
+import type { StreamCluster } from "#bench/servers/stream-cluster";
 import { round } from "#bench/support/figures";
 import { cpuSecondsOf, memoryOf } from "#bench/support/process-stats";
-import { stopOwned } from "#bench/support/processes";
 import type { StreamClient } from "#prod/stream/stream-client";
 import type { Progress } from "../support/progress.ts";
-import { metricOf, type Server, type StreamServers, terminate } from "./stream-servers.ts";
 
 export const lostAfterSeconds = 5;
 const bookieSettings = [`lostBookieRecoveryDelay=${lostAfterSeconds}`];
@@ -51,21 +50,21 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
 
 /** One run of the soak test `streams`, with one number of streams. */
 export class StreamsRun {
-  private readonly servers: StreamServers;
+  private readonly servers: StreamCluster;
   private readonly progress: Progress;
   private readonly names: readonly string[];
   private readonly idleSeconds: number;
   private readonly written: string[] = [];
   private readonly problems: string[] = [];
 
-  constructor(servers: StreamServers, progress: Progress, size: { streams: number; idleSeconds: number }) {
+  constructor(servers: StreamCluster, progress: Progress, size: { streams: number; idleSeconds: number }) {
     this.servers = servers;
     this.progress = progress;
     this.names = Array.from({ length: size.streams }, (_, at) => `stream-${at}`);
     this.idleSeconds = size.idleSeconds;
   }
 
-  async run(client: StreamClient, metadata: ChildProcess): Promise<StreamsReport> {
+  async run(client: StreamClient, metadata: Server): Promise<StreamsReport> {
     const { servers, problems } = this;
     const startBookie = (): Promise<Server> => servers.startBookie(bookieSettings);
     const [lost, survivor, other] = [await startBookie(), await startBookie(), await startBookie()];
@@ -75,12 +74,12 @@ export class StreamsRun {
     const idle = await this.idle(first, metadata, [lost, survivor, other]);
     const clientCpuMsPerAppend = await appendCost(client);
     const stopSeconds = await timed(async () => {
-      const code = await terminate(first);
+      const code = await first.stop();
       if (code !== 0) problems.push(`the proxy stopped with exit code ${code}`);
     });
     const second = await servers.startProxy(proxySettings);
     const takeoverSeconds = await this.writeAll(client, "write after a takeover");
-    await stopOwned(lost.child);
+    await lost.kill();
     const noticeSeconds = await this.untilLacking(survivor, "noticing the lost bookie", (count) => count > 0);
     const degradedWriteSeconds = await this.writeAll(client, "write without one bookie");
     const degradedIdle = await this.idle(second, metadata, [survivor, other]);
@@ -133,8 +132,8 @@ export class StreamsRun {
     if (found.join() !== this.written.join()) throw new Error(`stream ${name} contains: ${found.join(", ")}`);
   }
 
-  private async idle(proxy: Server, metadata: ChildProcess, bookies: readonly Server[]): Promise<IdleUsage> {
-    const measure = async ({ pid = 0 }: ChildProcess): Promise<Usage> => {
+  private async idle(proxy: Server, metadata: Server, bookies: readonly Server[]): Promise<IdleUsage> {
+    const measure = async ({ pid }: Server): Promise<Usage> => {
       const before = cpuSecondsOf(pid) ?? Number.NaN;
       await pause(this.idleSeconds * 1_000);
       const used = (cpuSecondsOf(pid) ?? Number.NaN) - before;
@@ -143,9 +142,9 @@ export class StreamsRun {
     };
     await this.sleep("settling", this.idleSeconds);
     const [ofProxy, ofMetadata, ofBookies] = await Promise.all([
-      measure(proxy.child),
+      measure(proxy),
       measure(metadata),
-      Promise.all(bookies.map(({ child }) => measure(child))),
+      Promise.all(bookies.map(measure)),
     ]);
     const highest = (key: keyof Usage): number => Math.max(...ofBookies.map((usage) => usage[key]));
     const bookie = { residentMiB: highest("residentMiB"), cpuPercent: highest("cpuPercent") };
@@ -166,7 +165,7 @@ export class StreamsRun {
 
   private untilLacking(bookie: Server, what: string, isWanted: (count: number) => boolean): Promise<number> {
     const isDone = async (): Promise<boolean> =>
-      isWanted(await metricOf(bookie, "quorumlog_bookie_lacking_ledgers"));
+      isWanted(await bookie.metric("quorumlog_bookie_lacking_ledgers"));
     return timed(async () => {
       if (!(await this.sleep(what, repairSecondsMax, isDone)))
         this.problems.push(`${what} took more than ${repairSecondsMax} s`);

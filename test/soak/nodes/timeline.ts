@@ -1,4 +1,4 @@
-import type { ClusterNode } from "#bench/support/cluster";
+import type { Server } from "#bench/servers/server";
 import type { Acknowledged } from "./ack-load.ts";
 
 /** The phases of a failover in milliseconds. They add up to `total`. */
@@ -22,7 +22,7 @@ interface Line {
 }
 
 /** Where the logs of the nodes end now. */
-export function logEnds(nodes: readonly ClusterNode[]): Map<ClusterNode, number> {
+export function logEnds(nodes: readonly Server[]): Map<Server, number> {
   return new Map(nodes.map((node) => [node, Buffer.byteLength(node.logFrom(0))]));
 }
 
@@ -30,7 +30,7 @@ export function logEnds(nodes: readonly ClusterNode[]): Map<ClusterNode, number>
 export function failoverOf(
   since: number,
   acknowledged: Acknowledged,
-  logs: ReadonlyMap<ClusterNode, number>,
+  logs: ReadonlyMap<Server, number>,
 ): Failover {
   const lines = [...logs].flatMap(([node, from]) => linesOf(node.logFrom(from)));
   const first = (matches: (line: Line) => boolean, otherwise: number): number => {

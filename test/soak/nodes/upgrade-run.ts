@@ -1,9 +1,11 @@
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { type ClusterNode, type LogCluster, program as today } from "#bench/support/cluster";
+import type { LogGroup } from "#bench/servers/log-group";
+import type { Server } from "#bench/servers/server";
 import type { OtherBuild } from "#bench/support/other-build";
 import { retry } from "#bench/support/processes";
+import { projectRoot } from "#bench/support/project";
 import { identityName } from "#core/storage/format/identity";
 import { LogClient } from "#prod/client/log-client";
 import { groupDirectory } from "#prod/log/config";
@@ -31,14 +33,14 @@ interface Options {
 export class UpgradeRun {
   readonly loads: readonly NumberedLoad[];
   readonly reading: NumberedVerifier = new NumberedVerifier();
-  private readonly cluster: LogCluster;
+  private readonly cluster: LogGroup;
   private readonly old: OtherBuild;
   private readonly options: Options;
   private readonly clients: readonly LogClient[];
   private readonly tail = new AbortController();
   private readonly tailed: Promise<void>;
 
-  constructor(cluster: LogCluster, old: OtherBuild, options: Options) {
+  constructor(cluster: LogGroup, old: OtherBuild, options: Options) {
     this.cluster = cluster;
     this.old = old;
     this.options = options;
@@ -65,20 +67,20 @@ export class UpgradeRun {
   }
 
   /** The next node to upgrade: followers first, then the leader. */
-  async next(): Promise<ClusterNode> {
+  async next(): Promise<Server> {
     const leader = await this.cluster.leader();
-    const left = this.cluster.nodes.filter((node) => node.program !== today);
+    const left = this.cluster.nodes.filter((node) => node.build !== projectRoot);
     return left.find((node) => node !== leader) ?? leader;
   }
 
   /** @returns milliseconds until the group had converged again. */
-  async restart(node: ClusterNode, build: "old" | "new"): Promise<number> {
+  async restart(node: Server, build: "old" | "new"): Promise<number> {
     const since = performance.now();
     const code = await node.stop();
     if (code !== 0) throw new Error(`${node.id} exited with ${code} instead of 0`);
-    node.program = build === "old" ? this.old.program : today;
+    node.build = build === "old" ? this.old.root : projectRoot;
     node.flags = build === "old" ? [] : this.options.flags;
-    node.start();
+    node.spawn();
     await waitForConvergence(this.cluster);
     return Math.round(performance.now() - since);
   }
@@ -89,8 +91,8 @@ export class UpgradeRun {
    */
   async formatsUnderNewLeader(): Promise<readonly string[]> {
     const leader = await this.cluster.leader();
-    const upgraded = this.cluster.nodes.find((node) => node.program === today);
-    if (leader.program !== today && upgraded !== undefined)
+    const upgraded = this.cluster.nodes.find((node) => node.build === projectRoot);
+    if (leader.build !== projectRoot && upgraded !== undefined)
       await (this.clients[1] as LogClient).transfer(upgraded.id);
     await pause(decisionMs + graceMs);
     return this.formats();
@@ -110,12 +112,12 @@ export class UpgradeRun {
   }
 
   /** Wipes the disk of an upgraded follower. */
-  async loseDisk(): Promise<ClusterNode> {
+  async loseDisk(): Promise<Server> {
     const leader = await this.cluster.leader();
-    const lost = this.cluster.nodes.find((node) => node !== leader && node.program === today) as ClusterNode;
+    const lost = this.cluster.nodes.find((node) => node !== leader && node.build === projectRoot) as Server;
     await lost.kill();
     fs.rmSync(lost.data, { recursive: true });
-    lost.start();
+    lost.spawn();
     await waitForConvergence(this.cluster);
     return lost;
   }
@@ -144,13 +146,13 @@ export class UpgradeRun {
   }
 
   /** Starts the old build on a node's directory. @returns its exit code and output. */
-  async startOldOn(node: ClusterNode): Promise<{ readonly code: number | null; readonly said: string }> {
+  async startOldOn(node: Server): Promise<{ readonly code: number | null; readonly said: string }> {
     await node.stop();
     const before = listing(node.data);
     const logEnd = fs.statSync(node.logFile).size;
-    node.program = this.old.program;
+    node.build = this.old.root;
     node.flags = [];
-    node.start();
+    node.spawn();
     const code = await node.waitForExit();
     const said = node.logFrom(logEnd);
     if (listing(node.data) !== before)
