@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { parseDecisionFile } from "../explain/decision-file.ts";
-import { quoted } from "../prod/base/invocation.ts";
+import { posixPath, withVariable } from "../prod/base/platform.ts";
 import type { Config } from "./config.ts";
 import type { Replay } from "./execute.ts";
 import { packageRoot } from "./mounts.ts";
@@ -19,7 +19,7 @@ const calls = new Map<string, number>();
  */
 export function nameCall({ file, title }: Test, name: unknown): string {
   const project = packageRoot(path.dirname(file)) ?? path.dirname(file);
-  const parts = [path.relative(project, file), title, typeof name === "string" ? name : ""];
+  const parts = [posixPath(path.relative(project, file)), title, typeof name === "string" ? name : ""];
   const key = parts.filter((part) => part !== "").join(" > ");
   const number = (calls.get(key) ?? 0) + 1;
   calls.set(key, number);
@@ -33,7 +33,9 @@ export function originOf(test: Test, call: string, { plan }: Config): Origin {
     call,
     stem: `${plan.name.slice(0, 60)}-${hash}`,
     command: (run) =>
-      `${"seed" in run ? `QUORUMLOG_SEED=${run.seed}` : `QUORUMLOG_REPLAY=${quoted(run.replay)}`} ${test.command}`,
+      "seed" in run
+        ? withVariable("QUORUMLOG_SEED", `${run.seed}`, test.command)
+        : withVariable("QUORUMLOG_REPLAY", run.replay, test.command),
   };
 }
 

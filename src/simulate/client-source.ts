@@ -1,5 +1,6 @@
 /** Turns a client function into a module. Test runners rewrite source, so the text in its file is preferred. */
 import * as fs from "node:fs";
+import { pathToFileURL } from "node:url";
 import { Script } from "node:vm";
 import { type Located, originalSource } from "./original-source.ts";
 import { OptionError } from "./values.ts";
@@ -8,7 +9,7 @@ import { OptionError } from "./values.ts";
 const helpers = (): string => `
 function __name(target) { return target; }
 function __vite_ssr_dynamic_import__(name) {
-  return import(name.replace(/^(\\/@fs)?(?=\\/)/, (prefix) => (prefix ? "" : ${JSON.stringify(process.cwd())})));
+  return import(name.replace(/^(\\/@fs)?(?=\\/)/, (prefix) => (prefix ? "" : ${JSON.stringify(pathToFileURL(process.cwd()).pathname)})));
 }
 `;
 

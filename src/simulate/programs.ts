@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { types } from "node:util";
 import type { ClientPlan, HostPlan, ProgramPlan } from "../guest/protocol.ts";
+import { posixPath } from "../prod/base/platform.ts";
 import { clientModule } from "./client-source.ts";
 import {
   checkedString,
@@ -88,7 +89,7 @@ function programOf(option: string, fields: Fields, { root, env }: Project): Omit
   return {
     args: listOf(`${option}.args`, fields["args"] ?? [], checkedString),
     env: { ...env, ...parseEnvironment(`${option}.env`, fields["env"] ?? {}) },
-    cwd: path.resolve(root, pathOf(`${option}.cwd`, fields["cwd"] ?? "/srv")),
+    cwd: path.posix.resolve(posixPath(root), posixPath(pathOf(`${option}.cwd`, fields["cwd"] ?? "/srv"))),
     files: files as ProgramPlan["files"],
   };
 }

@@ -6,7 +6,7 @@ import { printable } from "./text.ts";
 /** Explains the absence of a project's file, such as `.env`, from a working directory. */
 export function projectFileHint(plan: Plan, { missingInCwd }: RunOutcome): string | undefined {
   const isInProject = (file: string, directory: string): boolean =>
-    plan.mounts.some((mount) => `${directory}/`.startsWith(`${mount}/`)) &&
+    plan.mounts.some((mount) => (directory + path.sep).startsWith(mount + path.sep)) &&
     (fs.existsSync(path.join(directory, file)) || isInProject(file, path.dirname(directory)));
   const found = missingInCwd.find(({ host, file }) => {
     const { entry } = plan.hosts.find(({ name }) => name === host) ?? plan.client;

@@ -1,7 +1,7 @@
 /** What `simulate` knows about mocha, Vitest and node:test. It works without any of them. */
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
-import { quoted } from "../prod/base/invocation.ts";
+import { quoted } from "../prod/base/platform.ts";
 import { shortPath, userFrames } from "./text.ts";
 
 /** The parts that we use of mocha's test or hook, and of Vitest's task and worker state. */
@@ -123,7 +123,7 @@ export function currentTest(stack: string, isInspected: boolean): Test {
 }
 
 function fileOf(frame: string): string | undefined {
-  const file = /(?:\(|at (?:async )?)((?:file:|\/|[A-Z]:\\).*?):\d+:\d+\)?$/.exec(frame)?.[1];
+  const file = /(?:\(|at (?:async )?)((?:file:|\/|[A-Za-z]:[\\/]).*?):\d+:\d+\)?$/.exec(frame)?.[1];
   return file?.startsWith("file:") ? fileURLToPath(file) : file;
 }
 

@@ -1,4 +1,5 @@
 import * as path from "node:path";
+import { pathToFileURL } from "node:url";
 import { stripVTControlCharacters } from "node:util";
 import { root } from "../prod/base/invocation.ts";
 
@@ -6,6 +7,12 @@ import { root } from "../prod/base/invocation.ts";
 const ownFolders = ["dist", "src"].flatMap((tree) =>
   ["guest/", "sim/", "cli/sim/", "explain/", "simulate/"].map((folder) => path.join(root, tree, folder)),
 );
+/** A frame has a path or a URL, which differ on Windows and if there is a space. Vitest has forward slashes. */
+const ownPrefixes = ownFolders.flatMap((folder) => [
+  folder,
+  pathToFileURL(folder).href,
+  folder.replaceAll(path.sep, "/"),
+]);
 const runners = /node_modules[\\/](mocha|chai|vitest|@vitest)[\\/]/;
 
 /** Makes a user's text safe for a terminal: no escape sequences, control characters or changes of direction. */
@@ -26,7 +33,7 @@ export function isFrame(line: string): boolean {
 
 /** Whether a stack frame is in a file, and that file is not Node's, the test runner's or ours. */
 export function isUserFrame(line: string): boolean {
-  const isOwn = ownFolders.some((folder) => line.includes(folder));
+  const isOwn = ownPrefixes.some((prefix) => line.includes(prefix));
   return isFrame(line) && /:\d+:\d+/.test(line) && !/[( ]node:/.test(line) && !runners.test(line) && !isOwn;
 }
 

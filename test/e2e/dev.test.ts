@@ -5,9 +5,9 @@ import { expect } from "chai";
 import type { Process } from "#bench/servers/process";
 import { Processes } from "#bench/servers/processes";
 import { freePortRange } from "#bench/support/free-ports";
-import { hasExited } from "#cli/command/pid-file";
 import { portCount } from "#cli/dev/ports";
 import type { Overview } from "#inspect/diagnose/overview";
+import { hasExited } from "#prod/base/platform";
 import type { Ready } from "./support/dev.ts";
 import { jsonOf, quorumlog, type Run } from "./support/run.ts";
 

@@ -7,6 +7,8 @@ const observer = async (sim) => {
   console.log(
     Date.now(),
     Date(),
+    String(globalThis.Temporal?.Now.instant()),
+    String(globalThis.Temporal?.Now.plainTimeISO("Asia/Tokyo")),
     performance.now(),
     performance.timeOrigin,
     process.hrtime(),

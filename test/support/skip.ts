@@ -17,3 +17,13 @@ export function skipLoudly(context: Mocha.Context, reason: string): never {
   left.title = `${left.title} (skipped: ${reason})`;
   return context.skip();
 }
+
+/** @param what for example `/proc`. */
+export function needsLinux(context: Mocha.Context, what: string): void {
+  if (process.platform !== "linux") skipLoudly(context, `${what} needs Linux`);
+}
+
+/** @param what for example `sh`. */
+export function needsUnix(context: Mocha.Context, what: string): void {
+  if (process.platform === "win32") skipLoudly(context, `Windows has no ${what}`);
+}

@@ -130,7 +130,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/prod/": ["src/prod/", "src/core/", "package:"],
   ...layered("src/prod/", prodLayers, ["src/core/", "package:"]),
-  "src/guest/": ["src/guest/", "src/sim/", "src/core/", "package:"],
+  "src/guest/": ["src/guest/", "src/prod/base/platform", "src/sim/", "src/core/", "package:"],
   "src/explain/": ["src/explain/", "src/core/", "src/sim/", "src/prod/", "package:"],
   "src/simulate/": [
     "src/simulate/",

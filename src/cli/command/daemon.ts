@@ -4,10 +4,11 @@ import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { hostMessage } from "../../prod/base/host-error.ts";
+import { hasExited } from "../../prod/base/platform.ts";
 import { logFileVariable } from "../../prod/service/log-file.ts";
 import type { ServerMessage } from "../../prod/service/server-message.ts";
 import { onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
-import { hasExited, PidFile, pidFileVariable } from "./pid-file.ts";
+import { PidFile, pidFileVariable } from "./pid-file.ts";
 import { showUsage } from "./show-usage.ts";
 import type { Command, CommandTable } from "./table.ts";
 

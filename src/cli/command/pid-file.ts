@@ -1,23 +1,8 @@
-import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
+import { hasVariable } from "../../prod/base/platform.ts";
 
 /** The variable that marks a daemon's process. A process that reuses its pid does not have it. */
 export const pidFileVariable = "_DLOG_PID_FILE";
-
-/**
- * Whether a process has fully exited and released its ports and files. Its environment disappears earlier.
- */
-export function hasExited(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    if (process.platform !== "linux") return false;
-    // A zombie keeps its pid until it is reaped, which may never happen in a container.
-    const ended = /\) [ZX] /.test(fs.readFileSync(`/proc/${pid}/stat`, "utf8"));
-    return ended && fs.readdirSync(`/proc/${pid}/task`).length === 1;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code !== "EPERM";
-  }
-}
 
 /** A daemon's pid file. */
 export class PidFile {
@@ -68,17 +53,7 @@ export class PidFile {
 
   private isDaemon(pid: string): boolean {
     const mark = `${pidFileVariable}=${this.path}`;
-    if (process.platform !== "linux") {
-      const { stdout } = spawnSync("ps", ["eww", "-o", "command=", "-p", pid], { encoding: "utf8" });
-      return ` ${stdout} `.includes(` ${mark} `);
-    }
-    try {
-      // Empty for a zombie.
-      return fs.readFileSync(`/proc/${pid}/environ`, "utf8").split("\0").includes(mark);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "EACCES") return false;
-      // Another user's process. Assume that it is the daemon if that user also owns the pid file.
-      return fs.statSync(`/proc/${pid}`).uid === fs.statSync(this.path).uid;
-    }
+    // Assume that another user's process is the daemon if that user also owns the pid file.
+    return hasVariable(Number(pid), mark, (uid) => uid === fs.statSync(this.path).uid);
   }
 }

@@ -3,7 +3,8 @@ import * as path from "node:path";
 import { Command } from "commander";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { hostMessage } from "../../prod/base/host-error.ts";
-import { homeVariable, quoted, root } from "../../prod/base/invocation.ts";
+import { homeVariable, root } from "../../prod/base/invocation.ts";
+import { quoted } from "../../prod/base/platform.ts";
 import { runCommander } from "../command/commander.ts";
 
 /** Identifies the scripts that this command may replace. */

@@ -3,7 +3,8 @@ import * as path from "node:path";
 import { Argument, Command } from "commander";
 import { CommandFault } from "../../prod/base/command-fault.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
-import { commandFrom, quoted } from "../../prod/base/invocation.ts";
+import { commandFrom } from "../../prod/base/invocation.ts";
+import { exportCommand } from "../../prod/base/platform.ts";
 import { tableText } from "../client/output.ts";
 import { runCommander, wholeNumber } from "../command/commander.ts";
 import { faultExitCode, faultReport } from "../command/fault.ts";
@@ -194,7 +195,7 @@ function nextSteps(stacks: readonly StackName[], variables: { readonly [name: st
   };
   const command = commandFrom(process.cwd());
   return [
-    ...Object.entries(variables).map(([variable, value]) => `export ${variable}=${quoted(value)}`),
+    ...Object.entries(variables).map(([variable, value]) => exportCommand(variable, value)),
     `${command} status`,
     ...stacks.flatMap((stack) => steps[stack].map((step) => `${command} ${step}`)),
   ];

@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { program } from "../../prod/base/invocation.ts";
+import { requestStop } from "../../prod/base/platform.ts";
 import type { Role } from "../../prod/base/roles.ts";
 import { logFileVariable } from "../../prod/service/log-file.ts";
 import { boundVariable, type ServerMessage } from "../../prod/service/server-message.ts";
@@ -61,6 +62,7 @@ export class LocalServices {
     const child = spawn(process.execPath, [program, "serve", service.role, ...service.args], {
       // Only this process must receive a terminal's Ctrl-C, so that it can stop the services in order.
       detached: true,
+      windowsHide: true,
       stdio: ["ignore", output, output, "ipc"],
       env: { ...Object.fromEntries(inherited), [logFileVariable]: log, [boundVariable]: "1" },
     });
@@ -101,7 +103,7 @@ export class LocalServices {
 
 async function stopOne(child: ChildProcess): Promise<void> {
   const exited = new Promise((resolve) => child.once("exit", resolve));
-  child.kill("SIGTERM");
+  requestStop(child);
   const timer = setTimeout(() => child.kill("SIGKILL"), stopMsMax);
   await exited;
   clearTimeout(timer);

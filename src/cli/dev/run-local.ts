@@ -4,7 +4,8 @@ import * as path from "node:path";
 import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { hostMessage } from "../../prod/base/host-error.ts";
-import { commandFrom, quoted } from "../../prod/base/invocation.ts";
+import { commandFrom } from "../../prod/base/invocation.ts";
+import { quoted } from "../../prod/base/platform.ts";
 import { faultExitCode } from "../command/fault.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { LocalServices, type RunningService } from "./local-services.ts";
@@ -61,7 +62,7 @@ export async function runLocal(cluster: LocalCluster): Promise<never> {
     code = faultExitCode(fault);
   } finally {
     await services?.stop();
-    if (temporary !== undefined) fs.rmSync(temporary, { recursive: true, force: true });
+    if (temporary !== undefined) fs.rmSync(temporary, { recursive: true, force: true, maxRetries: 5 });
     interrupt.release();
   }
   // An interrupted startup would keep waiting for the servers that have just stopped.

@@ -1,6 +1,7 @@
 import * as path from "node:path";
 import { defaultLedgersRoot, defaultNamespacePath } from "../../prod/base/defaults.ts";
-import { commandFrom, quoted, root } from "../../prod/base/invocation.ts";
+import { commandFrom, root } from "../../prod/base/invocation.ts";
+import { quoted } from "../../prod/base/platform.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import { parseDash } from "../command/dash-command.ts";
 import type { DashArguments } from "../command/options.ts";

@@ -1,8 +1,7 @@
-import { execFileSync } from "node:child_process";
-import * as fs from "node:fs";
 import * as path from "node:path";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { root } from "../../prod/base/invocation.ts";
+import { commandLines } from "../../prod/base/platform.ts";
 import { runAndReport } from "../command/report.ts";
 import { showUsage } from "../command/show-usage.ts";
 import { type Command, dispatch } from "../command/table.ts";
@@ -15,28 +14,6 @@ const programs: { readonly [name: string]: string } = {
 const pollMs = 100;
 /** A service kills itself if it has not stopped within 10 s. */
 const exitMsMax = 15_000;
-
-/** The command line of each process that the caller can see. Slim Linux images have no `ps`. */
-function commandLines(): readonly (readonly [pid: number, line: string])[] {
-  if (process.platform !== "linux")
-    return execFileSync("ps", ["-eo", "pid,args"], { encoding: "utf8" })
-      .split("\n")
-      .map((line) => /^\s*(\d+)\s+(.*)$/.exec(line) ?? [])
-      .map(([, pid, line = ""]) => [Number(pid), line]);
-  return fs
-    .readdirSync("/proc")
-    .filter((name) => /^\d+$/.test(name))
-    .flatMap((pid) => {
-      try {
-        return [
-          [Number(pid), fs.readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ")] as const,
-        ];
-      } catch {
-        // It has exited, or is hidden from this user.
-        return [];
-      }
-    });
-}
 
 /** The processes of this installation that run a program. */
 function running(program: string): readonly number[] {

@@ -1,6 +1,7 @@
 import { count, wrapped } from "../../explain/story/lines.ts";
 import type { Story } from "../../explain/story/story.ts";
-import { quoted, simulatorFrom } from "../../prod/base/invocation.ts";
+import { simulatorFrom } from "../../prod/base/invocation.ts";
+import { quoted } from "../../prod/base/platform.ts";
 import { scenarioOf } from "../../sim/effective.ts";
 import type { History } from "../../sim/history/history.ts";
 import type { RunResult, Scenario, Verdict } from "../../sim/scenario.ts";

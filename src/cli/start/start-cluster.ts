@@ -3,7 +3,8 @@ import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { hostMessage, isOutOfSpace } from "../../prod/base/host-error.ts";
-import { commandFrom, program, quoted } from "../../prod/base/invocation.ts";
+import { commandFrom, program } from "../../prod/base/invocation.ts";
+import { killCommand, quoted, requestStop } from "../../prod/base/platform.ts";
 import { configKeys } from "../../prod/log/config-keys.ts";
 import { type DirectorySetting, directoryFault, makeDirectories } from "../../prod/ports/directory.ts";
 import { onRotateSignal } from "../../prod/service/rotate-signals.ts";
@@ -265,7 +266,7 @@ function nextStepsText(running: readonly Running[], request: StartRequest): stri
     `${command} log tail${elsewhere} --follow`,
     `${command} log status${elsewhere}`,
     `curl http://127.0.0.1:${first.plan.httpPort}/metrics`,
-    `kill -9 ${leader.child.pid}        # the leader: another node takes over`,
+    `${killCommand(leader.child.pid ?? "PID")}        # the leader: another node takes over`,
   ];
   return `\nWhat to type next, in another terminal (Ctrl-C here stops all three):\n  ${lines.join("\n  ")}\n`;
 }
@@ -276,7 +277,7 @@ async function stopAll(running: readonly Running[]): Promise<number> {
     const left = running.filter((node) => node.ended === undefined);
     const next = left.find((node) => node.role === "leader") ?? left[0];
     if (next === undefined) return exitCodes.ok;
-    next.child.kill("SIGTERM");
+    requestStop(next.child);
     const timer = setTimeout(() => next.child.kill("SIGKILL"), stopMsMax);
     await next.exited;
     clearTimeout(timer);

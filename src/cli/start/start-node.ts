@@ -48,6 +48,7 @@ export function startNode(
   const child = spawn(process.execPath, args, {
     stdio: ["ignore", "ignore", "pipe", "ipc"],
     detached: true,
+    windowsHide: true,
     env,
   });
   let resolveStarted: (started: Started) => void = () => undefined;

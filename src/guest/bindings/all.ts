@@ -2,6 +2,8 @@
  * The whole boundary of a simulated process. A native binding is either shared, because it only computes, or
  * closed: each of its functions is refused by name unless it is simulated here.
  */
+
+import { constants, signals } from "../constants.ts";
 import type { GuestFiles } from "../files/binding.ts";
 import type { Binding } from "../internals.ts";
 import { dnsBinding } from "../net/dns.ts";
@@ -18,7 +20,7 @@ import { messagingBinding, serdesBinding, utilBinding } from "./values.ts";
 import { zlibBinding } from "./zlib.ts";
 
 const shared: ReadonlySet<string> = new Set([
-  ...["async_context_frame", "blob", "config", "constants", "encoding_binding", "icu", "js_stream"],
+  ...["async_context_frame", "blob", "config", "encoding_binding", "icu", "js_stream"],
   ...["mksnapshot", "options", "permission", "stream_wrap", "string_decoder", "symbols", "types", "url"],
   ...["url_pattern", "uv"],
 ]);
@@ -33,6 +35,7 @@ const features: Readonly<Record<string, string>> = {
   worker: "node:worker_threads",
   contextify: "node:vm",
   inspector: "node:inspector",
+  webstorage: "Web Storage",
 };
 
 export interface BootState {
@@ -54,6 +57,10 @@ export function bindingsOf(guest: GuestProcess, state: BootState): (name: string
       setInternalLoaders: state.setLoaders,
     }),
     cares_wrap: () => dnsBinding(guest),
+    constants: () => ({
+      fs: constants,
+      os: Object.assign(Object.create(null), copyOf("constants")["os"], { signals }),
+    }),
     credentials: () => credentialsBinding(guest),
     crypto: () => cryptoBinding(guest),
     diagnostics_channel: () =>

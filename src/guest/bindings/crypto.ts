@@ -23,6 +23,8 @@ export function cryptoBinding(guest: Guest): Binding {
     if (keyGeneration.test(name)) binding[name] = refusal(guest, "cryptographic key generation");
     else if (name.endsWith("Job") && typeof value === "function")
       binding[name] = onEventLoop(guest, value as Job, randomizedJobs.test(name));
+    // A source of randomness that a later Node.js adds must not go unnoticed.
+    else if (/random/i.test(name)) binding[name] = refusal(guest, `crypto.${name}`);
   }
   // Node aborts if its native key classes are created twice in a thread, so reuse the outer realm's.
   const keys = realModule<Record<string, Class>>("internal/crypto/keys");
@@ -32,6 +34,7 @@ export function cryptoBinding(guest: Guest): Binding {
     createNativeKeyObjectClass: withBaseOf("KeyObject"),
     createCryptoKeyClass: withBaseOf("InternalCryptoKey"),
     createX509CertificateClass: (create: (base: unknown) => unknown) => create(refusal(guest, "TLS")),
+    randomFillSync: (...range: Range) => fillRandomly(guest, ...range),
     SecureContext: refusal(guest, "TLS"),
     Sign: checkedSign(guest),
     publicEncrypt: (...args: unknown[]) =>
@@ -71,18 +74,25 @@ function checkedSign(guest: Guest): unknown {
   };
 }
 
+type Range = [into: ArrayBuffer | ArrayBufferView, offset: number, size: number];
+
+function fillRandomly(guest: Guest, ...[into, offset, size]: Range): void {
+  const bytes = ArrayBuffer.isView(into)
+    ? new Uint8Array(into.buffer, into.byteOffset + offset, size)
+    : new Uint8Array(into, offset, size);
+  for (let at = 0; at < bytes.length; at++) bytes[at] = guest.draw();
+}
+
 function randomBytesJob(guest: Guest): Job {
   return class {
-    readonly #bytes: Uint8Array;
+    readonly #range: Range;
 
-    constructor(_mode: number, into: ArrayBuffer | ArrayBufferView, offset: number, size: number) {
-      this.#bytes = ArrayBuffer.isView(into)
-        ? new Uint8Array(into.buffer, into.byteOffset + offset, size)
-        : new Uint8Array(into, offset, size);
+    constructor(_mode: number, ...range: Range) {
+      this.#range = range;
     }
 
     run(): Outcome {
-      for (let at = 0; at < this.#bytes.length; at++) this.#bytes[at] = guest.draw();
+      fillRandomly(guest, ...this.#range);
       return [undefined, undefined];
     }
   };

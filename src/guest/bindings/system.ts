@@ -1,6 +1,5 @@
-/** What a process can learn about itself and its machine. Anything that is not simulated is constant. */
-import { constants as osConstants } from "node:os";
 import { mebibyte, millisecond, second } from "../../core/base/units.ts";
+import { signals } from "../constants.ts";
 import { terminated } from "../guest.ts";
 import { type Binding, errno, realBinding } from "../internals.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
@@ -48,7 +47,7 @@ export function processBinding(guest: GuestProcess): Binding {
 /** A host has only one process. */
 function kill(guest: GuestProcess, pid: number, signal: number): number {
   if (Number(pid) !== guest.process.pid) return errno("ESRCH");
-  const [name] = Object.entries(osConstants.signals).find(([, number]) => number === signal) ?? [];
+  const [name] = Object.entries(signals).find(([, number]) => number === signal) ?? [];
   if (name === undefined) return signal === 0 ? 0 : errno("EINVAL");
   if (name !== "SIGKILL" && guest.process.listenerCount(name) > 0) {
     guest.later(0, () => guest.signal(name, signal));
@@ -61,6 +60,7 @@ function kill(guest: GuestProcess, pid: number, signal: number): number {
 export function credentialsBinding(guest: GuestProcess): Binding {
   const id = (): number => userId;
   return {
+    implementsPosixCredentials: true,
     safeGetenv: (name: string) => guest.process.env[name],
     getTempDir: () => guest.process.env["TMPDIR"] ?? "/tmp",
     ...{ getuid: id, geteuid: id, getgid: id, getegid: id },

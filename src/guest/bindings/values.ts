@@ -4,13 +4,24 @@ import { type Binding, realBinding } from "../internals.ts";
 import { copyOf, ignoring, refusal } from "./parts.ts";
 
 export function utilBinding(guest: Guest): Binding {
-  const defineLazyProperties = (target: object, id: string, keys: readonly string[], enumerable = true) => {
+  /** @param from the module that exports all keys, or for each key the module that is its value. */
+  const defineLazyProperties = (
+    target: object,
+    from: string | Record<string, string>,
+    keys: readonly string[],
+    enumerable = true,
+  ) => {
     for (const key of keys) {
-      const set = (value: unknown): unknown => {
-        Object.defineProperty(target, key, { value, writable: true, configurable: true, enumerable });
+      // The target may be a prototype.
+      function set(this: object, value: unknown): unknown {
+        Object.defineProperty(this, key, { value, writable: true, configurable: true, enumerable });
         return value;
-      };
-      const get = (): unknown => set(guest.builtin<Binding>(id)[key]);
+      }
+      const get = (): unknown =>
+        set.call(
+          target,
+          typeof from === "string" ? guest.builtin<Binding>(from)[key] : guest.builtin(`${from[key]}`),
+        );
       Object.defineProperty(target, key, { get, set, configurable: true, enumerable });
     }
   };

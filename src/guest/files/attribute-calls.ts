@@ -1,5 +1,5 @@
 /** The functions of Node's `fs` binding that read and change attributes. */
-import { constants } from "node:fs";
+import { constants } from "../constants.ts";
 import { type Binding, errno } from "../internals.ts";
 import { type Context, onDescriptor } from "./descriptor-calls.ts";
 import { fail } from "./errors.ts";

@@ -6,6 +6,7 @@ import { descriptorCalls } from "./descriptor-calls.ts";
 import { directoryCalls, directoryHandleCalls } from "./directory-calls.ts";
 import { attempt, Errno, fail, systemError } from "./errors.ts";
 import { FileSystem } from "./file-system.ts";
+import { fileJobs } from "./jobs.ts";
 import { volumeOf } from "./prepare.ts";
 import { recursiveCalls } from "./recursive-calls.ts";
 import { Requests } from "./requests.ts";
@@ -40,9 +41,11 @@ export function describeUnsynced(host: Host): string | undefined {
 export function fileBindings(guest: Guest): GuestFiles {
   const files = new FileSystem(guest, volumeOf(guest.host));
   const context = { guest, files, requests: new Requests(guest, files) };
+  const onDescriptors = descriptorCalls(context);
   return {
     fs: {
-      ...descriptorCalls(context),
+      ...onDescriptors,
+      ...fileJobs(context, onDescriptors),
       ...attributeCalls(context),
       ...directoryCalls(context),
       ...recursiveCalls(context),

@@ -1,15 +1,23 @@
 /** The functions of Node's `fs` binding that open, read, write and sync. */
-import { constants } from "node:fs";
+import { constants } from "../constants.ts";
 import type { Guest } from "../guest.ts";
 import type { Binding } from "../internals.ts";
 import type { Descriptor } from "./descriptors.ts";
 import { fail } from "./errors.ts";
 import type { FileSystem } from "./file-system.ts";
 import { type Call, type Request, type Requests, usePromises } from "./requests.ts";
-import { bytesOf, checkInteger, type PathArgument, pathText, positionOf } from "./values.ts";
+import {
+  bytesOf,
+  checkInteger,
+  type Encoding,
+  encoded,
+  type PathArgument,
+  pathText,
+  positionOf,
+} from "./values.ts";
 import { sizeOf } from "./volume.ts";
 
-const { O_CREAT, O_TRUNC } = constants;
+const { O_CREAT, O_EXCL, O_RDWR, O_TRUNC } = constants;
 
 /** What the parts of the binding share. */
 export interface Context {
@@ -95,6 +103,21 @@ export function descriptorCalls(context: Context): Binding {
         const call = open(path, flags, mode);
         return { ...call, run: () => fileHandle(call.run(false)) };
       }),
+    // Node.js calls it with `new`.
+    FileHandle: function FileHandle(fd: number) {
+      return fileHandle(fd);
+    },
+    mkstemp: (prefix: PathArgument, encoding: Encoding, request: Request) =>
+      requests.perform(request, () => ({
+        syscall: "mkstemp",
+        path: `${pathText(prefix)}XXXXXX`,
+        work: "write",
+        run: () => {
+          const path = files.temporaryPath(pathText(prefix));
+          const fd = files.open(path, O_CREAT | O_EXCL | O_RDWR, 0o600);
+          return [encoded(guest, path, encoding), request === usePromises ? fileHandle(fd) : fd];
+        },
+      })),
     close: (fd: unknown, request: Request) => requests.perform(request, () => close(fd)),
 
     read: (

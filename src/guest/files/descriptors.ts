@@ -1,5 +1,5 @@
-import { constants } from "node:fs";
 import { allZero } from "../../sim/world/sim-file.ts";
+import { constants } from "../constants.ts";
 import type { Guest } from "../guest.ts";
 import { fail } from "./errors.ts";
 import { type Device, type Inode, type RegularFile, sizeOf, type Volume } from "./volume.ts";

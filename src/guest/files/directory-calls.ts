@@ -1,5 +1,5 @@
 /** The functions of Node's `fs` and `fs_dir` bindings that read and change directories. */
-import { constants } from "node:fs";
+import { constants } from "../constants.ts";
 import type { Binding } from "../internals.ts";
 import type { Context } from "./descriptor-calls.ts";
 import { fail } from "./errors.ts";
@@ -76,6 +76,26 @@ export function directoryCalls({ guest, files, requests }: Context): Binding {
               names,
               GuestArray.from(entries, ([, inode]) => direntType(inode)),
             )
+          : names;
+      }),
+    readdirRecursive: (name: PathArgument, encoding: Encoding, withTypes: boolean, request: Request) =>
+      onPath("scandir", "read", name, request, (root) => {
+        const names = new guest.realm.Array<unknown>();
+        const types: number[] = [];
+        const counts: number[] = [];
+        const directories = [""];
+        for (const directory of directories) {
+          const entries = files.list(directory === "" ? root : `${root}/${directory}`);
+          counts.push(entries.length);
+          for (const [entry, inode] of entries) {
+            const relative = directory === "" ? entry : `${directory}/${entry}`;
+            names.push(encoded(guest, withTypes ? entry : relative, encoding));
+            types.push(direntType(inode));
+            if (files.find(`${root}/${relative}`)?.kind === "directory") directories.push(relative);
+          }
+        }
+        return withTypes
+          ? [names, types, counts, directories.map((path) => encoded(guest, path, encoding))]
           : names;
       }),
   };

@@ -1,5 +1,5 @@
-import { constants } from "node:fs";
 import { posix } from "node:path";
+import { constants } from "../constants.ts";
 import type { Guest } from "../guest.ts";
 import { Descriptor, DescriptorTable, resize } from "./descriptors.ts";
 import { attempt, Errno, fail } from "./errors.ts";

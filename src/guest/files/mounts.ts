@@ -1,6 +1,7 @@
 /** The only access to the real file system. It reads, and only through paths under the mounts. */
 import * as fs from "node:fs";
 import { posix } from "node:path";
+import { nativePath, posixPath } from "../../prod/base/platform.ts";
 import { orUndefined } from "../or-undefined.ts";
 
 export type RealEntry =
@@ -18,14 +19,16 @@ export function isWithin(path: string, directory: string): boolean {
  * @returns undefined if the path is missing, is inaccessible, or is a device, socket or pipe.
  */
 export function realEntry(path: string, mounts: readonly string[]): RealEntry | undefined {
-  let stats = orUndefined(() => fs.lstatSync(path, { throwIfNoEntry: false }));
+  let stats = orUndefined(() => fs.lstatSync(nativePath(path), { throwIfNoEntry: false }));
   if (stats?.isSymbolicLink()) {
-    const target = fs.readlinkSync(path);
+    const target = posixPath(fs.readlinkSync(nativePath(path)));
     const resolved = posix.resolve(posix.dirname(path), target);
-    stats = orUndefined(() => fs.statSync(path));
+    stats = orUndefined(() => fs.statSync(nativePath(path)));
     const staysInside =
       mounts.some((mount) => isWithin(resolved, mount)) &&
-      orUndefined(() => fs.realpathSync.native(resolved) === fs.realpathSync.native(path));
+      orUndefined(
+        () => fs.realpathSync.native(nativePath(resolved)) === fs.realpathSync.native(nativePath(path)),
+      );
     if (stats === undefined || staysInside) return { kind: "symlink", target };
   }
   if (stats?.isDirectory()) return { kind: "directory" };
@@ -34,14 +37,14 @@ export function realEntry(path: string, mounts: readonly string[]): RealEntry | 
 }
 
 export function realNames(directory: string): string[] {
-  return orUndefined(() => fs.readdirSync(directory).sort()) ?? [];
+  return orUndefined(() => fs.readdirSync(nativePath(directory)).sort()) ?? [];
 }
 
 /** Reads without `Buffer`'s pool, which guests share. @returns undefined if the file cannot be read. */
 export function realBytes(path: string, offset: number, length: number): Uint8Array | undefined {
   return orUndefined(() => {
     const bytes = new Uint8Array(length);
-    const fd = fs.openSync(path, "r");
+    const fd = fs.openSync(nativePath(path), "r");
     try {
       return bytes.subarray(0, fs.readSync(fd, bytes, 0, length, offset));
     } finally {

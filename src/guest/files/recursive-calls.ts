@@ -1,5 +1,5 @@
 /**
- * The parts of `fs.rmSync` and `fs.cpSync` that Node.js 22 and 24 implement natively. They are built from single
+ * The parts of `fs.rmSync` and `fs.cpSync` that Node.js 22 and later implement natively. They are built from single
  * calls, so a crash or an error can interrupt them.
  */
 import type * as NodeFs from "node:fs";

@@ -1,6 +1,7 @@
 /** Converts between the values of Node's file bindings and those of the simulated file system. */
-import { constants } from "node:fs";
+
 import type { DiskWorld } from "../../sim/world/disk.ts";
+import { constants } from "../constants.ts";
 import type { Guest } from "../guest.ts";
 import { realBinding } from "../internals.ts";
 import { type Inode, sizeOf } from "./volume.ts";

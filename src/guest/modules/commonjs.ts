@@ -1,11 +1,10 @@
 /** `require` and the `Module` class of one guest. */
-import { dirname, isAbsolute, join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
+import { dirname, isAbsolute, join, resolve } from "node:path/posix";
 import { type FunctionSource, type Guest, terminated } from "../guest.ts";
 import { compileModule } from "./compile.ts";
 import { guestError, translating } from "./errors.ts";
 import { type ModuleFile, moduleFile } from "./module-file.ts";
-import { isPublicBuiltin, nodeModulePaths, resolveRequire } from "./resolve.ts";
+import { isPublicBuiltin, modulePath, nodeModulePaths, resolveRequire } from "./resolve.ts";
 
 interface Module {
   id: string;
@@ -206,7 +205,7 @@ export class CommonJs {
   #createRequire(from: unknown): unknown {
     const { realm } = this.#guest;
     const text = String(from);
-    const path = text.startsWith("file:") ? translating(realm, () => fileURLToPath(text)) : text;
+    const path = text.startsWith("file:") ? translating(realm, () => modulePath(text)) : text;
     if (!isAbsolute(path)) {
       const message = `The argument 'filename' must be a file URL object, file URL string, or absolute path string. Received '${text}'`;
       throw guestError(realm, "TypeError", message, "ERR_INVALID_ARG_VALUE");

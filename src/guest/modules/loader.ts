@@ -1,8 +1,3 @@
-/**
- * Loads a guest's own modules. Each guest has its own instances; files are resolved, read and rewritten once per
- * thread. They are read from the real file system, never from the simulated disk.
- */
-import { fileURLToPath } from "node:url";
 import { type Guest, type Realm, terminated } from "../guest.ts";
 import { completeModuleApi, loadBuiltin } from "./builtins.ts";
 import { CommonJs } from "./commonjs.ts";
@@ -11,7 +6,7 @@ import { Evaluator } from "./evaluate.ts";
 import { Memo } from "./memo.ts";
 import { type ModuleFile, moduleFile } from "./module-file.ts";
 import { BuiltinRecord, createNamespace, type ModuleRecord, SnapshotRecord } from "./record.ts";
-import { isPublicBuiltin, resolveImport } from "./resolve.ts";
+import { isPublicBuiltin, modulePath, resolveImport } from "./resolve.ts";
 import type { ModuleRequest } from "./rewrite.ts";
 import { type ModuleHost, SourceRecord } from "./source-record.ts";
 
@@ -136,7 +131,7 @@ export class Loader {
       const message = `Only file: and node: URLs can be imported. Received ${url}`;
       throw guestError(realm, "Error", message, "ERR_UNSUPPORTED_ESM_URL_SCHEME");
     }
-    const file = translating(realm, () => moduleFile(paths.get(url, () => fileURLToPath(url))));
+    const file = translating(realm, () => moduleFile(paths.get(url, () => modulePath(url))));
     if (!importableExtension.test(file.extension)) {
       const message = `Unknown file extension "${file.extension}" for ${file.path}`;
       throw guestError(realm, "TypeError", message, "ERR_UNKNOWN_FILE_EXTENSION");

@@ -1,15 +1,15 @@
 /** What is derived from a module's file. It is computed on demand and shared by all guests of the thread. */
-import { dirname, extname } from "node:path";
-import { pathToFileURL } from "node:url";
+import { dirname, extname } from "node:path/posix";
 import type * as Lexer from "cjs-module-lexer";
 import type * as Sucrase from "sucrase";
+import { nativePath } from "../../prod/base/platform.ts";
 import type { FunctionSource } from "../guest.ts";
 import { realBinding, realModule } from "../internals.ts";
 import { orUndefined } from "../or-undefined.ts";
 import { readModule } from "./changes.ts";
 import { Memo } from "./memo.ts";
 import { valueNamespace } from "./namespaces.ts";
-import { isTypeScript, resolveRequire } from "./resolve.ts";
+import { isTypeScript, moduleUrl, resolveRequire } from "./resolve.ts";
 import { analyzeModule, type ModuleShape, rewriteCommonJs } from "./rewrite.ts";
 import { lineAt, locatedSyntaxError } from "./source-text.ts";
 
@@ -39,7 +39,7 @@ const formatByExtension: Readonly<Record<string, Format>> = {
 function declaredFormat(path: string): Format | undefined {
   const byExtension = formatByExtension[extname(path)];
   if (byExtension !== undefined) return byExtension;
-  const { type } = getPackageScopeConfig(pathToFileURL(path));
+  const { type } = getPackageScopeConfig(moduleUrl(path));
   return type === "module" || type === "commonjs" ? type : undefined;
 }
 
@@ -101,9 +101,9 @@ export class ModuleFile {
     this.path = path;
     this.directory = dirname(path);
     this.extension = extname(path);
-    this.url = pathToFileURL(path).href;
+    this.url = moduleUrl(path).href;
     const declared = source === undefined ? declaredFormat(path) : "module";
-    const contents = source ?? (declared === "addon" ? "" : readModule(path));
+    const contents = source ?? (declared === "addon" ? "" : readModule(nativePath(path)));
     const text = contents.replace(/^\uFEFF/, "").replace(/^#!/, "//");
     [this.text, this.format] = toJavaScript(text, path, declared);
   }

@@ -1,6 +1,7 @@
 /** Node's own resolvers, applied to the real file system and cached for all guests of the thread. */
 import { createRequire, isBuiltin } from "node:module";
-import { pathToFileURL } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { nativePath, posixPath } from "../../prod/base/platform.ts";
 import { realModule } from "../internals.ts";
 import { Memo } from "./memo.ts";
 
@@ -18,6 +19,15 @@ const searchPaths = new Memo<readonly string[]>(10_000);
 /** The simulator runs with `--expose-internals`, which makes these look like any other built-in module. */
 const internal = /^(?:node:)?internal\//;
 
+/** A guest's paths are those of `posixPath`, on any system. */
+export function moduleUrl(path: string): URL {
+  return pathToFileURL(nativePath(path));
+}
+
+export function modulePath(url: string): string {
+  return posixPath(fileURLToPath(url));
+}
+
 export function isPublicBuiltin(specifier: string): boolean {
   return isBuiltin(specifier) && !internal.test(specifier);
 }
@@ -28,7 +38,7 @@ export function isTypeScript(path: string): boolean {
 
 /** The `node_modules` directories that are searched from `directory`. */
 export function nodeModulePaths(directory: string): readonly string[] {
-  return searchPaths.get(directory, () => _nodeModulePaths(directory));
+  return searchPaths.get(directory, () => _nodeModulePaths(nativePath(directory)).map(posixPath));
 }
 
 function failure(code: string, message: string): Error {
@@ -83,7 +93,9 @@ export function resolveRequire(specifier: string, parent: string, paths?: readon
     if (isPublicBuiltin(specifier)) return specifier;
     rejectUnknownBuiltin(specifier);
     if (internal.test(specifier)) throw failure("MODULE_NOT_FOUND", `Cannot find module '${specifier}'`);
-    const { resolve } = createRequire(pathToFileURL(parent));
-    return resolveFrom(parent, specifier, (name) => resolve(name, paths && { paths: [...paths] }));
+    const { resolve } = createRequire(moduleUrl(parent));
+    return resolveFrom(parent, specifier, (name) =>
+      posixPath(resolve(nativePath(name), paths && { paths: paths.map(nativePath) })),
+    );
   });
 }

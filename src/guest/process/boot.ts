@@ -132,12 +132,14 @@ function prepareExecution(guest: GuestProcess): void {
     "crypto/webcrypto": ["crypto", "Crypto", "CryptoKey", "SubtleCrypto"],
     event_target: ["CustomEvent"],
     navigator: ["navigator", "Navigator"],
+    webstorage: ["Storage", "localStorage", "sessionStorage"],
   };
   for (const [module, names] of Object.entries(late)) {
     const missing = names.filter((name) => name in globalThis && !(name in global));
     internal("util")["defineLazyProperties"]?.(global, `internal/${module}`, missing, false);
   }
-  if (!("EventSource" in globalThis)) Reflect.deleteProperty(global, "EventSource");
+  for (const name of ["EventSource", "Worker"])
+    if (!(name in globalThis)) Reflect.deleteProperty(global, name);
   for (const name of ["dispose", "asyncDispose"])
     if (!(name in global.Symbol))
       Object.defineProperty(global.Symbol, name, { value: Reflect.get(Symbol, name) });

@@ -39,6 +39,16 @@ export function replaceIntrinsics(outer: typeof globalThis, sources: IntrinsicSo
   replace(RealDate, "now", () => sources.wallMs());
   replace(Math, "random", () => sources.random());
 
+  const temporal = Reflect.get(globalThis, "Temporal");
+  if (temporal !== undefined) {
+    const instant = () => temporal.Instant.fromEpochMilliseconds(sources.wallMs());
+    const zoned = (zone: unknown = "UTC") => instant().toZonedDateTimeISO(zone);
+    replace(temporal.Now, "instant", instant);
+    replace(temporal.Now, "zonedDateTimeISO", zoned);
+    for (const part of ["DateTime", "Date", "Time"])
+      replace(temporal.Now, `plain${part}ISO`, (zone: unknown) => zoned(zone)[`toPlain${part}`]());
+  }
+
   const formats = Intl.DateTimeFormat.prototype;
   const { formatToParts } = formats;
   const formatOf = Object.getOwnPropertyDescriptor(formats, "format")?.get as () => (date: unknown) => string;

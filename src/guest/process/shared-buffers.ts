@@ -3,8 +3,33 @@
  * `Buffer.prototype`. This file keeps what they share from carrying state between runs.
  */
 import { types } from "node:util";
+import { compileFunction } from "node:vm";
 import type { Guest } from "../guest.ts";
-import { realModule } from "../internals.ts";
+import { realBinding, realModule } from "../internals.ts";
+
+/**
+ * Newer versions of Node.js align the pool of small buffers in memory, so a `byteOffset` depends on an address.
+ * This loads the module again, with a pool that starts at offset 0.
+ */
+function loadWithUnalignedPool(): { Buffer: BufferConstructor } {
+  const internal = realModule("internal/buffer");
+  if (!("createUnsafeAlignedBuffer" in internal)) return realModule("buffer");
+  const unaligned = { ...internal, createUnsafeAlignedBuffer: internal["createUnsafeBuffer"] };
+  const { primordials } = realModule<{ primordials: object }>("internal/test/binding");
+  const scope = {
+    module: { exports: { Buffer } },
+    require: (name: string) => (name === "internal/buffer" ? unaligned : realModule(name)),
+    internalBinding: realBinding,
+    // The shared prototype already has its properties, and some cannot be redefined.
+    primordials: Object.create(primordials, { ObjectDefineProperty: { value: Reflect.defineProperty } }),
+  };
+  const { natives } = realBinding<{ natives: { buffer: string } }>("builtins");
+  compileFunction(natives.buffer, Object.keys(scope), { filename: "node:buffer" })(...Object.values(scope));
+  return scope.module.exports;
+}
+
+const sharedModule = loadWithUnalignedPool();
+globalThis.Buffer = sharedModule.Buffer;
 
 export const sharedGlobals: readonly string[] = Object.getOwnPropertyNames(globalThis).filter((name) =>
   /.Array$|ArrayBuffer$|^DataView$/.test(name),
@@ -58,8 +83,7 @@ export function bufferModule(guest: Guest): object {
     }
     return to;
   };
-  const real = realModule<object>("buffer");
-  const exports = copy(real, new realm.Object());
+  const exports = copy(sharedModule, new realm.Object());
   const OwnBuffer = Object.setPrototypeOf(copy(Buffer, Reflect.get(exports, "Buffer")), Uint8Array);
   const lazy = { Blob: "internal/blob", resolveObjectURL: "internal/blob", File: "internal/file" };
   for (const [name, module] of Object.entries(lazy)) {

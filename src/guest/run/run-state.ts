@@ -1,6 +1,7 @@
 import { required } from "../../core/base/assert.ts";
 import type { Micros } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
+import { posixPath } from "../../prod/base/platform.ts";
 import type { Cluster } from "../../sim/cluster.ts";
 import type { ServiceWorld } from "../../sim/service.ts";
 import type { DiskWorld } from "../../sim/world/disk.ts";
@@ -59,10 +60,12 @@ export class RunState {
     this.failure ??= { kind, host, message, detail, at: this.now };
   }
 
-  hostOf(name: string, program: ProgramPlan, disk: DiskWorld): Host {
+  hostOf(name: string, planned: ProgramPlan, disk: DiskWorld): Host {
     const { world, timeline, peers } = this;
     const { ip, process } = required(peers.get(name), "every host has an address");
-    const host: Host = { name, ip, program, process, disk, world, timeline, mounts: this.plan.mounts, peers };
+    const program = { ...planned, entry: posixPath(planned.entry), cwd: posixPath(planned.cwd) };
+    const mounts = this.plan.mounts.map(posixPath);
+    const host: Host = { name, ip, program, process, disk, world, timeline, mounts, peers };
     prepareDisk(host);
     return host;
   }

@@ -1,17 +1,4 @@
-import * as fs from "node:fs";
 import type * as net from "node:net";
-
-/**
- * The limit on open files and sockets for this process; Infinity if the operating system does not report one.
- */
-export function descriptorsMax(): number {
-  try {
-    const soft = /^Max open files\s+(\d+)/m.exec(fs.readFileSync("/proc/self/limits", "latin1"))?.[1];
-    return Number(soft ?? 0) || Number.POSITIVE_INFINITY;
-  } catch {
-    return Number.POSITIVE_INFINITY;
-  }
-}
 
 /**
  * The file descriptor of a socket, or 0 if it is not available. The kernel assigns the lowest free number, so

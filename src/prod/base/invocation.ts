@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
+import { hasPosixShell, quoted } from "./platform.ts";
 
 /** The path of the compiled CLI. */
 export const program: string = fileURLToPath(new URL("../../cli/quorumlog.js", import.meta.url));
@@ -38,7 +39,7 @@ export function commandFrom(
   environment: NodeJS.ProcessEnv = process.env,
 ): string {
   const isHome = directory === root || directory === environment[homeVariable];
-  if (isHome && fs.existsSync(path.join(directory, "bin", script))) return `bin/${script}`;
+  if (isHome && hasPosixShell() && fs.existsSync(path.join(directory, "bin", script))) return `bin/${script}`;
   const name = linkNames[script] ?? script;
   // npm adds `node_modules/.bin` to the PATH of its children, but the user's next command will not have it.
   const onPath = (environment["PATH"] ?? "")
@@ -57,9 +58,4 @@ export function commandFrom(
 export function simulatorFrom(directory: string): string {
   const builds = fs.existsSync(path.join(root, "scripts", "build.mjs"));
   return directory === root && builds ? "npm run sim --" : `${commandFrom(directory)} sim`;
-}
-
-/** Quotes text for a shell. */
-export function quoted(text: string): string {
-  return /^[\w./:@%+=,-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
-import { syncDirectory } from "../ports/directory.ts";
+import { renameWhenFree, syncDirectory } from "../ports/directory.ts";
 import { findLog, type LogLocation } from "./find-log.ts";
 
 const unfinished = ".unfinished";
@@ -41,8 +41,8 @@ export function removeUnfinished(location: LogLocation): void {
 export function putInPlace(location: LogLocation, former: string | undefined): void {
   const { root, name } = location;
   try {
-    if (former !== undefined) fs.renameSync(path.join(root, name), path.join(root, former));
-    fs.renameSync(path.join(root, unfinishedName(location)), path.join(root, name));
+    if (former !== undefined) renameWhenFree(path.join(root, name), path.join(root, former));
+    renameWhenFree(path.join(root, unfinishedName(location)), path.join(root, name));
     syncDirectory(root);
   } catch (error) {
     throw new LogError("disk-error", `${root}: ${(error as Error).message}`, { cause: error });

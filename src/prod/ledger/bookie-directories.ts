@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { type Cookie, decodeCookie } from "../../core/ledger/metadata/cookie.ts";
+import { canonicalPath } from "../base/platform.ts";
 import { readSmallFile } from "../base/read-file.ts";
 import type { Machine } from "../config/machine.ts";
 import type { ReaderOf } from "../config/reader.ts";
@@ -78,7 +79,7 @@ export function bookieDirectories(config: Config, id: string, machine: Machine):
 /** The directory with the cookie comes first, so the operator may reorder the list. */
 function listedLedgers(config: Config): readonly string[] {
   const listed = config.get("ledgerDirectories").split(",");
-  const real = listed.map((one) => (fs.existsSync(one) ? fs.realpathSync(one) : path.resolve(one)));
+  const real = listed.map(canonicalPath);
   const repeated = listed.find((_, at) => real.indexOf(real[at] ?? "") !== at);
   if (repeated !== undefined) config.refuse("ledgerDirectories", `It names the directory ${repeated} twice.`);
   const main = listed.find((one) => fs.existsSync(path.join(one, "VERSION")));

@@ -2,9 +2,13 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import type { BookieDirectories } from "../../core/ledger/bookie/identity/directories.ts";
 import type { MeasureVolume, Volume } from "../../core/ledger/bookie/store/disk-space.ts";
+import { nativePath, posixPath } from "../base/platform.ts";
 import type { BookieSettings } from "./bookie-config.ts";
 
-// A bookie's directories may be on different file systems, so its disk port is rooted at "/".
+/** A bookie's directories may be on different file systems, so its disk port is rooted at "/". */
+export function nameOnDisk(directory: string): string {
+  return posixPath(path.resolve(directory)).slice(1);
+}
 
 export function directoriesOnDisk(settings: BookieSettings): BookieDirectories {
   const [journalName, ledgerName] = [
@@ -13,11 +17,11 @@ export function directoriesOnDisk(settings: BookieSettings): BookieDirectories {
   ];
   const extraNames = settings.extraLedgerDirectories.map((one) => path.resolve(one));
   return {
-    journalDirectory: journalName.slice(1),
-    ledgerDirectory: ledgerName.slice(1),
+    journalDirectory: nameOnDisk(journalName),
+    ledgerDirectory: nameOnDisk(ledgerName),
     journalName,
     ledgerName,
-    extraDirectories: extraNames.map((name) => ({ directory: name.slice(1), name })),
+    extraDirectories: extraNames.map((name) => ({ directory: nameOnDisk(name), name })),
   };
 }
 
@@ -32,7 +36,7 @@ async function volumeOf(directory: string): Promise<Volume> {
 /** @param deliver runs the callback in a turn of the bookie. */
 export function measureVolume(deliver: (run: () => void) => void): MeasureVolume {
   return (directory, done) =>
-    void volumeOf(`/${directory}`).then(
+    void volumeOf(nativePath(`/${directory}`)).then(
       (volume) => deliver(() => done(undefined, volume)),
       (error: Error) => deliver(() => done(error, undefined as never)),
     );

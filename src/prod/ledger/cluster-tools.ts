@@ -19,6 +19,7 @@ import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { FileDisk } from "../ports/disk.ts";
 import type { BookieSettings } from "./bookie-config.ts";
+import { nameOnDisk } from "./bookie-disk.ts";
 
 const connectMsMax = 10_000;
 
@@ -124,7 +125,7 @@ export async function formatBookie(settings: BookieSettings): Promise<void> {
   for (const directory of directories) fs.mkdirSync(directory, { recursive: true });
   const disk = new FileDisk("/", new Turns());
   const lock = await promised<DiskLock>((done) =>
-    disk.lock(path.resolve(settings.ledgerDirectory).slice(1), done),
+    disk.lock(nameOnDisk(settings.ledgerDirectory), done),
   ).catch((cause: Error) => {
     throw new LogError("directory-in-use", cause.message, { cause });
   });

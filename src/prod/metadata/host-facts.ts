@@ -2,6 +2,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import type { HostFacts } from "../../core/metadata/four-letter-words.ts";
 import { joinAddress, splitAddress } from "../base/address.ts";
+import { descriptorDirectory, descriptorsMax } from "../base/platform.ts";
 import { ownDirectory } from "./data-directory.ts";
 import type { ZookeeperConfig } from "./zookeeper-config.ts";
 
@@ -72,15 +73,15 @@ function bytesIn(directory: string): number {
   return bytes;
 }
 
-/** Empty without `/proc`, or without a free descriptor to read it. */
+/** Empty on Windows, or without a free descriptor to read it. */
 function descriptorCounts(): Pairs {
   try {
     // Subtract the descriptor used for the listing.
-    const open = fs.readdirSync("/proc/self/fd").length - 1;
-    const limit = /^Max open files +(\d+)/m.exec(fs.readFileSync("/proc/self/limits", "utf8"))?.[1];
+    const open = fs.readdirSync(descriptorDirectory()).length - 1;
+    const limit = descriptorsMax();
     return [
       ["zk_open_file_descriptor_count", open],
-      ["zk_max_file_descriptor_count", limit ?? -1],
+      ["zk_max_file_descriptor_count", Number.isFinite(limit) ? limit : -1],
     ];
   } catch {
     return [];

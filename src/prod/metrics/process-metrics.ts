@@ -1,5 +1,6 @@
 import * as fs from "node:fs/promises";
 import type { TaskHealth } from "../../core/io/task-health.ts";
+import { descriptorDirectory, descriptorsMax } from "../base/platform.ts";
 import { expiryOf, type TlsMaterial } from "../tls/tls-files.ts";
 import { LoopDelay } from "./loop-delay.ts";
 import { MetricRegistry } from "./metric-registry.ts";
@@ -60,7 +61,7 @@ function defineProcess(
   const optionalGauge = (name: string, read: () => Promise<number>): void =>
     registry.collect(name, async (add) => {
       const value = await read().catch(() => Number.NaN);
-      if (!Number.isNaN(value)) add(value);
+      if (Number.isFinite(value)) add(value);
     });
   registry.collect("quorumlog_build_info", (add) => add(1, { version, node_version: process.version }));
   const expiry = tls && expiryOf(tls);
@@ -76,10 +77,8 @@ function defineProcess(
   registry.value("process_heap_used_bytes", () => process.memoryUsage().heapUsed);
   registry.value("process_start_time_seconds", () => Math.round(performance.timeOrigin) / 1_000);
   // Subtract the descriptor used for the listing.
-  optionalGauge("process_open_fds", async () => (await fs.readdir("/proc/self/fd")).length - 1);
-  optionalGauge("process_max_fds", async () =>
-    Number(/^Max open files +(\d+)/m.exec(await fs.readFile("/proc/self/limits", "utf8"))?.[1]),
-  );
+  optionalGauge("process_open_fds", async () => (await fs.readdir(descriptorDirectory())).length - 1);
+  optionalGauge("process_max_fds", async () => descriptorsMax());
   registry.collect("process_cpu_seconds_total", (add) => {
     const { user, system } = process.cpuUsage();
     add((user + system) / 1_000_000);

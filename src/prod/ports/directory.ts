@@ -2,6 +2,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { isOutOfSpace } from "../base/host-error.ts";
+import { busyRetryMs, directorySyncMode, isDirectorySyncUnsupported } from "../base/platform.ts";
 
 /**
  * Creates a directory and any missing parents, durably if their parents can be opened. Node's `recursive`
@@ -28,12 +29,42 @@ export function makeDirectories(directory: string): void {
 
 /** Makes a directory's entries durable. */
 export function syncDirectory(directory: string): void {
-  const fd = fs.openSync(directory, "r");
+  let fd: number | undefined;
   try {
+    fd = fs.openSync(directory, directorySyncMode());
     fs.fsyncSync(fd);
+  } catch (error) {
+    if (!isDirectorySyncUnsupported(error as Error)) throw error;
   } finally {
-    fs.closeSync(fd);
+    if (fd !== undefined) fs.closeSync(fd);
   }
+}
+
+/** Blocks the thread while another program is in the way, so it is not for a server that is serving. */
+export function renameWhenFree(from: string, to: string, retries = 0): void {
+  try {
+    fs.renameSync(from, to);
+  } catch (error) {
+    const waitMs = busyRetryMs(error as Error, retries);
+    if (waitMs === undefined) throw error;
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, waitMs);
+    renameWhenFree(from, to, retries + 1);
+  }
+}
+
+/** Replaces a file atomically and durably, for tools that have no `Disk`. */
+export function replaceFileSync(file: string, content: string | Uint8Array, mode: number): void {
+  const temporary = `${file}.new`;
+  fs.rmSync(temporary, { force: true });
+  try {
+    fs.writeFileSync(temporary, content, { mode, flag: "wx", flush: true });
+    renameWhenFree(temporary, file);
+  } catch (error) {
+    // A full disk would leave part of the content behind, which may be a key.
+    fs.rmSync(temporary, { force: true });
+    throw error;
+  }
+  syncDirectory(path.dirname(file));
 }
 
 function isDirectory(at: string): boolean {

@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import type { Done } from "../../core/base/task.ts";
 import { DiskFault, type DiskFile } from "../../core/io/disk.ts";
+import { syncedWriteFlag } from "../base/platform.ts";
 
 /** Buffers per writev. The system limit is 1,024. */
 const partsMax = 512;
@@ -197,10 +198,8 @@ export class OpenFile implements DiskFile {
 
 /** Opens a file again with O_DSYNC. @param done receives undefined if that is not possible. */
 function openDsync(path: string, fd: number, done: (fd: number | undefined) => void): void {
-  const flag: number | undefined = fs.constants.O_DSYNC;
-  // On other systems O_DSYNC may be weaker than Node's fdatasync, which on macOS also flushes the drive's
-  // cache.
-  if (process.platform !== "linux" || flag === undefined) return done(undefined);
+  const flag = syncedWriteFlag();
+  if (flag === undefined) return done(undefined);
   fs.open(path, fs.constants.O_WRONLY | flag, (error, syncing) => {
     // The file has been renamed.
     const link = `/proc/self/fd/${fd}`;

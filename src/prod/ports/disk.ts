@@ -10,10 +10,12 @@ import {
   type DiskLock,
 } from "../../core/io/disk.ts";
 import { hostMessage, isOutOfSpace } from "../base/host-error.ts";
+import { busyRetryMs, directorySyncMode, isDirectorySyncUnsupported, nativePath } from "../base/platform.ts";
 import type { Turns } from "../base/turn.ts";
 import { type DiskMeter, OpenFile } from "./disk-file.ts";
-import { isLockName, lockDirectory } from "./lock.ts";
+import { lockDirectory } from "./lock.ts";
 import { PathWatcher } from "./path-watcher.ts";
+import { isLockName } from "./socket-lock.ts";
 
 const codes: { readonly [errno: string]: DiskFaultCode } = {
   ENOENT: "missing",
@@ -38,9 +40,22 @@ const noop = (): void => undefined;
 /** The retry interval when no file descriptor is available. */
 const descriptorWaitMs = 100;
 
+function retryWhileBusy(
+  call: (done: fs.NoParamCallback) => void,
+  done: fs.NoParamCallback,
+  retries = 0,
+): void {
+  call((error) => {
+    const waitMs = error === null ? undefined : busyRetryMs(error, retries);
+    if (waitMs === undefined) done(error);
+    else setTimeout(() => retryWhileBusy(call, done, retries + 1), waitMs);
+  });
+}
+
 /** A node's directory on the real file system. Every call runs on the thread pool, off the event loop. */
 export class FileDisk implements Disk {
   private readonly root: string;
+  private readonly hasAllDrives: boolean;
   private readonly turns: Turns;
   private readonly meter: DiskMeter | undefined;
   private readonly onStarved: (file: string) => void;
@@ -53,7 +68,8 @@ export class FileDisk implements Disk {
   private readonly operations = new Set<{ readonly startedAt: number }>();
 
   /**
-   * @param root the node's directory. The first `makeDirectory("")` creates it and its parents.
+   * @param root the node's directory. The first `makeDirectory("")` creates it and its parents. With "/",
+   * names are those of `posixPath`.
    * @param onStarved is called when a file has to wait for a descriptor.
    */
   constructor(
@@ -63,6 +79,7 @@ export class FileDisk implements Disk {
     onStarved: (file: string) => void = () => undefined,
   ) {
     this.root = path.resolve(root);
+    this.hasAllDrives = root === "/";
     this.turns = turns;
     this.meter = meter;
     this.onStarved = onStarved;
@@ -132,9 +149,9 @@ export class FileDisk implements Disk {
     this.withDescriptor<string[]>(
       directory,
       (done) => fs.readdir(directory, done),
-      (error, pathWatcher) => {
+      (error, names) => {
         if (error !== null) return complete(error, []);
-        complete(undefined, pathWatcher.filter((entry) => !isLockName(entry)).sort());
+        complete(undefined, names.filter((entry) => !isLockName(entry)).sort());
       },
     );
   }
@@ -166,7 +183,8 @@ export class FileDisk implements Disk {
     const [source, target] = [this.resolve(from), this.resolve(to)];
     const replaced = this.pathWatcher?.changing(target);
     const moved = this.pathWatcher?.changing(source);
-    fs.rename(source, target, (error) => {
+    const rename = (renamed: fs.NoParamCallback): void => fs.rename(source, target, renamed);
+    retryWhileBusy(rename, (error) => {
       replaced?.(error === null ? undefined : target);
       moved?.(error === null ? target : source);
       complete(error ?? undefined, undefined);
@@ -177,7 +195,8 @@ export class FileDisk implements Disk {
     const complete = this.completion("remove", done);
     const file = this.resolve(name);
     const removed = this.pathWatcher?.changing(file);
-    fs.unlink(file, (error) => {
+    const unlink = (unlinked: fs.NoParamCallback): void => fs.unlink(file, unlinked);
+    retryWhileBusy(unlink, (error) => {
       removed?.(error === null ? undefined : file);
       complete(error ?? undefined, undefined);
     });
@@ -248,7 +267,7 @@ export class FileDisk implements Disk {
     if (name === "" || name === ".") return this.root;
     const inside = name.split("/").every((part) => part !== "" && part !== "." && part !== "..");
     assert(inside && !/[\\\0]/.test(name), "a path must stay inside the node's directory");
-    return path.join(this.root, name);
+    return this.hasAllDrives ? nativePath(`/${name}`) : path.join(this.root, name);
   }
 
   private openWithRetry(file: string, flags: string, done: HostDone<number>): void {
@@ -280,9 +299,11 @@ export class FileDisk implements Disk {
 
   /** Syncs a directory, which makes its entries durable. */
   private syncPath(directory: string, done: (error: NodeJS.ErrnoException | null) => void): void {
-    this.openWithRetry(directory, "r", (error, fd) => {
-      if (error !== null) return done(error);
-      fs.fsync(fd, (failed) => fs.close(fd, (closed) => done(failed ?? closed ?? null)));
+    const finish: typeof done = (error) =>
+      done(error !== null && isDirectorySyncUnsupported(error) ? null : error);
+    this.openWithRetry(directory, directorySyncMode(), (error, fd) => {
+      if (error !== null) return finish(error);
+      fs.fsync(fd, (failed) => fs.close(fd, (closed) => finish(failed ?? closed ?? null)));
     });
   }
 }

@@ -3,7 +3,8 @@ import * as path from "node:path";
 import type { Done } from "../../core/base/task.ts";
 import { type Disk, DiskFault, type DiskFile, type DiskLock } from "../../core/io/disk.ts";
 import { diskFaultOf } from "./disk.ts";
-import { checkUnlocked, isLockName, lockDirectory } from "./lock.ts";
+import { checkUnlocked, lockDirectory } from "./lock.ts";
+import { isLockName } from "./socket-lock.ts";
 
 const chunkBytes = 65_536;
 const zeros: Uint8Array = new Uint8Array(chunkBytes);

@@ -3,7 +3,8 @@ import { createServer as createSecureServer } from "node:https";
 import type * as net from "node:net";
 import { LogError } from "../../core/base/errors.ts";
 import { joinAddress } from "../base/address.ts";
-import { descriptorsKept, descriptorsMax } from "../base/descriptors.ts";
+import { descriptorsKept } from "../base/descriptors.ts";
+import { descriptorsMax } from "../base/platform.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
 
 /** The data behind the HTTP endpoints. */

@@ -1,4 +1,5 @@
 import { isatty } from "node:tty";
+import { hasRotateSignals } from "../base/platform.ts";
 
 export type RotateSignal = "SIGHUP" | "SIGUSR1" | "SIGUSR2";
 
@@ -7,6 +8,7 @@ export type RotateSignal = "SIGHUP" | "SIGUSR1" | "SIGUSR2";
  * terminate the process, and SIGUSR1 makes Node.js open a debugger port.
  */
 export function onRotateSignal(listener: (signal: RotateSignal) => void): void {
+  if (!hasRotateSignals()) return;
   // Terminal output is never rotated: there, SIGHUP means that the terminal has closed.
   const signals: readonly RotateSignal[] = isatty(2)
     ? ["SIGUSR1", "SIGUSR2"]

@@ -1,6 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Logger } from "pino";
 import { exitCodes } from "../base/exit-codes.ts";
+import { stopMessage } from "../base/platform.ts";
 import { tuneHeapGrowth } from "./heap-growth.ts";
 import { LogFile, logFileVariable } from "./log-file.ts";
 import { makeLogger } from "./logging.ts";
@@ -106,7 +107,8 @@ function stopRequested(stopsWithParent: boolean): Promise<string> {
     });
     if (!stopsWithParent) return;
     process.once("disconnect", () => resolve("the parent process has exited"));
-    // The listener alone must not keep a stopped service's process alive.
+    process.on("message", (message) => message === stopMessage && resolve("requested by the parent process"));
+    // The listeners alone must not keep a stopped service's process alive.
     process.channel?.unref();
   });
 }

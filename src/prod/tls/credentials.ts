@@ -11,7 +11,7 @@ import { LogError } from "../../core/base/errors.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
 import { splitAddress } from "../base/address.ts";
 import { hostMessage, isOutOfSpace } from "../base/host-error.ts";
-import { makeDirectories } from "../ports/directory.ts";
+import { makeDirectories, replaceFileSync } from "../ports/directory.ts";
 import { type CertificatePlan, type Issuer, makeCertificate, signingKeys } from "./certificate.ts";
 import { certificateMismatches } from "./existing-certificate.ts";
 import type { Action } from "./tls-identity.ts";
@@ -233,19 +233,6 @@ function filesOf(directory: string, name: string): Files {
 
 /** Writes the key first, so that an interrupted write is detected and redone. */
 function write(files: Files, certificate: string, key: KeyObject): void {
-  replaceFile(files.key, key.export({ type: "pkcs8", format: "pem" }).toString(), 0o600);
-  replaceFile(files.certificate, certificate, 0o644);
-}
-
-export function replaceFile(file: string, text: string, mode: number): void {
-  const next = `${file}.new`;
-  fs.rmSync(next, { force: true });
-  try {
-    fs.writeFileSync(next, text, { mode, flag: "wx" });
-    fs.renameSync(next, file);
-  } catch (error) {
-    // A full disk would leave a partial key behind.
-    fs.rmSync(next, { force: true });
-    throw error;
-  }
+  replaceFileSync(files.key, key.export({ type: "pkcs8", format: "pem" }).toString(), 0o600);
+  replaceFileSync(files.certificate, certificate, 0o644);
 }

@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { hostMessage, isOutOfSpace } from "../base/host-error.ts";
-import { replaceFile } from "./credentials.ts";
+import { replaceFileSync } from "../ports/directory.ts";
 import { readLogin, readUsers } from "./jaas.ts";
 
 /** The JAAS files of a cluster's SASL user. */
@@ -38,9 +38,13 @@ export function makeLoginFiles(directory: string, user: string): LoginFiles {
   if (users !== undefined && users.get(user) !== password) throw mismatch(server);
   try {
     if (users === undefined)
-      replaceFile(server, section("Server", `user_${user}=${quoted(password)}`), 0o600);
+      replaceFileSync(server, section("Server", `user_${user}=${quoted(password)}`), 0o600);
     if (login === undefined)
-      replaceFile(client, section("Client", `username=${quoted(user)} password=${quoted(password)}`), 0o600);
+      replaceFileSync(
+        client,
+        section("Client", `username=${quoted(user)} password=${quoted(password)}`),
+        0o600,
+      );
   } catch (cause) {
     const failed = cause as NodeJS.ErrnoException;
     throw new LogError(

@@ -1,5 +1,6 @@
 import * as net from "node:net";
-import { descriptorOf, descriptorsKept, descriptorsMax } from "../base/descriptors.ts";
+import { descriptorOf, descriptorsKept } from "../base/descriptors.ts";
+import { descriptorsMax } from "../base/platform.ts";
 import { decodeGreeting, type Greeting, greetingBytes, greetingMagic } from "./greeting.ts";
 
 /** The first bytes that every HTTP/2 client sends. */

@@ -117,6 +117,12 @@ const cases = {
       await failure(() => process.chdir("copy")),
     ];
   },
+  async "recursive listings with links"() {
+    fs.mkdirSync("linking");
+    fs.symlinkSync("../t/u", "linking/u");
+    const typed = fs.readdirSync("linking", { recursive: true, withFileTypes: true });
+    return [tree("linking"), typed.map(({ name }) => name).sort(), await failure(() => tree("none"))];
+  },
   async descriptors() {
     const fd = fs.openSync("unlinked", "w+");
     fs.writeFileSync(fd, "still here");

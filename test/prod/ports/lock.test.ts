@@ -7,10 +7,13 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { DiskFault } from "#core/io/disk";
 import { checkUnlocked, lockDirectory } from "#prod/ports/lock";
-import { skipLoudly } from "../../support/skip.ts";
+import { needsUnix, skipLoudly } from "../../support/skip.ts";
 
 /** Private network, PID and host name namespaces, as in a container. */
 const container = ["unshare", "-r", "-n", "-u", "-p", "-f", "--kill-child", "--mount-proc"];
+
+const holder = (pid?: number): string =>
+  process.platform === "win32" ? "another process" : `process ${pid}`;
 
 describe("the lock of a directory", () => {
   let root: string;
@@ -53,7 +56,7 @@ describe("the lock of a directory", () => {
 
   it("is refused to a second caller in the same process, and free again once released", async () => {
     const first = await lockDirectory(root);
-    expect((await refusal()).message).to.match(new RegExp(`in use by process ${process.pid}$`));
+    expect((await refusal()).message).to.match(new RegExp(`in use by ${holder(process.pid)}$`));
     await first.release();
     await (await lockDirectory(root)).release();
     expect(fs.readdirSync(root)).to.deep.equal([]);
@@ -62,13 +65,14 @@ describe("the lock of a directory", () => {
   it("is refused, by pid, while another process holds it, and free once that is killed", async () => {
     const { child, said: output } = await hold();
     expect(output).to.equal("held");
-    expect((await refusal()).message).to.contain(`in use by process ${child.pid}`);
+    expect((await refusal()).message).to.contain(`in use by ${holder(child.pid)}`);
     await kill(child);
     await (await lockDirectory(root)).release();
     expect(fs.readdirSync(root)).to.deep.equal([]);
   });
 
-  it("is refused while a process holds it that has been stopped and cannot answer @slow", async () => {
+  it("is refused while a process holds it that has been stopped and cannot answer @slow", async function () {
+    needsUnix(this, "SIGSTOP");
     const { child } = await hold();
     child.kill("SIGSTOP");
     expect((await refusal()).message).to.contain("a process that does not respond");
@@ -94,7 +98,8 @@ describe("the lock of a directory", () => {
     }
   });
 
-  it("waits for a slow contender that has priority, without claiming again meanwhile @slow", async () => {
+  it("waits for a slow contender that has priority, without claiming again meanwhile @slow", async function () {
+    needsUnix(this, "socket files");
     const slow = "quorumlog-0000000000000000.lock";
     const claims = new Set<string>();
     const server = net.createServer((socket) => {
@@ -121,7 +126,8 @@ describe("the lock of a directory", () => {
     expect(fs.readdirSync(root)).to.deep.equal(names);
   });
 
-  it("can be released while a contender is still connected", async () => {
+  it("can be released while a contender is still connected", async function () {
+    needsUnix(this, "socket files");
     const lock = await lockDirectory(root);
     const [name = ""] = fs.readdirSync(root);
     const link = path.join(os.tmpdir(), `quorumlog-${process.pid}.asks`);
@@ -133,9 +139,10 @@ describe("the lock of a directory", () => {
     fs.rmSync(link);
   });
 
-  it("ignores files left by dead processes and older builds", async () => {
+  it("ignores files left by dead processes and older builds", async function () {
+    needsUnix(this, "socket files");
     const socket = path.join(root, "quorumlog-0123456789abcdef.lock");
-    const short = path.relative("", os.tmpdir());
+    const short = os.tmpdir();
     const at = path.join(short, `quorumlog-${process.pid}.socket`);
     const server = net.createServer().listen(at);
     await once(server, "listening");

@@ -5,10 +5,12 @@ import { nodeId } from "../../../core/base/brand.ts";
 import { LogError } from "../../../core/base/errors.ts";
 import type { State } from "../../../core/metadata/snapshot.ts";
 import type { Member } from "../../../core/raft/members.ts";
+import { canonicalPath } from "../../base/platform.ts";
 import { namesIn } from "../../base/read-file.ts";
 import { faultOf } from "../../copy/open-to-read.ts";
-import { makeDirectories, syncDirectory } from "../../ports/directory.ts";
-import { type DirectoryLock, isLockName, lockDirectory } from "../../ports/lock.ts";
+import { makeDirectories, renameWhenFree, syncDirectory } from "../../ports/directory.ts";
+import { type DirectoryLock, lockDirectory } from "../../ports/lock.ts";
+import { isLockName } from "../../ports/socket-lock.ts";
 import { logDirectory, ownDirectory, unfinishedImport } from "../data-directory.ts";
 import type { ApacheFiles } from "./apache-files.ts";
 import type { Progress } from "./parse-file.ts";
@@ -72,9 +74,9 @@ export class Destination {
     let existing = this.directory;
     while (!fs.existsSync(existing)) existing = path.dirname(existing);
     if (!fs.statSync(existing).isDirectory()) throw refusal(`${existing} is not a directory`);
-    const own = path.join(fs.realpathSync(existing), path.relative(existing, this.directory), path.sep);
+    const own = path.join(canonicalPath(this.directory), path.sep);
     for (const file of [...snapshots.slice(0, 1), ...logs.slice(0, 1)])
-      if (own.startsWith(path.join(fs.realpathSync(path.dirname(file.path)), path.sep)))
+      if (own.startsWith(path.join(canonicalPath(path.dirname(file.path)), path.sep)))
         throw refusal(`${this.directory} is among ZooKeeper's own files, which are never changed`);
   }
 
@@ -117,7 +119,8 @@ export class Destination {
   async commit(): Promise<void> {
     await this.guarded(async () => {
       const names = this.isSingle ? ["myid", ownDirectory] : this.ids.map((id) => this.dataDirOf(id, ""));
-      for (const name of names) fs.renameSync(path.join(this.staging, name), path.join(this.directory, name));
+      for (const name of names)
+        renameWhenFree(path.join(this.staging, name), path.join(this.directory, name));
       syncDirectory(this.directory);
     });
   }
