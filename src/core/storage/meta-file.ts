@@ -1,8 +1,8 @@
 import { LogError } from "../base/errors.ts";
 import { type Done, runTask, type Task, wait } from "../base/task.ts";
 import type { Disk, DiskFile } from "../io/disk.ts";
+import { replaceFile } from "../io/replace-file.ts";
 import { toFilePosition } from "./format/format.ts";
-import { replaceFile } from "./format/identity.ts";
 import {
   decodeSlot,
   emptyMeta,
@@ -193,7 +193,7 @@ export function* createMeta(disk: Disk, path: string, directorySeed: number): Ta
   const bytes = new Uint8Array(2 * slotBytes);
   bytes.set(encodeSlot(record, directorySeed, 0));
   bytes.set(encodeSlot(record, directorySeed, 1), slotBytes);
-  yield* replaceFile(disk, path, metaName, temporaryName, bytes);
+  yield* replaceFile(disk, path, metaName, bytes, temporaryName);
 }
 
 /**

@@ -1,8 +1,9 @@
 import type { LogEnd } from "../base/entry.ts";
 import { type Call, type Task, wait } from "../base/task.ts";
 import { type Disk, type DiskFile, isMissing } from "../io/disk.ts";
+import { createEmpty } from "../io/replace-file.ts";
 import { IncomingSnapshot } from "./incoming-snapshot.ts";
-import { createEmpty, readState, readStateHeader, type StateHeader, writeState } from "./state-file.ts";
+import { readState, readStateHeader, type StateHeader, writeState } from "./state-file.ts";
 
 /** A complete snapshot on disk, under its final name. */
 export interface SnapshotFile extends StateHeader {

@@ -5,6 +5,7 @@ import { LogError } from "../base/errors.ts";
 import { type Call, type Task, wait } from "../base/task.ts";
 import { type Micros, mebibyte } from "../base/units.ts";
 import { type Disk, type DiskFile, isFull } from "../io/disk.ts";
+import { createEmpty } from "../io/replace-file.ts";
 import { decodeOrCorrupt } from "./decode-or-corrupt.ts";
 import { continues } from "./scanner.ts";
 
@@ -35,14 +36,6 @@ function* retryWhenFull(call: Call<void>, releaseSpace: Call<boolean>): Task<voi
       if (!isFull(error) || !(yield* wait<boolean>(releaseSpace))) throw error;
     }
   }
-}
-
-/** Creates an empty file, replacing any leftover with that name. */
-export function* createEmpty(disk: Disk, directory: string, name: string): Task<DiskFile> {
-  const path = `${directory}/${name}`;
-  const names = yield* wait<readonly string[]>((done) => disk.list(directory, done));
-  if (names.includes(name)) yield* wait<void>((done) => disk.remove(path, done));
-  return yield* wait<DiskFile>((done) => disk.open(path, "new", done));
 }
 
 /**

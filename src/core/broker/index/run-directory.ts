@@ -2,7 +2,7 @@ import { type Task, wait } from "../../base/task.ts";
 import type { DerivedFiles } from "../../commitlog/application.ts";
 import type { DiskFile } from "../../io/disk.ts";
 import { asFault } from "../../io/faults.ts";
-import { createEmpty } from "../../storage/state-file.ts";
+import { createEmpty } from "../../io/replace-file.ts";
 import type { Span } from "./run.ts";
 import { RunFile, type RunFileOptions } from "./run-file.ts";
 import { runName, runSeed, spanOfName } from "./run-format.ts";

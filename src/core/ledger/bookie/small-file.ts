@@ -17,24 +17,6 @@ export function isSealed(bytes: Uint8Array): boolean {
   return bytes.length > 4 && getU32(bytes, bytes.length - 4) === crc32c(bytes, 0, bytes.length - 4);
 }
 
-/** Replaces a file atomically: a crash leaves either the old or the new content. */
-export function* replaceFile(disk: Disk, directory: string, name: string, bytes: Uint8Array): Task<void> {
-  const temporary = `${directory}/${name}.new`;
-  yield* removeFile(disk, temporary);
-  const file = yield* wait<DiskFile>((done) => disk.open(temporary, "new", done));
-  try {
-    yield* wait<void>((done) => file.write(0, [bytes], done));
-    yield* wait<void>((done) => file.sync(done));
-  } catch (error) {
-    // Callers retry on a full disk, so the descriptor must not leak.
-    yield* wait<void>((done) => file.close(() => done(undefined, undefined)));
-    throw error;
-  }
-  yield* wait<void>((done) => file.close(done));
-  yield* wait<void>((done) => disk.rename(temporary, `${directory}/${name}`, done));
-  yield* wait<void>((done) => disk.syncDirectory(directory, done));
-}
-
 /** Ignores a missing file. */
 export function* removeFile(disk: Disk, path: string): Task<void> {
   try {

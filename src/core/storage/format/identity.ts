@@ -3,6 +3,7 @@ import { crc32c } from "../../base/crc32c.ts";
 import { LogError } from "../../base/errors.ts";
 import { type Task, wait } from "../../base/task.ts";
 import type { Disk, DiskFile } from "../../io/disk.ts";
+import { replaceFile } from "../../io/replace-file.ts";
 import { decodeOrCorrupt } from "../decode-or-corrupt.ts";
 import {
   carryingFormatVersion,
@@ -96,7 +97,7 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
 
 /** Replaces the file atomically: a crash leaves either the old or the new one. */
 export function* writeIdentity(disk: Disk, directory: string, identity: Identity): Task<void> {
-  yield* replaceFile(disk, directory, identityName, temporaryName, encodeIdentity(identity));
+  yield* replaceFile(disk, directory, identityName, encodeIdentity(identity), temporaryName);
 }
 
 export function* readIdentity(disk: Disk, directory: string): Task<Identity> {
@@ -104,32 +105,6 @@ export function* readIdentity(disk: Disk, directory: string): Task<Identity> {
   const bytes = yield* wait<Uint8Array>((done) => file.read(0, identityBytesMax, done));
   yield* wait<void>((done) => file.close(done));
   return decodeIdentity(bytes);
-}
-
-/**
- * Atomically replaces a small file: writes a temporary file, syncs it, renames it and syncs the directory.
- */
-export function* replaceFile(
-  disk: Disk,
-  directory: string,
-  name: string,
-  temporary: string,
-  bytes: Uint8Array,
-): Task<void> {
-  const names = yield* wait<readonly string[]>((done) => disk.list(directory, done));
-  if (names.includes(temporary)) yield* wait<void>((done) => disk.remove(`${directory}/${temporary}`, done));
-  const file = yield* wait<DiskFile>((done) => disk.open(`${directory}/${temporary}`, "new", done));
-  try {
-    yield* wait<void>((done) => file.write(0, [bytes], done));
-    yield* wait<void>((done) => file.sync(done));
-  } catch (error) {
-    // Do not leak the descriptor: on a full disk the caller retries repeatedly.
-    file.close(() => undefined);
-    throw error;
-  }
-  yield* wait<void>((done) => file.close(done));
-  yield* wait<void>((done) => disk.rename(`${directory}/${temporary}`, `${directory}/${name}`, done));
-  yield* wait<void>((done) => disk.syncDirectory(directory, done));
 }
 
 /** @throws LogError wrong-directory, naming the actual and the expected owner, if they differ. */

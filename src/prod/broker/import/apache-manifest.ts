@@ -1,9 +1,12 @@
 import * as fs from "node:fs";
-import { open, readFile, rename } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import * as path from "node:path";
 import { LogError } from "../../../core/base/errors.ts";
 import type { NamedGroup } from "../../../core/broker/consume/group-settings.ts";
-import { syncDirectory } from "../../ports/directory.ts";
+import { replaceFile } from "../../../core/io/replace-file.ts";
+import { promisedTask } from "../../base/promised.ts";
+import { Turns } from "../../base/turn.ts";
+import { FileDisk } from "../../ports/disk.ts";
 
 /** One file of the legacy commit log, as it was at import. */
 export interface ImportedFile {
@@ -55,11 +58,6 @@ export async function writeDurably(
   name: string,
   parts: readonly Uint8Array[],
 ): Promise<void> {
-  const file = path.join(directory, name);
-  const handle = await open(`${file}.new`, "w", 0o600);
-  for (const part of parts) await handle.writeFile(part);
-  await handle.sync();
-  await handle.close();
-  await rename(`${file}.new`, file);
-  syncDirectory(directory);
+  const disk = new FileDisk(path.dirname(directory), new Turns());
+  await promisedTask(replaceFile(disk, path.basename(directory), name, Buffer.concat(parts)));
 }

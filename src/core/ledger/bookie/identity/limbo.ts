@@ -1,7 +1,8 @@
 import { ByteReader, ByteWriter } from "../../../base/bytes.ts";
 import { type Task, wait } from "../../../base/task.ts";
 import type { Disk } from "../../../io/disk.ts";
-import { isSealed, readWholeFile, removeFile, replaceFile, sealed } from "../small-file.ts";
+import { replaceFile } from "../../../io/replace-file.ts";
+import { isSealed, readWholeFile, removeFile, sealed } from "../small-file.ts";
 import { getId, putId } from "../store/ledger-state.ts";
 import { ledgerFiles } from "./directories.ts";
 

@@ -2,7 +2,8 @@ import { ByteReader, ByteWriter } from "../../../base/bytes.ts";
 import { LogError } from "../../../base/errors.ts";
 import { type Task, wait } from "../../../base/task.ts";
 import type { Disk, DiskFile } from "../../../io/disk.ts";
-import { isSealed, readWholeFile, replaceFile, sealed } from "../small-file.ts";
+import { replaceFile } from "../../../io/replace-file.ts";
+import { isSealed, readWholeFile, sealed } from "../small-file.ts";
 import { getId, putId } from "../store/ledger-state.ts";
 import { ledgerFiles } from "./directories.ts";
 
