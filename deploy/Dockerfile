@@ -1,10 +1,10 @@
 # In the root of a clone: docker build --file deploy/Dockerfile --tag quorumlog:0.1.0 .
-FROM node:22-bookworm-slim AS build
+FROM node:26-trixie-slim AS build
 WORKDIR /source
 COPY . .
 RUN npm ci && npm pack
 
-FROM node:22-bookworm-slim
+FROM node:26-trixie-slim
 COPY --from=build /source/quorumlog-*.tgz /tmp/
 RUN npm install --global /tmp/quorumlog-*.tgz \
   && rm -rf /tmp/quorumlog-*.tgz /root/.npm \

@@ -199,7 +199,7 @@ function checkSources() {
   const where = path.join(folder, "from-git");
   fs.mkdirSync(where);
   fs.writeFileSync(path.join(where, "package.json"), "{}");
-  run("npm install git+file:", "npm", ["install", "--no-audit", "--no-fund", `git+file://${root}`], {
+  run("npm install git+file:", "npm", ["install", "--no-audit", "--no-fund", "--allow-git=root", `git+file://${root}`], {
     cwd: where,
   });
   run(
@@ -218,10 +218,10 @@ function checkSources() {
 }
 
 try {
-  const packed = run("npm pack", "npm", ["pack", "--json", "--pack-destination", folder, root], {
+  run("npm pack", "npm", ["pack", "--pack-destination", folder, root], {
     cwd: root,
   });
-  const [{ filename }] = JSON.parse(packed.slice(packed.indexOf("[")));
+  const filename = fs.readdirSync(folder).find((name) => name.endsWith(".tgz"));
   fs.writeFileSync(
     path.join(folder, "package.json"),
     JSON.stringify({ name: "user", private: true, type: "module" }),

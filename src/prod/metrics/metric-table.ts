@@ -21,8 +21,8 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["process_heap_used_bytes", "gauge", [], "JavaScript heap in use."],
     ["process_cpu_seconds_total", "counter", [], "CPU time, user and system."],
     ["process_start_time_seconds", "gauge", [], "When the process started, in Unix time."],
-    ["process_open_fds", "gauge", [], "Open files and sockets (Linux only). An idle log keeps at most 64 segments open, with one or two descriptors each."],
-    ["process_max_fds", "gauge", [], "The limit on open files and sockets (Linux only)."],
+    ["process_open_fds", "gauge", [], "Open files and sockets (not on Windows). An idle log keeps at most 64 segments open, with one or two descriptors each."],
+    ["process_max_fds", "gauge", [], "The limit on open files and sockets (not on Windows)."],
   ],
   Disk: [
     ["quorumlog_disk_sync_seconds", "histogram", ["le"], "The duration of one sync: an O_DSYNC write or an fdatasync. An append waits for a sync on a quorum, so this is a lower bound on its latency."],
