@@ -4,7 +4,7 @@ import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { DiskFault } from "../../core/io/disk.ts";
 import { hasSocketFiles, tryKernelLock } from "../base/platform.ts";
-import { checkMarker, lockedElsewhere, placeMarker, sharedOrigin } from "./machine-lock.ts";
+import { checkMarker, lockedElsewhere, markerName, placeMarker, sharedOrigin } from "./machine-lock.ts";
 import {
   checkSockets,
   isLockName,
@@ -39,10 +39,14 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
       const place = await checkedPlace(directory);
       held.push(await lockWithSocket(place));
       held.push(await lockInKernel(directory));
-      if (place.origin !== undefined) held.push(await placeMarker(directory, place.origin));
+      if (place.origin !== undefined) {
+        held.push(await placeMarker(directory, place.origin));
+        // Until now, version 0.3 on another machine could have replaced our socket with its own.
+        await checkNoForeignLock(directory, [markerName, `quorumlog-${place.origin}`]);
+      }
     } else {
       held.push(await lockInKernel(directory));
-      await checkNoForeignLock(directory);
+      await checkNoForeignLock(directory, [exclusiveName]);
       // SMB enforces the exclusive mode for all machines, but other network drives may ignore it.
       if (!(await isOpenExclusively(directory))) held.push(await placeMarker(directory, randomUUID()));
     }
@@ -60,7 +64,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
 export async function checkUnlocked(directory: string): Promise<void> {
   if (hasSocketFiles()) return await checkSockets(await checkedPlace(directory));
   if (await isOpenExclusively(directory)) throw inUse(directory);
-  await checkNoForeignLock(directory);
+  await checkNoForeignLock(directory, [exclusiveName]);
 }
 
 function inUse(directory: string): DiskFault {
@@ -92,8 +96,8 @@ async function isOpenExclusively(directory: string): Promise<boolean> {
   }
 }
 
-async function checkNoForeignLock(directory: string): Promise<void> {
-  const isForeign = (name: string): boolean =>
-    isLockName(name) && name.endsWith(".lock") && name !== exclusiveName;
-  if ((await fs.readdir(directory)).some(isForeign)) throw lockedElsewhere(directory);
+async function checkNoForeignLock(directory: string, ownPrefixes: readonly string[]): Promise<void> {
+  const locks = (await fs.readdir(directory)).filter((name) => isLockName(name) && name.endsWith(".lock"));
+  if (!locks.every((name) => ownPrefixes.some((own) => name.startsWith(own))))
+    throw lockedElsewhere(directory);
 }

@@ -8,9 +8,9 @@ import { bootId, isLocalFileSystem } from "../base/platform.ts";
 
 /**
  * A directory with one empty file, `ORIGIN@HOST`. Versions up to 0.3 take it for the socket of a dead process,
- * fail to remove it, and so do not start either.
+ * fail to remove it, and so do not start either. The name sorts first, so they fail before they remove our socket.
  */
-const markerName = "quorumlog.lock";
+export const markerName = "quorumlog-0000000000000000.lock";
 
 /**
  * A Unix socket accepts connections only from the kernel and the mount through which it was created. An origin

@@ -125,10 +125,23 @@ describe("the lock of a directory, by emulation", () => {
       await refusal();
     });
 
-    it("cannot be removed in the way that version 0.3 removes a dead socket", async () => {
+    it("is refused if version 0.3 on another machine gets in before the marker exists", async () => {
+      mountAs(nfs);
+      const theirs = "quorumlog-0123456789abcdef.lock";
+      replace(fs.promises, "mkdir", (mkdir) => (marker) => {
+        fs.renameSync(path.join(root, fs.readdirSync(root)[0]), path.join(root, theirs));
+        return mkdir(marker);
+      });
+      await refusal();
+      expect(fs.readdirSync(root)).to.deep.equal([theirs]);
+    });
+
+    it("stops version 0.3 at the first file that it tries to remove", async () => {
       mountAs(nfs);
       await lockDirectory(root);
-      expect(() => fs.rmSync(path.join(root, "quorumlog.lock"), { force: true })).to.throw(/directory/);
+      expect(() => fs.rmSync(path.join(root, fs.readdirSync(root)[0]), { force: true })).to.throw(
+        /directory/,
+      );
     });
 
     for (const system of ["linux", "darwin"] as const)
