@@ -199,9 +199,14 @@ function checkSources() {
   const where = path.join(folder, "from-git");
   fs.mkdirSync(where);
   fs.writeFileSync(path.join(where, "package.json"), "{}");
-  run("npm install git+file:", "npm", ["install", "--no-audit", "--no-fund", "--allow-git=root", `git+file://${root}`], {
-    cwd: where,
-  });
+  run(
+    "npm install git+file:",
+    "npm",
+    ["install", "--no-audit", "--no-fund", "--allow-git=root", `git+file://${root}`],
+    {
+      cwd: where,
+    },
+  );
   run(
     'require("quorumlog") from git',
     process.execPath,
