@@ -97,9 +97,11 @@ describe("e2e: the documents", function () {
   this.timeout(120_000);
   /** Run by readme.test.ts. */
   const ofReadme = new Set(commandsOf("README.md").map(({ text }) => text));
-  const documents = sourcesUnder("docs", (name) => name.endsWith(".md")).map(({ path }) => path);
+  // `npm run check` tests one document at a time.
+  const chosen = process.env["DOCUMENT"];
+  const pages = () => sourcesUnder("docs", (name) => name.endsWith(".md")).map(({ path }) => path);
 
-  for (const document of [...documents, "scenarios/README.md"]) {
+  for (const document of chosen === undefined ? [...pages(), "scenarios/README.md"] : [chosen]) {
     if (runElsewhere.includes(document)) continue;
     const commands = commandsOf(document).filter(({ text, inProse }) => !(inProse && ofReadme.has(text)));
     const programs = programsOf(document);

@@ -3,12 +3,17 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
+import { readDocumentCode } from "#check/document-code";
 import { projectRoot } from "../support/sources.ts";
 import { isFull } from "./support/scale.js";
 
 const read = (file) => fs.readFileSync(path.join(projectRoot, file), "utf8");
 const blocks = (file, language) =>
-  [...read(file).matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "gms"))].map(([, text]) => text);
+  [
+    ...readDocumentCode(path.join(projectRoot, file)).matchAll(
+      new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "gms"),
+    ),
+  ].map(([, text]) => text);
 const [server, test, fixedSave] = blocks("docs/TUTORIAL.md", "js");
 const fixed = server
   .replace("readFile,", "open, readFile,")

@@ -143,6 +143,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/inspect/": ["src/inspect/", "src/core/", "src/prod/", "package:"],
   "src/console/": ["src/console/", "src/core/", "src/prod/", "src/page/", "src/inspect/", "package:"],
+  "src/check/": ["src/", "scenarios/", "package:"],
   "src/mutants/": ["src/mutants/", "src/core/", "src/sim/", "src/prod/", "package:"],
   ...layered("src/cli/", cliLayers, [...libraries, "src/cli/run-service.ts", "scenarios/", "package:"]),
   "src/cli/": ["src/", "scenarios/", "package:"],

@@ -1,14 +1,14 @@
-import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
 import { loadAll } from "js-yaml";
+import { readDocumentCode } from "#check/document-code";
 import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { GuideShell } from "../support/guide-shell.ts";
 import { type Container, Containers } from "./containers.ts";
 import { textOf } from "./files.ts";
 
-const manual = fs.readFileSync(path.join(projectRoot, "docs/DEPLOYMENT.md"), "utf8");
+const manual = readDocumentCode(path.join(projectRoot, "docs/DEPLOYMENT.md"));
 
 /** The pods of a StatefulSet or a Job, with the port of their readiness probe. */
 function podsOf({ kind, metadata, spec }): (Container & { readonly httpPort?: number })[] {

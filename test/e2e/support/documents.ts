@@ -1,5 +1,5 @@
-import * as fs from "node:fs";
 import * as path from "node:path";
+import { inlineCommand, readDocumentCode } from "#check/document-code";
 import { projectRoot } from "../../support/sources.ts";
 
 /** A command that a document shows. */
@@ -27,10 +27,6 @@ interface Block {
   readonly lines: readonly string[];
 }
 
-/** Matches a command in inline code. */
-const inlineCommand =
-  /`((?:npm (?:ci|run|start|test|pack)|npx|node(?= )|curl|bin\/quorumlog|\.ci\/run)\b[^`]*)`/g;
-
 export function commandsOf(document: string): ShownCommand[] {
   const { blocks, prose } = parse(document);
   const shown: ShownCommand[] = [];
@@ -55,7 +51,7 @@ export function programsOf(document: string): ShownProgram[] {
 }
 
 function parse(document: string): { blocks: Block[]; prose: { line: number; text: string }[] } {
-  const lines = fs.readFileSync(path.join(projectRoot, document), "utf8").split("\n");
+  const lines = readDocumentCode(path.join(projectRoot, document)).split("\n");
   const blocks: Block[] = [];
   const prose: { line: number; text: string }[] = [];
   for (let at = 0; at < lines.length; at++) {
