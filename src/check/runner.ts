@@ -1,10 +1,10 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { text } from "node:stream/consumers";
 import type { MutantsReport } from "../mutants/result.ts";
+import { runNode } from "../mutants/run-node.ts";
 import { WorkerExit, WorkerProcess } from "../prod/base/worker-pool.ts";
 import type { Checkout } from "./checkout.ts";
 import { searchPath } from "./environment.ts";
@@ -66,15 +66,15 @@ export class Runner {
   }
 
   async runScript(args: readonly string[]): Promise<Outcome> {
-    const { code, stdout, stderr } = await this.runNode(args);
+    const { code, stdout, output } = await this.runNode(args);
     const skipped = stdout.match(/(?<=^skipped: ).*/gm) ?? [];
-    return { ...singleOutcome(code === 0, (stdout + stderr).slice(-outputCharsMax)), skipped };
+    return { ...singleOutcome(code === 0, output.slice(-outputCharsMax)), skipped };
   }
 
   /** Several mutants share one copy of the program and one warm process. */
   async runMutants(names: readonly string[]): Promise<Outcome[]> {
     const only = names.flatMap((name) => ["--only", name]);
-    const { stdout, stderr } = await this.runNode([
+    const { stdout, output } = await this.runNode([
       "dist/cli/quorumlog.js",
       "mutants",
       "--json",
@@ -84,10 +84,10 @@ export class Runner {
     ]);
     const results = stdout.endsWith("}\n") ? (JSON.parse(stdout) as MutantsReport).mutants : [];
     return names.map((name) => {
-      const lines = stderr.split("\n").filter((line) => line.startsWith(`${name}: `));
+      const lines = output.split("\n").filter((line) => line.startsWith(`${name}: `));
       return singleOutcome(
         results.some((result) => result.name === name && result.found),
-        lines.join("\n") || stderr,
+        lines.join("\n") || output,
       );
     });
   }
@@ -172,22 +172,9 @@ export class Runner {
     clearTimeout(timer);
   }
 
-  private async runNode(
-    args: readonly string[],
-  ): Promise<{ code: number | null; stdout: string; stderr: string }> {
+  private runNode(args: readonly string[]): ReturnType<typeof runNode> {
     const { checkout, signal } = this.options;
-    const child = spawn(process.execPath, args, { cwd: checkout.root, stdio: ["ignore", "pipe", "pipe"] });
-    this.setPriority(child);
-    const stop = (): void => void child.kill("SIGINT");
-    if (signal.aborted) stop();
-    signal.addEventListener("abort", stop);
-    const [[code], stdout, stderr] = await Promise.all([
-      once(child, "close"),
-      text(child.stdout),
-      text(child.stderr),
-    ]);
-    signal.removeEventListener("abort", stop);
-    return { code, stdout, stderr };
+    return runNode(args, checkout.root, { signal, onStart: (child) => this.setPriority(child) });
   }
 
   private setPriority({ pid }: ChildProcess): void {

@@ -1,10 +1,12 @@
+import { setMaxListeners } from "node:events";
 import { UsageError } from "../prod/base/usage-error.ts";
+import { inParallel } from "../prod/base/worker-pool.ts";
 import { editsOf } from "./edits.ts";
 import type { Mutant } from "./mutant.ts";
 import { type MutantResult, type ShrunkResult, shrunkText } from "./result.ts";
 import { Runner } from "./runner.ts";
 import { Scratch } from "./scratch.ts";
-import { MutantShrinker } from "./shrink.ts";
+import { shrinkInCopy } from "./shrink.ts";
 import { type SearchOptions, searchOrder, Trial, type TrialOutcome, type TrialRun } from "./trial.ts";
 import type { EditedFile } from "./type-check.ts";
 
@@ -44,25 +46,25 @@ export class MutantPool {
   private readonly options: PoolOptions;
   private readonly results = new Map<string, MutantResult>();
   private readonly tasks = new Set<Task>();
-  private readonly runners = new Set<{ stop(): void }>();
   private readonly scratches = new Set<Scratch>();
   /** Whether the unmutated program passes each run that detected something. */
   private readonly baselineResults = new Map<string, Promise<boolean>>();
-  private stopped = false;
+  private readonly stopped = new AbortController();
 
   constructor(options: PoolOptions) {
     this.options = options;
+    setMaxListeners(0, this.stopped.signal);
   }
 
   /** @returns a result for each mutant, by name. */
   async run(mutants: readonly Mutant[]): Promise<ReadonlyMap<string, MutantResult>> {
     if (mutants.length === 0) return this.results;
     try {
-      const runners = await this.prepare(mutants);
-      await Promise.all(runners.map((runner) => this.work(runner)));
+      const shared = await this.prepare(mutants);
+      await inParallel(this.options.jobs, () => this.work(shared));
     } catch (error) {
       // An interrupt also kills the child processes, so their failure means nothing.
-      if (!this.stopped) throw error;
+      if (!this.stopped.signal.aborted) throw error;
     } finally {
       this.stop();
       for (const scratch of this.scratches) scratch.remove();
@@ -72,23 +74,22 @@ export class MutantPool {
 
   /** Stops every run in progress. `run` then returns the results so far. */
   stop(): void {
-    this.stopped = true;
-    for (const runner of this.runners) runner.stop();
+    this.stopped.abort();
   }
 
-  /** Creates the tasks. @returns the process of each worker. */
-  private async prepare(mutants: readonly Mutant[]): Promise<readonly Runner[]> {
-    const { repository, search, jobs, isolate } = this.options;
+  /** Creates the tasks. @returns the runner of the shared copy. */
+  private async prepare(mutants: readonly Mutant[]): Promise<Runner> {
+    const { repository, search, isolate } = this.options;
     const edits: EditedFile[] = [];
     for (const [name, edit] of await editsOf(repository, mutants)) {
       if (typeof edit === "string") this.notFound(name, "invalid", `: ${edit}`);
       else edits.push(edit);
     }
-    if (this.stopped) return [];
+    this.stopped.signal.throwIfAborted();
     const shared = this.newScratch();
     const switched = shared.injectSwitched(repository, isolate ? [] : edits);
-    const runners = Array.from({ length: jobs }, () => this.newRunner(shared));
-    const reachedAtLoad = await runners[0]?.reachedAtLoad();
+    const runner = new Runner(shared.root, this.stopped.signal);
+    const reachedAtLoad = await runner.reachedAtLoad();
     if (reachedAtLoad === undefined) throw new UsageError("the program without a mutant does not start");
     // Code that runs while the modules load has had its effect before a switch can be turned on.
     for (const number of reachedAtLoad) switched.delete(number);
@@ -97,11 +98,15 @@ export class MutantPool {
       const switchNumber = switched.has(number) ? number : undefined;
       this.tasks.add({ edit, trial, switchNumber, workers: 0, elapsedMs: 0 });
     }
-    return runners;
+    return runner;
   }
 
   private async work(shared: Runner): Promise<void> {
-    for (let task = this.nextTask(); task !== undefined && !this.stopped; task = this.nextTask()) {
+    for (
+      let task = this.nextTask();
+      task !== undefined && !this.stopped.signal.aborted;
+      task = this.nextTask()
+    ) {
       const startedAt = performance.now();
       task.workers += 1;
       if (task.switchNumber === undefined) await this.runIsolated(task, shared);
@@ -118,20 +123,17 @@ export class MutantPool {
   }
 
   private async runIsolated(task: Task, shared: Runner): Promise<void> {
-    const runner = this.newRunner(this.ownCopyOf(task));
-    for (let n = 0; n < isolatedRunsPerTurn && task.trial.canTake && !this.stopped; n++)
+    const runner = new Runner(this.ownCopyOf(task).root, this.stopped.signal);
+    for (let n = 0; n < isolatedRunsPerTurn && task.trial.canTake; n++)
       await this.runOnce(task, runner, shared);
     runner.stop();
-    this.runners.delete(runner);
   }
 
   /** A detection counts only if the unmutated program passes the same run. */
   private async runOnce({ edit, trial, switchNumber }: Task, runner: Runner, shared: Runner): Promise<void> {
     const { number, run } = trial.take() as { number: number; run: TrialRun };
     let outcome: TrialOutcome = await runner.run(run, switchNumber);
-    if (this.stopped) return;
     if (outcome.kind === "detected" && !(await this.passesUnmutated(run, shared))) {
-      if (this.stopped) return;
       this.options.log(
         `${edit.name}: ${run.scenario} seed ${run.seed} fails without the mutant too, so ${outcome.checker} is not counted`,
       );
@@ -184,22 +186,9 @@ export class MutantPool {
   }
 
   private async shrunk(scratch: Scratch, run: TrialRun): Promise<ShrunkResult | null> {
-    if (this.stopped) return null;
-    const shrinker = new MutantShrinker(scratch.root);
-    this.runners.add(shrinker);
-    try {
-      const shrunk = (await shrinker.run(run)) ?? null;
-      this.options.log(shrunk === null ? "  shrinking failed" : `  shrunk: ${shrunkText(shrunk)}`);
-      return shrunk;
-    } finally {
-      this.runners.delete(shrinker);
-    }
-  }
-
-  private newRunner(scratch: Scratch): Runner {
-    const runner = new Runner(scratch.root);
-    this.runners.add(runner);
-    return runner;
+    const shrunk = await shrinkInCopy(scratch.root, run, this.stopped.signal);
+    this.options.log(shrunk === null ? "  shrinking failed" : `  shrunk: ${shrunkText(shrunk)}`);
+    return shrunk;
   }
 
   private newScratch(): Scratch {

@@ -1,19 +1,26 @@
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
 
-/** Runs Node.js to completion. `output` holds both stdout and stderr. */
-export function runNode(
+/** Runs Node.js to completion. An abort interrupts it like Ctrl-C. `output` holds stdout and then stderr. */
+export async function runNode(
   args: readonly string[],
   cwd: string,
-): Promise<{ readonly code: number; readonly output: string }> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, args, { cwd, stdio: ["ignore", "pipe", "pipe"] });
-    let output = "";
-    const take = (chunk: Buffer): void => {
-      output += chunk.toString("utf8");
-    };
-    child.stdout.on("data", take);
-    child.stderr.on("data", take);
-    child.once("error", reject);
-    child.once("close", (code) => resolve({ code: code ?? 1, output }));
-  });
+  {
+    signal,
+    onStart,
+  }: { readonly signal?: AbortSignal; readonly onStart?: (child: ChildProcess) => void } = {},
+): Promise<{ readonly code: number; readonly stdout: string; readonly output: string }> {
+  const child = spawn(process.execPath, args, { cwd, stdio: ["ignore", "pipe", "pipe"] });
+  onStart?.(child);
+  const stop = (): void => void child.kill("SIGINT");
+  if (signal?.aborted) stop();
+  signal?.addEventListener("abort", stop);
+  const [[code], stdout, stderr] = await Promise.all([
+    once(child, "close"),
+    text(child.stdout),
+    text(child.stderr),
+  ]);
+  signal?.removeEventListener("abort", stop);
+  return { code: code ?? 1, stdout, output: stdout + stderr };
 }

@@ -1,6 +1,7 @@
 /** The child processes of all `simulate` calls. Idle ones are reused, and exit with this process. */
 import * as os from "node:os";
 import type { ChildRequest } from "../guest/protocol.ts";
+import { WorkerPool } from "../prod/base/worker-pool.ts";
 import { Child, type Reply } from "./child.ts";
 import { selfTestFailure, untestedVersion } from "./node-version.ts";
 
@@ -14,7 +15,7 @@ export interface Launch {
 /** The simulator does not work on this version of Node.js. */
 export class SelfTestError extends Error {}
 
-const idle = new Map<string, Child[]>();
+const pools = new Map<string, WorkerPool<Child>>();
 const waiting = new Set<() => void>();
 let running = 0;
 let hasWarned = false;
@@ -26,14 +27,15 @@ export async function runInChild(request: ChildRequest, launch: Launch, signal: 
   running += 1;
   try {
     const key = launch.flags.join(" ");
-    const children = idle.get(key) ?? [];
-    idle.set(key, children);
-    while (children.at(-1)?.isAlive === false) children.pop();
+    const pool = pools.get(key) ?? new WorkerPool(() => new Child(launch.flags));
+    pools.set(key, pool);
     for (;;) {
-      const child = children.pop() ?? (await start(launch.flags, signal));
-      const reply = await child.reply(request, signal);
-      if (isReusable(reply)) children.push(child);
-      else child.kill();
+      const reply = await pool.use(async (child) => {
+        if (!child.isTested) await awaitSelfTest(child, signal);
+        const received = await child.reply(request, signal);
+        if (!isReusable(received)) child.kill();
+        return received;
+      });
       if (reply.type !== "stale") return reply;
     }
   } finally {
@@ -52,7 +54,7 @@ function isReusable(reply: Reply): boolean {
 
 /** Ends the idle children that have these flags. */
 export function closeChildren({ flags }: Launch): void {
-  for (const child of idle.get(flags.join(" "))?.splice(0) ?? []) child.kill();
+  for (const child of pools.get(flags.join(" "))?.idle ?? []) child.kill();
 }
 
 function vacancy(signal: AbortSignal): Promise<void> {
@@ -68,8 +70,7 @@ function vacancy(signal: AbortSignal): Promise<void> {
   });
 }
 
-async function start(flags: readonly string[], signal: AbortSignal): Promise<Child> {
-  const child = new Child(flags);
+async function awaitSelfTest(child: Child, signal: AbortSignal): Promise<void> {
   const reply = await child.reply(undefined, signal);
   if (reply.type === "error" || reply.type === "death") {
     child.kill();
@@ -80,5 +81,5 @@ async function start(flags: readonly string[], signal: AbortSignal): Promise<Chi
   const warning = hasWarned ? undefined : untestedVersion(process.versions.node);
   hasWarned = true;
   if (warning !== undefined) process.emitWarning(warning, "SimulationWarning");
-  return child;
+  child.isTested = true;
 }

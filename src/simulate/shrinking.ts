@@ -1,6 +1,7 @@
 import { type Micros, millisecond } from "../core/base/units.ts";
 import type { RunOutcome } from "../guest/protocol.ts";
-import { type Attempt, isNemesisFault, shrink } from "../sim/shrink/shrink.ts";
+import { driveShrink } from "../sim/shrink/driver.ts";
+import { type Attempt, isNemesisFault } from "../sim/shrink/shrink.ts";
 import type { Decision } from "../sim/world/decisions.ts";
 import type { Config } from "./config.ts";
 import { faultGroups } from "./fault-groups.ts";
@@ -69,16 +70,17 @@ class ShrinkSearch {
     const { seed, settings } = outcome;
     const duration = this.durationOf(parameters);
     const found = { seed, nodes: 0, roles: {}, duration, settings, decisions: this.packed(outcome) };
-    const search = shrink(found, problem.at, { seeds: otherSeeds, nodes: [] });
-    for (let step = search.next(); !this.isExhausted; ) {
-      if (step.done === true) return { trial: this.best, runs: this.tried.size, minimal: step.value.minimal };
+    const { minimal } = await driveShrink(found, problem.at, {
+      seeds: otherSeeds,
+      nodes: [],
+      isStopped: () => this.isExhausted,
       // The settings are the user's own, and not worth a run.
-      const fails = step.value.settings === settings && (await this.fails(this.unpacked(step.value)));
-      step = search.next(
-        fails ? { at: this.best.problem.at, decisions: this.packed(this.best.outcome) } : undefined,
-      );
-    }
-    return { trial: this.best, runs: this.tried.size, minimal: false };
+      run: async (attempt) =>
+        attempt.settings === settings && (await this.fails(this.unpacked(attempt)))
+          ? { at: this.best.problem.at, decisions: this.packed(this.best.outcome) }
+          : undefined,
+    });
+    return { trial: this.best, runs: this.tried.size, minimal };
   }
 
   /**

@@ -1,4 +1,5 @@
 import { count } from "../explain/story/lines.ts";
+import { inParallel } from "../prod/base/worker-pool.ts";
 import type { Config } from "./config.ts";
 import { splitSegment } from "./fault-groups.ts";
 import { hasFaults } from "./faults.ts";
@@ -64,7 +65,7 @@ export async function sweep(
   config.signal.throwIfAborted();
   config.signal.addEventListener("abort", abort);
   try {
-    await Promise.all(Array.from({ length: config.jobs }, work));
+    await inParallel(config.jobs, work);
   } finally {
     config.signal.removeEventListener("abort", abort);
   }

@@ -1,4 +1,3 @@
-import { type ChildProcess, fork } from "node:child_process";
 import * as fs from "node:fs";
 import { scenarios } from "#scenarios/index";
 import { count } from "../../explain/story/lines.ts";
@@ -8,7 +7,7 @@ import { UsageError } from "../../prod/base/usage-error.ts";
 import type { RunResult } from "../../sim/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { ProgressLine } from "../command/progress-line.ts";
-import type { CoverageRequest } from "./coverage-child.ts";
+import { runInWorkers } from "./seed-workers.ts";
 import { parseSimArguments, type RawSimOptions, type SimArguments } from "./sim-args.ts";
 import { verdictExitCodes } from "./sim-report.ts";
 
@@ -70,49 +69,16 @@ async function runAll(
 ): Promise<{ readonly coverage: Coverage; readonly runs: number; readonly failed: readonly Failed[] }> {
   const measured = { coverage: new Map() as Coverage, runs: 0, failed: [] as Failed[] };
   const total = batches.reduce((sum, { firstSeed, lastSeed }) => sum + lastSeed - firstSeed + 1, 0);
-  const requests = requestsOf(batches);
   const progress = new ProgressLine();
-  const children = Array.from({ length: Math.min(batches[0]?.jobs ?? 1, total) }, () =>
-    fork(new URL("./coverage-child.js", import.meta.url), { serialization: "advanced" }),
-  );
-  const stop = (): void => {
-    for (const child of children) child.kill();
+  const add = ({ scenario, seed, verdict, violation }: RunResult): void => {
+    if (verdict !== "pass") measured.failed.push({ scenario, seed, verdict, violation });
+    measured.runs += 1;
+    progress.showOnTerminal(() => `${measured.runs} of ${total} runs, ${measured.failed.length} failed`);
   };
-  const work = async (child: ChildProcess): Promise<void> => {
-    await responseOf(child);
-    for (const request of requests) {
-      const { scenario, seed, verdict, violation } = await responseOf<RunResult>(child, request);
-      if (verdict !== "pass") measured.failed.push({ scenario, seed, verdict, violation });
-      measured.runs += 1;
-      progress.showOnTerminal(() => `${measured.runs} of ${total} runs, ${measured.failed.length} failed`);
-    }
-    mergeInto(measured.coverage, await responseOf<Coverage>(child, "coverage"));
-  };
-  interrupt.onRequest(stop);
   try {
-    await Promise.all(children.map(work));
-  } catch (error) {
-    if (!interrupt.requested) throw error;
+    await runInWorkers(batches, interrupt, add, (coverage) => mergeInto(measured.coverage, coverage));
   } finally {
     progress.stop();
-    stop();
   }
   return measured;
-}
-
-function* requestsOf(batches: readonly SimArguments[]): Generator<CoverageRequest> {
-  for (const { plan, firstSeed, lastSeed } of batches)
-    for (let seed = firstSeed; seed <= lastSeed; seed++) yield { plan, seed };
-}
-
-function responseOf<Response>(child: ChildProcess, request?: CoverageRequest): Promise<Response> {
-  return new Promise((resolve, reject) => {
-    const exited = (): void => reject(new UsageError("--coverage: a process exited in the middle of a seed"));
-    child.once("exit", exited);
-    child.once("message", (response) => {
-      child.off("exit", exited);
-      resolve(response as Response);
-    });
-    if (request !== undefined) child.send(request);
-  });
 }

@@ -3,7 +3,8 @@ import { propertyOf } from "../../explain/story/properties.ts";
 import { scenarioOf } from "../../sim/effective.ts";
 import type { SimRun } from "../../sim/run.ts";
 import type { RunResult, RunViolation } from "../../sim/scenario.ts";
-import { type Candidate, laterMax, shrink } from "../../sim/shrink/shrink.ts";
+import { driveShrink } from "../../sim/shrink/driver.ts";
+import { type Candidate, laterMax } from "../../sim/shrink/shrink.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { ProgressLine } from "../command/progress-line.ts";
 import type { SimArguments } from "./sim-args.ts";
@@ -34,23 +35,15 @@ export async function shrinkRun(
   const seconds = (): number => processorSeconds(begun);
   // If the failure occurred during the faults, an attempt need not run long after they end.
   const isEarly = failed.violation.atMicros <= found.duration;
-  let smallest = found;
   let runs = 0;
   const progress = new ProgressLine();
-  const search = shrink(found, failed.violation.atMicros, {
+  const { smallest, minimal } = await driveShrink(found, failed.violation.atMicros, {
     seeds: seedsLike(simulation, found),
     nodes: found.nodes === 0 ? [] : simulation.scenario.nodes,
     rolesMin: scenarioOf(simulation.scenario, found.seed, found.nodes).rolesMin ?? {},
     runsMax: shrinkRuns,
-    progress: (candidate) => {
-      smallest = candidate;
-    },
-  });
-  try {
-    for (let step = search.next(); ; ) {
-      if (step.done === true)
-        return { ...step.value.smallest, minimal: step.value.minimal, runs, seconds: seconds() };
-      const { seed, ...run } = step.value;
+    isStopped: () => interrupt.requested,
+    async run({ seed, ...run }, best) {
       let current: SimRun | undefined;
       const isPast = (): boolean => isEarly && (current?.now ?? 0) > run.duration + laterMax;
       const result = await simulateSeed(simulation, seed, {
@@ -62,18 +55,14 @@ export async function shrinkRun(
         },
         sliceEvents,
       });
-      if (interrupt.requested) return { ...smallest, minimal: false, runs, seconds: seconds() };
       runs += 1;
-      progress.showOnTerminal(() => progressText(smallest, runs));
+      progress.showOnTerminal(() => progressText(best, runs));
       const violation = result?.violation;
       const same = violation !== undefined && nameOf(violation) === property;
-      step = search.next(
-        same ? { at: violation.atMicros, decisions: result?.decisions ?? run.decisions } : undefined,
-      );
-    }
-  } finally {
-    progress.stop();
-  }
+      return same ? { at: violation.atMicros, decisions: result?.decisions ?? run.decisions } : undefined;
+    },
+  }).finally(() => progress.stop());
+  return { ...smallest, minimal, runs, seconds: seconds() };
 }
 
 function processorSeconds(since: NodeJS.CpuUsage): number {

@@ -1,10 +1,9 @@
 import { performance } from "node:perf_hooks";
-import { Worker } from "node:worker_threads";
 import type { SingleBar } from "cli-progress";
-import { UsageError } from "../../prod/base/usage-error.ts";
 import { tuneHeapGrowth } from "../../prod/service/heap-growth.ts";
 import type { RunResult } from "../../sim/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
+import { runInWorkers } from "./seed-workers.ts";
 import { runOptionsOf, type SimArguments } from "./sim-args.ts";
 import { simulateSeed } from "./sim-seed.ts";
 import { Summary } from "./sim-summary.ts";
@@ -26,7 +25,7 @@ export async function simulateMany(args: SimArguments, interrupt: Interrupt): Pr
   };
   try {
     if (args.jobs === 1 || total === 1) await inThisThread(args, interrupt, add);
-    else await inWorkers(args, interrupt, add);
+    else await runInWorkers([args], interrupt, add);
   } finally {
     bar?.stop();
   }
@@ -67,52 +66,6 @@ async function inThisThread(
     });
     if (result === undefined) return;
     add(result);
-  }
-}
-
-/** Each worker takes one seed at a time, so that a slow seed does not delay others. */
-async function inWorkers(
-  args: SimArguments,
-  interrupt: Interrupt,
-  add: (result: RunResult) => void,
-): Promise<void> {
-  const count = Math.min(args.jobs, args.lastSeed - args.firstSeed + 1);
-  const url = new URL(
-    import.meta.url.endsWith(".ts") ? "./sim-worker.ts" : "./sim-worker.js",
-    import.meta.url,
-  );
-  const workers = Array.from({ length: count }, () => new Worker(url, { workerData: args.plan }));
-  let next = args.firstSeed;
-  const work = (worker: Worker): Promise<void> =>
-    new Promise((resolve, reject) => {
-      const sendNext = (): void => {
-        if (next > args.lastSeed || interrupt.requested) resolve();
-        else worker.postMessage(next++);
-      };
-      worker.on("error", reject);
-      // An exit after an interrupt is expected. Any other exit loses the seed that was running.
-      worker.on("exit", () => {
-        if (interrupt.requested) resolve();
-        else
-          reject(
-            new UsageError(`--scenario ${args.plan.scenario}: the process exited in the middle of a seed`),
-          );
-      });
-      worker.on("message", (result: RunResult) => {
-        if (interrupt.requested) return;
-        add(result);
-        sendNext();
-      });
-      sendNext();
-    });
-  const terminate = async (): Promise<void> => {
-    await Promise.all(workers.map((worker) => worker.terminate()));
-  };
-  interrupt.onRequest(() => void terminate());
-  try {
-    await Promise.all(workers.map(work));
-  } finally {
-    await terminate();
   }
 }
 

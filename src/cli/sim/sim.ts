@@ -42,7 +42,7 @@ export function simProgram(): Command {
     .option("--scenario <name>", `scenario to run; --list shows all (default: ${defaultScenario})`)
     .option("--seed <n>", "run one seed and report on it (default: 1)")
     .option("--seeds <a..b>", "run a range of seeds and print a summary")
-    .option("--jobs <n>", "threads for --seeds (default: 1)")
+    .option("--jobs <n>", "processes for --seeds (default: 1)")
     .option("--nodes <n>", `number of nodes: ${nodeCounts.join(", ")}`)
     .option("--duration <time>", "how long to inject faults, such as 60s")
     .option("--override <name=value>", "change a setting, such as network.loss=0.1", collect)
