@@ -5,7 +5,7 @@ import { Admission } from "#core/commitlog/admission";
 import { CommitLog } from "#core/commitlog/commit-log";
 import { type CommitLogLimits, defaultCommitLogLimits } from "#core/commitlog/limits";
 import type { FakeNetwork } from "../core/client/fake-world.ts";
-import { codeOf, Harness, notLeader } from "../core/client/harness.ts";
+import { codeOf, Harness, notLeader, withEachFirstNode } from "../core/client/harness.ts";
 import { ModelCluster } from "../core/client/model-cluster.ts";
 import { addressOf, fault, hintTo, refuse, type Script, soleLeader } from "../core/client/scripted-node.ts";
 import { bytes, data, LogBuilder, noOp, opening } from "../core/commitlog/log-builder.ts";
@@ -72,9 +72,8 @@ describe("Raft §8, client interaction", () => {
   });
 
   it("'If the client's first choice is not the leader, that server will reject the client's request and supply information about the most recent leader it has heard from'", () => {
-    for (let seed = 0; seed < 10; seed++) {
-      const elsewhere = refuse("not-leader", hintTo("n2"));
-      const h = new Harness([elsewhere, elsewhere, soleLeader(), elsewhere], {}, seed);
+    const elsewhere = refuse("not-leader", hintTo("n2"));
+    for (const h of withEachFirstNode(() => [elsewhere, elsewhere, soleLeader(), elsewhere])) {
       const a = h.append("x");
       h.run(second);
       expect(codeOf(a)).to.equal("ok");

@@ -6,7 +6,9 @@ import { second } from "#core/base/units";
 import { scenarios } from "#scenarios/index";
 import { ledgerLostDisk } from "#scenarios/ledger-lost-disk";
 import { faultNames } from "#sim/nemesis/catalogue";
+import { SimRun } from "#sim/run";
 import { runSeed } from "#sim/run-seed";
+import type { SimService } from "#sim/service";
 import { projectRoot } from "../support/sources.ts";
 
 /** One scenario of each service runs in `npm test`. */
@@ -80,8 +82,27 @@ describe("the scenarios", () => {
 
   it("wipe no bookie that holds the last copy of an entry, even if a client failed to delete its ledger @slow", function () {
     this.timeout(60_000);
-    // With this seed, a deletion fails between the wipes of two bookies that share an entry.
-    expect(runSeed(ledgerLostDisk, 24).violation).to.equal(undefined);
+    let service: SimService;
+    const createService = (world) => {
+      service = ledgerLostDisk.createService(world);
+      return service;
+    };
+    for (let seed = 1; seed <= 10; seed++) {
+      const run = new SimRun({ ...ledgerLostDisk, createService }, seed);
+      while (!run.advance(500)) {
+        const { models, registry, cluster } = service.workload;
+        const endangered = models.filter((model) =>
+          registry.underReplicatedEntry(model.ledgerId, model.confirmed),
+        );
+        const bookie = service.world.machines.bookie.find(({ node }) => cluster.hasRejoined(node));
+        if (endangered.length === 0 || bookie === undefined) continue;
+        // As after a failed deletion: a client has begun it, but the ledger still exists.
+        for (const model of endangered) model.isDeleted = true;
+        expect(service.roles.bookie.isWhole(bookie.node), "the next disk may be wiped").to.equal(false);
+        return;
+      }
+    }
+    expect.fail("no entry has lost a copy");
   });
 
   it("sustain the load through failovers: at least one acknowledged append per 25 events @slow", function () {

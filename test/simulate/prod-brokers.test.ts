@@ -2,11 +2,13 @@ import { expect } from "chai";
 import { simulate } from "quorumlog/simulate";
 import { simulation } from "../../dist/scenarios/prod/brokers.js";
 import { isFull } from "./support/scale.js";
+import { simulateWithFault } from "./support/with-fault.js";
 
 describe("the real brokers and gRPC proxy", () => {
   it("deliver the acknowledged messages of RocketMQ's client through faults", async () => {
-    const scale = isFull ? { seeds: 15, checkDeterminism: true } : { seed: 1, seconds: 4 };
-    const { runs } = await simulate({ ...simulation, ...scale });
+    const { runs } = isFull
+      ? await simulate({ ...simulation, seeds: 15, checkDeterminism: true })
+      : await simulateWithFault("crash", { ...simulation, seconds: 4 });
     const sends = runs
       .flatMap(({ value }) => value.sends)
       .filter(({ outcome }) => outcome === "acknowledged");

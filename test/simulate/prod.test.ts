@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { simulate } from "quorumlog/simulate";
 import { isFull } from "./support/scale.js";
+import { simulateWithFault } from "./support/with-fault.js";
 
 /** The compiled scenario, because simulated processes run JavaScript. */
 async function scenario(name) {
@@ -11,7 +12,8 @@ const acknowledged = ({ appends }) => appends.filter(({ outcome }) => outcome ==
 
 describe("the real commands and clients", () => {
   it("keep a log's acknowledged entries through faults", async () => {
-    const { runs } = await simulate({ ...(await scenario("log")), seeds: isFull ? 50 : 1 });
+    if (isFull) await simulate({ ...(await scenario("log")), seeds: 50 });
+    const { runs } = await simulateWithFault("crash", await scenario("log"));
     expect(acknowledged(runs[0].value)).to.be.above(4_096);
     // A restarted node probes the Unix socket of its stale lock, which has no port.
     for (const { text = "" } of runs[0].timeline) expect(text).to.not.contain("connect to 127.0.0.1");
@@ -35,12 +37,12 @@ describe("the real commands and clients", () => {
   }
 
   it("restore a backup after power losses", async () => {
-    const { runs } = await simulate({ ...(await scenario("backup")), seconds: 2, seed: 1 });
+    const { runs } = await simulateWithFault("power-loss", { ...(await scenario("backup")), seconds: 2 });
     expect(runs[0].value.restored[0].acknowledged).to.not.have.length(0);
   });
 
   it("keep the acknowledged records of streams and ledgers through faults", async () => {
-    const { runs } = await simulate({ ...(await scenario("streams")), seconds: 5, seed: 1 });
+    const { runs } = await simulateWithFault("crash", { ...(await scenario("streams")), seconds: 5 });
     expect(runs[0].value.map(acknowledged).filter((count) => count > 0)).to.have.length.above(2);
   });
 });

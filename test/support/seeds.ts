@@ -1,7 +1,7 @@
 import fc from "fast-check";
 
 /**
- * Every run generates the same cases. A property with its own seed keeps it. To try other cases, run
- * `PROPERTY_SEED=7 npm test`.
+ * Every run generates the same cases. `npm run hunt` tries others, so a property sets no seed of its own, and
+ * lists a case that has failed in its `examples`.
  */
 fc.configureGlobal({ seed: Number(process.env["PROPERTY_SEED"] ?? 1) });

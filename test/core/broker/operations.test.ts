@@ -46,7 +46,7 @@ describe("a broker's statistics", () => {
           seen.push({ at: now, count });
         }
       }),
-      { seed: 38, numRuns: 50 },
+      { numRuns: 50 },
     );
   });
 

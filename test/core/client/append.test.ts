@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { millisecond, second } from "#core/base/units";
 import { bytes } from "../commitlog/log-builder.ts";
 import type { FakeLink } from "./fake-world.ts";
-import { codeOf, Harness, notLeader } from "./harness.ts";
+import { codeOf, Harness, notLeader, withEachFirstNode } from "./harness.ts";
 import { addressOf, fault, hintTo, refuse, type Script, soleLeader } from "./scripted-node.ts";
 
 /** Handles the first `times` appends with `first`, and everything else with `then`. */
@@ -102,8 +102,7 @@ describe("client appends", () => {
   });
 
   it("keeps searching when the hinted node is not the leader and knows no leader", () => {
-    for (const seed of [1, 2, 3, 4]) {
-      const other = new Harness([notLeader, notLeader, soleLeader()], {}, seed);
+    for (const other of withEachFirstNode(() => [notLeader, notLeader, soleLeader()])) {
       for (const node of other.nodes.slice(0, 2)) node.hint = hintTo("n1");
       const a = other.append("x");
       other.run(2 * second);

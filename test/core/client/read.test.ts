@@ -9,7 +9,7 @@ import { ClientMachine } from "#core/client/client-machine";
 import type { LogEntry, NodeStatus } from "#core/commitlog/protocol";
 import { defaultLimits } from "#core/node/config";
 import { anyStatus } from "../commitlog/protocol-messages.ts";
-import { codeOf, Harness, notLeader, type Outcome } from "./harness.ts";
+import { codeOf, Harness, notLeader, type Outcome, withEachFirstNode } from "./harness.ts";
 import { addressOf, fault, group, hintTo, refuse, type Script, soleLeader } from "./scripted-node.ts";
 
 const timeout = 5 * second;
@@ -43,15 +43,14 @@ describe("client reads", () => {
 
   it("does not start with a node that left the last request unanswered, even if that call had already timed out", () => {
     const stuck: Script = () => undefined;
-    for (let seed = 1; seed <= 6; seed++) {
-      const h = new Harness([stuck, soleLeader(), stuck], {}, seed);
+    for (const h of withEachFirstNode(() => [stuck, soleLeader(), stuck])) {
       const codes: string[] = [];
       for (let n = 0; n < 5; n++) {
         const asked = h.call<number>((done) => h.client.readIndex({ timeout: 2 * second }, done));
         h.run(5 * second);
         codes.push(codeOf(asked));
       }
-      expect(codes.slice(2), String(seed)).to.deep.equal(["ok", "ok", "ok"]);
+      expect(codes.slice(2), h.network.dialled[0]).to.deep.equal(["ok", "ok", "ok"]);
     }
   });
 
@@ -253,13 +252,12 @@ describe("client handshakes", () => {
   });
 
   it("does not pin a stray node of another cluster, whichever node it meets first", () => {
-    for (let seed = 1; seed <= 6; seed++) {
-      const h = new Harness([notLeader, soleLeader()], {}, seed);
+    for (const h of withEachFirstNode(() => [notLeader, soleLeader()])) {
       h.node(0).cluster = "left over";
       h.node(1).cluster = "first";
       const append = h.append("x");
       h.run(5 * second);
-      expect(codeOf(append), String(seed)).to.equal("ok");
+      expect(codeOf(append), h.network.dialled[0]).to.equal("ok");
     }
   });
 

@@ -3,7 +3,7 @@ import { LogError } from "#core/base/errors";
 import { millisecond, second } from "#core/base/units";
 import type { TailHandle, TailOptions } from "#core/client/client";
 import type { LogEntry, Tail } from "#core/commitlog/protocol";
-import { Harness } from "./harness.ts";
+import { Harness, withEachFirstNode } from "./harness.ts";
 import { fault, hintTo, refuse, type Script } from "./scripted-node.ts";
 
 /** A log of `size` entries, every third one internal. It grows only when the test raises `size`. */
@@ -102,11 +102,10 @@ describe("client tails", () => {
 
   it("leaves a node that receives no new entries, and does not return to it after each response from another", () => {
     const log = { size: 200 };
-    for (let seed = 1; seed <= 4; seed++) {
-      const h = new Harness([refuse("unavailable"), logOf(log), refuse("unavailable")], {}, seed);
+    for (const h of withEachFirstNode(() => [refuse("unavailable"), logOf(log), refuse("unavailable")])) {
       const tail = follow(h, 0);
       h.run(2 * second);
-      expect(tail.seen, `seed ${seed}`).to.deep.equal(dataUpTo(200));
+      expect(tail.seen, h.network.dialled[0]).to.deep.equal(dataUpTo(200));
       expect(tail.failures).to.deep.equal([]);
       expect(h.node(0).requests.length + h.node(2).requests.length).to.be.at.most(2);
     }

@@ -129,7 +129,6 @@ describe("deepCopy", () => {
         const value: unknown = JSON.parse(`{"__proto__":${text},"constructor":[${text}]}`);
         expect(JSON.stringify(deepCopy(value))).to.equal(JSON.stringify(value));
       }),
-      { seed: 1 },
     );
   });
 

@@ -193,7 +193,7 @@ describe("a log that is truncated within a corrupt range", () => {
         expect(log.store.corruptIndexes()).to.deep.equal([]);
         expectLog(log, wanted);
       }),
-      { numRuns: 1_000, seed: 2973, examples: [[begunTwice]] },
+      { numRuns: 1_000, examples: [[begunTwice]] },
     );
     expect(through).to.be.greaterThan(150);
     expect(larger).to.be.greaterThan(50);

@@ -63,7 +63,7 @@ describe("access control of brokers", () => {
         expect(outcome({ fields: { ...fields, [name]: `${fields[name]}x` } })).to.equal("string");
         expect(outcome({ body: Uint8Array.of(...body, 0) })).to.equal("string");
       }),
-      { seed: 38, numRuns: 50 },
+      { numRuns: 50 },
     );
   });
 

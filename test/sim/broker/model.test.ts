@@ -33,7 +33,6 @@ describe("the model of brokers", () => {
           expect(readFrame(encodeCommand(decodeCommand(written)))).to.deep.equal(frame);
         },
       ),
-      { seed: 1 },
     );
   });
 

@@ -96,7 +96,7 @@ describe("a nemesis plan", () => {
 });
 
 describe("the leader that a nemesis targets", () => {
-  const led = (groups: number): Set<NodeId | undefined>[] => {
+  const led = (groups: number, seed = 1): Set<NodeId | undefined>[] => {
     const seen: Set<NodeId | undefined>[] = [];
     const nemesis = (world: FaultControls): void =>
       world.repeat("look", { min: second, max: second }, (n) => {
@@ -106,12 +106,12 @@ describe("the leader that a nemesis targets", () => {
         for (const leader of drawn) expect(leaders).to.include(leader);
         seen.push(new Set(drawn));
       });
-    runSeed({ ...calm, duration: 10 * second, groups, nemesis }, 3);
+    runSeed({ ...calm, duration: 10 * second, groups, nemesis }, seed);
     return seen;
   };
 
   it("is the leader of a random group when there are two @slow", () => {
-    const seen = [1, 2, 3].flatMap(() => led(2));
+    const seen = [1, 2, 3].flatMap((seed) => led(2, seed));
     expect(Math.max(...seen.map(({ size }) => size))).to.equal(2);
     expect(Math.max(...led(1).map(({ size }) => size))).to.equal(1);
   });

@@ -1,5 +1,4 @@
 import { expect } from "chai";
-import fc from "fast-check";
 import { wait } from "#core/base/task";
 import { second } from "#core/base/units";
 import { replaceFile } from "#core/io/replace-file";
@@ -13,45 +12,37 @@ import { Cluster, collectInterval, rounds, text } from "../support/switched-clus
 
 describe("a bookie and metadata that was restored from a backup", () => {
   it("deletes nothing and accepts no new ledger until the restore is accepted, whatever the zxid and the restarts", () => {
-    const flags = fc.record({
-      passes: fc.boolean(),
-      isDown: fc.boolean(),
-      restarts: fc.boolean(),
-      keeps: fc.boolean(),
-    });
-    fc.assert(
-      fc.property(flags, ({ passes, isDown, restarts, keeps }) => {
-        const c = new Cluster();
-        const { backup, before, after } = c.backUp();
-        if (passes) backup.passZxidOf(c.ensemble);
-        if (isDown) for (const bookie of c.bookies) bookie.kill();
-        c.switchTo(backup);
-        if (isDown) for (const bookie of c.bookies) bookie.start();
-        c.pass(rounds);
-        if (restarts) c.restartAll();
-        c.pass(rounds);
-        expect(c.holders(after)).to.equal(3);
-        for (const problem of c.problems) expect(problem).to.include("restored").and.include("acceptrestore");
-        expect(() => c.create()).to.throw(/bookies/);
-        expect(c.read(before)).to.equal("before");
-        const reports = [...c.run(c.records.reports()).values()];
-        expect(reports.map(({ orphans }) => orphans)).to.deep.equal([[after], [after], [after]]);
+    for (let flags = 0; flags < 16; flags++) {
+      const [passes, isDown, restarts, keeps] = [1, 2, 4, 8].map((bit) => (flags & bit) !== 0);
+      const c = new Cluster();
+      const { backup, before, after } = c.backUp();
+      if (passes) backup.passZxidOf(c.ensemble);
+      if (isDown) for (const bookie of c.bookies) bookie.kill();
+      c.switchTo(backup);
+      if (isDown) for (const bookie of c.bookies) bookie.start();
+      c.pass(rounds);
+      if (restarts) c.restartAll();
+      c.pass(rounds);
+      expect(c.holders(after)).to.equal(3);
+      for (const problem of c.problems) expect(problem).to.include("restored").and.include("acceptrestore");
+      expect(() => c.create()).to.throw(/bookies/);
+      expect(c.read(before)).to.equal("before");
+      const reports = [...c.run(c.records.reports()).values()];
+      expect(reports.map(({ orphans }) => orphans)).to.deep.equal([[after], [after], [after]]);
 
-        c.accept(keeps ? "keep" : "delete");
-        if (restarts) c.restartAll();
-        expect(c.run(c.records.reports()).size).to.equal(0);
-        c.pass(rounds);
-        expect(c.write("new") > after).to.equal(true);
-        expect([c.holders(before), c.holders(after)]).to.deep.equal([3, keeps ? 3 : 0]);
+      c.accept(keeps ? "keep" : "delete");
+      if (restarts) c.restartAll();
+      expect(c.run(c.records.reports()).size).to.equal(0);
+      c.pass(rounds);
+      expect(c.write("new") > after).to.equal(true);
+      expect([c.holders(before), c.holders(after)]).to.deep.equal([3, keeps ? 3 : 0]);
 
-        for (const [bookie, decision] of c.run(c.records.bookiesKeepingOrphans()))
-          c.run(c.records.release(bookie, decision));
-        c.pass(rounds);
-        expect([c.holders(before), c.holders(after)]).to.deep.equal([3, 0]);
-      }),
-      { numRuns: 12 },
-    );
-  });
+      for (const [bookie, decision] of c.run(c.records.bookiesKeepingOrphans()))
+        c.run(c.records.release(bookie, decision));
+      c.pass(rounds);
+      expect([c.holders(before), c.holders(after)]).to.deep.equal([3, 0]);
+    }
+  }).timeout(60_000);
 
   it("resumes automatically when the current metadata comes back", () => {
     const c = new Cluster();
