@@ -9,6 +9,10 @@ import { UsageError } from "../prod/base/usage-error.ts";
 import { Check } from "./check.ts";
 import { jobsMax } from "./schedule.ts";
 
+// Tests run npm themselves, and must not depend on how this command was started.
+for (const name of ["npm_config_loglevel", "npm_lifecycle_event", "npm_lifecycle_script"])
+  delete process.env[name];
+
 const interrupt = new Interrupt();
 const stopped = new AbortController();
 interrupt.onRequest(() => stopped.abort());
