@@ -88,7 +88,9 @@ describe("the commands check and hunt, in a small project @slow", function () {
       "test/quick/fails.test.js": test('throw new Error("wrong result");'),
       "test/quick/invalid.test.js": "(",
       "test/quick/passes.test.js": test(""),
-      "test/quick/rejects.test.js": test('Promise.reject(new Error()); await fs.promises.stat("/");'),
+      "test/quick/rejects.test.js": test(
+        "Promise.reject(new Error()); await new Promise((done) => setTimeout(done, 10_000));",
+      ),
     });
     const { status, stdout, last } = run("check", "quick");
     expect([status, last], stdout).to.deep.equal([1, "3 passed, 4 failed"]);
