@@ -16,7 +16,7 @@ function problemsOfImport(
     random = (Math.imul(random, 1_664_525) + 1_013_904_223) >>> 0;
     return random >>> 8;
   };
-  const dice = new Dice({ draw }, "test");
+  const dice = new Dice(draw);
   const setup = { ...drawSetup(dice), legacy: dice.pick(["plain", "dledger"]) };
   const master = new LegacyMaster(dice, setup.legacy === "dledger", 1_700_000_000_000);
   const problems: string[] = [];
