@@ -5,6 +5,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import type { MutantsReport } from "../mutants/result.ts";
 import { runNode } from "../mutants/run-node.ts";
+import { quoted, withVariable } from "../prod/base/platform.ts";
 import { WorkerExit, WorkerProcess } from "../prod/base/worker-pool.ts";
 import type { Checkout } from "./checkout.ts";
 import { searchPath } from "./environment.ts";
@@ -188,11 +189,12 @@ export function replayCommand(action: Action): string {
   switch (action.type) {
     case "test": {
       const { file, env, node, mocha } = action;
-      const variables = Object.entries(env).map(([name, value]) => `${name}=${value} `);
-      const program = node === process.execPath ? "npx mocha" : `${node} node_modules/mocha/bin/mocha.js`;
+      const program =
+        node === process.execPath ? "npx mocha" : `${quoted(node)} node_modules/mocha/bin/mocha.js`;
       const filter =
         mocha.fgrep === undefined ? "" : ` --fgrep "${mocha.fgrep}"${mocha.invert ? " --invert" : ""}`;
-      return `${variables.join("")}${program} ${file} --timeout ${mocha.timeout}${filter}`;
+      const command = `${program} ${file} --timeout ${mocha.timeout}${filter}`;
+      return Object.entries(env).reduce((line, [name, value]) => withVariable(name, value, line), command);
     }
     case "scenario":
       return `npm run sim -- --scenario ${action.scenario} --seed ${action.seed}`;

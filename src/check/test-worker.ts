@@ -1,16 +1,16 @@
 /** The process that runs one test file per message. */
 import type { ChildProcess } from "node:child_process";
 import { subscribe } from "node:diagnostics_channel";
-import { pathToFileURL } from "node:url";
 import Mocha from "mocha";
 import type { Counts, TestAction } from "./step.ts";
 
-let runner: Mocha.Runner | undefined;
+let runner: (Mocha.Runner & { readonly unhandled?: unknown }) | undefined;
 const children: ChildProcess[] = [];
 
 async function run({ file, mocha: options }: TestAction): Promise<Counts> {
-  for (const module of options.require) await import(pathToFileURL(module).href);
-  const mocha = new Mocha({ timeout: options.timeout, reporter: "dot", forbidOnly: true }).addFile(file);
+  const mocha = new Mocha({ timeout: options.timeout, reporter: "dot", forbidOnly: true });
+  // Mocha loads these as it loads the test, so that both get the same instance of a package with two formats.
+  for (const module of [...options.require, file]) mocha.addFile(module);
   if (options.fgrep !== undefined) mocha.fgrep(options.fgrep);
   if (options.invert) mocha.invert();
   await mocha.loadFilesAsync();
@@ -46,9 +46,10 @@ function killChildren(): void {
 }
 
 subscribe("child_process", (message) => children.push((message as { process: ChildProcess }).process));
-// Mocha leaves this to its command line.
+// Mocha leaves this to its command line. A test may have its own listener.
 process.on("unhandledRejection", (reason) => {
-  throw reason;
+  const listeners = process.listeners("unhandledRejection");
+  if (listeners.filter((listener) => listener !== runner?.unhandled).length === 1) throw reason;
 });
 process.on("exit", killChildren);
 // The parent receives Ctrl-C too, and then sends "stop".

@@ -118,11 +118,13 @@ export class Tree {
   private computeFingerprint(input: Input): string {
     const path = inputPath(input);
     const view = input.slice(0, input.indexOf(":")) as View;
-    if (view === "names") return digest(this.under(path).join("\n"));
-    if (view === "exists") return `${this.under(path).length > 0}`;
-    const content = this.files.get(path);
-    if (content === undefined) return "absent";
+    const content = this.files.get(path) ?? "";
+    if (!this.has(path) && view !== "names" && view !== "exists") return "absent";
     switch (view) {
+      case "names":
+        return digest(this.under(path).join("\n"));
+      case "exists":
+        return `${this.under(path).length > 0}`;
       case "text":
         return digest(content);
       case "code":

@@ -97,7 +97,7 @@ describe("the commands check and hunt, in a small project @slow", function () {
     expect(stdout).to.contain("wrong result").and.contain("npx mocha test/quick/fails.test.js");
     write({ data: "1" });
     expect(due()).to.deep.equal(["edited", "exits", "fails", "invalid", "rejects"]);
-    expect(run("check", "quik").status).to.equal(2);
+    expect(run("check", "quik").status).to.equal(64);
   });
 
   it("fails for an unexpected skip with --all, even a remembered one", () => {
