@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
+import { needsUnix } from "./support/skip.ts";
 import { projectRoot } from "./support/sources.ts";
 
 /** A stub build that records that it ran, and marks everything as built at that time. */
@@ -23,7 +24,8 @@ describe("a command in a working copy", () => {
     return stdout;
   };
 
-  it("checks what to build only after something has changed", () => {
+  it("checks what to build only after something has changed", function () {
+    needsUnix(this, "sh");
     for (const folder of [
       "src/core",
       "scenarios",

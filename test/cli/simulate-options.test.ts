@@ -3,10 +3,12 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect } from "chai";
+import { posixPath } from "#prod/base/platform";
 import { parseOptions } from "#simulate/config";
 import { mountsFor } from "#simulate/mounts";
 import { selfTestFailure, untestedVersion } from "#simulate/node-version";
 import { createProject } from "../support/simulate-project.ts";
+import { skipLoudly } from "../support/skip.ts";
 import { projectRoot } from "../support/sources.ts";
 
 describe("the options of simulate", () => {
@@ -30,7 +32,7 @@ describe("the options of simulate", () => {
     [{ hosts: { metadata0: "counter.cjs" } }, /"metadata0" is reserved/],
     [
       { hosts: { a: "gone.js" } },
-      /hosts\.a, "gone\.js", is not a file\. Looked for .+test\/gone\.js and .+\/gone\.js/,
+      /hosts\.a, "gone\.js", is not a file\. Looked for .+test[\\/]gone\.js and .+[\\/]gone\.js/,
     ],
     [{ hosts: { a: { entry: "counter.cjs", arg: [] } } }, /in hosts\.a\. Did you mean args\?/],
     [{ hosts: { a: { entry: "counter.cjs", args: [1] } } }, /hosts\.a\.args\[0\] must be a string, but is 1/],
@@ -60,20 +62,21 @@ describe("the options of simulate", () => {
     const { plan } = await parse({ hosts });
     expect(plan.name).to.equal("kv");
     expect(plan.hosts.map(({ entry, cwd }) => [path.relative(root, entry), cwd])).to.deep.equal([
-      ["test/near.js", "/srv"],
+      [path.normalize("test/near.js"), "/srv"],
       ["counter.cjs", "/srv"],
-      ["near.js", `${root}/data`],
+      ["near.js", `${posixPath(root)}/data`],
     ]);
-    expect((await parse({ hosts, root })).plan.hosts[0]?.entry).to.equal(`${root}/near.js`);
+    expect((await parse({ hosts, root })).plan.hosts[0]?.entry).to.equal(path.join(root, "near.js"));
   });
 
-  it("mounts a package, the node_modules above it and the packages linked into those", () => {
-    expect(mountsFor([`${root}/packages/p`])).to.include.members([
-      `${root}/packages/p`,
-      `${root}/node_modules`,
+  it("mounts a package, the node_modules above it and the packages linked into those", function () {
+    if (!fs.existsSync(`${root}/node_modules/quorumlog`)) skipLoudly(this, "this system has no links");
+    expect(mountsFor([path.join(root, "packages/p")])).to.include.members([
+      path.join(root, "packages/p"),
+      path.join(root, "node_modules"),
       projectRoot,
     ]);
-    expect(mountsFor([`${root}/packages/p`])).to.not.include(root);
+    expect(mountsFor([path.join(root, "packages/p")])).to.not.include(root);
   });
 
   it("converts faults, and adds the settings that they need", async () => {

@@ -10,6 +10,12 @@ async function create(world: IoWorld, path: string, content?: Uint8Array): Promi
   return file;
 }
 
+/** Leaves the file open, except on Windows, where a rename waits for its target to be closed. */
+async function createToReplace(world: IoWorld, path: string, content?: Uint8Array): Promise<void> {
+  const file = await create(world, path, content);
+  if (process.platform === "win32") await completes<void>(world, (done) => file.close(done));
+}
+
 const readAll = (world: IoWorld, file: DiskFile): Promise<Uint8Array> =>
   completes<Uint8Array>(world, (done) => file.read(0, 1 << 20, done));
 
@@ -150,7 +156,7 @@ function nameTests(world: () => IoWorld): void {
   });
 
   it("renames over an existing file, whose content is replaced immediately", async () => {
-    await create(world(), "old", bytes(1));
+    await createToReplace(world(), "old", bytes(1));
     await create(world(), "new", bytes(2));
     await completes<void>(world(), (done) => disk().rename("new", "old", done));
     await completes<void>(world(), (done) => disk().syncDirectory(".", done));
@@ -178,7 +184,7 @@ function lossTests(world: () => IoWorld): void {
     await completes<void>(world(), (done) => disk.makeDirectory("taken/deep", done));
     const closed = await create(world(), "taken/closed");
     await completes<void>(world(), (done) => closed.close(done));
-    await create(world(), "old");
+    await createToReplace(world(), "old");
     await create(world(), "new");
     await create(world(), "removed");
     await completes<void>(world(), (done) => disk.rename("new", "old", done));

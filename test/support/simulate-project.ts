@@ -41,6 +41,12 @@ export function createProject(files: Readonly<Record<string, string>> = {}): str
     fs.writeFileSync(path.join(root, name), text);
   }
   fs.mkdirSync(path.join(root, "node_modules"), { recursive: true });
-  fs.symlinkSync(projectRoot, path.join(root, "node_modules/quorumlog"));
+  try {
+    // On Windows, only a junction needs no privilege.
+    fs.symlinkSync(projectRoot, path.join(root, "node_modules/quorumlog"), "junction");
+  } catch (error) {
+    // Wine has no links at all.
+    if (error.code !== "ENOTSUP") throw error;
+  }
   return root;
 }

@@ -74,6 +74,7 @@ export interface Disk {
    * `existing` fails if the file is missing, `new` if it exists. Files are opened for reading and writing.
    */
   open(path: string, mode: "existing" | "new", done: Done<DiskFile>): void;
+  /** On Windows it waits until the file that it replaces is closed, and fails after some seconds. */
   rename(from: string, to: string, done: Done<void>): void;
   remove(path: string, done: Done<void>): void;
   syncDirectory(path: string, done: Done<void>): void;

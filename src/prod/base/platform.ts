@@ -57,6 +57,12 @@ export function canonicalPath(file: string): string {
   return isLinux() ? whole : whole.normalize().toLowerCase();
 }
 
+/** In a properties file a backslash begins an escape. On Windows, a value such as `C:\data` is taken literally. */
+export function escapeDrivePaths(properties: string): string {
+  if (!isWindows()) return properties;
+  return properties.replace(/(?<==[ \t]*)[a-z]:\\(?!\\).*/gi, (value) => value.replaceAll("\\", "\\\\"));
+}
+
 /** The limit of macOS; that of Linux is 107. Some versions of Node.js truncate a longer path silently. */
 const socketPathBytesMax = 103;
 

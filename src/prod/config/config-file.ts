@@ -1,4 +1,5 @@
 import { Properties } from "properties-file/parser";
+import { escapeDrivePaths } from "../base/platform.ts";
 import { readSmallFile } from "../base/read-file.ts";
 import { decodeFileText } from "./file-text.ts";
 
@@ -31,7 +32,7 @@ export function readConfigFile(file: string, isKnown: (key: string) => boolean):
 export function parseConfig(text: string, isKnown: (key: string) => boolean): ConfigFile {
   const settings: FileSetting[] = [];
   const stray: { line: number; text: string }[] = [];
-  for (const node of new Properties(text).nodes) {
+  for (const node of new Properties(escapeDrivePaths(text)).nodes) {
     if (node.type !== "property") continue;
     const { key, startingLineNumber: line } = node;
     const sets = (node.separatorChar !== undefined && !/^\d+$/.test(key)) || isKnown(key);

@@ -60,7 +60,7 @@ export function bookieDirectories(config: Config, id: string, machine: Machine):
   const neighbour = cookieIn(path.join(former, "ledgers"));
   if (cookie === undefined && neighbour?.bookieHost === id && config.has("ledgerDirectories"))
     config.warnWithError(
-      `${config.named("ledgerDirectories")} and holds no data, but ${former}/ledgers holds data of a bookie ${id}`,
+      `${config.named("ledgerDirectories")} and holds no data, but ${path.join(former, "ledgers")} holds data of a bookie ${id}`,
     );
   const older = key === "journalDirectories" ? config.get("journalDirectory") : "";
   const journals = { wanted, former: older || path.join(former, "journal") };

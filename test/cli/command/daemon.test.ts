@@ -5,6 +5,7 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { hasExited } from "#prod/base/platform";
 import { type Run, run } from "../../e2e/support/run.ts";
+import { needsUnix } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
 
 /** A stand-in for any service, whose behaviour is selected by an argument. */
@@ -31,6 +32,9 @@ describe("dlog-daemon", function () {
   this.timeout(30_000);
   let home: string;
   let others: ChildProcess[];
+  before(function () {
+    needsUnix(this, "daemon scripts");
+  });
   beforeEach(() => {
     home = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-daemon-"));
     others = [];

@@ -3,6 +3,7 @@ import * as path from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect } from "chai";
 import { limitSignal } from "#mutants/cpu-limit";
+import { needsUnix } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
 
 describe("the CPU limit of a mutant's run", () => {
@@ -17,7 +18,8 @@ describe("the CPU limit of a mutant's run", () => {
     return signal ?? status;
   }
 
-  it("kills a run that loops forever", () => {
+  it("kills a run that loops forever", function () {
+    needsUnix(this, "SIGALRM");
     expect(ending("for (;;);")).to.equal(limitSignal);
   }).timeout(60_000);
 

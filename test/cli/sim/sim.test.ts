@@ -4,6 +4,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect } from "chai";
+import { needsUnix } from "../../support/skip.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const entry = path.join(root, "dist/cli/quorumlog.js");
@@ -212,7 +213,8 @@ describe("quorumlog sim", () => {
     }
   }).timeout(60_000);
 
-  it("exits quietly when its output pipe is closed", async () => {
+  it("exits quietly when its output pipe is closed", async function () {
+    needsUnix(this, "sh");
     const child = spawn("sh", ["-c", `"${process.execPath}" "${entry}" sim --list | true`], {
       cwd: root,
       stdio: ["ignore", "pipe", "pipe"],

@@ -4,6 +4,7 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { simulateSeed } from "#cli/sim/sim-seed";
 import { findSimulation } from "#cli/sim/simulation";
+import { quoted } from "#prod/base/platform";
 import type { RunResult } from "#sim/scenario";
 import { jsonOf, quorumlog } from "../../e2e/support/run.ts";
 
@@ -144,6 +145,8 @@ describe("a user-defined simulation", () => {
     fs.writeFileSync(path.join(copy, "package.json"), '{ "exports": { "./sim": "./dist/sim/index.js" } }');
     const own = path.join(directory, "app/own.mjs");
     fs.writeFileSync(own, scenario);
-    expect(await refusal(own)).to.contain(`node ${fs.realpathSync(copy)}/dist/cli/quorumlog.js sim`);
+    expect(await refusal(own)).to.contain(
+      `node ${quoted(path.join(fs.realpathSync(copy), "dist/cli/quorumlog.js"))} sim`,
+    );
   });
 });

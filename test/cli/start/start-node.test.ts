@@ -44,13 +44,13 @@ describe("the nodes of `quorumlog start`", () => {
   });
 
   it("are named as they can be run from the current directory, never through npx", () => {
-    expect(commandFrom(projectRoot)).to.equal("bin/quorumlog");
+    expect(commandFrom(projectRoot)).to.match(process.platform === "win32" ? /^node / : /^bin\/quorumlog$/);
     expect(simulatorFrom(projectRoot)).to.equal("npm run sim --");
     // A script of the same name in another directory belongs to another project.
     const elsewhere = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-elsewhere-"));
     fs.mkdirSync(path.join(elsewhere, "bin"));
     fs.writeFileSync(path.join(elsewhere, "bin/quorumlog"), "");
-    expect(commandFrom(elsewhere)).to.match(/^node '?\/.*cli\/quorumlog\.js'?$/);
+    expect(commandFrom(elsewhere)).to.match(/^node ['"]?(\/|\w:).*cli[\\/]quorumlog\.js['"]?$/);
     expect(simulatorFrom(elsewhere)).to.equal(`${commandFrom(elsewhere)} sim`);
     fs.rmSync(elsewhere, { recursive: true });
   });

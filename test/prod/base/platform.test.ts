@@ -7,6 +7,7 @@ import { expect } from "chai";
 import * as host from "#prod/base/platform";
 import { promised } from "#prod/base/promised";
 import { Turns } from "#prod/base/turn";
+import { parseConfig } from "#prod/config/config-file";
 import { replaceFileSync, syncDirectory } from "#prod/ports/directory";
 import { FileDisk } from "#prod/ports/disk";
 import { systemError, useEmulation } from "../../support/emulation.ts";
@@ -51,6 +52,13 @@ describe("differences between systems", () => {
     platform("win32");
     expect(host.posixPath("\\\\?\\C:\\a")).to.equal("/C:/a");
     expect(host.nativePath("@scope/package")).to.equal("@scope/package");
+  });
+
+  it("reads a path with a drive from a configuration file, with or without escapes", () => {
+    platform("win32");
+    const lines = ["a = C:\\users\\n0\\", "b=C:\\\\users\\\\n0\\\\", "c=\\u00e4"];
+    const values = parseConfig(lines.join("\r\n"), () => true).settings.map(({ value }) => value);
+    expect(values).to.deep.equal(["C:\\users\\n0\\", "C:\\users\\n0\\", "ä"]);
   });
 
   it("ignores the case of a name, except on Linux", () => {

@@ -182,8 +182,7 @@ describe("the store of an old RocketMQ master", () => {
     const { opened } = await open(root, { retentionMs: 1_000 });
     expect(opened.retainedFrom(Date.now())).to.equal(opened.end);
     fs.renameSync(path.join(root, firstFile), store("moved"));
-    const missing =
-      "wrong-directory: /a/commitlog/00000000000000000000 belongs to this group, but is missing";
+    const missing = `wrong-directory: ${path.normalize("/a/commitlog/00000000000000000000")} belongs to this group, but is missing`;
     expect(await fault(() => open(root, { hasGroupLog: true }))).to.contain(missing);
     fs.renameSync(store("moved"), path.join(root, firstFile));
     opened.forget(opened.end);

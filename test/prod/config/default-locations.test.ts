@@ -1,3 +1,4 @@
+import * as path from "node:path";
 import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { encodeCookie } from "#core/ledger/metadata/cookie";
@@ -15,8 +16,8 @@ describe("data in a location that the configuration does not name", () => {
 
   const id = "127.0.0.1:3181";
   const bookie = (...lines: string[]) => bench.loadOnly("bookie", "advertisedAddress=127.0.0.1", ...lines);
-  const former = (name: string): string => `${bench.temporary}/data/bk/${name}`;
-  const own = (name: string): string => `${bench.root}/${name}`;
+  const former = (name: string): string => path.join(bench.temporary, `data/bk/${name}`);
+  const own = (name: string): string => path.join(bench.root, name);
   const cookie = (ledgers: string, journalDir: string, bookieHost = id): void =>
     bench.write(
       `${ledgers}/VERSION`,
@@ -28,8 +29,8 @@ describe("data in a location that the configuration does not name", () => {
   describe("of a bookie", () => {
     it("is stored under the home directory when it is new", () => {
       expect(bookie()).to.include({
-        journalDirectory: `${bench.home}/quorumlog/bookie-3181/journal`,
-        ledgerDirectory: `${bench.home}/quorumlog/bookie-3181/ledgers`,
+        journalDirectory: path.join(bench.home, "quorumlog/bookie-3181/journal"),
+        ledgerDirectory: path.join(bench.home, "quorumlog/bookie-3181/ledgers"),
       });
     });
 
@@ -57,7 +58,7 @@ describe("data in a location that the configuration does not name", () => {
         .to.contain("127.0.0.1:3182")
         .and.to.contain(line);
       cookie(former("ledgers"), former("journal"));
-      cookie(`${bench.home}/quorumlog/bookie-3181/ledgers`, own("journal"));
+      cookie(path.join(bench.home, "quorumlog/bookie-3181/ledgers"), own("journal"));
       expect(refusal(() => bookie())).to.contain(line);
       expect(bookie(line).ledgerDirectory).to.equal(former("ledgers"));
     });
@@ -136,7 +137,7 @@ describe("data in a location that the configuration does not name", () => {
 
   describe("of a broker", () => {
     const broker = (...lines: string[]) => bench.loadOnly("broker", ...lines);
-    const formerStore = (): string => `${bench.temporary}/rmqstore/node00`;
+    const formerStore = (): string => path.join(bench.temporary, "rmqstore/node00");
     const store = (root: string, group: string, node = "n0"): void =>
       bench.write(
         `${root}/quorumlog/log/identity`,
@@ -147,10 +148,12 @@ describe("data in a location that the configuration does not name", () => {
       );
 
     it("is stored in ~/store when it is new, but not for an empty file or over RocketMQ's commit log", () => {
-      expect(broker("brokerName=a").directory).to.equal(`${bench.home}/store`);
+      expect(broker("brokerName=a").directory).to.equal(path.join(bench.home, "store"));
       expect(refusal(() => broker("# nothing"))).to.contain("sets no key");
       bench.write(`${bench.home}/store/commitlog/${"0".repeat(20)}`);
-      expect(refusal(() => broker("brokerName=a"))).to.contain(`storePathRootDir=${bench.home}/store`);
+      expect(refusal(() => broker("brokerName=a"))).to.contain(
+        `storePathRootDir=${path.join(bench.home, "store")}`,
+      );
     });
 
     it("stays in the former default directory when the identity there is its own", () => {
@@ -174,8 +177,8 @@ describe("data in a location that the configuration does not name", () => {
         .and.to.contain(line);
       store(formerStore(), "a", "n1");
       expect(refusal(() => broker("brokerName=a"))).to.contain("n1 of a");
-      store(`${bench.home}/store`, "a");
-      expect(broker("brokerName=a").directory).to.equal(`${bench.home}/store`);
+      store(path.join(bench.home, "store"), "a");
+      expect(broker("brokerName=a").directory).to.equal(path.join(bench.home, "store"));
       store(formerStore(), "a");
       expect(refusal(() => broker("brokerName=a"))).to.contain(line);
     });
@@ -191,7 +194,7 @@ describe("data in a location that the configuration does not name", () => {
   it("of a metadata server is not left behind by a new dataLogDir", () => {
     bench.write(`${own("zk")}/quorumlog/metadata/identity`);
     const load = () => bench.load("metadata", `dataLogDir=${own("log")}`);
-    expect(refusal(load)).to.contain(`Move it to ${own("log")}/quorumlog`);
+    expect(refusal(load)).to.contain(`Move it to ${own("log/quorumlog")}`);
     bench.write(`${own("log")}/quorumlog/metadata/identity`);
     expect(refusal(load)).to.equal("accepted");
   });

@@ -60,6 +60,7 @@ async function write(home: string, from: number, to: number): Promise<void> {
 function contents(home: string): Record<string, string> {
   const files = fs
     .readdirSync(home, { recursive: true })
+    .map((name) => name.replaceAll(path.sep, "/"))
     .filter((name) => fs.statSync(`${home}/${name}`).isFile());
   const hash = (name: string): string =>
     createHash("sha1")

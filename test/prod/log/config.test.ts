@@ -7,6 +7,7 @@ import { defaultLimits } from "#core/node/config";
 import { dropUnset } from "#prod/config/environment";
 import { type ConfigSources, loadConfig, type ServerConfig } from "#prod/log/config";
 import { configKeys } from "#prod/log/config-keys";
+import { needsUnix } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
 
 const good = { dLegerSelfId: "n1" };
@@ -60,7 +61,10 @@ describe("configuration", () => {
   });
 
   it("refuses a path that escape sequences would change, and shows it with its backslashes", () => {
-    const written = ["C:\\data\\n0", "D:\\quorumlog\\n0", "data\\\\n0\\tmp"];
+    const written = [
+      ...(process.platform === "win32" ? [] : ["C:\\data\\n0", "D:\\quorumlog\\n0"]),
+      "data\\\\n0\\tmp",
+    ];
     for (const key of ["storePathRootDir", "tlsCa"])
       for (const value of written) {
         const reported = problems({ file: file(`dLegerSelfId=n0\n${key}=${value}\n`) });
@@ -301,7 +305,8 @@ describe("configuration", () => {
     expect(many.at(-1)).to.match(/node\.conf: 490 more lines set nothing/);
   });
 
-  it("reads only small regular files, never an endless device", () => {
+  it("reads only small regular files, never an endless device", function () {
+    needsUnix(this, "/dev/zero");
     for (const endless of ["/dev/zero", "/dev/stdin"])
       expect(problems({ file: endless, flags: good })[0]).to.match(/cannot read .*it is not a regular file/);
     const large = file("#".repeat(70_000));

@@ -9,7 +9,7 @@ import { DiskFault, type DiskFile } from "#core/io/disk";
 import { Turns } from "#prod/base/turn";
 import { FileDisk } from "#prod/ports/disk";
 import { OpenFile } from "#prod/ports/disk-file";
-import { skipLoudly } from "../../support/skip.ts";
+import { needsUnix, skipLoudly } from "../../support/skip.ts";
 import { withoutQuota } from "../support/quota.ts";
 
 function settle<T>(call: Call<T>): Promise<T> {
@@ -43,12 +43,15 @@ describe("the file disk", () => {
   beforeEach(async () => {
     root = path.join(fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-disk-")), "node");
     starved = [];
-    disk = new FileDisk(root, new Turns(), undefined, (file) => starved.push(path.relative(root, file)));
+    disk = new FileDisk(root, new Turns(), undefined, (file) =>
+      starved.push(path.relative(root, file).replaceAll(path.sep, "/")),
+    );
     await settle<void>((done) => disk.makeDirectory("g0/deep", done));
   });
   afterEach(() => fs.rmSync(path.dirname(root), { recursive: true, force: true }));
 
-  it("makes the log inaccessible to other users of the machine", async () => {
+  it("makes the log inaccessible to other users of the machine", async function () {
+    needsUnix(this, "file modes");
     await settle<DiskFile>((done) => disk.open("g0/deep/a", "new", done));
     const modes = ["", "g0", "g0/deep", "g0/deep/a"].map(
       (name) => fs.statSync(path.join(root, name)).mode & 0o777,
@@ -226,7 +229,8 @@ describe("the file disk", () => {
     expect(await open("g0/none", "existing")).to.equal("missing");
     fs.writeFileSync(path.join(root, "g0/there"), "");
     expect(await open("g0/there", "new")).to.equal("exists");
-    expect(await open("g0/deep", "existing")).to.equal("io");
+    // Windows can open a directory for writing.
+    if (process.platform !== "win32") expect(await open("g0/deep", "existing")).to.equal("io");
     expect(await faultOf(settle<readonly string[]>((done) => disk.list("none", done)))).to.equal("missing");
     expect(await faultOf(settle<void>((done) => disk.remove("none", done)))).to.equal("missing");
     expect(await faultOf(settle<void>((done) => disk.rename("none", "some", done)))).to.equal("missing");
@@ -244,7 +248,8 @@ describe("the file disk", () => {
     await settle<void>((done) => file.close(done));
   });
 
-  it("treats an exhausted quota as a full disk, and the file stays usable", async () => {
+  it("treats an exhausted quota as a full disk, and the file stays usable", async function () {
+    needsUnix(this, "EDQUOT");
     const file = await settle<DiskFile>((done) => disk.open("g0/quota", "new", done));
     const refused = await withoutQuota(async () => [
       await faultOf(settle<void>((done) => file.write(0, [bytes("x")], done))),
@@ -296,9 +301,9 @@ describe("the file disk", () => {
 
   it("lists names in code unit order, without its lock files", async () => {
     const own = ["quorumlog-0123456789abcdef.lock", "quorumlog-0123456789abcdef.lock.new", "quorumlog.lock"];
-    for (const name of ["b", "B", "a", "é", ...own]) fs.writeFileSync(path.join(root, name), "");
+    for (const name of ["b", "C", "a", "é", ...own]) fs.writeFileSync(path.join(root, name), "");
     expect(await settle<readonly string[]>((done) => disk.list("", done))).to.deep.equal([
-      "B",
+      "C",
       "a",
       "b",
       "g0",

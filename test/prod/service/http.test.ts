@@ -11,6 +11,7 @@ import { HttpServer } from "#prod/service/http";
 import type { TlsMaterial } from "#prod/tls/tls-files";
 import { freePort } from "../../support/free-ports.ts";
 import { metricsOfManual, metricsOfPage } from "../../support/metrics-manual.ts";
+import { needsUnix } from "../../support/skip.ts";
 import { Authority } from "../support/authority.ts";
 
 const at = { node: nodeId("n0"), group: groupId("g") };
@@ -152,7 +153,8 @@ describe("health and metrics over HTTP", () => {
     expect(text).to.not.match(/^quorumlog_certificate_expiry_timestamp_seconds /m);
   });
 
-  it("serves exactly the metrics that the manual describes, with their types and labels", async () => {
+  it("serves exactly the metrics that the manual describes, with their types and labels", async function () {
+    needsUnix(this, "count of descriptors");
     const text = await (await get("/metrics")).text();
     expect(metricsOfPage(text)).to.deep.equal(metricsOfManual());
   });

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import * as http from "node:http";
 import * as http2 from "node:http2";
 import * as net from "node:net";
@@ -333,18 +334,17 @@ describe("the network", () => {
   });
 
   it("serves another client alongside a thousand idle connections", async function () {
-    this.timeout(15_000);
-    const idle = await Promise.all(
-      Array.from(
-        { length: 1_000 },
-        () =>
-          new Promise<net.Socket>((resolve, reject) => {
-            const socket = net.connect(port, "127.0.0.1", () => resolve(socket));
-            socket.on("error", reject);
-          }),
-      ),
-    );
-    await works();
+    this.timeout(60_000);
+    const idle: net.Socket[] = [];
+    while (idle.length < 1_000) {
+      // The listen backlog of macOS is 128.
+      const batch = Array.from({ length: 100 }, () =>
+        net.connect(port, "127.0.0.1").on("error", () => undefined),
+      );
+      await Promise.all(batch.map((socket) => once(socket, "connect")));
+      idle.push(...batch);
+      await works();
+    }
     for (const socket of idle) socket.destroy();
   });
 });

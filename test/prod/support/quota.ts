@@ -5,6 +5,9 @@ import { getSystemErrorName } from "node:util";
 
 /** The error that Node.js creates for EDQUOT, for which it has no name. */
 export function quotaExceeded(syscall: string): NodeJS.ErrnoException {
+  // Windows has no EDQUOT.
+  if (process.platform === "win32")
+    return Object.assign(new Error("quota exceeded"), { code: "ENOSPC", syscall });
   const errno = -os.constants.errno.EDQUOT;
   const code = getSystemErrorName(errno);
   return Object.assign(new Error(`${code}: ${code}, ${syscall}`), { code, errno, syscall });

@@ -7,6 +7,7 @@ import type { LogError } from "#core/base/errors";
 import { checkedPeers } from "#prod/base/peer-list";
 import { type CredentialsPlan, makeCredentials } from "#prod/tls/credentials";
 import { authoriseByRole, identityOf } from "#prod/tls/tls-identity";
+import { needsUnix } from "../../support/skip.ts";
 import { type Holder, save, selfSigned } from "../support/authority.ts";
 import { companyAuthority, modernAuthority } from "../support/company-authority.ts";
 import { withoutQuota } from "../support/quota.ts";
@@ -51,7 +52,8 @@ describe("the credentials of a cluster", () => {
     expect((Date.parse(n0.validTo) - Date.now()) / 86_400_000).to.be.closeTo(30, 1);
   });
 
-  it("an exhausted quota is a full disk, not a configuration error, and leaves no partial key", async () => {
+  it("an exhausted quota is a full disk, not a configuration error, and leaves no partial key", async function () {
+    needsUnix(this, "EDQUOT");
     const fault = await withoutQuota(() => {
       try {
         return make();
@@ -117,7 +119,10 @@ describe("the credentials of a cluster", () => {
       .map((name) => `${name} ${fs.readFileSync(path.join(directory, name), "latin1")}`);
 
   it("a directory with an incomplete or invalid CA, or one that cannot be created, is refused", () => {
-    expect(faultOf({ directory: "/proc/nope" })).to.match(/^bad-configuration: credentials in \/proc\/nope/);
+    if (process.platform === "linux")
+      expect(faultOf({ directory: "/proc/nope" })).to.match(
+        /^bad-configuration: credentials in \/proc\/nope/,
+      );
     make();
     const ca = path.join(directory, "ca.pem");
     const good = fs.readFileSync(ca);
