@@ -9,13 +9,19 @@ export function* createEmpty(disk: Disk, directory: string, name: string): Task<
   return yield* wait<DiskFile>((done) => disk.open(path, "new", done));
 }
 
+interface ReplaceOptions {
+  readonly temporary?: string;
+  /** Closes the old file, if the caller has it open: Windows cannot replace an open file. */
+  readonly beforeRename?: Task<void>;
+}
+
 /** Replaces a file atomically and durably: a crash leaves either the old or the new content. */
 export function* replaceFile(
   disk: Disk,
   directory: string,
   name: string,
   bytes: Uint8Array,
-  temporary: string = `${name}.new`,
+  { temporary = `${name}.new`, beforeRename }: ReplaceOptions = {},
 ): Task<void> {
   const file = yield* createEmpty(disk, directory, temporary);
   try {
@@ -27,6 +33,7 @@ export function* replaceFile(
     throw error;
   }
   yield* wait<void>((done) => file.close(done));
+  if (beforeRename !== undefined) yield* beforeRename;
   yield* wait<void>((done) => disk.rename(`${directory}/${temporary}`, `${directory}/${name}`, done));
   yield* wait<void>((done) => disk.syncDirectory(directory, done));
 }

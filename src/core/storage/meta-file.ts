@@ -193,7 +193,7 @@ export function* createMeta(disk: Disk, path: string, directorySeed: number): Ta
   const bytes = new Uint8Array(2 * slotBytes);
   bytes.set(encodeSlot(record, directorySeed, 0));
   bytes.set(encodeSlot(record, directorySeed, 1), slotBytes);
-  yield* replaceFile(disk, path, metaName, bytes, temporaryName);
+  yield* replaceFile(disk, path, metaName, bytes, { temporary: temporaryName });
 }
 
 /**

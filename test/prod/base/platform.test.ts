@@ -4,8 +4,9 @@ import fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
+import { noneKept, WatermarkFile } from "#core/ledger/bookie/identity/watermark";
 import * as host from "#prod/base/platform";
-import { promised } from "#prod/base/promised";
+import { promised, promisedTask } from "#prod/base/promised";
 import { Turns } from "#prod/base/turn";
 import { parseConfig } from "#prod/config/config-file";
 import { replaceFileSync, syncDirectory } from "#prod/ports/directory";
@@ -121,6 +122,35 @@ describe("differences between systems", () => {
     platform("linux");
     expect(() => replaceFileSync(path.join(root, "a"), "text", 0o600)).to.throw("EBUSY");
     expect(fs.readdirSync(root)).to.deep.equal([]);
+  });
+
+  it("closes a bookie's watermark before it is replaced, as Windows requires", async () => {
+    const open = new Set<number>();
+    const openAtRename: number[] = [];
+    replace(
+      fs,
+      "open",
+      (call) => (file, flags, mode, done) =>
+        call(file, flags, mode, (error, fd) => {
+          if (file.endsWith("watermark")) open.add(fd);
+          done(error, fd);
+        }),
+    );
+    replace(fs, "close", (call) => (fd, done) => {
+      open.delete(fd);
+      call(fd, done);
+    });
+    replace(fs, "rename", (call) => (...args) => {
+      openAtRename.push(open.size);
+      call(...args);
+    });
+    const file = new WatermarkFile(new FileDisk(path.dirname(root), new Turns()), path.basename(root));
+    const mark = { zxid: 1n, version: 1, writtenAt: 1, highestLedgerId: 1n, layout: "", journalIndex: 1 };
+    await promisedTask(file.save(mark));
+    expect(open.size).to.equal(1);
+    await promisedTask(file.replace(mark, noneKept));
+    await promisedTask(file.close());
+    expect(openAtRename).to.deep.equal([0, 0]);
   });
 
   it("does not rely on O_DSYNC on macOS, where it leaves data in the drive's cache", () => {

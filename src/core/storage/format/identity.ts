@@ -97,7 +97,7 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
 
 /** Replaces the file atomically: a crash leaves either the old or the new one. */
 export function* writeIdentity(disk: Disk, directory: string, identity: Identity): Task<void> {
-  yield* replaceFile(disk, directory, identityName, encodeIdentity(identity), temporaryName);
+  yield* replaceFile(disk, directory, identityName, encodeIdentity(identity), { temporary: temporaryName });
 }
 
 export function* readIdentity(disk: Disk, directory: string): Task<Identity> {

@@ -82,10 +82,11 @@ export class WatermarkFile {
     const bytes = new Uint8Array(headBytes + tail.length);
     bytes.set(encodeMark(mark));
     bytes.set(tail, headBytes);
-    yield* replaceFile(this.disk, this.directory, ledgerFiles.watermark, bytes);
+    yield* replaceFile(this.disk, this.directory, ledgerFiles.watermark, bytes, {
+      beforeRename: this.close(),
+    });
     this.mark = mark;
     this.kept = kept;
-    yield* this.close();
     this.file = yield* wait<DiskFile>((done) => this.disk.open(this.path, "existing", done));
   }
 
