@@ -1,7 +1,9 @@
-# In the root of a clone: docker build --file deploy/Dockerfile --tag quorumlog:0.1.0 .
+# In the root of a clone: docker build --file deploy/Dockerfile --tag quorumlog:0.4.0-dev .
 FROM node:26-trixie-slim AS build
 WORKDIR /source
 COPY . .
+# The image has no git. --version shows this commit.
+ARG SOURCE_COMMIT
 RUN npm ci && npm pack
 
 FROM node:26-trixie-slim

@@ -2,6 +2,7 @@ import type { Scenario } from "#sim/scenario";
 import { bitRot } from "./bit-rot.ts";
 import { brokerFailover } from "./broker-failover.ts";
 import { brokerPartition } from "./broker-partition.ts";
+import { brokerUpgrade } from "./broker-upgrade.ts";
 import { checkpoint } from "./checkpoint.ts";
 import { clock } from "./clock.ts";
 import { corruptSnapshot } from "./corrupt-snapshot.ts";
@@ -67,6 +68,7 @@ export const scenarios: readonly Scenario[] = [
   ledger,
   brokerFailover,
   brokerPartition,
+  brokerUpgrade,
   ledgerFailover,
   ledgerReadonly,
   ledgerDiskFull,

@@ -7,6 +7,7 @@ import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
+import { recordCommit } from "./record-commit.mjs";
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const buildDir = path.join(root, "dist/.build");
@@ -233,7 +234,7 @@ function finish(now) {
 
 /** Removes outputs without a source from dist, so that a deleted module cannot be imported by accident. */
 function sweep(now) {
-  const wanted = new Set(Object.keys(now).flatMap(outputsOf));
+  const wanted = new Set(Object.keys(now).flatMap(outputsOf)).add(path.join(root, "dist/version.json"));
   const walk = (folder) => {
     for (const item of fs.readdirSync(folder, { withFileTypes: true })) {
       const full = path.join(folder, item.name);
@@ -281,3 +282,4 @@ async function build() {
 // npm runs `prepare` after every install, including one without the compiler (`--omit=dev`).
 const isSpared = isInstalling && !fs.existsSync(tsc);
 process.exitCode = isSpared || isBuilt() ? 0 : await withLock(build);
+if (!isSpared && process.exitCode === 0) recordCommit(root);

@@ -46,7 +46,7 @@ spec:
             matchLabels: { app: quorumlog-name-server }
       containers:
         - name: name-server
-          image: registry.example/quorumlog:0.1.0
+          image: registry.example/quorumlog:0.4.0-dev
           command: [sh, -ec]
           args:
             - |
@@ -128,7 +128,7 @@ spec:
             matchLabels: { app: quorumlog-broker }
       containers:
         - name: broker
-          image: registry.example/quorumlog:0.1.0
+          image: registry.example/quorumlog:0.4.0-dev
           command: [sh, -ec]
           args:
             - |
@@ -225,7 +225,7 @@ spec:
             matchLabels: { app: quorumlog-broker-proxy }
       containers:
         - name: broker-proxy
-          image: registry.example/quorumlog:0.1.0
+          image: registry.example/quorumlog:0.4.0-dev
           command: [sh, -ec]
           args:
             - |

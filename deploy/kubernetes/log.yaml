@@ -47,7 +47,7 @@ spec:
             matchLabels: { app: quorumlog }
       containers:
         - name: quorumlog
-          image: registry.example/quorumlog:0.1.0
+          image: registry.example/quorumlog:0.4.0-dev
           command: [quorumlog, start]
           args:
             - --self-id=n$(POD_INDEX)

@@ -47,7 +47,7 @@ spec:
             matchLabels: { app: quorumlog-metadata }
       containers:
         - name: metadata
-          image: registry.example/quorumlog:0.1.0
+          image: registry.example/quorumlog:0.4.0-dev
           command: [sh, -ec]
           args:
             - |
@@ -146,7 +146,7 @@ spec:
             matchLabels: { app: quorumlog-bookie }
       containers:
         - name: bookie
-          image: registry.example/quorumlog:0.1.0
+          image: registry.example/quorumlog:0.4.0-dev
           command: [sh, -ec]
           args:
             - |
@@ -241,7 +241,7 @@ spec:
             matchLabels: { app: quorumlog-write-proxy }
       containers:
         - name: write-proxy
-          image: registry.example/quorumlog:0.1.0
+          image: registry.example/quorumlog:0.4.0-dev
           command: [sh, -ec]
           args:
             - |
@@ -291,7 +291,7 @@ spec:
       securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
       containers:
         - name: init
-          image: registry.example/quorumlog:0.1.0
+          image: registry.example/quorumlog:0.4.0-dev
           command: [sh, -ec]
           args: [quorumlog ledger format && quorumlog namespace create]
           env:

@@ -1,4 +1,5 @@
 import type { GroupId, NodeId } from "../core/base/brand.ts";
+import type { Release } from "../core/base/releases.ts";
 import type { Done } from "../core/base/task.ts";
 import type { Micros } from "../core/base/units.ts";
 import type { Clock } from "../core/io/clock.ts";
@@ -211,6 +212,7 @@ export interface NodeSpec extends MachineAddress {
   readonly joins: boolean;
   readonly groups: readonly GroupId[];
   readonly readOnly: boolean;
+  readonly compatibleWith?: Release | undefined;
   /** The offset from the usual session limit, until the next restart. May be negative. */
   readonly sessionsAside: number;
   /** Retain at least this many bytes of each log. 0 retains everything. */

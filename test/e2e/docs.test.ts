@@ -9,7 +9,7 @@ const skipped: readonly { readonly command: RegExp; readonly reason: string }[] 
   { command: /^npm (ci|test|run test:simulate)\b/, reason: ".ci/run runs it; running it here would recurse" },
   {
     command:
-      /^npm run soak -- (failover|broker-backlog|broker-kills|restart|retention|members|(broker-)?upgrade --from \w+|backpressure|disk-full)$/,
+      /^npm run soak -- (failover|broker-backlog|broker-kills|restart|retention|members|(broker-|cluster-)?upgrade --from [\w.]+|backpressure|disk-full)$/,
     reason: "it kills, suspends and overloads its own servers, and takes 30 s even in its short form",
   },
   {
@@ -61,6 +61,7 @@ const runElsewhere = [
   "docs/COMMANDS.md", // test/e2e/package-check.mjs
   "docs/INSTALLATION.md", // test/e2e/package-check.mjs
   "docs/DEPLOYMENT.md", // test/e2e/deployment-document.test.ts
+  "docs/UPGRADING.md", // test/soak/cluster-upgrade.ts
   "docs/STREAMS.md", // test/e2e/streams.test.ts
   "docs/LEDGERS.md", // test/e2e/streams.test.ts
   "docs/BROKERS.md", // test/e2e/broker/quick-deployment.test.ts

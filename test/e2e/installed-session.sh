@@ -27,7 +27,7 @@ eventually() {
 
 commands() {
   for name in quorumlog dlog dlog-daemon.sh dlog-runner mqadmin mqbroker mqnamesrv mqproxy mqshutdown fast-try.sh; do
-    prints '^[0-9]+\.[0-9]+\.[0-9]+$' "node_modules/.bin/$name" --version
+    prints '^[0-9]+\.[0-9]+\.[0-9]+(-dev)?\+[0-9a-f]{7}$' "node_modules/.bin/$name" --version
   done
   prints PASS npx quorumlog sim --seed 42 --scenario failover
   prints PASS npx quorumlog sim --scenario node_modules/quorumlog/dist/examples/ticket-office.js

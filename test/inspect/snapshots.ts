@@ -79,6 +79,7 @@ export function groupOf(memberships: readonly RaftServer["membership"][]): RaftG
     intake: "open",
     term: 3,
     leader: "n0",
+    format: 2,
     differences: [],
   };
   const servers = members.map(({ node, address }, n) => {

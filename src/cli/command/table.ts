@@ -1,7 +1,7 @@
 import type { Command as Syntax } from "commander";
+import { fullVersion } from "../../prod/base/commit.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
-import { version } from "../../prod/base/version.ts";
 
 /** Runs a command. It must print its usage for `--help`. @returns the exit code. */
 export type Run = (args: readonly string[]) => Promise<number>;
@@ -61,7 +61,7 @@ export async function dispatch(table: CommandTable, args: readonly string[]): Pr
   }
   if (word === "help" && rest.length > 0) return await dispatch(table, [...rest, "--help"]);
   if (word === "help" || helpFlags.includes(word)) return print(helpOf(table));
-  if (versionFlags.includes(word)) return print(`${version}\n`);
+  if (versionFlags.includes(word)) return print(`${fullVersion}\n`);
   const command = table.commands.find(({ name }) => name === word);
   if (command === undefined) {
     const guess = await table.guess?.(word);
@@ -72,7 +72,7 @@ export async function dispatch(table: CommandTable, args: readonly string[]): Pr
     );
     return exitCodes.usage;
   }
-  if (rest[0] === "--version") return print(`${version}\n`);
+  if (rest[0] === "--version") return print(`${fullVersion}\n`);
   // `log help append` is `log append --help`.
   return await (await command.load())(rest[0] === "help" ? [...rest.slice(1), "--help"] : rest);
 }

@@ -112,8 +112,8 @@ export class LeaderWork {
     if (clock.monotonic() < this.nextReminder) return;
     this.nextReminder = clock.monotonic() + upgradeReminder;
     warn(
-      "This group still keeps its queues in memory, because a member is down or runs an older version. " +
-        "Start every member with this version, or remove that member.",
+      "This group still keeps its queues in memory, because a member is down, runs an older version or has compatibleWith. " +
+        "Start every member with this version and without that setting, or remove that member.",
     );
   }
 }

@@ -1,6 +1,7 @@
 import type { GroupId, NodeId } from "../base/brand.ts";
 import { recordBytesMax } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
+import type { Release } from "../base/releases.ts";
 import { type Micros, mebibyte, millisecond, second } from "../base/units.ts";
 import type { Application } from "../commitlog/application.ts";
 import {
@@ -92,6 +93,8 @@ export interface NodeConfig {
    * The node accepts no client entries. It follows, votes and serves reads, and leads only as a last resort.
    */
   readonly readOnly: boolean;
+  /** Holds the groups to the formats that this release reads, so that an upgrade can be rolled back. */
+  readonly compatibleWith?: Release | undefined;
   readonly limits: NodeLimits;
   /** Memory for peers' copies during a repair. Default: `repairBytesDefault`. */
   readonly repairBytesMax?: number;

@@ -139,6 +139,7 @@ export class Replica {
       group: groupConfig.group,
       voters: sortedVoters(groupConfig.peers),
       force: groupConfig.forceBootstrap,
+      compatibleWith: config.compatibleWith,
       join: joins(config.self, groupConfig),
       address: groupConfig.peers.find(({ node }) => node === config.self)?.address ?? config.listen,
       log: this.opened.raft.view,

@@ -13,6 +13,8 @@ export interface Opening {
 /** A node's status for one group, used by clients (NodeStatus), health checks and metrics. */
 export interface GroupStatus extends NodeStatus {
   readonly incarnation: string;
+  /** The format version of its directory; 0 until the log is open. */
+  readonly format: number;
   /** The reason for the node state (`standing`). */
   readonly reason: string;
   /** Undefined once the log is open. */
@@ -46,6 +48,7 @@ export interface StatusParts {
   readonly waitingFor: readonly NodeId[];
   readonly cluster: string;
   readonly incarnation: string;
+  readonly format?: number;
   /** Absent until the log is open. */
   readonly view: RaftView | undefined;
   readonly appliedIndex: number;
@@ -79,6 +82,7 @@ export function partsOf(
     waitingFor: replica?.identities.unheard() ?? [],
     cluster: replica?.identities.cluster ?? "",
     incarnation: replica?.identities.incarnation ?? "",
+    format: replica?.identities.format ?? 0,
     view,
     appliedIndex: replica?.commitLog.appliedIndex ?? -1,
     pendingAppends: replica?.leadership.inFlight ?? 0,
@@ -113,6 +117,7 @@ export function groupStatus(parts: StatusParts): GroupStatus {
     voters: parts.voters,
     pid: parts.processId,
     incarnation: parts.incarnation,
+    format: parts.format ?? 0,
     reason: removed ? removedReason(parts) : outdated ? outdatedReason(parts) : parts.reason,
     opening: parts.opening,
     waitingFor: parts.waitingFor,

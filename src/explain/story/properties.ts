@@ -175,6 +175,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "Every broker has the state of the reference model after each entry.",
   },
+  "held-format": {
+    subject: "service",
+    sentence: "While a member has compatibleWith, that release can read every directory of its group.",
+  },
   "broker-index": { subject: "service", sentence: "A broker's index finds every retained message." },
   "broker-snapshot": {
     subject: "service",

@@ -1,4 +1,4 @@
 /**
  * The package version. It duplicates package.json, which a bundle would not include; a test compares the two.
  */
-export const version: string = "0.1.0";
+export const version: string = "0.4.0-dev";

@@ -1,3 +1,4 @@
+import type { Release } from "../../core/base/releases.ts";
 import type { ConsumerSettings } from "../../core/broker/consume/consumer-settings.ts";
 import type { MessagingSettings } from "../../core/broker/messaging-settings.ts";
 import type { OperationSettings } from "../../core/broker/operation-settings.ts";
@@ -20,7 +21,13 @@ import {
   type ValuesOf,
   wholeNumber,
 } from "../config/rules.ts";
-import { httpRules, logRules, type ServiceSettings, serviceSettingsOf } from "../config/service-keys.ts";
+import {
+  holdRules,
+  httpRules,
+  logRules,
+  type ServiceSettings,
+  serviceSettingsOf,
+} from "../config/service-keys.ts";
 import { readServerTls, servingOn, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 import { type AclSettings, aclRules, readAclSettings } from "./access/acl-settings.ts";
@@ -54,6 +61,7 @@ export interface BrokerSettings extends ServiceSettings {
   readonly vipPort: number | undefined;
   /** `diskSpaceWarningLevelRatio`, if it is set. */
   readonly diskPercentMax: number | undefined;
+  readonly compatibleWith?: Release | undefined;
   readonly warnings: readonly string[];
 }
 
@@ -98,6 +106,7 @@ const rules = {
   ...tlsRules,
   ...consumerRules,
   ...logRules,
+  ...holdRules,
   ...httpRules,
 };
 
@@ -138,6 +147,7 @@ export function loadBrokerSettings(
   const tls = readServerTls(config, servingOn(listeners, self, true));
   const settings = {
     ...serviceSettingsOf(config),
+    compatibleWith: config.get("compatibleWith") || undefined,
     cluster: config.get("brokerClusterName"),
     name,
     port: config.get("listenPort"),

@@ -124,6 +124,7 @@ export class BrokerServer {
           group: settings.name,
           address: joinAddress(host, port),
           diskShortage: this.service.broker.disk.shortage,
+          indexGaps: this.service.broker.rebuilder.gaps.length,
           permission: settings.operation.permission,
         },
       }),
@@ -187,6 +188,7 @@ export class BrokerServer {
       listen,
       groups,
       readOnly: false,
+      compatibleWith: settings.compatibleWith,
       limits: { ...defaultLimits, checkpointBytes },
     });
     defineBrokerMetrics(metrics.registry, this.service);

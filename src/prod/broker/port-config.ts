@@ -3,7 +3,13 @@ import type { Environment } from "../config/environment.ts";
 import { rocketmqNameServerKeys, rocketmqProxyKeys } from "../config/keys/rocketmq-keys.ts";
 import type { ReaderOf } from "../config/reader.ts";
 import { hostName, type Rule, serverList, type ValuesOf, wholeNumber } from "../config/rules.ts";
-import { httpRules, logRules, type ServiceSettings, serviceSettingsOf } from "../config/service-keys.ts";
+import {
+  holdRules,
+  httpRules,
+  logRules,
+  type ServiceSettings,
+  serviceSettingsOf,
+} from "../config/service-keys.ts";
 import { readServerTls, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 import { type AclSettings, aclRules, readAclSettings } from "./access/acl-settings.ts";
@@ -23,7 +29,13 @@ export interface GrpcProxySettings extends PortSettings {
 
 export const nameServersRule: Rule<string> = serverList("127.0.0.1:9876", 9_876, ";");
 
-const portRules = { bindAddress: hostName("127.0.0.1"), ...tlsRules, ...logRules, ...httpRules };
+const portRules = {
+  bindAddress: hostName("127.0.0.1"),
+  ...tlsRules,
+  ...logRules,
+  ...holdRules,
+  ...httpRules,
+};
 const nameServerRules = { listenPort: wholeNumber(1, 65_535, 9_876), ...portRules };
 const grpcProxyRules = {
   grpcServerPort: wholeNumber(1, 65_535, 8_081),

@@ -6,6 +6,7 @@ import type { Environment } from "./environment.ts";
 import { accepts, KeyClassifier, type KeyTable, type Restriction, words } from "./key-table.ts";
 import { ConfigReader, type GivenSetting, shown } from "./reader.ts";
 import type { RulesOf } from "./rules.ts";
+import { holdVariable } from "./service-keys.ts";
 
 /**
  * Reads a configuration file that was written for an Apache server. Each key is honoured (it has a rule),
@@ -39,6 +40,12 @@ export function readApacheConfig<Values>(
   }
   if (harmless.length > 0) config.warn(`these keys have no effect here: ${harmless.join(", ")}`);
   config.reportUnknown(unknown);
+  if (config.hasRule("compatibleWith")) {
+    const value = environment[holdVariable]?.trim();
+    if (value) config.set({ key: "compatibleWith", value, origin: `variable ${holdVariable}` });
+    // Servers that store nothing never read the value.
+    config.valid("compatibleWith" as keyof Values & string);
+  }
   const inFile = new Set(table.systemProperties?.filter((key) => config.setting(key).origin !== "default"));
   // This server is not a JVM, so a safety key among the JVM's options would be ignored.
   for (const setting of javaProperties(table, environment)) {

@@ -1,5 +1,6 @@
+import type { Release } from "../../core/base/releases.ts";
 import type { ReaderOf } from "./reader.ts";
-import { advisory, hostName, oneOf, type RulesOf, wholeNumber } from "./rules.ts";
+import { advisory, hostName, oneOf, type Rule, type RulesOf, wholeNumber } from "./rules.ts";
 
 /** The names that Java's logging libraries use for our levels. */
 const javaLevels = new Map([
@@ -14,6 +15,18 @@ export const logRules: RulesOf<Pick<ServiceSettings, "logLevel">> = {
   logLevel: advisory(
     oneOf<string>(["trace", "debug", "info", "warn", "error", "silent"], "info", javaLevels),
   ),
+};
+
+export const holdVariable = "QUORUMLOG_COMPATIBLE_WITH";
+
+export function holdRule(releases: readonly Release[]): Rule<Release | ""> {
+  const rule = oneOf<Release | "">(releases, "");
+  return { ...rule, parse: (text) => (text === "" ? "" : rule.parse(text)) };
+}
+
+/** Every server accepts the key, whether or not it stores anything. Release 0.1 had only log nodes. */
+export const holdRules: RulesOf<{ compatibleWith: Release | "" }> = {
+  compatibleWith: holdRule(["0.2", "0.3"]),
 };
 
 /** The port is disabled by default, because the deployment guides run several servers on one machine. */

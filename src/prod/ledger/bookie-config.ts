@@ -1,4 +1,5 @@
 import * as os from "node:os";
+import type { Release } from "../../core/base/releases.ts";
 import { defaultUsageLimits, type UsageLimits } from "../../core/ledger/bookie/store/disk-space.ts";
 import { isBookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { joinAddress } from "../base/address.ts";
@@ -19,7 +20,7 @@ import {
   type ValuesOf,
   wholeNumber,
 } from "../config/rules.ts";
-import { logRules } from "../config/service-keys.ts";
+import { holdRules, logRules } from "../config/service-keys.ts";
 import { bookieDirectories } from "./bookie-directories.ts";
 import { type BookieSecurity, readBookieSecurity, securityRules } from "./bookie-security.ts";
 
@@ -61,6 +62,7 @@ export interface BookieSettings extends MetadataLocation, BookieSecurity {
   /** The interval between audits of all ledgers, including those that were verified before. 0 disables them. */
   readonly fullAuditSeconds: number;
   readonly logLevel: string;
+  readonly compatibleWith?: Release | undefined;
   readonly warnings: readonly string[];
 }
 
@@ -106,6 +108,7 @@ const rules = {
   auditorPeriodicCheckInterval: wholeNumber(0, 1_000_000_000, 604_800),
   ...securityRules,
   ...logRules,
+  ...holdRules,
 } satisfies Rules;
 
 type Config = ConfigReader<ValuesOf<typeof rules>>;
@@ -125,6 +128,11 @@ export function loadBookieSettings(
   const port = config.get("bookiePort");
   const address = joinAddress(advertised, port);
   const { cookie, ...directories } = bookieDirectories(config, address, machine);
+  if (config.get("compatibleWith") === "0.2" && directories.extraLedgerDirectories.length > 0)
+    config.refuse(
+      "compatibleWith",
+      "That version reads only one of the ledgerDirectories. Finalize the upgrade before you add another.",
+    );
   const hostKey = config.has("listenHost") ? "listenHost" : "advertisedAddress";
   const settings: BookieSettings = {
     ...readBookieSecurity(
@@ -151,6 +159,7 @@ export function loadBookieSettings(
     openLedgerGraceMs: config.get("openLedgerRereplicationGracePeriod"),
     fullAuditSeconds: config.get("auditorPeriodicCheckInterval"),
     logLevel: config.get("logLevel"),
+    compatibleWith: config.get("compatibleWith") || undefined,
     warnings: config.warnings,
   };
   config.check();

@@ -1,5 +1,6 @@
 import * as fs from "node:fs";
 import type { Logger } from "pino";
+import { entryBodyBytesMax } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import { DiskFault } from "../../core/io/disk.ts";
@@ -150,6 +151,7 @@ export class BookieServer {
       ),
       traffic: trafficOf(disk.syncSeconds.count, disk.syncSeconds),
       clusterId: node?.bookie?.identity.instanceId,
+      compatibleWith: this.settings.compatibleWith,
       bookie: {
         id,
         isReadOnly: node?.bookie?.readOnly ?? true,
@@ -260,7 +262,11 @@ function configOf(settings: BookieSettings): BookieConfig {
     readOnly: settings.readOnly,
     connectionsMax,
     journal: defaultStoreLimits,
-    limits: defaultBookieLimits,
+    // A larger entry takes several journal records, of a kind that release 0.2 cannot read.
+    limits: {
+      ...defaultBookieLimits,
+      ...(settings.compatibleWith === "0.2" && { entryBytesMax: entryBodyBytesMax }),
+    },
     collectInterval: settings.collectIntervalMs * millisecond,
     checkpointInterval: settings.checkpointIntervalMs * millisecond,
     scrub:

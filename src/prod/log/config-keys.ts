@@ -1,3 +1,4 @@
+import type { Release } from "../../core/base/releases.ts";
 import { sessionsCeiling } from "../../core/commitlog/limits.ts";
 import { defaultLimits, type NodeLimits } from "../../core/node/config.ts";
 import { segmentHeaderBytes } from "../../core/storage/format/format.ts";
@@ -13,7 +14,7 @@ import {
   trueOrFalse,
   wholeNumber,
 } from "../config/rules.ts";
-import { logRules } from "../config/service-keys.ts";
+import { holdRule, logRules } from "../config/service-keys.ts";
 
 type LimitName = Exclude<keyof NodeLimits, "snapshotReadBytes"> & string;
 
@@ -118,6 +119,7 @@ export interface NodeValues {
   bootstrap: boolean;
   join: boolean;
   readOnly: boolean;
+  compatibleWith: Release | "";
   retentionHours: number;
   retentionBytes: number;
   logLevel: string;
@@ -192,6 +194,10 @@ const nodeKeys: { readonly [Key in keyof NodeValues]: KeyOptions<NodeValues[Key]
     rule: trueOrFalse(false),
     flag: "readonly",
     doc: "Reject appends. The node still replicates, votes and serves reads, and leads only if no writable voter's log is as up to date as its own.",
+  },
+  compatibleWith: {
+    rule: holdRule(["0.1", "0.2", "0.3"]),
+    doc: "During an upgrade, write only formats that this version reads, so that the node can be rolled back.",
   },
   retentionHours: {
     rule: wholeNumber(0, 1_000_000, 0),

@@ -179,6 +179,7 @@ function assemble(config: Config): ServerConfig {
         },
       ],
       readOnly: config.get("readOnly"),
+      compatibleWith: config.get("compatibleWith") || undefined,
       limits,
     },
     tls,

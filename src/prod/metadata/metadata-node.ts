@@ -120,6 +120,7 @@ export class MetadataNode {
       listen: own,
       groups,
       readOnly: false,
+      compatibleWith: config.compatibleWith,
       limits: { ...defaultLimits, ...startupReads },
     };
     this.raft.create(nodeConfig, network);

@@ -1,5 +1,6 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
+import type { Release } from "../../core/base/releases.ts";
 import type { Address } from "../../core/io/network.ts";
 import type { AuthenticationPolicy } from "../../core/metadata/authentication.ts";
 import { fourLetterWords } from "../../core/metadata/codes.ts";
@@ -12,7 +13,13 @@ import { checkExposure } from "../config/exposure.ts";
 import { zookeeperKeys } from "../config/keys/zookeeper-keys.ts";
 import type { ConfigReader } from "../config/reader.ts";
 import { anyText, apachePath, type Rule, trueOrFalse, type ValuesOf, wholeNumber } from "../config/rules.ts";
-import { httpRules, logRules, type ServiceSettings, serviceSettingsOf } from "../config/service-keys.ts";
+import {
+  holdRules,
+  httpRules,
+  logRules,
+  type ServiceSettings,
+  serviceSettingsOf,
+} from "../config/service-keys.ts";
 import { readServerTls, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 import { authenticationRules, readAuthentication } from "./authentication-config.ts";
@@ -45,6 +52,7 @@ export interface ZookeeperConfig extends ServiceSettings {
   readonly serverId: number;
   /** All servers in id order, including this one; empty for a standalone server. */
   readonly servers: readonly ZookeeperServer[];
+  readonly compatibleWith?: Release | undefined;
   readonly warnings: readonly string[];
 }
 
@@ -88,6 +96,7 @@ const rules = {
   ...authenticationRules,
   ...tlsRules,
   ...logRules,
+  ...holdRules,
   ...httpRules,
 };
 
@@ -125,6 +134,7 @@ export function loadZookeeperConfig(file: string, environment: Environment = pro
     .map((word) => word.trim());
   const loaded: ZookeeperConfig = {
     ...serviceSettingsOf(config),
+    compatibleWith: config.get("compatibleWith") || undefined,
     dataDir,
     dataLogDir: dataLogDirOf(config, dataDir),
     listeners: listenersOf(config, own, tls !== undefined),

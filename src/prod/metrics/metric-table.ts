@@ -11,7 +11,7 @@ export type MetricDefinition = readonly [
 // biome-ignore format: one row per metric
 export const metricSections: { readonly [section: string]: readonly MetricDefinition[] } = {
   Process: [
-    ["quorumlog_build_info", "gauge", ["version", "node_version"], "Always 1."],
+    ["quorumlog_build_info", "gauge", ["version", "commit", "node_version"], "Always 1."],
     ["quorumlog_certificate_expiry_timestamp_seconds", "gauge", [], "The earliest expiry of `tlsCert`, its chain and their CA, in Unix time. No value without TLS."],
     ["quorumlog_event_loop_delay_seconds", "gauge", [], "The 99th percentile of the event loop delay over the last one to two minutes. Scraping does not reset it. An idle server shows a few milliseconds at most."],
     ["quorumlog_event_loop_delay_max_seconds", "gauge", [], "The longest stall in the same period. A stall near the election timeout deposes a leader."],
@@ -115,7 +115,7 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_broker_active", "gauge", [], "1 while this broker serves clients as its group's leader."],
     ["quorumlog_broker_topics", "gauge", [], "Topics of the group."],
     ["quorumlog_broker_delayed_messages", "gauge", [], "Delayed messages that are not yet released."],
-    ["quorumlog_broker_format", "gauge", [], "The [format](BROKERS.md#upgrade) of the group's entries: 3 once all members are upgraded."],
+    ["quorumlog_broker_format", "gauge", [], "The [format](UPGRADING.md#points-of-no-return) of the group's entries: 3 once an upgrade is finalized."],
     ["quorumlog_broker_retention_held", "gauge", [], "1 while the leader keeps expired entries, because it cannot [carry their waiting messages forward](BROKERS.md#retention)."],
     ["quorumlog_broker_refused_commits_total", "counter", [], "Commits that were refused, because the [transaction](BROKERS.md#transactions) had been rolled back or discarded."],
     ["quorumlog_broker_index_bytes", "gauge", [], "Size of the message index on disk."],
@@ -140,6 +140,6 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
   ],
   "Access control": [
     ["quorumlog_acl_refusals_total", "counter", ["reason"], "Requests refused for `authentication` or `permission`."],
-    ["quorumlog_acl_file_valid", "gauge", [], "0 while the ACL file is invalid and an earlier version is in force."],
+    ["quorumlog_acl_file_valid", "gauge", [], "0 while the ACL file is invalid and its last valid content is in force."],
   ],
 };

@@ -1,5 +1,6 @@
 import * as fs from "node:fs/promises";
 import type { TaskHealth } from "../../core/io/task-health.ts";
+import { commit } from "../base/commit.ts";
 import { descriptorDirectory, descriptorsMax } from "../base/platform.ts";
 import { expiryOf, type TlsMaterial } from "../tls/tls-files.ts";
 import { LoopDelay } from "./loop-delay.ts";
@@ -63,7 +64,9 @@ function defineProcess(
       const value = await read().catch(() => Number.NaN);
       if (Number.isFinite(value)) add(value);
     });
-  registry.collect("quorumlog_build_info", (add) => add(1, { version, node_version: process.version }));
+  registry.collect("quorumlog_build_info", (add) =>
+    add(1, { version, commit, node_version: process.version }),
+  );
   const expiry = tls && expiryOf(tls);
   registry.collect("quorumlog_certificate_expiry_timestamp_seconds", (add) => {
     if (expiry !== undefined) add(expiry / 1_000);

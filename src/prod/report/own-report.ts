@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import * as os from "node:os";
-import { version } from "../base/version.ts";
+import { fullVersion } from "../base/commit.ts";
 import type { DurationHistogram } from "../metrics/counters.ts";
 import type { DiskReport, ServerReport, ServiceFacts, Traffic } from "./report.ts";
 
@@ -16,7 +16,7 @@ export function ownReport(server: OwnServer, facts: ServiceFacts): string {
   const { role, notReady, expiresAt } = server;
   const report: ServerReport = {
     role,
-    version,
+    version: fullVersion,
     machine: os.hostname(),
     pid: process.pid,
     instance: server.instance,

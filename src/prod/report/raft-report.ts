@@ -16,6 +16,7 @@ export function raftReport(
       : config.peers.map(({ node, address }) => ({ node, address, isVoter: true }));
   return {
     ...{ node, group, cluster, role, standing, intake, term, leader, commitIndex, voters },
+    format: status.format,
     storedIndex: Math.min(status.appliedIndex, status.durableIndex),
     members: members.map((member) => ({
       ...member,

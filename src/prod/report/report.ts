@@ -37,6 +37,8 @@ export type NotReadyReason = string | { readonly code: NotReadyCode; readonly te
 
 /** The part of a report that depends on the kind of server. */
 export interface ServiceFacts {
+  /** The release to whose formats it is held. */
+  readonly compatibleWith?: string | undefined;
   readonly disk?: DiskReport | undefined;
   readonly traffic?: Traffic | undefined;
   readonly raft?: RaftReport | undefined;
@@ -109,6 +111,8 @@ export interface RaftReport {
   readonly commitIndex: number;
   /** The last entry that is both synced and applied. */
   readonly storedIndex: number;
+  /** The format version of its directory. */
+  readonly format?: number | undefined;
   /** The voters of the latest configuration, committed or not. */
   readonly voters: readonly string[];
   readonly members: readonly RaftMember[];
@@ -149,6 +153,8 @@ export interface BrokerReport {
   readonly address: string;
   /** Why it refuses sends, if its disk is too full. */
   readonly diskShortage?: string | undefined;
+  /** The ranges of its message index that it has yet to rebuild. */
+  readonly indexGaps?: number | undefined;
   /** `brokerPermission`. */
   readonly permission?: number | undefined;
 }
@@ -182,6 +188,7 @@ const reportShape = record<ServerReport>({
   notReady: list(text(65_536), listedMax),
   notReadyCodes: optional(names),
   certificateDays: optional(number),
+  compatibleWith: optional(name),
   disk: optional(record({ totalBytes: number, freeBytes: number, stalledSeconds: number })),
   traffic: optional(record({ operations: number, timed: number, seconds: number })),
   raft: optional(
@@ -196,6 +203,7 @@ const reportShape = record<ServerReport>({
       leader: name,
       commitIndex: number,
       storedIndex: number,
+      format: optional(number),
       voters: names,
       members: list(
         record({ node: name, address: name, isVoter: boolean, isObserver: boolean, clientAddresses: names }),
@@ -214,7 +222,13 @@ const reportShape = record<ServerReport>({
     }),
   ),
   broker: optional(
-    record({ group: name, address: name, diskShortage: optional(name), permission: optional(number) }),
+    record({
+      group: name,
+      address: name,
+      diskShortage: optional(name),
+      indexGaps: optional(number),
+      permission: optional(number),
+    }),
   ),
   quorums: optional(record({ ensembleSize: number, writeQuorumSize: number, ackQuorumSize: number })),
   nameServers: optional(names),

@@ -140,6 +140,7 @@ export class RaftNode {
     const [[status], [config]] = [this.statuses(), this.node.config.groups];
     return this.monitor.report(role, {
       disk: diskReport([directory], this.disk.stalledSeconds),
+      compatibleWith: this.node.config.compatibleWith,
       raft: status &&
         config && { ...raftReport(status, config, clientAddresses), differences: this.differences() },
       ...this.options.facts(),

@@ -8,7 +8,7 @@ import type { Environment } from "../config/environment.ts";
 import { KeyClassifier } from "../config/key-table.ts";
 import { distributedlogKeys, noRateLimits } from "../config/keys/distributedlog-keys.ts";
 import { anyText, hostName, trueOrFalse, wholeNumber } from "../config/rules.ts";
-import { logRules } from "../config/service-keys.ts";
+import { holdRules, logRules } from "../config/service-keys.ts";
 import { readServerTls, servingOn, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 
@@ -60,6 +60,7 @@ const rules = {
   ...tlsRules,
   ...clusterRules,
   ...logRules,
+  ...holdRules,
 };
 
 /** The keys that a write proxy honours. */

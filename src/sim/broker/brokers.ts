@@ -9,6 +9,7 @@ import { LegacyMaster } from "./legacy/master.ts";
 import { type BrokerRun, brokerPort, brokerRole, nameServerRole, servicePort } from "./machines.ts";
 import { readMessage } from "./model/messages.ts";
 import { StateModel } from "./model/state.ts";
+import { RollingUpgrade } from "./rolling-upgrade.ts";
 import { drawSetup } from "./setup.ts";
 import { Administrator } from "./workload/administrator.ts";
 import { sendEdgeCases, sendLargest } from "./workload/boundaries.ts";
@@ -41,9 +42,9 @@ class BrokerGroups implements SimService {
   private readonly audit: TransactionAudit;
   private readonly probe: BrokerClient;
 
-  constructor(world: ServiceWorld) {
+  constructor(world: ServiceWorld, upgrade?: RollingUpgrade) {
     this.dice = worldDice(world, "setup");
-    const setup = drawSetup(this.dice);
+    const setup = { ...drawSetup(this.dice), ...(upgrade && { upgradeAt: 0, carriesFrom: 0 }) };
     const { capacity, legacy } = setup;
     this.clients = { world, setup, seen: [], acked: 0, isFinished: false };
     this.probe = new BrokerClient(this.clients);
@@ -68,6 +69,7 @@ class BrokerGroups implements SimService {
       },
       imported: master && importMaster(master, setup, this.dice, world),
       accidents: new IndexAccidents(world),
+      upgrade,
       brokers: new Map(),
       nameServers: new Map(),
     };
@@ -101,6 +103,7 @@ class BrokerGroups implements SimService {
     }
     for (const usesThisGroup of [false, true]) followStaleRoutes(client(), usesThisGroup);
     this.run.accidents.start();
+    this.run.upgrade?.start();
     probeAvailability(this.probe);
     if (this.dice.oneIn(2)) {
       const sender = client();
@@ -111,6 +114,7 @@ class BrokerGroups implements SimService {
   finish(): void {
     this.clients.isFinished = true;
     this.run.accidents.finish();
+    this.run.upgrade?.finish();
   }
 
   waitingFor(): string | undefined {
@@ -134,3 +138,6 @@ class BrokerGroups implements SimService {
 }
 
 export const brokerGroups: CreateService = (world) => new BrokerGroups(world);
+
+export const upgradedBrokerGroups: CreateService = (world) =>
+  new BrokerGroups(world, new RollingUpgrade(world, groupName));

@@ -22,6 +22,7 @@ import { NameServerMonitor } from "./monitor/name-server-monitor.ts";
 import { clusterName } from "./monitor/registrations.ts";
 import type { History } from "./monitor/replica.ts";
 import { failureReporter } from "./monitor/violations.ts";
+import type { RollingUpgrade } from "./rolling-upgrade.ts";
 import { fastClock, type Setup } from "./setup.ts";
 
 const group = groupId(groupName);
@@ -38,13 +39,22 @@ export interface BrokerRun {
   readonly history: History;
   readonly imported: ImportedLog | undefined;
   readonly accidents: IndexAccidents;
+  readonly upgrade: RollingUpgrade | undefined;
   /** The monitor of each machine's latest process. */
   readonly brokers: Map<string, BrokerMonitor>;
   readonly nameServers: Map<string, NameServerMonitor>;
 }
 
 /** Brokers, each with the node of their group, as they run in production. A monitor wraps their ports. */
-export function brokerRole({ world, setup, history, imported, accidents, brokers }: BrokerRun): Role {
+export function brokerRole({
+  world,
+  setup,
+  history,
+  imported,
+  accidents,
+  upgrade,
+  brokers,
+}: BrokerRun): Role {
   const dice = worldDice(world, "ports");
   const { diskLimitAt = Number.POSITIVE_INFINITY } = setup;
   const isOverDiskLimit = (): boolean => world.now() >= diskLimitAt && world.now() < diskLimitAt + second;
@@ -111,7 +121,8 @@ export function brokerRole({ world, setup, history, imported, accidents, brokers
       service.state.imported = imported && (() => imported.snapshot);
       const replica = monitor.attach(service);
       const network = new InProcessNetwork(spec.address, ports.clock, ports.network);
-      const node = coreNode(spec, { ...ports, network }, () => replica);
+      const compatibleWith = upgrade?.boot(spec.node);
+      const node = coreNode({ ...spec, compatibleWith }, { ...ports, network }, () => replica);
       return {
         start: (done) =>
           node.start((error) => {

@@ -84,6 +84,7 @@ export function coreNode(
         ...(spec.retention !== undefined && { keeping: spec.retention }),
       })),
       readOnly: spec.readOnly,
+      compatibleWith: spec.compatibleWith,
       limits: {
         ...limits,
         sessionsMax: limits.sessionsMax + spec.sessionsAside,

@@ -245,7 +245,8 @@ describe("quorumlog", () => {
 
   it("prints its version and its commands", () => {
     const { version } = JSON.parse(fs.readFileSync(path.join(root, "package.json"), "utf8"));
-    expect(quorumlog(["--version"]).stdout).to.equal(`${version}\n`);
+    const { commit } = JSON.parse(fs.readFileSync(path.join(root, "dist/version.json"), "utf8"));
+    expect(quorumlog(["--version"]).stdout).to.equal(`${version}${commit && `+${commit}`}\n`);
     const { stdout, code } = quorumlog(["--help"]);
     expect(code).to.equal(0);
     for (const name of ["sim", "mutants", "start", "log"])

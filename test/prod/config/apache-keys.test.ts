@@ -35,7 +35,7 @@ const cluster = {
   "zkLoginFile=/srv/none": "cannot read",
   "zkEnableSecurity=true": "zkLoginFile",
 };
-const logging = { "logLevel=WARNING": { logLevel: "warn" } };
+const common = { "logLevel=WARNING": { logLevel: "warn" }, "compatibleWith=3": "0.2 or 0.3" };
 const http = { "httpPort=9100": { httpPort: 9_100 }, "httpHost=127.0.0.2": { httpHost: "127.0.0.2" } };
 /** These only take effect with other keys, and are tested with those. */
 const dependent = [
@@ -53,7 +53,7 @@ const servers: { readonly [server in Server]: Expected } = {
     honoured: metadataKeys,
     table: zookeeperKeys,
     effects: {
-      ...logging,
+      ...common,
       ...http,
       "dataDir=/srv/a": { dataDir: "/srv/a", dataLogDir: "/srv/a" },
       "dataLogDir=/srv/b": { dataLogDir: "/srv/b" },
@@ -101,7 +101,7 @@ const servers: { readonly [server in Server]: Expected } = {
     honoured: bookieKeys,
     table: bookkeeperKeys,
     effects: {
-      ...logging,
+      ...common,
       "metadataServiceUri=zk+hierarchical://a:1;b/x/y": { zkServers: "a:1,b:2181", ledgersRoot: "/x/y" },
       "zkServers=a, b:1,": { zkServers: "a:2181,b:1" },
       ...tls,
@@ -149,7 +149,7 @@ const servers: { readonly [server in Server]: Expected } = {
     honoured: proxyKeys,
     table: distributedlogKeys,
     effects: {
-      ...logging,
+      ...common,
       ...cluster,
       "ensemble-size=5": { "streams.ensembleSize": 5 },
       "write-quorum-size=2": { "streams.writeQuorumSize": 2 },
@@ -182,7 +182,7 @@ const servers: { readonly [server in Server]: Expected } = {
     honoured: brokerSettingKeys,
     table: rocketmqBrokerKeys,
     effects: {
-      ...logging,
+      ...common,
       ...http,
       "brokerClusterName=a": { cluster: "a" },
       "brokerName=a": { name: "a" },
@@ -233,7 +233,7 @@ const servers: { readonly [server in Server]: Expected } = {
     honoured: nameServerKeys,
     table: rocketmqNameServerKeys,
     effects: {
-      ...logging,
+      ...common,
       ...http,
       "listenPort=4000": { port: 4_000 },
       "bindAddress=127.0.0.2": { host: "127.0.0.2" },
@@ -246,7 +246,7 @@ const servers: { readonly [server in Server]: Expected } = {
     honoured: grpcProxyKeys,
     table: rocketmqProxyKeys,
     effects: {
-      ...logging,
+      ...common,
       ...http,
       "listenPort=4000": { port: 4_000 },
       "aclEnable=true": "there is no",

@@ -214,10 +214,13 @@ export class MembershipChanger {
 
   /** Names the nodes that must be upgraded before the membership can change; undefined if there are none. */
   private upgradeHint(): string | undefined {
-    const older = this.members().filter(({ node }) => this.runsOlderVersion(node));
+    const { self, identities } = this.options;
+    const older = this.members().filter(({ node }) =>
+      node === self ? identities.formatMax < trimmedFormatVersion : this.runsOlderVersion(node),
+    );
     if (older.length === 0 || this.options.groupFormat() >= trimmedFormatVersion) return undefined;
     const names = older.map(({ node }) => node).join(", ");
-    return `membership changes need a newer version on every node: upgrade ${names}`;
+    return `membership changes need a newer version on every node, without compatibleWith=0.1: upgrade ${names}`;
   }
 
   private runsOlderVersion(node: NodeId | ""): boolean {

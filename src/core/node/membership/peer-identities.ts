@@ -1,6 +1,7 @@
 import { assert } from "../../base/assert.ts";
 import type { GroupId, NodeId } from "../../base/brand.ts";
 import { entryBodyBytesMax } from "../../base/entry.ts";
+import { type Release, releaseFormats } from "../../base/releases.ts";
 import type { Clock } from "../../io/clock.ts";
 import { isFull } from "../../io/disk.ts";
 import type { Address } from "../../io/network.ts";
@@ -22,6 +23,7 @@ export interface PeerIdentitiesOptions {
   readonly force: boolean;
   /** The node is joining an existing group: it waits for that group and never bootstraps one. */
   readonly join: boolean;
+  readonly compatibleWith?: Release | undefined;
   /** Where this node listens. */
   readonly address: Address;
   /** The voters, once the log contains a configuration. */
@@ -127,8 +129,20 @@ export class PeerIdentities {
     return (log.members?.map(({ node }) => node) ?? voters).filter((node) => node !== self);
   }
 
-  /** Whether every other member's latest hello announces support for a version. */
+  /**
+   * The highest format that this node announces. With `compatibleWith` it announces what that release would, so
+   * leaders of every version hold back. A hold that comes after the switch must not lock the node out of its group.
+   */
+  get formatMax(): number {
+    const { compatibleWith } = this.options;
+    if (compatibleWith === undefined) return formatVersionHighest;
+    const adopted = [...this.heardFrom.values()].map(({ versionLow }) => versionLow);
+    return Math.max(releaseFormats[compatibleWith], this.format, ...adopted);
+  }
+
+  /** Whether this node, and every other member's latest hello, announces support for a version. */
   allSupport(version: number): boolean {
+    if (this.formatMax < version) return false;
     return this.others.every((other) => (this.heardFrom.get(other)?.versionHigh ?? 0) >= version);
   }
 
@@ -170,7 +184,7 @@ export class PeerIdentities {
     return {
       from: this.options.self,
       versionLow: Math.max(this.format, peerVersionLowest),
-      versionHigh: formatVersionHighest,
+      versionHigh: this.formatMax,
       cluster: this.identity.cluster,
       incarnation: this.identity.directoryId,
       stage: this.identity.stage,

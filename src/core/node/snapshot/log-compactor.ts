@@ -186,7 +186,10 @@ export class LogCompactor {
       if (!this.options.isReadyLeader()) return fail("not-leader", "only the leader moves the log's start");
       const { start, format } = commitLog;
       if (format < trimmedFormatVersion && !this.options.allSupport(trimmedFormatVersion))
-        return fail("unavailable", "not all members have confirmed that they support trimmed logs");
+        return fail(
+          "unavailable",
+          "not all members have confirmed that they support trimmed logs: one is down, runs version 0.1, or has compatibleWith=0.1",
+        );
       const ready = this.options.format() >= trimmedFormatVersion && !this.writing && !this.proposing;
       const snapshot = store.snapshots.all.findLast(({ end }) => end.index < before);
       // With a snapshot at or after the index, another one would serve neither this trim nor the next.

@@ -1,0 +1,25 @@
+import { kibibyte, millisecond, second } from "#core/base/units";
+import { upgradedBrokerGroups } from "#sim/broker/brokers";
+import type { Scenario } from "#sim/scenario";
+import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
+
+/** The formats are held with `compatibleWith`, and released by rolling restarts. Disks are lost after that. */
+export const brokerUpgrade: Scenario = serviceScenario({
+  name: "broker-upgrade",
+  summary: "brokers hold back new formats until the upgrade is finalized",
+  roles: { broker: 3, names: 1 },
+  rolesMin: { broker: 1 },
+  createService: upgradedBrokerGroups,
+  duration: 10 * second,
+  faults: {
+    ...mildFaults,
+    "process.downMax": 200 * millisecond,
+    "log.keepBytes": { oneIn: 2, low: 64 * kibibyte, high: 512 * kibibyte },
+    "log.checkpointBytes": { oneIn: 2, low: 32 * kibibyte, high: 256 * kibibyte },
+  },
+  disturbances: {
+    crashLeader: { first: 1 * second, min: 2 * second, max: 6 * second },
+    partition: { min: 4 * second, max: 12 * second, last: { min: 500 * millisecond, max: 1 * second } },
+    wipe: { first: 7 * second, min: 1 * second, max: 2 * second },
+  },
+});

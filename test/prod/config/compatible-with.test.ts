@@ -1,0 +1,55 @@
+import { expect } from "chai";
+import { Processes } from "#bench/servers/processes";
+import { loadBrokerSettings } from "#prod/broker/broker-config";
+import { loadGrpcProxySettings, loadNameServerSettings } from "#prod/broker/port-config";
+import { thisMachine } from "#prod/config/machine";
+import { loadBookieSettings } from "#prod/ledger/bookie-config";
+import { loadConfig } from "#prod/log/config";
+import { loadZookeeperConfig } from "#prod/metadata/zookeeper-config";
+import { loadProxySettings } from "#prod/stream/proxy-config";
+
+describe("compatibleWith", () => {
+  let files: Processes;
+  before(() => {
+    files = Processes.temporary("hold");
+  });
+  after(() => files.dispose());
+  const file = (...lines: string[]) =>
+    files.writeConfig(
+      "server",
+      lines.map((line) => line.replaceAll("DIR", files.directory.replaceAll("\\", "/"))),
+    );
+  const bookieLines = ["advertisedAddress=127.0.0.1", "journalDirectory=DIR/j", "ledgerDirectories=DIR/l"];
+  const loaders = {
+    log: (line, environment) => loadConfig({ file: file("dLegerSelfId=n0", line), environment }).node,
+    metadata: (line, environment) =>
+      loadZookeeperConfig(file("dataDir=DIR", "clientPort=2181", line), environment),
+    bookie: (line, environment) =>
+      loadBookieSettings(file(...bookieLines, line), false, { ...thisMachine(), environment }),
+    broker: (line, environment) =>
+      loadBrokerSettings(file("storePathRootDir=DIR", line), { ...thisMachine(), environment }),
+  };
+
+  for (const [role, load] of Object.entries(loaders))
+    it(`is read from the file and the variable, and never ignored, in the role ${role}`, () => {
+      const variable = (value: string) => ({ QUORUMLOG_COMPATIBLE_WITH: value });
+      expect(load("", {}).compatibleWith).to.equal(undefined);
+      expect(load("compatibleWith=", {}).compatibleWith).to.equal(undefined);
+      expect(load("compatibleWith=0.3", variable("")).compatibleWith).to.equal("0.3");
+      expect(load("compatibleWith=0.3", variable("0.2")).compatibleWith).to.equal("0.2");
+      expect(() => load("", variable("3"))).to.throw(/QUORUMLOG_COMPATIBLE_WITH.*0.2 or 0.3/);
+      expect(() => load("compatibleWth=0.3", {})).to.throw(/did you mean.*compatibleWith/i);
+    });
+
+  it("is accepted by the servers that store nothing", () => {
+    for (const load of [loadProxySettings, loadNameServerSettings, loadGrpcProxySettings])
+      expect(load(file("compatibleWith=0.3"), {}).warnings).to.deep.equal([]);
+  });
+
+  it("keeps a bookie from spreading its entries over directories that 0.2 would not read", () => {
+    const load = (release: string) =>
+      loaders.bookie("ledgerDirectories=DIR/a,DIR/b", { QUORUMLOG_COMPATIBLE_WITH: release });
+    expect(load("0.3").extraLedgerDirectories).to.have.length(1);
+    expect(() => load("0.2")).to.throw(/only one of the ledgerDirectories/);
+  });
+});
