@@ -24,6 +24,27 @@ export interface Failure {
   /** Set where the diagnosis depends on more than the kind. `certificate`: it has expired, or is not valid yet. */
   readonly code?: "closed" | "other-protocol" | "other-server" | "certificate";
   readonly why: string;
+  readonly observation?: Observation | undefined;
+}
+
+export const observedRelease = "0.2";
+
+/** Evidence that a server of release 0.2, which gives no report, serves in this role. */
+export interface Observation {
+  readonly role: Role;
+  /** Of a metadata server. */
+  readonly node?: string;
+  readonly isLeader?: boolean;
+}
+
+export function isObserved({ role, failure }: Pick<Server, "role" | "failure">): boolean {
+  return failure?.observation?.role === role;
+}
+
+/** The releases all call themselves 0.1.0, and only 0.3 gives a report. */
+export function serverVersion(server: Server): string | undefined {
+  if (isObserved(server)) return observedRelease;
+  return server.report?.version === "0.1.0" ? "0.3" : server.report?.version;
 }
 
 /** A server has either a report or a failure. */
@@ -69,6 +90,8 @@ export interface Placement extends Quorums {
   readonly bookies: readonly string[];
   /** `open`: a writer may add entries. `audited`: every bookie was verified to have its share. */
   readonly state: "open" | "settled" | "audited";
+  /** Bookies whose disk was replaced, and that may still lack entries. Only set where there is no audit. */
+  readonly doubtful?: readonly string[];
   /** One of the ledgers. */
   readonly ledgerId: string;
 }
@@ -103,6 +126,8 @@ export interface RegisteredBroker {
   readonly group: string;
   readonly address: string;
   readonly isLeader: boolean;
+  /** Of a follower: the node that its broker id stands for. */
+  readonly node?: string | undefined;
 }
 
 export interface NameServer extends Server {

@@ -1,7 +1,7 @@
 import type { Role } from "../prod/base/roles.ts";
 import { didYouMean } from "../prod/base/suggest.ts";
 import type { Collector } from "./collect/collector.ts";
-import { obstaclesTo, targetOf } from "./diagnose/safety.ts";
+import { assumptionsFor, obstaclesTo, targetOf } from "./diagnose/safety.ts";
 import { called } from "./diagnose/wording.ts";
 import { type BookieCluster, hostOf, type Snapshot, serversOf } from "./snapshot.ts";
 
@@ -13,6 +13,8 @@ export interface Verdict {
   /** The names that stand for none. */
   readonly unknown: readonly string[];
   readonly reasons: readonly string[];
+  /** What servers of release 0.2 cannot prove. */
+  readonly assumptions: readonly string[];
 }
 
 /** Whether the servers and machines with these names may be stopped together. */
@@ -38,6 +40,7 @@ export function verdictOf(snapshot: Snapshot, names: readonly string[]): Verdict
     servers: servers.map((server) => ({ role: server.role, name: server.name, description: called(server) })),
     unknown,
     reasons,
+    assumptions: [...assumptionsFor(snapshot, servers)],
   };
 }
 

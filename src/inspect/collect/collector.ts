@@ -100,11 +100,12 @@ export class Collector {
     ]);
     const answers = [...seeded.filter(isResponse), ...remembered];
     const ofBrokers = answers.filter(
-      ({ protocol, report }) => protocol === "name-server" || report?.role.startsWith("broker") === true,
+      ({ protocol, report, failure }) =>
+        protocol === "name-server" || (report ?? failure?.observation)?.role.startsWith("broker") === true,
     );
     const [logs, streams, brokers] = await Promise.all([
-      this.groupsOf("log", answers),
-      this.collectStreams(answers),
+      this.groupsOf("log", answers, seeded),
+      this.collectStreams(answers, seeded),
       collectBrokers(prober, ofBrokers, last.groups),
     ]);
     const found: Snapshot = {
@@ -188,19 +189,25 @@ export class Collector {
   private async groupsOf(
     role: "log" | "metadata",
     answers: readonly Answer[],
+    seeded: readonly Answer[],
   ): Promise<readonly RaftGroup[]> {
     const groups = await collectGroups(this.prober, role, answers, this.last.groups);
     const all = [...groups, ...this.vanished(role, groups, answers)];
-    if (all.length > 0) return all;
-    // Servers without a report do not list their members.
+    if (all.some(({ clusterId }) => clusterId !== undefined)) return all;
+    // Servers without a report do not list their members, so the given addresses count, also those that are down.
     const protocol = role === "log" ? "grpc" : role;
-    const servers = answers
-      .filter((answer) => answer.protocol === protocol && answer.failure?.kind === "no-report")
-      .filter(({ address }) => this.sources.seeds.some((seed) => seed.address === address))
-      .map(({ address, failure }): RaftServer => {
-        return { role, name: address, node: address, addresses: [address], membership: "voter", failure };
-      });
-    return servers.length === 0 ? [] : [{ role, name: role, servers }];
+    const given = seeded.filter(
+      (answer) =>
+        answer.protocol === protocol &&
+        answer.failure !== undefined &&
+        (answer.failure.observation?.role ?? role) === role,
+    );
+    if (!given.some(isResponse)) return all;
+    const servers = given.map(({ address, failure }): RaftServer => {
+      const node = failure?.observation?.node ?? address;
+      return { role, name: node, node, addresses: [address], membership: "voter", failure };
+    });
+    return [{ role, name: role, servers }];
   }
 
   /** The groups of the last round of which no member gives a report now. */
@@ -227,8 +234,9 @@ export class Collector {
 
   private async collectStreams(
     answers: readonly Answer[],
+    seeded: readonly Answer[],
   ): Promise<{ readonly groups: readonly RaftGroup[]; readonly parts: readonly StreamParts[] }> {
-    const groups = await this.groupsOf("metadata", answers);
+    const groups = await this.groupsOf("metadata", answers, seeded);
     const parts = groups.map(async (group, at) => {
       const candidates = group.servers
         .filter(({ report, failure }) => report?.notReady.length === 0 || failure?.kind === "no-report")
@@ -282,6 +290,7 @@ function gapOf({ protocol, isOptional }: Seed, answer: Answer, found: Snapshot):
   if (isOptional && failure.kind === "down") return [];
   // The client port of a member that is down may be unknown.
   const isListed = found.groups
+    .filter(({ clusterId }) => clusterId !== undefined)
     .flatMap((group) => (group.role === protocol || protocol === undefined ? group.servers : []))
     .some(({ role, report, addresses: [peer = "", other] }) => {
       return (

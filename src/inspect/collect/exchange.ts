@@ -5,6 +5,7 @@ import type { CloseReason } from "../../core/io/network.ts";
 import type { WireProtocol } from "../../core/io/wire.ts";
 import { splitAddress } from "../../prod/base/address.ts";
 import { Turns } from "../../prod/base/turn.ts";
+import { DialNetwork } from "../../prod/wire/dial-network.ts";
 import { closeReasonOf } from "../../prod/wire/dialled.ts";
 import { hostTlsOptions, whyDistrusted } from "../../prod/wire/tls-dial.ts";
 import { dialWire } from "../../prod/wire/wire-dial.ts";
@@ -122,8 +123,36 @@ export function sendFrame(to: Exchange, protocol: WireProtocol, request: Uint8Ar
   });
 }
 
-/** Makes a gRPC call with an empty request. grpc-js would hide why a connection failed, and delay the next one. */
-export function callGrpc(to: Exchange, path: string): Promise<Outcome> {
+/** Sends requests of the log's client protocol, each after the previous response. @returns the responses that arrived. */
+export async function sendLogFrames(
+  to: Exchange,
+  requests: readonly Uint8Array[],
+): Promise<readonly Uint8Array[]> {
+  const responses: Uint8Array[] = [];
+  const { address, context } = to;
+  const network = new DialNetwork({
+    turns: new Turns(),
+    dial: context && { context, nodeAt: () => undefined },
+  });
+  await exchange(to, (end) => {
+    const sendNext = (): void => void connection.send(requests[responses.length] as Uint8Array);
+    const connection = network.connect(address, "client", {
+      opened: sendNext,
+      frame: (frame) => {
+        responses.push(Uint8Array.from(frame));
+        if (responses.length < requests.length) sendNext();
+        else end(frame);
+      },
+      drained: () => undefined,
+      closed: (reason) => end(failureOf(reason, to)),
+    });
+    return () => connection.close();
+  });
+  return responses;
+}
+
+/** Makes a gRPC call with empty requests. grpc-js would hide why a connection failed, and delay the next one. */
+export function callGrpc(to: Exchange, path: string, requests = 1): Promise<Outcome> {
   return exchange(to, (end) => {
     const socket = dial(to, end, ["h2"]);
     const lost = (): void => void setImmediate(() => end(failureOf("closed", to)));
@@ -147,7 +176,7 @@ export function callGrpc(to: Exchange, path: string): Promise<Outcome> {
       else if (status === grpcUnimplemented) end(noReport);
       else end({ kind: "refused", why: unescaped(String(result["grpc-message"])) });
     });
-    call.end(new Uint8Array(grpcHeaderBytes));
+    call.end(new Uint8Array(requests * grpcHeaderBytes));
     return () => {
       session.destroy();
       socket.destroy();

@@ -26,6 +26,7 @@ import { parseReport, reportField, reportPath, type ServerReport } from "../../p
 import { wireContextOf } from "../../prod/wire/tls-dial.ts";
 import { canonical, type Failure, type RegisteredBroker } from "../snapshot.ts";
 import { callGrpc, type Exchange, noReport, otherServer, sendFrame, sendWord } from "./exchange.ts";
+import { observed, observeGrpc, observeMetadata } from "./observations.ts";
 
 /** How a server is asked. Log nodes, peer ports and both kinds of proxy speak `grpc`. */
 export type Protocol = "grpc" | "metadata" | "bookie" | "broker" | "name-server";
@@ -64,6 +65,7 @@ export class Prober {
   private readonly context: SecureContext | undefined;
   /** The addresses that have given a report. */
   private readonly reporting = new Set<string>();
+  private readonly raftGroups = new Set<string>();
   private readonly answers = new Map<string, Promise<Answer>>();
 
   constructor(credentials: Credentials, timeoutMs: number) {
@@ -97,6 +99,7 @@ export class Prober {
       if (result.failure?.kind === "refused" && this.reporting.delete(address))
         result = await this.request(protocol, to);
       if (result.report !== undefined) this.reporting.add(address);
+      if (result.report?.raft !== undefined) this.raftGroups.add(result.report.raft.group);
       return { protocol, address, ...result };
     } catch (error) {
       if (!(error instanceof LogError || error instanceof SyntaxError)) throw error;
@@ -118,6 +121,7 @@ export class Prober {
     switch (protocol) {
       case "grpc": {
         const response = await callGrpc(to, reportPath);
+        if (response === noReport) return await observeGrpc(to, this.raftGroups);
         return "kind" in response ? { failure: response } : resultOf(decoder.decode(response));
       }
       case "metadata":
@@ -128,12 +132,19 @@ export class Prober {
         const response = await this.remoting(to, requests.getBrokerRuntimeInfo);
         if ("kind" in response) return { failure: response };
         const found = looseJson<{ table?: { [name: string]: string } } | null>(decoder.decode(response.body));
-        return resultOf(found?.table?.[reportField]);
+        const { [reportField]: report, delayedMessages, brokerActive } = found?.table ?? {};
+        // Apache's brokers do not have that field.
+        if (report !== undefined || delayedMessages === undefined) return resultOf(report);
+        return { failure: observed({ role: "broker", isLeader: brokerActive === "true" }) };
       }
       case "name-server": {
         const response = await this.remoting(to, requests.getClusterInfo);
         if ("kind" in response) return { failure: response };
-        return { ...resultOf(response.fields[reportField]), brokers: brokersIn(response.body) };
+        const [report, brokers] = [response.fields[reportField], brokersIn(response.body)];
+        // Apache's name servers know this request.
+        if (report === undefined && (await this.remoting(to, requests.getNameServerConfig)) === otherProtocol)
+          return { failure: observed({ role: "name-server" }), brokers };
+        return { ...resultOf(report), brokers };
       }
     }
   }
@@ -171,7 +182,8 @@ async function askMetadata(to: Exchange): Promise<Result> {
   if (result.failure?.kind !== "refused") return result;
   // Other ZooKeeper servers close the connection on a word that they do not know.
   const summary = await sendWord(to, "srvr");
-  return "kind" in summary || !/zookeeper/i.test(decoder.decode(summary)) ? result : { failure: noReport };
+  const text = "kind" in summary ? "" : decoder.decode(summary);
+  return /zookeeper/i.test(text) ? { failure: await observeMetadata(to, text) } : result;
 }
 
 async function callBookie(to: Exchange, request: OutgoingRequest): Promise<BookieResponse | Failure> {
@@ -197,6 +209,7 @@ function brokersIn(body: Uint8Array): readonly RegisteredBroker[] {
       group,
       address: String(address),
       isLeader: id === "0",
+      node: id === "0" ? undefined : `n${Number(id) - 1}`,
     })),
   );
 }

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { joinAddress } from "../../prod/base/address.ts";
-import type { KnownBroker, RaftMember, RaftReport } from "../../prod/report/report.ts";
+import type { RaftMember, RaftReport } from "../../prod/report/report.ts";
 import {
   canonical,
   type Failure,
@@ -9,7 +9,7 @@ import {
   type RaftRole,
   type RaftServer,
 } from "../snapshot.ts";
-import { otherServer } from "./exchange.ts";
+import { noReport, otherServer } from "./exchange.ts";
 import { type Answer, onlyFrom, type Prober } from "./prober.ts";
 
 /** Under load, a healthy member is always a little behind. It has this long to reach what the leader reported. */
@@ -51,15 +51,15 @@ export async function collectGroups(
     else own.push(answer);
   }
   const known = previous.flatMap(({ servers }) => servers);
-  const brokers = answers.flatMap(({ report }) => report?.knownBrokers ?? []);
-  return await Promise.all(groups.map((found) => new GroupSurvey(prober, role, found, known, brokers).run()));
+  return await Promise.all(groups.map((found) => new GroupSurvey(prober, role, found, known, answers).run()));
 }
 
 class GroupSurvey {
   private readonly prober: Prober;
   private readonly role: RaftRole;
   private readonly known: readonly RaftServer[];
-  private readonly brokers: readonly KnownBroker[];
+  /** Those of all servers that were discovered. */
+  private readonly answers: readonly Answer[];
   /** By node. */
   private readonly found = new Map<string, Answer>();
   private readonly failures = new Map<string, Failure>();
@@ -69,9 +69,9 @@ class GroupSurvey {
     role: RaftRole,
     found: readonly Answer[],
     known: readonly RaftServer[],
-    brokers: readonly KnownBroker[],
+    answers: readonly Answer[],
   ) {
-    this.brokers = brokers;
+    this.answers = answers;
     this.prober = prober;
     this.role = role;
     this.known = known;
@@ -86,6 +86,14 @@ class GroupSurvey {
     return raftOf(this.authority) as RaftReport;
   }
 
+  /** After an import, the Raft group of brokers has a suffix. */
+  private get name(): string {
+    const { group } = this.roster;
+    return (
+      this.authority.report?.broker?.group ?? (this.role === "broker" ? group.replace(/\..*/, "") : group)
+    );
+  }
+
   async run(): Promise<RaftGroup> {
     // The first server may have an old list of members, so continue with each better one.
     for (let asked = 0; asked < 3; asked++) {
@@ -95,8 +103,7 @@ class GroupSurvey {
       await Promise.all(open.map((member) => this.find(member)));
     }
     await this.awaitFollowers();
-    const { roster } = this;
-    const name = this.authority.report?.broker?.group ?? roster.group;
+    const { roster, name } = this;
     const outsiders = [...this.found.keys()].filter((id) => !roster.members.some(({ node }) => node === id));
     const servers = [...roster.members.map(({ node }) => node), ...outsiders].map((node) =>
       this.serverOf(name, node),
@@ -129,12 +136,36 @@ class GroupSurvey {
       (answer) => raftOf(answer)?.members.find(({ node }) => node === member.node)?.clientAddresses ?? [],
     );
     const earlier = this.known.find(({ addresses }) => addresses.at(-1) === member.address)?.addresses ?? [];
-    const registered = this.brokers
-      .filter(({ group, node }) => group === this.authority.report?.broker?.group && node === member.node)
+    const registered = this.answers
+      .flatMap(({ report }) => report?.knownBrokers ?? [])
+      .filter(({ group, node }) => group === this.name && node === member.node)
       .map(({ address }) => address);
     const isTaken = (address: string): boolean =>
       [...this.found].some(([node, answer]) => node !== member.node && answer.address === address);
-    return [...registered, ...earlier.slice(0, -1), ...told].filter((address) => !isTaken(address));
+    const observed = this.observedClientPort(member)?.address;
+    return [
+      ...(observed === undefined ? [] : [observed]),
+      ...registered,
+      ...earlier.slice(0, -1),
+      ...told,
+    ].filter((address) => !isTaken(address));
+  }
+
+  /** The answer from the client port of a member of release 0.2, unless several could be its. */
+  private observedClientPort({ node, address: peerAddress }: RaftMember): Answer | undefined {
+    const registered = this.answers
+      .flatMap(({ brokers = [] }) => brokers)
+      .filter(({ group }) => group === this.name);
+    const candidates = this.answers.filter(({ address, failure }) => {
+      const { role, node: own, isLeader } = failure?.observation ?? {};
+      if (role !== this.role) return false;
+      if (role === "metadata") return own === node;
+      const broker = registered.find((candidate) => candidate.address === address);
+      return broker !== undefined && node === (isLeader === true ? this.roster.leader : broker.node);
+    });
+    const onItsHost = candidates.filter(({ address }) => hostOf(address) === hostOf(peerAddress));
+    const closest = onItsHost.length > 0 ? onItsHost : candidates;
+    return new Set(closest.map(({ address }) => canonical(address))).size === 1 ? closest[0] : undefined;
   }
 
   private async find(member: RaftMember): Promise<void> {
@@ -157,7 +188,9 @@ class GroupSurvey {
       );
       this.found.set(member.node, await Promise.any(mine));
     } catch {
-      this.failures.set(member.node, failureAmong(await Promise.all(asked), role));
+      // Where the peer port can be asked, its answer decides.
+      const observed = prober.mayAskPeerPorts ? undefined : this.observedClientPort(member)?.failure;
+      this.failures.set(member.node, observed ?? failureAmong(await Promise.all(asked), role));
     }
   }
 
@@ -223,7 +256,8 @@ function failureAmong(answers: readonly Answer[], role: RaftRole): Failure {
   const failures = answers.flatMap(({ failure }) => failure ?? []);
   for (const kind of ["no-report", "silent", "refused", "down"]) {
     const found = failures.find((failure) => failure.kind === kind);
-    if (found !== undefined) return found;
+    // An observation may be that of another server.
+    if (found !== undefined) return found.observation === undefined ? found : noReport;
   }
   const advice = role === "metadata" ? "list it in --metadata" : "it is not registered with a name server";
   return { kind: "silent", why: `its client port is not known: ${advice}` };

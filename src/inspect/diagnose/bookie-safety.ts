@@ -1,6 +1,6 @@
 import { arrangeEnsemble, hasAckQuorums } from "../../core/ledger/client/placement.ts";
 import { type Quorums, writeSet } from "../../core/ledger/client/schedule.ts";
-import type { Bookie, BookieCluster, Placement, Server } from "../snapshot.ts";
+import { type Bookie, type BookieCluster, isObserved, type Placement, type Server } from "../snapshot.ts";
 import { isWritable, underReplicated, unfitBookie } from "./condition.ts";
 import { called, counted } from "./wording.ts";
 
@@ -34,7 +34,8 @@ export function* bookieObstacles(
   const others = servers.filter((bookie) => !stopping.has(bookie));
   for (const bookie of leaving.filter(({ isDecommissioning }) => isDecommissioning))
     yield `${called(bookie)} is being decommissioned, and its entries are still being copied.`;
-  const lacking = underReplicated(servers);
+  // An auditor of release 0.2 publishes no result. The placements then name the doubtful copies.
+  const lacking = underReplicated(servers) ?? (servers.some(isObserved) ? 0 : undefined);
   if (lacking === undefined)
     return yield `It is not known yet whether all ledgers of ${root} have their copies.`;
   if (lacking > 0)
@@ -46,7 +47,7 @@ export function* bookieObstacles(
   const writable = new Set(others.filter(isWritable).map(({ name }) => name));
   if (writable.size === 0) return yield `No other bookie of ${root} is writable.`;
   const candidates = segmentCandidates(servers);
-  for (const { report } of proxies) {
+  for (const { report } of proxies.filter((proxy) => !isObserved(proxy))) {
     const { quorums, unreachable = [] } = report ?? {};
     const usable = [...writable].filter((name) => !unreachable.includes(name)).length;
     if (quorums === undefined) yield "The quorums of a write proxy are not known.";
@@ -68,13 +69,12 @@ function placementObstacle(
   readable: ReadonlySet<string>,
   writable: ReadonlySet<string>,
 ): string | undefined {
-  const { bookies, state, ledgerId, writeQuorumSize, ackQuorumSize } = placement;
+  const { bookies, state, ledgerId, writeQuorumSize, ackQuorumSize, doubtful = [] } = placement;
+  const hasCopies = (bookie = ""): boolean => readable.has(bookie) && !doubtful.includes(bookie);
   // An acknowledged entry is certain to be on an ack quorum of its write set, and after an audit on all of it.
   const copies = state === "audited" ? writeQuorumSize : ackQuorumSize;
   const lost = Math.max(
-    ...bookies.map(
-      (_, first) => writeSet(placement, first).filter((at) => !readable.has(bookies[at] ?? "")).length,
-    ),
+    ...bookies.map((_, first) => writeSet(placement, first).filter((at) => !hasCopies(bookies[at])).length),
   );
   if (lost >= writeQuorumSize) return `Entries of ledger ${ledgerId} have no copy on another bookie.`;
   if (lost >= copies)

@@ -1,6 +1,6 @@
 import { permissions } from "../../core/broker/protocol/codes.ts";
-import type { RaftReport, ServerReport } from "../../prod/report/report.ts";
-import type { Bookie, RaftGroup, RaftServer, Server } from "../snapshot.ts";
+import type { ServerReport } from "../../prod/report/report.ts";
+import { type Bookie, isObserved, type RaftGroup, type RaftServer, type Server } from "../snapshot.ts";
 import { counted } from "./wording.ts";
 
 /** An operation that takes this long means that the disk has stalled. */
@@ -16,6 +16,7 @@ const failures = {
 /** Why a server cannot be relied on, as a predicate such as `is down`; undefined if it is proven to serve. */
 export function unfit(server: Server): string | undefined {
   const { report, failure } = server;
+  if (isObserved(server)) return undefined;
   if (failure?.code === "certificate") return "has no valid certificate";
   if (report === undefined) return failures[failure?.kind ?? "silent"];
   if (report.notReady.length > 0) return "is not ready";
@@ -53,13 +54,17 @@ export function unfitBookie(bookie: Bookie): string | undefined {
 export const isWritable = (bookie: Bookie): boolean =>
   unfitBookie(bookie) === undefined &&
   bookie.registration === "writable" &&
-  bookie.report?.bookie?.isReadOnly === false;
+  (bookie.report?.bookie?.isReadOnly === false || isObserved(bookie));
 
 /** The server that claims to lead in the latest term that any voter knows of. */
 export function leaderOf({ servers }: RaftGroup): RaftServer | undefined {
   const voters = servers.filter(({ membership }) => membership === "voter");
   const term = Math.max(...voters.map(({ report }) => report?.raft?.term ?? 0));
-  return voters.find(({ report }) => report?.raft?.role === "leader" && report.raft.term === term);
+  const observed = voters.filter(({ failure }) => failure?.observation?.isLeader === true);
+  return (
+    voters.find(({ report }) => report?.raft?.role === "leader" && report.raft.term === term) ??
+    (observed.length === 1 ? observed[0] : undefined)
+  );
 }
 
 /** The committed entries that a member lacks; undefined if that is unknown. */
@@ -70,14 +75,16 @@ export function lagOf({ report }: RaftServer, leader: RaftServer | undefined): n
 
 /** Why a voter does not count towards a quorum that can commit immediately; undefined if it does. */
 export function unfitVoter(server: RaftServer, leader: RaftServer): string | undefined {
-  const [own, leading] = [server.report?.raft, leader.report?.raft as RaftReport];
+  const [own, leading] = [server.report?.raft, leader.report?.raft];
+  if (isObserved(server)) return undefined;
   if (own === undefined) return unfit(server) ?? failures["no-report"];
   if (own.standing === "damaged") return "has corrupt records";
   if (own.standing === "wiped") return "has not caught up with an empty directory";
   if (own.standing !== "member") return "has failed";
   if (own.intake === "full" || server.report?.broker?.diskShortage !== undefined) return "has a full disk";
-  if (own.leader !== leading.node || own.term !== leading.term) return "does not follow the leader";
+  if (own.leader !== leader.node || own.term !== (leading ?? own).term) return "does not follow the leader";
   if (server.clientFailure !== undefined) return "cannot be reached by clients";
+  if ((server.report?.broker?.indexGaps ?? 0) > 0) return "is rebuilding its message index";
   const lag = lagOf(server, leader) ?? 0;
   return lag > 0 ? `is ${counted(lag, "entry", "entries")} behind` : unfit(server);
 }

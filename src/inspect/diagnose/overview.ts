@@ -2,10 +2,13 @@ import type { Role } from "../../prod/base/roles.ts";
 import {
   type Bookie,
   clientAddressOf,
+  isObserved,
+  observedRelease,
   type RaftGroup,
   type RaftServer,
   type Server,
   type Snapshot,
+  serverVersion,
 } from "../snapshot.ts";
 import { lagOf, leaderOf, underReplicated } from "./condition.ts";
 import type { Problem } from "./problem.ts";
@@ -40,6 +43,8 @@ export interface ServerRow {
   readonly state: string;
   readonly ready: boolean;
   readonly version: string | null;
+  /** The release to whose formats it is held. */
+  readonly compatibleWith: string | null;
   readonly pid: number | null;
   readonly uptimeSeconds: number | null;
   /** Committed entries that a member of a group lacks. */
@@ -95,7 +100,9 @@ function groupRow(group: RaftGroup): ServiceRow {
     lag: server.membership === "outsider" ? null : (lagOf(server, leader) ?? null),
   }));
   const led =
-    leader === undefined ? "no leader known" : `leader ${leader.node}, term ${leader.report?.raft?.term}`;
+    leader === undefined
+      ? "no leader known"
+      : `leader ${leader.node}, term ${leader.report?.raft?.term ?? "unknown"}`;
   return {
     role: group.role,
     name: group.name,
@@ -107,7 +114,7 @@ function groupRow(group: RaftGroup): ServiceRow {
 }
 
 function raftState(server: RaftServer, leader: RaftServer | undefined): string {
-  const { standing, role = "" } = server.report?.raft ?? {};
+  const { standing, role = server === leader ? "leader" : "follower" } = server.report?.raft ?? {};
   if (standing === "failed") return standing;
   if (standing === "damaged") return "corrupt";
   if (server.membership !== "voter")
@@ -119,7 +126,7 @@ function raftState(server: RaftServer, leader: RaftServer | undefined): string {
 function bookieState({ isDecommissioning, registration, report }: Bookie): string {
   if (isDecommissioning) return "decommissioning";
   if (registration === "absent") return "not registered";
-  return report?.bookie?.isReadOnly === true ? "read-only" : "writable";
+  return (report?.bookie?.isReadOnly ?? registration === "read-only") ? "read-only" : "writable";
 }
 
 function serverRow(server: Server, state: string): ServerRow {
@@ -129,12 +136,13 @@ function serverRow(server: Server, state: string): ServerRow {
     name,
     address,
     peerAddress: address === null ? (addresses[0] ?? null) : null,
-    machine: report?.machine ?? null,
-    state: report === undefined ? failureStates[failure?.kind ?? "silent"] : state,
-    ready: report?.notReady.length === 0,
-    version: report?.version ?? null,
+    machine: report?.machine || null,
+    state: report === undefined && !isObserved(server) ? failureStates[failure?.kind ?? "silent"] : state,
+    ready: report?.notReady.length === 0 || isObserved(server),
+    version: serverVersion(server) ?? null,
+    compatibleWith: report?.compatibleWith ?? null,
     pid: report?.pid ?? null,
-    uptimeSeconds: report?.uptimeSeconds ?? null,
+    uptimeSeconds: report === undefined || report.version === observedRelease ? null : report.uptimeSeconds,
     lag: null,
     diskFreeBytes: report?.disk?.freeBytes ?? null,
     diskTotalBytes: report?.disk?.totalBytes ?? null,

@@ -1,10 +1,11 @@
-import { clientAddressOf, type Server, type Snapshot, serversOf } from "../snapshot.ts";
+import { clientAddressOf, isObserved, type Server, type Snapshot, serversOf } from "../snapshot.ts";
 import { isStalled, mayServe, unfit } from "./condition.ts";
 import { groupProblems, hasQuorum } from "./group-problems.ts";
-import { critical, note, type Problem, warning } from "./problem.ts";
+import { critical, type Problem, warning } from "./problem.ts";
 import { routingProblems } from "./routing-problems.ts";
 import { clusterProblems, namespaceProblems } from "./stream-problems.ts";
-import { bytesText, called, counted, listed } from "./wording.ts";
+import { versionProblems } from "./version-problems.ts";
+import { bytesText, called, counted } from "./wording.ts";
 
 const severities = ["critical", "warning", "note"] as const;
 const diskShareMax = 0.85;
@@ -22,16 +23,15 @@ export function problemsOf(snapshot: Snapshot): readonly Problem[] {
     ...routingProblems(snapshot),
     ...servers.flatMap((server) => [...serverProblems(server, snapshot)]),
     ...bookieClusters.flatMap((cluster) => [...clusterProblems(cluster, snapshot)]),
+    ...versionProblems(servers),
   ];
-  const versions = [...new Set(servers.flatMap(({ report }) => report?.version ?? []))].sort();
-  if (versions.length > 1)
-    all.push(note("mixed-versions", `The servers run versions ${listed(versions)}.`, "Finish the upgrade."));
   return severities.flatMap((severity) => all.filter((problem) => problem.severity === severity));
 }
 
 function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> {
   const { report, failure, addresses, name } = server;
   const who = called(server);
+  if (isObserved(server)) return;
   if (report === undefined) {
     const port = clientAddressOf(server) ?? `peer port ${addresses[0]}`;
     const where = addresses[0] === undefined || port === name ? who : `${who} (${port})`;

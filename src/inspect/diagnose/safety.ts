@@ -3,6 +3,7 @@ import {
   canonical,
   hasAddress,
   hostOf,
+  isObserved,
   type NameServer,
   type RaftGroup,
   type Server,
@@ -27,7 +28,7 @@ export function targetOf(snapshot: Snapshot, given: string): Target {
   const named = all.filter((server) => canonical(server.name) === name || hasAddress(server, name));
   const hostsOf = ({ addresses, report }: Server): readonly string[] => [
     ...addresses.map(hostOf),
-    ...(report === undefined ? [] : [report.machine.toLowerCase()]),
+    ...(report?.machine ? [report.machine.toLowerCase()] : []),
   ];
   // One machine may have several names, which the reports of its servers connect.
   const hosts = new Set([name]);
@@ -48,9 +49,7 @@ export function targetOf(snapshot: Snapshot, given: string): Target {
 /** Every machine has the loopback addresses, so one names a machine only if no other machine uses it. */
 function isLocalTo({ addresses, report }: Server, loopback: string, hosts: ReadonlySet<string>): boolean {
   return (
-    report === undefined ||
-    hosts.has(report.machine.toLowerCase()) ||
-    !addresses.map(hostOf).includes(loopback)
+    !report?.machine || hosts.has(report.machine.toLowerCase()) || !addresses.map(hostOf).includes(loopback)
   );
 }
 
@@ -81,16 +80,36 @@ export function obstaclesTo(snapshot: Snapshot, { servers, isMachine }: Target):
   return [...new Set(reasons.map(capital))];
 }
 
+/** What a yes relies on, because servers of release 0.2 cannot prove it. */
+export function* assumptionsFor(
+  { groups, namespaces, brokerProxies }: Snapshot,
+  stopping: readonly Server[],
+): Iterable<string> {
+  for (const group of groups) {
+    const { servers, clusterId } = group;
+    if (!servers.some(isObserved) || !servers.some((server) => stopping.includes(server))) continue;
+    if (clusterId === undefined)
+      yield `${groupTitle(group)} has only the ${counted(servers.length, "member")} found`;
+    yield `the members of ${groupTitle(group)} have caught up`;
+  }
+  const stops = (role: Server["role"]): boolean => stopping.some((server) => server.role === role);
+  if (stops("bookie") && namespaces.some(({ servers }) => servers.some(isObserved)))
+    yield "the write proxies need no more bookies than their open segments";
+  if (stops("name-server") && brokerProxies.some(isObserved)) yield "the gRPC proxies use all name servers";
+}
+
 function* groupObstacles(group: RaftGroup, stopping: ReadonlySet<Server>): Iterable<string> {
   if (!group.servers.some((server) => stopping.has(server))) return;
   const title = groupTitle(group);
   const leader = leaderOf(group);
   const raft = leader?.report?.raft;
-  if (leader === undefined || raft === undefined) return yield `${title} has no leader that can be checked.`;
+  if (leader === undefined) return yield `${title} has no leader that can be checked.`;
   const voters = group.servers.filter(({ membership }) => membership === "voter");
+  if (new Set(voters.map(({ node }) => node)).size < voters.length)
+    return yield `${title} has two servers with the same id: list the servers of one ensemble, each once.`;
   const others = voters.filter((voter) => !stopping.has(voter));
   const fit = others.filter((voter) => unfitVoter(voter, leader) === undefined);
-  const needed = majorityOf(Math.max(voters.length, raft.voters.length));
+  const needed = majorityOf(Math.max(voters.length, raft?.voters.length ?? 0));
   if (fit.length < needed) {
     const why = others.flatMap((voter) =>
       fit.includes(voter) ? [] : `${voter.name} ${unfitVoter(voter, leader)}`,
@@ -99,13 +118,13 @@ function* groupObstacles(group: RaftGroup, stopping: ReadonlySet<Server>): Itera
     const count = `it needs ${needed} of ${counted(voters.length, "voter")}, and would have ${fit.length}`;
     return yield `${title} would lose its quorum: ${count}${why.length === 0 ? "" : `, because ${listed(why)}`}.`;
   }
-  if (raft.members.some(({ node, isVoter }) => isVoter !== raft.voters.includes(node)))
+  if (raft?.members.some(({ node, isVoter }) => isVoter !== raft.voters.includes(node)))
     yield `The members of ${title} are changing.`;
   const refusesSends = ({ report }: Server): boolean => !brokerPermits(report, "write");
   if (stopping.has(leader) && !refusesSends(leader))
     for (const voter of fit.filter(refusesSends))
       yield `${called(voter)} may become the leader, and its brokerPermission forbids sends.`;
-  if (!fit.some(({ report }) => report?.raft?.intake === "open"))
+  if (!fit.some((voter) => voter.report?.raft?.intake === "open" || isObserved(voter)))
     yield `${title} would reject writes, because its other voters are read-only.`;
 }
 
@@ -131,7 +150,7 @@ function* nameServerObstacles(snapshot: Snapshot, stopping: ReadonlySet<Server>)
       yield `${called(broker)} is not registered with another name server.`;
   }
   for (const proxy of brokerProxies) {
-    if (stopping.has(proxy) || proxy.failure?.kind === "down") continue;
+    if (stopping.has(proxy) || proxy.failure?.kind === "down" || isObserved(proxy)) continue;
     const own = proxy.report?.nameServers;
     if (own === undefined) yield `${called(proxy)} ${unfit(proxy)}, so its name servers are not known.`;
     else if (!own.some((address) => others.some((server) => hasAddress(server, address))))
