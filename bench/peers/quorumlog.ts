@@ -50,7 +50,7 @@ async function start({ build, directory, flags = [], ...options }: StartOptions)
   });
   const { peers, clientTls: tls } = cluster;
   const clientOptions: LogClientOptions = { peers, name: "bench", ...(tls && { tls }) };
-  const client = build?.newClient(clientOptions) ?? new LogClient(clientOptions);
+  const client = new (build?.clients.LogClient ?? LogClient)(clientOptions);
   const stop = async (): Promise<void> => {
     await client.close();
     await cluster.stop();

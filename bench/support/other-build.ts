@@ -3,14 +3,14 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { UsageError } from "#prod/base/usage-error";
-import type { LogClient, LogClientOptions } from "#prod/index";
+import type * as library from "#prod/index";
 
 const repository = fileURLToPath(new URL("../../..", import.meta.url));
 
 /** Another build of quorumlog, whose nodes and clients run beside this one's. */
 export interface OtherBuild {
   readonly root: string;
-  newClient(options: LogClientOptions): LogClient;
+  readonly clients: typeof library;
 }
 
 /**
@@ -21,9 +21,9 @@ export async function otherBuild(from: string, directory: string): Promise<Other
   const root = fs.existsSync(path.join(from, "package.json")) ? path.resolve(from) : make(from, directory);
   const program = path.join(root, "dist/cli/quorumlog.js");
   if (!fs.existsSync(program)) throw new UsageError(`${root} was not built`);
-  const library = pathToFileURL(path.join(root, "dist/prod/index.js")).href;
-  const { LogClient: Client } = (await import(library)) as { LogClient: typeof LogClient };
-  return { root, newClient: (options) => new Client(options) };
+  const file = pathToFileURL(path.join(root, "dist/prod/index.js")).href;
+  const clients = (await import(file)) as typeof library;
+  return { root, clients };
 }
 
 function make(commit: string, directory: string): string {

@@ -1,5 +1,6 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Processes } from "#bench/servers/processes";
+import { ledgersRoot } from "#bench/servers/roles";
 import { MetadataSession } from "#inspect/collect/metadata-session";
 import { promised } from "#prod/base/promised";
 import { plainAccess } from "#prod/client/cluster-access";
@@ -18,7 +19,8 @@ interface Writer {
 /** The client library of some release. */
 export type Clients = typeof ownClients;
 
-const pauseMs = 10;
+const pauseMs = 20;
+const entriesPerLedger = 200;
 const timeoutMs = 60_000;
 
 /** Writes continuously, and remembers what was acknowledged. */
@@ -79,7 +81,7 @@ export async function startLoads(
 async function createLoads(
   cluster: Processes,
   stack: Stack,
-  { LogClient, StreamClient }: Clients,
+  { LedgerClient, LogClient, StreamClient }: Clients,
 ): Promise<readonly ServiceLoad[]> {
   const { QUORUMLOG_PEERS: peers = "", QUORUMLOG_METADATA: servers = "" } = cluster.environment;
   const read = async (...args: readonly string[]): Promise<number[]> =>
@@ -119,10 +121,35 @@ async function createLoads(
       stored: () => session.sync().then(async () => ((await session.children("/load")) ?? []).map(Number)),
       close: () => session.close(),
     }),
+    new ServiceLoad("ledgers", ledgerWriter(new LedgerClient({ zkServers: servers, ledgersRoot }))),
     new ServiceLoad("streams", {
       write: (n) => streams.append("load", `${n}`, { timeoutMs }),
       stored: () => read("stream", "tail", "load"),
       close: () => streams.close(),
     }),
   ];
+}
+
+/** It continues in a new ledger after a failure, and leaves the old one to the reader's recovery. */
+function ledgerWriter(client: ownClients.LedgerClient): Writer {
+  const ledgerIds: bigint[] = [];
+  let current: ownClients.WriteHandle | undefined;
+  return {
+    async write(number) {
+      const ledger =
+        current ?? (await client.create({ ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 2 }));
+      if (current === undefined) ledgerIds.push(ledger.ledgerId);
+      current = undefined;
+      if ((await ledger.append(`${number}`)) < entriesPerLedger) current = ledger;
+      else await ledger.close();
+    },
+    async stored() {
+      const numbers: number[] = [];
+      for (const ledgerId of ledgerIds)
+        for await (const { data } of (await client.open(ledgerId, { recover: true })).read())
+          numbers.push(Number(Buffer.from(data).toString()));
+      return numbers;
+    },
+    close: () => client.close(),
+  };
 }

@@ -47,7 +47,7 @@ export class UpgradeRun {
     const { peers } = cluster;
     const { entryBytes } = options;
     this.clients = [
-      old.newClient({ peers, name: "old", timeoutMs: 20_000 }),
+      new old.clients.LogClient({ peers, name: "old", timeoutMs: 20_000 }),
       new LogClient({ peers, name: "new", timeoutMs: 20_000 }),
     ];
     const perSecond = options.perSecond / this.clients.length;

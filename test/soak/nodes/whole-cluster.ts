@@ -27,7 +27,10 @@ export const serviceOfRole: { readonly [role in Server["role"]]: string } = {
 export async function startStack(processes: Processes, stack: Stack): Promise<void> {
   const { environment } = processes;
   const options = { isMonitored: true };
-  if (stack === "log") environment["QUORUMLOG_PEERS"] = (await logGroup(processes)).peers;
+  if (stack === "log")
+    environment["QUORUMLOG_PEERS"] = (
+      await logGroup(processes, { flags: ["--checkpoint-bytes", "8192"] })
+    ).peers;
   else if (stack === "streams") {
     const { cluster, namespace } = await startStreamCluster(processes, 3, options);
     environment["QUORUMLOG_METADATA"] = cluster.zkServers;
