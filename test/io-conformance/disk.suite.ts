@@ -195,7 +195,7 @@ function lossTests(world: () => IoWorld): void {
     await world().settle(() => lost.length > 0);
     expect(lost[0]).to.be.instanceOf(DiskFault);
     expect(lost[0]?.code).to.equal("missing");
-    expect(lost[0]?.message).to.contain("taken/deep/file");
+    expect(lost[0]?.message).to.match(/taken[\\/]deep[\\/]file/);
     // No other call reports the loss.
     await completes<void>(world(), (done) => file.writeSynced(0, [bytes(1)], done));
     world().removeAll("renamed");

@@ -23,6 +23,9 @@ type Release = () => Promise<void>;
 /** The lock file on Windows. A Unix machine that shares the directory takes it for another machine's socket. */
 const exclusiveName = "quorumlog-ffffffffffffffff.lock";
 
+/** Node.js closes a file handle when it is garbage collected, which would end the kernel's lock. */
+const unreleased = new Set<readonly Release[]>();
+
 /**
  * Locks a directory against all other processes. No single mechanism works everywhere, so there are three:
  * - A socket excludes the processes of this machine, of any version. Windows has none.
@@ -33,7 +36,11 @@ const exclusiveName = "quorumlog-ffffffffffffffff.lock";
  */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const held: Release[] = [];
-  const release = async (): Promise<void> => await held.pop()?.().finally(release);
+  unreleased.add(held);
+  const release = async (): Promise<void> => {
+    unreleased.delete(held);
+    await held.pop()?.().finally(release);
+  };
   try {
     if (hasSocketFiles()) {
       const place = await checkedPlace(directory);

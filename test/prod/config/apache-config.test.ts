@@ -62,11 +62,11 @@ describe("configuration files of the Apache servers", () => {
     const { root } = bench;
     for (const typed of [
       `${root}/a # fast disk`,
-      `"${root}/a"`,
+      '"/srv/a"',
       `${root}/a;`,
       "~/a",
       "$HOME/a",
-      "C:\\data\\new",
+      process.platform === "win32" ? "data\\new" : "C:\\data\\new",
     ])
       for (const [server, key] of [
         ["metadata", "dataDir"],

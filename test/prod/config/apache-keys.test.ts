@@ -1,3 +1,4 @@
+import { normalize } from "node:path";
 import { expect } from "chai";
 import { brokerSettingKeys } from "#prod/broker/broker-config";
 import { grpcProxyKeys, nameServerKeys } from "#prod/broker/port-config";
@@ -190,7 +191,7 @@ const servers: { readonly [server in Server]: Expected } = {
       "bindAddress=127.0.0.2": "listens on brokerIP1",
       "listenPort=4000": { port: 4_000 },
       "namesrvAddr=a:1;b;": { nameServers: ["a:1", "b:9876"] },
-      "storePathRootDir=/srv/a": { directory: "/srv/a", commitLog: "/srv/a/commitlog" },
+      "storePathRootDir=/srv/a": { directory: "/srv/a", commitLog: normalize("/srv/a/commitlog") },
       "storePathCommitLog=/srv/other": "New messages are stored in",
       "storePathDLedgerCommitLog=/srv/other": "New messages are stored in",
       "brokerId=1": "only member",

@@ -4,6 +4,7 @@ import net from "node:net";
 import os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
+import { collectGarbage } from "#bench/support/garbage";
 import { checkUnlocked, lockDirectory } from "#prod/ports/lock";
 import { systemError, useEmulation } from "../../support/emulation.ts";
 import { needsLinux } from "../../support/skip.ts";
@@ -208,6 +209,20 @@ describe("the lock of a directory, by emulation", () => {
       expect(servers).to.deep.equal([]);
       await lock.release();
       await expectFree();
+    });
+
+    it("keeps its file open even if the caller drops the lock", async () => {
+      platform("win32");
+      enforceFlag(0x1000_0000, "EBUSY");
+      let opened: WeakRef<object>;
+      replace(fs.promises, "open", (open) => async (file, flags) => {
+        opened = new WeakRef(await open(file, flags));
+        return opened.deref();
+      });
+      await lockDirectory(root).then(() => undefined);
+      await new Promise(setImmediate);
+      collectGarbage();
+      expect(opened.deref()).to.not.equal(undefined);
     });
 
     it("holds on a drive that ignores the sharing mode", async () => {

@@ -1,8 +1,10 @@
 // Locks the given directory, prints the result, and keeps running.
+
+import { collectGarbage } from "#bench/support/garbage";
 import { lockDirectory } from "#prod/ports/lock";
 
 lockDirectory(process.argv[2] ?? "").then(
   () => console.log("held"),
   (error: Error) => console.log(error.message),
 );
-setInterval(() => undefined, 1_000);
+setInterval(collectGarbage, 200);
