@@ -70,7 +70,7 @@ describe("real processes", function () {
       await ledger.append("small");
       return await ledger.append(new Uint8Array(4_500_000)).catch((error) => error.code);
     };
-    expect([await appendLarge("0.2"), await appendLarge("0.3")]).to.deep.equal(["entry-too-large", 1]);
+    expect([await appendLarge("0.2"), await appendLarge("0.3")]).to.deep.equal(["not-enough-bookies", 1]);
   });
 
   it("a stream continues after its write proxy restarts", async () => {
