@@ -44,7 +44,7 @@ export async function hunt({ root, minutes, seed, filters, jobs, signal }: HuntO
     const options = { checkout, number, signal: AbortSignal.any([signal, hung.signal]) };
     // Each keeps its process warm while the other one works.
     const [tests, simulations] = [new Runner(options), new Runner(options)];
-    while (secondsLeft() > 0 && !options.signal.aborted) {
+    while ((secondsLeft() > 0 || runs === 0) && !options.signal.aborted) {
       const step = queue.next().value;
       const timer = setTimeout(() => hung.abort(), runMsMax);
       const outcome = await (step.action.type === "test" ? tests : simulations).run(step);
