@@ -33,6 +33,7 @@ export class Tree {
   private readonly files: ReadonlyMap<string, Buffer>;
   private readonly memo: ParseMemo;
   private readonly fingerprints = new Map<Input, string>();
+  private readonly modules = new Map<string, CompiledModule>();
   private readonly imported = new Map<string, readonly string[]>();
   private readonly aliases: Readonly<Record<string, { readonly "quorumlog-source": string }>>;
 
@@ -112,7 +113,11 @@ export class Tree {
   }
 
   private compiled(file: string): CompiledModule {
-    return this.memo(`code ${this.fingerprint(`text:${file}`)}`, () => compile(this.text(file)));
+    const module =
+      this.modules.get(file) ??
+      this.memo(`code ${this.fingerprint(`text:${file}`)}`, () => compile(this.text(file)));
+    this.modules.set(file, module);
+    return module;
   }
 
   private computeFingerprint(input: Input): string {

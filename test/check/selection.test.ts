@@ -71,6 +71,16 @@ describe("the inputs of a check", () => {
     expect(moduleInputs(base, ["test/log.test.ts"])).to.deep.equal(modules);
   });
 
+  it("are parsed once, however many tests import them", () => {
+    let parsed = 0;
+    const tree = new Tree(new Map([["a.ts", Buffer.from("")]]), (_, compute) => {
+      parsed += 1;
+      return compute();
+    });
+    for (let n = 0; n < 3; n++) tree.closure(["a.ts"]);
+    expect(parsed).to.equal(1);
+  });
+
   it("include the sources of compiled files, and whatever an untraced program may read", () => {
     const observed = (access, target) => observedInputs(base, [[access, target]], []);
     expect(observed("read", "dist/core/log.js")).to.deep.equal(["code:src/core/log.ts"]);
