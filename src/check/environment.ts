@@ -1,6 +1,7 @@
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
+import { nodeExecutable } from "../prod/base/platform.ts";
 import { digest } from "./contents.ts";
 
 const supportedNodes = [20, 22, 24, 26];
@@ -28,11 +29,7 @@ export function otherNodes(root: string): NodeInstallation[] {
   return supportedNodes
     .filter((major) => !process.version.startsWith(`v${major}.`))
     .map((major) => {
-      const executable = path.join(
-        root,
-        `.cache/node-${major}`,
-        process.platform === "win32" ? "node.exe" : "bin/node",
-      );
+      const executable = path.join(root, `.cache/node-${major}`, nodeExecutable());
       return { suffix: `@${major}`, executable, version: `${spawnSync(executable, ["--version"]).stdout}` };
     });
 }
