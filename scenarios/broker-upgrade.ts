@@ -6,7 +6,7 @@ import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 /** The formats are held with `compatibleWith`, and released by rolling restarts. Disks are lost after that. */
 export const brokerUpgrade: Scenario = serviceScenario({
   name: "broker-upgrade",
-  summary: "brokers hold back new formats until the upgrade is finalized",
+  summary: "brokers hold back new formats until an upgrade is finalized",
   roles: { broker: 3, names: 1 },
   rolesMin: { broker: 1 },
   createService: upgradedBrokerGroups,
