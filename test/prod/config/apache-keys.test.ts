@@ -283,7 +283,9 @@ for (const [server, { honoured, table, effects, unsafe, stock }] of Object.entri
   Server,
   Expected,
 ][])
-  describe(`each key of ${table.product}, alone in the file of a ${server} server`, () => {
+  describe(`each key of ${table.product}, alone in the file of a ${server} server`, function () {
+    // Each test writes and loads hundreds of files, which is slow on Windows.
+    this.timeout(120_000);
     let bench: ConfigBench;
     before(() => {
       bench = new ConfigBench();
