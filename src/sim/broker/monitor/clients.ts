@@ -75,6 +75,7 @@ export class ClientModel {
   }
 
   isRegistered(link: MonitoredLink): boolean {
+    this.current();
     return this.heartbeats.has(link);
   }
 
