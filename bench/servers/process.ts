@@ -2,6 +2,7 @@ import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import * as readline from "node:readline";
+import { requestStop } from "#prod/base/platform";
 import { Abandoned, spawnOwned } from "../support/processes.ts";
 
 export type Environment = { [name: string]: string };
@@ -71,7 +72,8 @@ export class Process {
   }
 
   signal(signal: NodeJS.Signals): void {
-    this.child?.kill(signal);
+    if (signal === "SIGTERM" && this.child !== undefined) requestStop(this.child);
+    else this.child?.kill(signal);
   }
 
   /** @returns the exit code, or null if a signal terminated it. */

@@ -105,8 +105,7 @@ function stopRequested(stopsWithParent: boolean): Promise<string> {
       if (again) exitBySignal(signal);
       resolve(signal);
     });
-    if (!stopsWithParent) return;
-    process.once("disconnect", () => resolve("the parent process has exited"));
+    if (stopsWithParent) process.once("disconnect", () => resolve("the parent process has exited"));
     process.on("message", (message) => message === stopMessage && resolve("requested by the parent process"));
     // The listeners alone must not keep a stopped service's process alive.
     process.channel?.unref();
