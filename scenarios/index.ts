@@ -1,5 +1,6 @@
 import type { Scenario } from "#sim/scenario";
 import { bitRot } from "./bit-rot.ts";
+import { brokerBacklog } from "./broker-backlog.ts";
 import { brokerFailover } from "./broker-failover.ts";
 import { brokerPartition } from "./broker-partition.ts";
 import { brokerUpgrade } from "./broker-upgrade.ts";
@@ -69,6 +70,7 @@ export const scenarios: readonly Scenario[] = [
   brokerFailover,
   brokerPartition,
   brokerUpgrade,
+  brokerBacklog,
   ledgerFailover,
   ledgerReadonly,
   ledgerDiskFull,

@@ -7,6 +7,7 @@ const shortestMatch = 4;
 const lengthContinues = 15;
 /** One byte of a block yields at most this many. */
 const expansionMax = 255;
+const expansionUsual = 16;
 const frameMagic = 0x184d_2204;
 /** Without its last four bits, which are arbitrary. */
 const skippableMagic = 0x184d_2a5;
@@ -73,7 +74,13 @@ export function decompressLz4(compressed: Uint8Array, length: number): Uint8Arra
  * @returns undefined if a frame is malformed or needs a dictionary, or the result exceeds `bytesMax`.
  */
 export function decompressLz4Frames(frames: Uint8Array, bytesMax: number): Uint8Array | undefined {
-  const out = new Uint8Array(Math.min(bytesMax, frames.length * expansionMax));
+  // A frame need not state its size, so try a buffer for the usual ratio first.
+  const within = (ratio: number) =>
+    decodeFrames(frames, new Uint8Array(Math.min(bytesMax, frames.length * ratio)));
+  return within(expansionUsual) ?? within(expansionMax);
+}
+
+function decodeFrames(frames: Uint8Array, out: Uint8Array): Uint8Array | undefined {
   const view = new DataView(frames.buffer, frames.byteOffset, frames.length);
   let [from, to] = [0, 0];
   const nextWord = (): number => {

@@ -481,6 +481,7 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A service finishes its work once the faults have ended.",
   },
+  "bugs-are-reported": { subject: "service", sentence: "A bug in a background task stops its server." },
   "private-sessions": {
     subject: "service",
     sentence: "A client cannot reach another client's session by guessing its id.",

@@ -1,4 +1,4 @@
-import { millisecond, second } from "../../core/base/units.ts";
+import { kibibyte, millisecond, second } from "../../core/base/units.ts";
 import { BrokerState } from "../../core/broker/state/broker-state.ts";
 import { type Dice, worldDice } from "../dice.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
@@ -10,7 +10,7 @@ import { type BrokerRun, brokerPort, brokerRole, nameServerRole, servicePort } f
 import { readMessage } from "./model/messages.ts";
 import { StateModel } from "./model/state.ts";
 import { RollingUpgrade } from "./rolling-upgrade.ts";
-import { drawSetup } from "./setup.ts";
+import { drawSetup, type Setup } from "./setup.ts";
 import { Administrator } from "./workload/administrator.ts";
 import { sendEdgeCases, sendLargest } from "./workload/boundaries.ts";
 import { BrokerClient, type Clients } from "./workload/client.ts";
@@ -42,9 +42,9 @@ class BrokerGroups implements SimService {
   private readonly audit: TransactionAudit;
   private readonly probe: BrokerClient;
 
-  constructor(world: ServiceWorld, upgrade?: RollingUpgrade) {
+  constructor(world: ServiceWorld, fixed: Partial<Setup> = {}, upgrade?: RollingUpgrade) {
     this.dice = worldDice(world, "setup");
-    const setup = { ...drawSetup(this.dice), ...(upgrade && { upgradeAt: 0, carriesFrom: 0 }) };
+    const setup = { ...drawSetup(this.dice), ...fixed };
     const { capacity, legacy } = setup;
     this.clients = { world, setup, seen: [], acked: 0, isFinished: false };
     this.probe = new BrokerClient(this.clients);
@@ -105,6 +105,7 @@ class BrokerGroups implements SimService {
     this.run.accidents.start();
     this.run.upgrade?.start();
     probeAvailability(this.probe);
+    if (this.run.setup.backlogBytes > 0) new Producer(client()).sendBacklog();
     if (this.dice.oneIn(2)) {
       const sender = client();
       world.at(2 * second + this.dice.below(8_000) * millisecond, () => sender.fork(sendLargest(sender)));
@@ -140,4 +141,15 @@ class BrokerGroups implements SimService {
 export const brokerGroups: CreateService = (world) => new BrokerGroups(world);
 
 export const upgradedBrokerGroups: CreateService = (world) =>
-  new BrokerGroups(world, new RollingUpgrade(world, groupName));
+  new BrokerGroups(world, { upgradeAt: 0, carriesFrom: 0 }, new RollingUpgrade(world, groupName));
+
+/** Brokers that owe more delayed messages than retention keeps, from before an upgrade, with a clock that jumps. */
+export const brokersWithBacklog: CreateService = (world) =>
+  new BrokerGroups(world, {
+    backlogBytes: 320 * kibibyte,
+    speed: 4,
+    delayMsMax: 7_200_000,
+    upgradeAt: 5 * second,
+    hasReadErrors: true,
+    clockError: 300 * second,
+  });

@@ -88,7 +88,8 @@ export function brokerRole({
           world.now() >= Math.max(setup.upgradeAt, format < carryingFormatVersion ? 0 : setup.carriesFrom),
         isOverDiskLimit,
         isBufferFull: () => setup.hasSlowReaders && dice.oneIn(100),
-        isReadFailing: (isDelayed) => setup.hasReadErrors && dice.oneIn(isDelayed ? 10 : 150),
+        isReadFailing: (isDelayed) =>
+          setup.hasReadErrors && dice.oneIn(isDelayed ? (isClockWrong() ? 3 : 10) : 150),
       });
       const service: BrokerService = new BrokerService({
         ...shared,

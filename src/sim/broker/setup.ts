@@ -29,6 +29,8 @@ export interface Setup {
   readonly carriesFrom: Micros;
   /** By how much the brokers' wall clocks are wrong, for a moment every few seconds. */
   readonly clockError: Micros;
+  /** Bytes of messages that are delayed beyond the end of the run. */
+  readonly backlogBytes: number;
   /** Whether the brokers require signatures. */
   readonly hasAcl: boolean;
   /** From this time, every file system exceeds its limit for a second. */
@@ -77,6 +79,7 @@ export function drawSetup(dice: Dice): Setup {
       transactionCheckIntervalMs: dice.pick([400, 1_000]) * speed,
       transactionChecksMax: dice.pick([1, 3, 6]),
     },
+    backlogBytes: 0,
     hasAcl: dice.oneIn(3),
     diskLimitAt: dice.oneIn(4) ? dice.below(8_000) * millisecond : undefined,
     carriesFrom: dice.oneIn(2) ? (2_000 + dice.below(3_000)) * millisecond : 0,

@@ -1,9 +1,9 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
-import { runTask, type Task } from "../../core/base/task.ts";
+import { type Done, runTask, type Task } from "../../core/base/task.ts";
 import { kibibyte, type Micros, mebibyte, millisecond, second } from "../../core/base/units.ts";
 import { DiskFault } from "../../core/io/disk.ts";
-import { type Metadata, MetadataFault } from "../../core/io/metadata.ts";
+import { isMetadataFault, type Metadata, MetadataFault } from "../../core/io/metadata.ts";
 import { TaskHealth } from "../../core/io/task-health.ts";
 import type { WireNetwork } from "../../core/io/wire.ts";
 import { type BookieEvents, BookieNode } from "../../core/ledger/bookie/bookie-node.ts";
@@ -153,6 +153,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   private connections: BookieConnectionMonitor[] = [];
   private isHanging = (): boolean => false;
   private slowedAt: Micros = 0;
+  private lookupFailedAt: Micros = -1;
   private hasFailed = false;
   private isStopping = false;
 
@@ -177,9 +178,24 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     cluster.assignNode(this.id, node);
     this.monitor = cluster.watch(this.id);
     clientFaults.follow(node, this.metadata, this.id);
+    this.watchLookups();
     this.node = this.create();
     for (const observer of observers) observer.booted?.(this);
     if (observers.length > 0) this.pollStatus();
+  }
+
+  private watchLookups(): void {
+    const { metadata } = this;
+    const [get, sync] = [metadata.get.bind(metadata), metadata.sync.bind(metadata)];
+    const noting =
+      <T>(done: Done<T>): Done<T> =>
+      (error, value) => {
+        if (error !== undefined && !isMetadataFault(error, "no-node"))
+          this.lookupFailedAt = this.cluster.world.now();
+        done(error, value);
+      };
+    metadata.get = (path, done, watch) => get(path, noting(done), watch);
+    metadata.sync = (path, done) => sync(path, noting(done));
   }
 
   get isRunning(): boolean {
@@ -196,7 +212,8 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     const { world } = this.cluster;
     const { clientFaults, observers } = this.options;
     const { isFull, isSmall } = clientFaults.diskOf(machine);
-    const isSlowed = this.isHanging() || this.hasFailed || isFull || isSmall;
+    const awaitsMetadata = (node.bookie?.lookupsInFlight ?? 0) > 0;
+    const isSlowed = awaitsMetadata || this.isHanging() || this.hasFailed || isFull || isSmall;
     if (isSlowed) this.slowedAt = world.now();
     if (isSlowed || node.notReady.length > 0 || this.isReadOnly || node.isLeaving)
       clientFaults.disturb(machine);
@@ -221,6 +238,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
       metadata:
         problem === undefined ? "verified" : problem.startsWith("Refusing writes") ? "foreign" : "restored",
       isInLimbo: request !== undefined && "ledgerId" in request && node.limbo.all.has(request.ledgerId),
+      hasLookupFailed: this.lookupFailedAt === this.cluster.world.now(),
       isOverloaded:
         (node.entries?.journal.unsyncedBytes ?? 0) > limits.unsyncedBytesMax ||
         (node.entries?.memoryBytes ?? 0) > 3 * limits.memtableBytesMax,

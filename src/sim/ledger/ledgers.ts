@@ -6,6 +6,7 @@ import type { MachinePorts, SimNode } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { bookies, journal } from "./bookies.ts";
 import { AnonymousBookies } from "./faults/anonymous-bookies.ts";
+import { BackgroundBugs } from "./faults/background-bugs.ts";
 import { CheckpointCrashes } from "./faults/checkpoint-crashes.ts";
 import { ClientFaults } from "./faults/client-faults.ts";
 import { CorruptResponses } from "./faults/corrupt-responses.ts";
@@ -19,6 +20,7 @@ import { MetadataAccidents } from "./faults/metadata-accidents.ts";
 import { ProtectedLedgers } from "./faults/protected-ledgers.ts";
 import { ReadErrors } from "./faults/read-errors.ts";
 import { SmallVolumes } from "./faults/small-volumes.ts";
+import { StartupMetadata } from "./faults/startup-metadata.ts";
 import { LedgerCluster } from "./ledger-cluster.ts";
 import { drawBookieLimits, drawClientLimits } from "./limits.ts";
 import { FinalState } from "./model/final-state.ts";
@@ -133,6 +135,8 @@ class LedgerService implements SimService {
       crashes,
       new ReadErrors(cluster, registry),
       new LostRegistrations(this.workload),
+      new StartupMetadata(this.workload),
+      new BackgroundBugs(cluster),
       new FailedCopies(this.workload),
       new LateAcknowledgements(this.workload),
       ...(hasDiskAccidents ? [new CheckpointCrashes(cluster)] : []),

@@ -15,6 +15,8 @@ const verdictDelay: Micros = 50 * millisecond;
 /** The results with which a proxy keeps a stream. */
 const servedResults = ["ok", "pending-full", "txid-too-low"];
 const never = Number.POSITIVE_INFINITY;
+/** A writer without an ack quorum takes a returned bookie back within this time. */
+const returnedWithin: Micros = 2 * second;
 
 interface PendingWrite {
   readonly model: StreamModel;
@@ -151,7 +153,9 @@ export class ProxyMonitor {
       return;
     const calmSince = Math.max(this.connectedSince, this.calmSince(this.process.host.process.id));
     // A writer that an earlier fault has stopped reports that to the first write after it.
-    if (calmSince < (this.servedAt.get(one.model.name) ?? one.since) - sessionTimeout)
+    const wasCalm = calmSince < (this.servedAt.get(one.model.name) ?? one.since) - sessionTimeout;
+    const waitedInCalm = this.process.run.world.now() - Math.max(calmSince, one.since);
+    if (wasCalm || (cause.code === "not-enough-bookies" && waitedInCalm > returnedWithin))
       this.fail(one, "stream-progress", `fails although an ack quorum is available: ${error.message}`);
   }
 

@@ -121,6 +121,7 @@ export class StreamAdmin {
     const { models, cluster } = process.run;
     const model = models.streams.get(name);
     if (model !== undefined && process.draw(2) === 0) yield* attempt(name, this.abandonLedger(name));
+    if (model !== undefined && process.draw(2) === 0) yield* attempt(name, this.lockUntilDeletion(name));
     if (model !== undefined) model.isDeleted = true;
     const [result, isRetry] = yield* this.retried(name, "deletes", () => deleteStream(process, name));
     if (!isRetry) this.expect(name, "the result of its deletion", result, undefined);
@@ -139,6 +140,21 @@ export class StreamAdmin {
     const [late] = yield* this.retried(name, "uses the deleted", stale);
     const found = late instanceof StreamFault ? late : "success";
     this.expect(name, "the result of a call after its deletion", found, "no-such-stream");
+  }
+
+  /** Takes a reader's lock, and releases it just before the transaction that would delete it. */
+  private *lockUntilDeletion(stream: string): Task<void> {
+    const { metadata } = this.process;
+    const path = `${namespace}/${stream}/<default>/readLock/member_`;
+    const lock = yield* wait<string>((done) =>
+      metadata.create(path, new Uint8Array(0), "ephemeral-sequential", done),
+    );
+    const multi = metadata.multi.bind(metadata);
+    metadata.multi = (operations, done) => {
+      if (!operations.some(({ path }) => path === lock)) return multi(operations, done);
+      metadata.multi = multi;
+      metadata.remove(lock, -1, () => multi(operations, done));
+    };
   }
 
   /** Does what a writer does that crashes just before it starts a segment. */

@@ -24,8 +24,11 @@ function originPropertyOf(topic: string): string | undefined {
 /** The topics from which a message came into a system topic, the latest first. Empty for any other topic. */
 export function originsOf(topic: string, message: Uint8Array): readonly string[] {
   const origins: string[] = [];
-  for (let property = originPropertyOf(topic); property !== undefined; ) {
-    const origin = propertiesOf(decodeMessage(message).properties).get(property);
+  let property = originPropertyOf(topic);
+  if (property === undefined) return origins;
+  const properties = propertiesOf(decodeMessage(message).properties);
+  while (property !== undefined) {
+    const origin = properties.get(property);
     if (origin === undefined || origins.includes(origin)) break;
     origins.push(origin);
     property = originPropertyOf(origin);

@@ -31,6 +31,7 @@ import { MetadataGuard } from "./identity/metadata-guard.ts";
 import type { BookieLimits } from "./limits.ts";
 import { type Availability, Registrar } from "./registrar.ts";
 import { BookieConnection } from "./serve/bookie-connection.ts";
+import { CollectedLedgers } from "./serve/collected-ledgers.ts";
 import { RequestGate } from "./serve/request-gate.ts";
 import type { MeasureVolume, UsageLimits } from "./store/disk-space.ts";
 import { EntryStore } from "./store/entry-store.ts";
@@ -195,6 +196,11 @@ export class BookieNode {
       store,
       identity: { bookieId: config.id, instanceId },
       gate: new RequestGate(guard, store, this.limbo),
+      collected: new CollectedLedgers({
+        metadata: autoRecovery.ledgers,
+        stored: store.ledgers,
+        highestLedgerId: guard.highestStoredId,
+      }),
       limits: config.limits,
       events: ports.events,
       capacity: () => ports.capacity(),

@@ -25,6 +25,7 @@ import {
 import type { BookieResponse, ReadResponse, StatedIdentity } from "../protocol/response.ts";
 import type { Status } from "../protocol/status.ts";
 import type { BookieLimits } from "./limits.ts";
+import type { CollectedLedgers } from "./serve/collected-ledgers.ts";
 import { LongPolls } from "./serve/long-polls.ts";
 import { readImmediately, type ScheduleRead } from "./serve/read-queue.ts";
 import type { RequestGate } from "./serve/request-gate.ts";
@@ -36,6 +37,7 @@ export interface BookieOptions {
   readonly clock: Clock;
   readonly store: EntryStore;
   readonly gate?: RequestGate;
+  readonly collected?: CollectedLedgers;
   readonly identity: StatedIdentity;
   readonly limits: BookieLimits;
   readonly events?: Events | undefined;
@@ -80,24 +82,44 @@ export class Bookie {
     return this.polls.count;
   }
 
+  /** Ledgers whose writers are waiting for the metadata. */
+  get lookupsInFlight(): number {
+    return this.options.collected?.lookupsInFlight ?? 0;
+  }
+
   stop(): void {
     this.polls.stop();
+    this.options.collected?.stop();
   }
 
   /** Drops a ledger whose metadata was deleted. */
   forget(ledgerId: bigint): void {
     this.options.events?.emit(ledgerEvent("garbage-collects", ledgerId));
     this.store.forget(ledgerId);
+    this.options.collected?.add(ledgerId);
     this.polls.confirmed(ledgerId, Number.POSITIVE_INFINITY);
   }
 
   /** @param respond is called exactly once. */
   handle(request: BookieRequest, respond: Respond, reads: ScheduleRead = readImmediately): void {
-    const { gate, limits } = this.options;
+    const { collected, gate, limits } = this.options;
     if (request.version !== undefined && request.version !== 3)
       return this.refuse(request, "EBADVERSION", respond);
     const flaw = shapeFlawOf(request, limits.entryBytesMax);
     if (flaw !== undefined) return this.refuse(request, "EBADREQ", respond, flaw);
+    const doubtful = collected?.doubtful(request);
+    // If the gate refuses the request, the metadata may not be this bookie's.
+    if (doubtful === undefined || gate?.refusalOf(request) !== undefined)
+      return this.passGate(request, respond, reads);
+    collected?.lookUp(doubtful, (copy, refused) =>
+      refused === undefined
+        ? this.passGate(copy, respond, reads)
+        : this.refuse(copy, refused.status, respond, refused.why),
+    );
+  }
+
+  private passGate(request: BookieRequest, respond: Respond, reads: ScheduleRead): void {
+    const { gate } = this.options;
     if (gate === undefined || gate.isOpen) return this.serve(request, respond, reads);
     const answer = gate.mayHaveLost(request) ? withoutDenials(request, respond) : respond;
     gate.check(

@@ -93,6 +93,7 @@ export class BrokerMonitor implements ServerModel {
   private attached: { readonly service: BrokerService; readonly replica: ReplicaModel } | undefined;
   private wasServing = false;
   private isStopped = false;
+  private refusedCommits = 0;
   private stepDowns = 0;
   private barriers = 0;
   private confirmations = 0;
@@ -330,7 +331,10 @@ export class BrokerMonitor implements ServerModel {
         return this.popsOf(first.receipt).proposed(commands);
       case "message": {
         if (first.note.carries !== undefined)
-          return this.retention.problemOfCopies(commands, this.options.legacyStart()) ?? this.timers.busy();
+          return (
+            this.retention.problemOfCopies(commands, this.options.legacyStart()) ??
+            this.retention.copying(commands, this.timers.busy())
+          );
         if (first.note.released !== undefined) return this.timers.release(commands);
         if (first.note.settles !== undefined) return this.popsOf(first.note.settles).proposed(commands);
         const expected = [...this.log.deferred]
@@ -341,6 +345,14 @@ export class BrokerMonitor implements ServerModel {
       default:
         return `no request calls for an entry of the kind ${first?.kind}`;
     }
+  }
+
+  /** One-way commits have no response, so the responses give only a lower bound. */
+  responded(request: Frame, response: Frame): void {
+    if (response.code !== 604 || request.fields["commitOrRollback"] !== "8") return;
+    this.refusedCommits += 1;
+    if (this.service.broker.transactions.refusedCommits < this.refusedCommits)
+      this.fail("broker-state", [aboutGroup], "a refused commit is not counted");
   }
 
   refusesAll(code: number): boolean {

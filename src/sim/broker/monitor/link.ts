@@ -50,6 +50,8 @@ export interface ServerModel {
   closed(link: MonitoredLink): void;
   /** Called after the server has handled a request or a close. */
   handled(about: readonly string[]): void;
+  /** Called for each response, after the server has sent it. */
+  responded?(request: Frame, response: Frame): void;
   /** Whether the send buffer should be full for the next response. */
   isBufferFull(): boolean;
 }
@@ -242,6 +244,7 @@ export class MonitoredLink {
     }
     this.exchanges.delete(frame.opaque);
     const { request, expectation, isLate } = exchange;
+    model.responded?.(request, frame);
     const problem = "check" in expectation ? expectation.check(frame, isLate) : mismatch(frame, expectation);
     if (problem !== undefined)
       model.fail(

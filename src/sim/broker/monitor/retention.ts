@@ -5,10 +5,13 @@ import type { Command } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import { countThatFits, type Message } from "../model/messages.ts";
 import type { MonitorContext } from "./context.ts";
+import type { AppendResult } from "./log-tap.ts";
 import { destinationOf } from "./timers.ts";
 
 /** Retention asks on Raft's clock, which is not sped up. */
 const retentionCheckTicks = 20;
+/** After this time a broker may copy a copy, however little the log has grown. */
+const recopyInterval = 600 * second;
 
 interface Waiting {
   readonly id: number;
@@ -24,6 +27,8 @@ export class MessageRetentionModel {
   private wanted = 0;
   /** For each of them, the popped messages that were invisible when retention first asked. */
   private readonly invisible = new Map<number, readonly object[]>();
+  /** The messages that this process has copied since a time, and the bytes of those that it has copied again. */
+  private copied = { ids: new Set<number>(), since: 0, repeatedBytes: 0 };
   private held = { start: 0, ticks: 0, failures: 0 };
 
   constructor(context: MonitorContext) {
@@ -109,6 +114,31 @@ export class MessageRetentionModel {
     return countThatFits(copies, releaseBytesMax) < copies.length
       ? "the copies exceed their size limit"
       : undefined;
+  }
+
+  /** Checks that copies of copies do not outgrow the other entries. @returns what to call with their result. */
+  copying(commands: readonly Command[], done: () => void): (result: AppendResult) => void {
+    const { history, monotonic, fail } = this.context;
+    return (result) => {
+      done();
+      if ("failure" in result) return;
+      if (monotonic() >= this.copied.since + recopyInterval)
+        this.copied = { ids: new Set(), since: monotonic(), repeatedBytes: 0 };
+      const { copied } = this;
+      for (const command of commands.filter((command) => command.kind === "message")) {
+        const id = command.note.carries?.id ?? -1;
+        if (copied.ids.has(id)) copied.repeatedBytes += command.message.body.length;
+        copied.ids.add(id);
+      }
+      let otherBytes = -copied.repeatedBytes;
+      for (const { body } of history.entries.values()) otherBytes += body.length;
+      if (copied.repeatedBytes > otherBytes)
+        fail(
+          "broker-entry",
+          [aboutGroup],
+          `${copied.repeatedBytes} bytes are copied again for ${otherBytes} bytes of other entries`,
+        );
+    };
   }
 
   /** Whether the broker may put off deleting the entries before an offset: it cannot copy, or would copy a copy. */

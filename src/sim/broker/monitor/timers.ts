@@ -30,6 +30,8 @@ export class TimerModel {
   private releaseTicks = 0;
   /** The message for which `releaseTicks` counts. */
   private overdue: number | undefined;
+  /** In format 1: the idle ticks for which each due message has waited since its last failed read. */
+  private postponed = new Map<number, number>();
   private expiryTicks = 0;
   private failures = 0;
   private indexFailures = 0;
@@ -152,6 +154,16 @@ export class TimerModel {
     return this.expire(before, start);
   }
 
+  /** The release of other messages is no reason to keep a postponed one waiting. */
+  private checkPostponed(due: readonly number[], isBusy: boolean): void {
+    const { log, ticksFor, fail } = this.context;
+    const waiting = due.filter((at) => log.failedAt.has(at) && !log.hasFailedSince(this.failures, at));
+    this.postponed = new Map(waiting.map((at) => [at, (this.postponed.get(at) ?? 0) + Number(!isBusy)]));
+    for (const [at, ticks] of this.postponed)
+      if (ticks > 2 * ticksFor(postponement))
+        fail("broker-progress", [aboutMessage(at)], "the postponed message is not read again");
+  }
+
   /** @param start where the log is known to start. */
   tick(start: number): void {
     const { context } = this;
@@ -159,6 +171,7 @@ export class TimerModel {
     if (!context.isServing()) {
       this.releaseTicks = 0;
       this.expiryTicks = 0;
+      this.postponed.clear();
       return;
     }
     const [state, now] = [context.state(), context.nowMs()];
@@ -168,6 +181,7 @@ export class TimerModel {
     // A query that failed is repeated at the broker's own intervals.
     if (++this.ticks % context.ticksFor(expiryInterval) === 0) this.indexFailures = log.failures;
     const wasPostponed = due.some((at) => log.hasFailedSince(this.failures, at));
+    this.checkPostponed(state.format === 1 ? due : [], isBusy);
     this.failures = log.failures;
     this.releaseTicks = overdue !== this.overdue || isBusy || wasPostponed ? 0 : this.releaseTicks + 1;
     this.overdue = overdue;

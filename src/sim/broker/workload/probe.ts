@@ -1,5 +1,5 @@
 import { type Micros, second } from "../../../core/base/units.ts";
-import { requests } from "../../../core/broker/protocol/codes.ts";
+import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { aboutGroup } from "../describe.ts";
 import type { BrokerClient } from "./client.ts";
 import { mainTopic } from "./names.ts";
@@ -20,7 +20,9 @@ export function probeAvailability(client: BrokerClient): void {
   };
   let servedAt = 0;
   client.repeat(600, function* () {
-    if ((yield* client.sendToLeader(request)).code === 0) servedAt = world.now();
+    const { code } = yield* client.sendToLeader(request);
+    // Once retention has trimmed the queue, a new group has no offset.
+    if (code === responseCodes.success || code === responseCodes.notFound) servedAt = world.now();
     if (world.now() - Math.max(servedAt, world.undisturbedSince(processes)) > servedWithin)
       world.fail({
         checker: "broker-availability",

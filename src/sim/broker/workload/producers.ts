@@ -27,6 +27,20 @@ export class Producer {
     client.repeat(2_500, () => this.sendLarge());
   }
 
+  sendBacklog(): void {
+    const { client } = this;
+    const { backlogBytes, delayMsMax } = client.clients.setup;
+    const body = new Uint8Array(16 * kibibyte);
+    const properties = () => propertiesText(this.properties({ TIMER_DELAY_MS: String(delayMsMax) }));
+    let storedBytes = 0;
+    client.repeat(100, function* () {
+      if (storedBytes >= backlogBytes) return;
+      const fields = { b: bulkTopic, c: "TBW102", d: 1, e: 0, i: properties() };
+      const { code } = yield* client.sendToLeader({ code: requests.sendMessageV2, fields, body });
+      if (code === 0) storedBytes += body.length;
+    });
+  }
+
   private properties(more: Properties): Properties {
     const { dice, host } = this.client;
     const tag = dice.pick(tags);

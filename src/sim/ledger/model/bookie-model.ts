@@ -1,6 +1,7 @@
 import { sameBytes } from "../../../core/base/bytes.ts";
 import { type Micros, millisecond } from "../../../core/base/units.ts";
 import type { BookieLimits } from "../../../core/ledger/bookie/limits.ts";
+import { counterIdMax } from "../../../core/ledger/metadata/ledger-ids.ts";
 import type { AddRequest, BookieRequest } from "../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
 import type { Status } from "../../../core/ledger/protocol/status.ts";
@@ -63,8 +64,13 @@ export class BookieModel {
   private ticks = 0;
   /** A bookie fences some ledgers without a request: after it lost its disk, and after a restore. */
   private readonly mayFenceItself: (ledgerId: bigint) => boolean;
+  private readonly isDeleted: (ledgerId: bigint) => boolean;
 
-  constructor(mayFenceItself: (ledgerId: bigint) => boolean) {
+  constructor(
+    mayFenceItself: (ledgerId: bigint) => boolean,
+    isDeleted: (ledgerId: bigint) => boolean = () => false,
+  ) {
+    this.isDeleted = isDeleted;
     this.mayFenceItself = mayFenceItself;
   }
 
@@ -129,6 +135,8 @@ export class BookieModel {
         mayRefuse(request, status, conditions) || mayRefuse(request, status, outcome.conditions);
       return isJustified ? undefined : ["bookie-refuses-with-cause", "nothing prevents it from serving"];
     }
+    const isOfWriter = request.type === "write-lac" || (request.type === "add" && request.flag === undefined);
+    if (isOfWriter && status === "EFENCED" && this.isDeleted(request.ledgerId)) return undefined;
     if (isLongPoll(request) && status === "EOK")
       exchange.ledger.tailedUntil = Math.max(exchange.ledger.tailedUntil, exchange.deadline);
     return (
@@ -221,8 +229,11 @@ export class BookieModel {
         : ["bookie-refuses-with-cause", "no fence applies"];
     }
     if (response.status !== "EOK") return wrong("expected EOK");
+    // A restarted bookie knows which ids it may have collected only if they came from the counter.
+    const keepsFence = !ledger.isCollected || ledgerId <= counterIdMax;
+    if (flag === undefined && keepsFence && ledger.known.fencedAt < tick)
+      return ["fenced-rejects-adds", "the ledger is fenced"];
     if (flag === undefined && !ledger.isCollected) {
-      if (ledger.known.fencedAt < tick) return ["fenced-rejects-adds", "the ledger is fenced"];
       if (ledger.denied.has(entryId) || entryId > ledger.deniedAbove)
         return ["fenced-rejects-adds", "it has reported to a recovery that it lacks this entry"];
     }

@@ -27,6 +27,8 @@ export interface Conditions {
   readonly metadata: "verified" | "restored" | "foreign";
   /** The request's ledger is in limbo. */
   readonly isInLimbo: boolean;
+  /** A read of its metadata has failed at this instant. */
+  readonly hasLookupFailed: boolean;
   readonly isOverloaded: boolean;
   readonly hasPollsMax: boolean;
   /** Requests are held back, so they are executed under other conditions than those at their arrival. */
@@ -84,7 +86,9 @@ export function mayRefuse(request: BookieRequest, status: Status, conditions: Co
         isAdd && (conditions.wasFull || distrustsMetadata || (conditions.isReadOnly && !isUrgent(request)))
       );
     case "EIO":
-      return conditions.mayFailReads || (distrustsMetadata && isWrite(request));
+      return (
+        conditions.mayFailReads || ((distrustsMetadata || conditions.hasLookupFailed) && isWrite(request))
+      );
     case "EUNKNOWNLEDGERSTATE":
       return conditions.isInLimbo && (request.type === "read" || request.type === "read-lac");
     case "ETOOMANYREQUESTS":

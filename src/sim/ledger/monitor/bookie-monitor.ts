@@ -4,6 +4,7 @@ import type { BookieNode } from "../../../core/ledger/bookie/bookie-node.ts";
 import type { EntryStore } from "../../../core/ledger/bookie/store/entry-store.ts";
 import type { CorruptData } from "../../../core/ledger/bookie/store/findings.ts";
 import { ledgerName } from "../../../core/ledger/events.ts";
+import { counterIdMax } from "../../../core/ledger/metadata/ledger-ids.ts";
 import type { BookieId } from "../../../core/ledger/metadata/ledger-metadata.ts";
 import { decodeLedgerMetadata } from "../../../core/ledger/metadata/metadata-codec.ts";
 import type { ZnodeView } from "../../../core/metadata/znode.ts";
@@ -32,6 +33,8 @@ export class BookieMonitor {
   isLeaving = false;
   /** It has had a reason to distrust its metadata, so an operator may have accepted a restore. */
   mayBeRestored = false;
+  /** The ledger whose znode it was last denied while it started. */
+  protectedLedger: bigint | undefined;
   /** Orphans that an operator has told it to keep. */
   kept: readonly bigint[] = [];
   private readonly world: ServiceWorld;
@@ -47,12 +50,16 @@ export class BookieMonitor {
   }
 
   private newModel(): BookieModel {
-    return new BookieModel((ledgerId) => {
+    const mayFenceItself = (ledgerId: bigint): boolean => {
       if (this.fencedByRejoin.has(ledgerId)) return true;
       const znode = this.znodeOf(ledgerId);
       if (znode === undefined) return this.mayBeRestored || this.former.length > 0;
       return decodeLedgerMetadata(dataOf(znode)).state !== "OPEN";
-    });
+    };
+    // The probe's ledgers never have metadata.
+    const isDeleted = (ledgerId: bigint): boolean =>
+      this.znodeOf(ledgerId) === undefined && (ledgerId <= counterIdMax || this.isCollected(ledgerId));
+    return new BookieModel(mayFenceItself, isDeleted);
   }
 
   /** Whether it has ever stored the entry durably. */

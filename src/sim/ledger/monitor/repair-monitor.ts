@@ -196,8 +196,15 @@ export class RepairMonitor implements BookieObserver {
   serving({ id, node, monitor }: BookieProcess): void {
     const loss = this.losses.get(id);
     if (loss === undefined || !monitor.isLost) return;
+    // Without its metadata the master key is unknown, so the journal cannot have the fence.
+    const isFencedByLimbo = (ledgerId: bigint): boolean =>
+      ledgerId === monitor.protectedLedger && node.limbo.all.get(ledgerId) === "fence";
     for (const ledgerId of loss.closed)
-      if (this.isClosedOn(id, ledgerId) && node.entries?.ledgers.get(ledgerId)?.fenced !== true)
+      if (
+        this.isClosedOn(id, ledgerId) &&
+        node.entries?.ledgers.get(ledgerId)?.fenced !== true &&
+        !isFencedByLimbo(ledgerId)
+      )
         this.fail(
           "fence-stays",
           ledgerId,

@@ -29,7 +29,12 @@ export class WakeMonitor {
         awaited?.set(bookie, Math.max(awaited.get(bookie) ?? -1, response.entryId));
         this.checkSoon(response.ledgerId);
       };
-      sendRequest(bookie, request, timeout, request.type === "add" ? observe : onResponse);
+      sendRequest(
+        bookie,
+        request,
+        timeout,
+        request.type === "add" && request.flag === undefined ? observe : onResponse,
+      );
     };
   }
 

@@ -1,5 +1,6 @@
 import type { Task } from "../../../core/base/task.ts";
 import { second } from "../../../core/base/units.ts";
+import { isMetadataFault, type Metadata, MetadataFault } from "../../../core/io/metadata.ts";
 import type { LedgerWriter } from "../../../core/ledger/client/ledger-writer.ts";
 import type { CreateLedger } from "../../../core/ledger/client/ledgers.ts";
 import { LedgerFault } from "../../../core/ledger/fault.ts";
@@ -203,7 +204,7 @@ export class AdminWorkload {
       client.fail("ledger-metadata", { ledgerId }, "it does not exist, but was found");
   }
 
-  private *remove(model: LedgerModel): Task<void> {
+  *remove(model: LedgerModel): Task<void> {
     const { client } = this;
     if (model === client.workload.models[0]) return;
     model.isDeleted = true;
@@ -228,11 +229,28 @@ export class AdminWorkload {
       .map(({ ledgerId }) => ledgerId);
     const listed: bigint[] = [];
     yield* client.sync();
-    // biome-ignore lint/correctness/useYield: `list` takes a task, and this one has nothing to wait for
-    yield* this.store.list(function* (ids) {
-      listed.push(...ids);
-    });
-    const missing = registry.ids.find((id) => before.has(id) && !listed.includes(id));
+    // Sometimes the parent znode of the short ids is protected. The long ids must still be listed.
+    const denied = this.dice.oneIn(2) ? `${this.store.root}/00` : undefined;
+    const port: Metadata = Object.create(null);
+    let wasDenied = false;
+    port.children = (path, done) => {
+      if (path !== denied) return client.metadata.children(path, done);
+      wasDenied = true;
+      client.ports.clock.soon(() => done(new MetadataFault("not-authorised", path), []));
+    };
+    try {
+      // biome-ignore lint/correctness/useYield: `list` takes a task, and this one has nothing to wait for
+      yield* new LedgerStore(port, this.store.root, "hierarchical").list(function* (ids) {
+        listed.push(...ids);
+      });
+      if (wasDenied)
+        client.fail("ledger-metadata", undefined, "an incomplete list of ledgers is reported as complete");
+    } catch (error) {
+      if (!isMetadataFault(error, "not-authorised")) throw error;
+    }
+    const isVisible = (id: bigint): boolean =>
+      before.has(id) && !this.store.pathOf(id).startsWith(`${denied}/`);
+    const missing = registry.ids.find((id) => isVisible(id) && !listed.includes(id));
     const wrong = listed.find((id, at) => id <= (listed[at - 1] ?? -1n) || gone.includes(id));
     if (missing !== undefined)
       client.fail("ledger-metadata", { ledgerId: missing }, "the list of ledgers lacks it");

@@ -12,7 +12,7 @@ import { type Dice, processDice } from "../../dice.ts";
 import type { ClientHost } from "../../scenario.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 import { protocolLimits } from "../model/bookie-refusals.ts";
-import { headerOf, type LedgerBounds } from "../model/bookie-state.ts";
+import { headerOf, type LedgerBounds, never } from "../model/bookie-state.ts";
 import { encodeV2Call, int64s, keyOfV2Call, type V2Call } from "./protocol-v2.ts";
 
 /** Scratch ledgers have ids from here on, which no counter reaches and a double cannot hold. */
@@ -38,7 +38,7 @@ interface Scratch {
 
 /**
  * A client that speaks the bookie protocol directly, in versions 2 and 3, as Apache's clients and tools do. It
- * sends every operation, valid and invalid, at and just past each limit. It writes only scratch ledgers, and
+ * sends every operation, valid and invalid, at and just past each limit. It writes only scratch and deleted ledgers, and
  * reads those of the other clients too. `BookieModel` checks the responses.
  */
 export class BookieProbe {
@@ -105,7 +105,8 @@ export class BookieProbe {
   /** @param usedKeys set for a connection of version 2, whose responses must be distinguishable. */
   private frameOf(bookie: BookieId, usedKeys: Set<string> | undefined): Uint8Array | undefined {
     const { dice } = this;
-    const drawn = dice.oneIn(3) ? this.readOfAnyLedger(bookie) : this.requestOnScratch(bookie);
+    const stale = dice.oneIn(20) ? this.addOfPausedWriter(bookie) : undefined;
+    const drawn = stale ?? (dice.oneIn(3) ? this.readOfAnyLedger(bookie) : this.requestOnScratch(bookie));
     const outgoing = dice.oneIn(60) ? { ...drawn, version: 2 } : drawn;
     const txnId = BigInt(++this.count) + (dice.oneIn(8) ? 2n ** 63n : 0n);
     if (usedKeys === undefined) {
@@ -148,6 +149,19 @@ export class BookieProbe {
 
   private boundsOf(bookie: BookieId, ledgerId: bigint): LedgerBounds {
     return this.cluster.watch(bookie).model.boundsOf(ledgerId);
+  }
+
+  /** An add to a ledger that the bookie has fenced and collected, if there is one. */
+  private addOfPausedWriter(bookie: BookieId): OutgoingRequest | undefined {
+    const collected = [...this.cluster.watch(bookie).model.ledgers].filter(
+      ([ledgerId, { isCollected, durable }]) =>
+        ledgerId < scratchIdMin && isCollected && durable.fencedAt < never,
+    );
+    if (collected.length === 0) return undefined;
+    const [ledgerId, { durable }] = this.dice.pick(collected);
+    const { key: masterKey = wrongKey, lastEntryId } = durable;
+    const entryId = lastEntryId + 1;
+    return { type: "add", ledgerId, entryId, masterKey, body: int64s(ledgerId, entryId, -1, 0) };
   }
 
   private readOfAnyLedger(bookie: BookieId): OutgoingRequest {

@@ -5,10 +5,14 @@ import { LedgerFault, type LedgerFaultCode } from "../../../core/ledger/fault.ts
 import type { Entry } from "../../../core/ledger/protocol/entry.ts";
 import type { Dice } from "../../dice.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
+import { AdminWorkload } from "./admin-workload.ts";
 import { isLedgerFault, type SimLedgerClient } from "./ledger-client.ts";
+import { ReaderWorkload } from "./reader-workload.ts";
 
 const thinkTimeMax: Micros = 500 * millisecond;
 const silentMax: Micros = 12 * second;
+/** Bookies usually collect a deleted ledger within this time. */
+const collectedWithin: Micros = 9 * second;
 const payloadBytesMax = 5_253_120;
 const digestBytes = { CRC32: 8, CRC32C: 4, HMAC: 20, DUMMY: 0 } as const;
 
@@ -21,6 +25,8 @@ export class WriterWorkload {
   private nextId = 0;
   private inFlight = 0;
   private hasFailed = false;
+  /** An entry of a deleted ledger that has lost its ack quorum. */
+  private unstorableId: number | undefined;
   private hasGap = false;
   private isClosing = false;
   private onDrained: (() => void) | undefined;
@@ -45,9 +51,38 @@ export class WriterWorkload {
 
   private *resume(): Task<void> {
     const { client, dice } = this;
-    yield* client.pause(dice.below(silentMax));
+    const { writeQuorumSize, ackQuorumSize } = this.model.options;
+    if (dice.oneIn(4)) yield* this.outliveLedger();
+    else if (writeQuorumSize === ackQuorumSize && dice.oneIn(3)) yield* this.loseBookieOfDeletedLedger();
+    else yield* client.pause(dice.below(silentMax));
     yield* this.appendBursts(1 + dice.below(2));
     if (client.isActive && !this.model.isLeftOpen && dice.oneIn(2)) yield* this.close();
+  }
+
+  /** The ledger is recovered, deleted and collected during the silence. */
+  private *outliveLedger(): Task<void> {
+    const { client, dice, model } = this;
+    yield* new ReaderWorkload(client, dice).open(model, true);
+    if (!client.isActive) return;
+    yield* new AdminWorkload(client, dice).remove(model);
+    yield* client.pause(collectedWithin);
+  }
+
+  /** Apache's bookies forget a collected ledger's fence, so the writer must not take a failed bookie back. */
+  private *loseBookieOfDeletedLedger(): Task<void> {
+    const { client, dice, model } = this;
+    yield* this.drain();
+    if (!client.isActive) return;
+    yield* new AdminWorkload(client, dice).remove(model);
+    if (model.metadata !== undefined) return;
+    const { bookies } = client.ledgers;
+    const sendRequest = bookies.sendRequest.bind(bookies);
+    bookies.sendRequest = (bookie, request, timeout, onResponse) => {
+      if (request.type !== "add" || request.ledgerId !== model.ledgerId || this.unstorableId !== undefined)
+        return sendRequest(bookie, request, timeout, onResponse);
+      this.unstorableId = request.entryId;
+      client.ports.clock.soon(() => onResponse(undefined));
+    };
   }
 
   private *appendBursts(count: number): Task<void> {
@@ -143,6 +178,8 @@ export class WriterWorkload {
     if (error === undefined) {
       if (id !== entryId)
         client.fail("acknowledged-in-order", model, `append ${entryId} returned the id ${id}`);
+      if (entryId === this.unstorableId)
+        client.fail("acknowledged-is-stored", model, `append ${entryId} reconnected after the deletion`);
       model.acknowledge(entryId, client.now);
       client.wakes.checkSoon(model.ledgerId);
       if (this.inFlight === 0) client.emit("has acknowledgements for", model, { upTo: entryId });

@@ -110,6 +110,11 @@ export class MetadataGuard {
     return this.surveyed;
   }
 
+  /** The highest counter id that the bookie has ever stored; -1 for none. */
+  get highestStoredId(): bigint {
+    return this.highestLedgerId;
+  }
+
   get kept(): ReadonlySet<bigint> {
     return this.file.kept.ids;
   }

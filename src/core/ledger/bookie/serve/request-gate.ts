@@ -79,7 +79,7 @@ export class RequestGate {
     });
   }
 
-  private refusalOf(request: BookieRequest): Status | undefined {
+  refusalOf(request: BookieRequest): Status | undefined {
     if (!("ledgerId" in request)) return undefined;
     const { verdict, survey } = this.guard;
     const { ledgerId, type } = request;

@@ -63,7 +63,6 @@ export class BookieDiskSpace {
     return this.options.directories;
   }
 
-  /** A directory that cannot be measured keeps its last result. */
   /** @returns the fault of a directory that could not be measured, and keeps its last figures. */
   *measure(): Task<DiskFault | undefined> {
     const { measure, directories, journalDirectory, memtableBytesMax } = this.options;

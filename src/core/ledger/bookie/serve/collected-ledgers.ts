@@ -1,0 +1,120 @@
+import { runTask, type Task } from "../../../base/task.ts";
+import { mebibyte } from "../../../base/units.ts";
+import { asFault, rethrowBug } from "../../../io/faults.ts";
+import { counterIdMax } from "../../metadata/ledger-ids.ts";
+import type { LedgerStore } from "../../metadata/ledger-store.ts";
+import type { AddRequest, BookieRequest, WriteLacRequest } from "../../protocol/request.ts";
+import type { Status } from "../../protocol/status.ts";
+
+/** Older ids are folded into a bound. */
+const rememberedMax = 65_536;
+const waitingBytesMax: number = 64 * mebibyte;
+
+type WriterRequest = AddRequest | WriteLacRequest;
+
+export interface Refusal {
+  readonly status: Status;
+  readonly why: string;
+}
+
+export interface CollectedLedgersOptions {
+  readonly metadata: Pick<LedgerStore, "find">;
+  readonly stored: ReadonlyMap<bigint, unknown>;
+  /** The highest counter id that the bookie had stored before this start. */
+  readonly highestLedgerId: bigint;
+}
+
+/**
+ * Keeps a ledger fenced after garbage collection has dropped its fence. Otherwise:
+ *
+ * 1. A writer pauses. Its successor fences the ledger, and deletes it because it is empty.
+ * 2. The bookies collect the ledger.
+ * 3. The writer resumes. The bookies take the ledger for a new one, and acknowledge entries that no reader finds.
+ *
+ * So a writer may start a ledger that the bookie may have collected only if the metadata has that ledger. New ledgers
+ * have higher ids, and need no lookup.
+ */
+export class CollectedLedgers {
+  private readonly options: CollectedLedgersOptions;
+  private readonly remembered = new Set<bigint>();
+  /** Any ledger up to this id may have been collected. */
+  private bound: bigint;
+  private readonly waiting = new Map<bigint, ((refusal: Refusal | undefined) => void)[]>();
+  private waitingBytes = 0;
+
+  constructor(options: CollectedLedgersOptions) {
+    this.options = options;
+    this.bound = options.highestLedgerId;
+  }
+
+  get lookupsInFlight(): number {
+    return this.waiting.size;
+  }
+
+  add(ledgerId: bigint): void {
+    this.remembered.add(ledgerId);
+    for (const oldest of this.remembered) {
+      if (this.remembered.size <= rememberedMax) return;
+      this.remembered.delete(oldest);
+      if (oldest > this.bound && oldest <= counterIdMax) this.bound = oldest;
+    }
+  }
+
+  /** @returns the request if it must wait for `lookUp`. */
+  doubtful(request: BookieRequest): WriterRequest | undefined {
+    if (request.type !== "write-lac" && (request.type !== "add" || request.flag === "RECOVERY_ADD"))
+      return undefined;
+    const { ledgerId } = request;
+    const mayBeCollected =
+      this.remembered.has(ledgerId) || (ledgerId <= this.bound && !this.options.stored.has(ledgerId));
+    return mayBeCollected ? request : undefined;
+  }
+
+  /** The requests of one ledger share a lookup, and keep their order. @param done receives a copy of the request. */
+  lookUp(request: WriterRequest, done: (request: WriterRequest, refusal: Refusal | undefined) => void): void {
+    const { ledgerId, body, masterKey } = request;
+    if (this.waitingBytes >= waitingBytesMax)
+      return done(request, {
+        status: "ETOOMANYREQUESTS",
+        why: "too many entries are waiting for the metadata",
+      });
+    const copy = { ...request, body: Uint8Array.from(body), masterKey: Uint8Array.from(masterKey) };
+    const queue = this.waiting.get(ledgerId) ?? [];
+    this.waitingBytes += copy.body.length;
+    queue.push((refusal) => {
+      this.waitingBytes -= copy.body.length;
+      done(copy, refusal);
+    });
+    if (queue.length > 1) return;
+    this.waiting.set(ledgerId, queue);
+    runTask(this.refusalOf(ledgerId), (error, refusal) => {
+      rethrowBug(error);
+      if (refusal === undefined) this.remembered.delete(ledgerId);
+      this.release(ledgerId, refusal);
+    });
+  }
+
+  private *refusalOf(ledgerId: bigint): Task<Refusal | undefined> {
+    try {
+      const found = yield* this.options.metadata.find(ledgerId);
+      return found === undefined ? { status: "EFENCED", why: "it has been deleted" } : undefined;
+    } catch (error) {
+      const { code, message } = asFault(error);
+      // Only a znode that exists can deny access.
+      return code === "not-authorised"
+        ? undefined
+        : { status: "EIO", why: `cannot check that it exists: ${message}` };
+    }
+  }
+
+  private release(ledgerId: bigint, refusal: Refusal | undefined): void {
+    const queue = this.waiting.get(ledgerId) ?? [];
+    this.waiting.delete(ledgerId);
+    for (const done of queue) done(refusal);
+  }
+
+  stop(): void {
+    for (const ledgerId of this.waiting.keys())
+      this.release(ledgerId, { status: "EIO", why: "the bookie is stopping" });
+  }
+}

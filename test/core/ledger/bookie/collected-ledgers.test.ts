@@ -1,0 +1,56 @@
+import { expect } from "chai";
+import { wait } from "#core/base/task";
+import { second } from "#core/base/units";
+import { CollectedLedgers } from "#core/ledger/bookie/serve/collected-ledgers";
+import { NodeCluster } from "../support/node-cluster.ts";
+
+const single = { ensembleSize: 1, writeQuorumSize: 1, ackQuorumSize: 1 };
+
+describe("a bookie that has collected a ledger", () => {
+  for (const restarts of [false, true]) {
+    function collected() {
+      const cluster = new NodeCluster(1, { collectInterval: 2 * second });
+      const [host] = cluster.bookies;
+      const [older, writer] = [cluster.create(single), cluster.create(single)];
+      cluster.append(writer);
+      cluster.run(cluster.store.remove(writer.ledgerId));
+      cluster.pass(6 * second);
+      if (restarts) {
+        host.kill();
+        host.start();
+        cluster.pass(10 * second);
+      }
+      expect(host.node.entries.ledgers.size).to.equal(0);
+      return { cluster, older, writer };
+    }
+    const when = restarts ? ", also after a restart" : "";
+
+    it(`refuses its writer${when}`, () => {
+      const { cluster, writer } = collected();
+      expect(() => cluster.append(writer)).to.throw("fenced");
+    });
+
+    it(`accepts an older ledger's first entry, and a new ledger with that id${when}`, () => {
+      const { cluster, older, writer } = collected();
+      expect(cluster.append(older)).to.equal(0);
+      expect(cluster.append(cluster.create({ ...single, ledgerId: writer.ledgerId }))).to.equal(0);
+    });
+  }
+
+  it("still doubts the ids that it no longer remembers", () => {
+    const collected = new CollectedLedgers({ stored: new Map(), highestLedgerId: -1n });
+    for (let ledgerId = 0n; ledgerId < 70_000n; ledgerId++) collected.add(ledgerId);
+    const isDoubtful = (ledgerId) => collected.doubtful({ type: "add", ledgerId }) !== undefined;
+    expect([0n, 69_999n, 70_000n].map(isDoubtful)).to.deep.equal([true, true, false]);
+  });
+
+  it("limits the bytes that wait for the metadata, and refuses them when it stops", () => {
+    const metadata = { find: () => wait(() => undefined) };
+    const collected = new CollectedLedgers({ metadata, stored: new Map(), highestLedgerId: 1n });
+    const request = { ledgerId: 1n, masterKey: new Uint8Array(1), body: new Uint8Array(32 << 20) };
+    const statuses = [];
+    for (let n = 0; n < 3; n++) collected.lookUp(request, (_, { status }) => statuses.push(status));
+    collected.stop();
+    expect(statuses).to.deep.equal(["ETOOMANYREQUESTS", "EIO", "EIO"]);
+  });
+});
