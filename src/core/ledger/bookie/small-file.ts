@@ -35,8 +35,10 @@ export function* readWholeFile(disk: Disk, path: string): Task<Uint8Array | unde
     if (isMissing(error)) return undefined;
     throw error;
   }
-  const size = yield* wait<number>((done) => file.size(done));
-  const bytes = yield* wait<Uint8Array>((done) => file.read(0, size, done));
-  yield* wait<void>((done) => file.close(done));
-  return bytes;
+  try {
+    const size = yield* wait<number>((done) => file.size(done));
+    return yield* wait<Uint8Array>((done) => file.read(0, size, done));
+  } finally {
+    yield* wait<void>((done) => file.close(done));
+  }
 }
