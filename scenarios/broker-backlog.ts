@@ -6,7 +6,7 @@ import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 /** The waiting messages alone exceed the size limit, so their copies expire as soon as they are written. */
 export const brokerBacklog: Scenario = serviceScenario({
   name: "broker-backlog",
-  summary: "brokers owe more delayed messages than retention keeps",
+  summary: "delayed messages exceed what retention keeps",
   roles: { broker: 3, names: 1 },
   rolesMin: { broker: 1 },
   createService: brokersWithBacklog,

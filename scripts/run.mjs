@@ -15,7 +15,7 @@ function stopWithShell() {
   }, parentPollMs).unref();
 }
 
-if (process.env.npm_lifecycle_script?.startsWith("node scripts/run.mjs")) stopWithShell();
+if (/(^|&& )node scripts\/run\.mjs/.test(process.env.npm_lifecycle_script ?? "")) stopWithShell();
 await import("./build.mjs");
 if (process.exitCode === 0) {
   process.exitCode = undefined;

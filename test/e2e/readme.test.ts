@@ -37,8 +37,9 @@ describe("e2e: the README", function () {
     const scripts = JSON.parse(fs.readFileSync(path.join(projectRoot, "package.json"), "utf8")) as {
       readonly scripts: Readonly<Record<string, string>>;
     };
-    // A signal to npm reaches the program only if there is no shell between them.
-    for (const name of ["sim", "start", "test"]) expect(scripts.scripts[name]).to.match(/&& exec \w/);
+    // A signal to npm reaches the program only without a shell between them, or if run.mjs watches that shell.
+    for (const name of ["sim", "start", "test"])
+      expect(scripts.scripts[name]).to.match(/^(exec )?node scripts\/run\.mjs [^&]+$/);
   });
 
   it("the first command runs after `npm ci`", async () => {
