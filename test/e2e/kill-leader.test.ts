@@ -61,7 +61,7 @@ describe("e2e: three processes under load", function () {
       expect(lines.filter((line) => /"msg":"(leader|follower of n\d) in term|"kind":"role"/.test(line))).to
         .not.be.empty;
       // By now there have been thousands of entries and about twenty elections.
-      expect(lines.length, log).to.be.below(600);
+      expect(lines.length, logFile).to.be.below(600);
       const page = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
       const served = metricsOfPage(page);
       const described = manual.map(({ name, type, labels }, at) => ({

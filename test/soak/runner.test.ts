@@ -181,7 +181,7 @@ describe("npm run soak @slow", () => {
       const { code, stdout, stderr } = run(...args);
       expect([code, stdout]).to.deep.equal([64, ""]);
       expect(stderr)
-        .to.contain("bit-flips, bookies, broker-backlog, broker-kills, broker-upgrade, crash-states")
+        .to.contain("bit-flips, bookies, broker-backlog, broker-kills, broker-upgrade, cluster-upgrade")
         .and.to.contain("fuzz");
     }
   });
