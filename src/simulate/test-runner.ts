@@ -116,15 +116,24 @@ export function currentTest(stack: string, isInspected: boolean): Test {
     };
   }
   const runner = process.env["NODE_TEST_CONTEXT"] === undefined ? [] : ["--test"];
+  // From Node.js 24, `--test` copies NODE_OPTIONS into the arguments. The command inherits those anyway.
+  const inherited = loaderFlags(nodeOptions());
+  const flags = loaderFlags(process.execArgv).filter((flag) => !inherited.includes(flag));
   return {
     ...common,
-    command: command("node", ...loaderFlags(process.execArgv), ...runner, shortPath(file)),
+    command: command("node", ...flags, ...runner, shortPath(file)),
   };
 }
 
 function fileOf(frame: string): string | undefined {
   const file = /(?:\(|at (?:async )?)((?:file:|\/|[A-Za-z]:[\\/]).*?):\d+:\d+\)?$/.exec(frame)?.[1];
   return file?.startsWith("file:") ? fileURLToPath(file) : file;
+}
+
+/** The words of NODE_OPTIONS. Within double quotes, a backslash escapes the next character. */
+function nodeOptions(): string[] {
+  const words = process.env["NODE_OPTIONS"]?.match(/(?:"(?:\\.|[^"\\])*"|[^\s"])+/g) ?? [];
+  return words.map((word) => (word.includes('"') ? word.replace(/\\(.)|"/g, "$1") : word));
 }
 
 /** The flags without which the test file may not load. */

@@ -75,6 +75,7 @@ export class ClientModel {
   }
 
   isRegistered(link: MonitoredLink): boolean {
+    // Expire the silent clients first.
     this.current();
     return this.heartbeats.has(link);
   }
