@@ -4,8 +4,7 @@ import { freePorts } from "../support/free-ports.ts";
 import { retry } from "../support/processes.ts";
 import type { Processes } from "./processes.ts";
 import { brokers, nameServer } from "./roles.ts";
-import type { Server } from "./server.ts";
-import { startAll, startMsMax } from "./server.ts";
+import { type Server, startAll, startMsMax } from "./server.ts";
 
 /** A name server and a group of three brokers. */
 export interface BrokerGroup {

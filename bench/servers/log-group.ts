@@ -4,8 +4,7 @@ import { freePort, freePorts } from "../support/free-ports.ts";
 import { retry } from "../support/processes.ts";
 import type { Processes } from "./processes.ts";
 import { logNode, peerList } from "./roles.ts";
-import type { Server } from "./server.ts";
-import { localAddress } from "./server.ts";
+import { localAddress, type Server } from "./server.ts";
 
 export interface LogGroupOptions {
   readonly size?: number;

@@ -4,10 +4,8 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { Abandoned, stopOwned } from "../support/processes.ts";
 import { compiledProgram, projectRoot } from "../support/project.ts";
-import type { Environment, SpawnOptions } from "./process.ts";
-import { Process } from "./process.ts";
-import type { Command, ServerPlan } from "./server.ts";
-import { Server } from "./server.ts";
+import { type Environment, Process, type SpawnOptions } from "./process.ts";
+import { type Command, Server, type ServerPlan } from "./server.ts";
 
 export interface Finished {
   readonly code: number;

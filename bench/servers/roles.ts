@@ -2,8 +2,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { freePort, freePortRange, freePorts } from "../support/free-ports.ts";
 import type { Processes } from "./processes.ts";
-import type { Server } from "./server.ts";
-import { localAddress } from "./server.ts";
+import { localAddress, type Server } from "./server.ts";
 
 /** One function for each role. It writes the configuration and returns the server, which is not started yet. */
 

@@ -4,8 +4,7 @@ import { text as readText } from "node:stream/consumers";
 import type { Role } from "#prod/base/roles";
 import { retry } from "../support/processes.ts";
 import { compiledProgram } from "../support/project.ts";
-import type { Environment } from "./process.ts";
-import { Process } from "./process.ts";
+import { type Environment, Process } from "./process.ts";
 
 /** A server preallocates its first segments, which takes a while on a slow disk. */
 export const startMsMax = 120_000;

@@ -2,17 +2,16 @@ import * as net from "node:net";
 import { freePort } from "../support/free-ports.ts";
 import { retry } from "../support/processes.ts";
 import type { Processes } from "./processes.ts";
-import type { RoleOptions } from "./roles.ts";
 import {
   addressList,
   bookie,
   bookieClusterSettings,
   ledgersRoot,
   metadataServers,
+  type RoleOptions,
   writeProxy,
 } from "./roles.ts";
-import type { Server } from "./server.ts";
-import { startAll, startMsMax } from "./server.ts";
+import { type Server, startAll, startMsMax } from "./server.ts";
 
 export interface StreamCluster {
   readonly processes: Processes;

@@ -11,7 +11,7 @@ import { sizeOf } from "./volume.ts";
 
 type Done = (error: Error | null, ...results: unknown[]) => void;
 
-/** At first the job read any kind of file itself, and its error named the path. Only Node's source tells which. */
+/** At first the job read any kind of file itself, and its error named the path. Only Node's source shows which. */
 const readsDirectories = !realBinding<{ natives: { fs: string } }>("builtins").natives.fs.includes(
   "non-regular files",
 );

@@ -1,13 +1,13 @@
 import { LogError } from "../../../base/errors.ts";
 import { type Task, wait } from "../../../base/task.ts";
-import { type Disk, isFull } from "../../../io/disk.ts";
+import { type Disk, isFull, isMissing } from "../../../io/disk.ts";
 import { replaceFile } from "../../../io/replace-file.ts";
 import { directorySeed } from "../../../storage/format/batch.ts";
 import { identityName, readIdentity } from "../../../storage/format/identity.ts";
 import { decodeSlot, slotBytes } from "../../../storage/format/meta.ts";
 import { segmentNumber } from "../../../storage/format/segment.ts";
 import { metaName } from "../../../storage/meta-file.ts";
-import { isMissing, readWholeFile } from "../small-file.ts";
+import { readWholeFile } from "../small-file.ts";
 import { checkpointName, readCheckpoint, reserveName } from "../store/checkpoint.ts";
 import { isEntryLogName } from "../store/entry-log.ts";
 import type { ExtraDirectory } from "./extra-directories.ts";
