@@ -3,6 +3,7 @@
  * folders import only these types from `src/guest`, never its code.
  */
 import type { Micros } from "../core/base/units.ts";
+import type { NemesisFault } from "../sim/nemesis/catalogue.ts";
 import type { NemesisPlan } from "../sim/nemesis/plan.ts";
 import type { FaultRanges, FaultSettings } from "../sim/settings.ts";
 import type { Decision } from "../sim/world/decisions.ts";
@@ -11,6 +12,11 @@ import type { Decision } from "../sim/world/decisions.ts";
 export interface ProgramPlan {
   /** The real, absolute path of the main module. */
   readonly entry: string;
+  /**
+   * An ES module whose default export is the client or a stand-in's handler. It replaces the contents of
+   * `entry`, which then only locates its imports and names it in stack traces.
+   */
+  readonly source?: string;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   /** The absolute working directory. It is created if it does not exist. */
@@ -20,18 +26,17 @@ export interface ProgramPlan {
 }
 
 export interface HostPlan extends ProgramPlan {
-  /** A DNS label, other than `client`, `localhost` and the names of the metadata servers. */
+  /** A DNS name, other than `client`, `localhost` and the names of the metadata servers. */
   readonly name: string;
   /** Whether a supervisor restarts the process when it exits. If not, an exit fails the run. */
   readonly restart: boolean;
+  /** Whether only the faults that name it affect it. */
+  readonly isSpared?: boolean;
+  /** Set if the main module exports a handler. Each start gets a copy of `state`. */
+  readonly standIn?: { readonly ports: readonly number[]; readonly state: unknown };
 }
 
 export interface ClientPlan extends ProgramPlan {
-  /**
-   * An ES module whose default export is the client. It replaces the contents of `entry`, which then only
-   * locates its imports and names it in stack traces.
-   */
-  readonly source?: string;
   /** Passed to the client as `sim.data`. */
   readonly data?: unknown;
 }
@@ -51,6 +56,8 @@ export interface Plan {
   readonly clientWithin: Micros;
   readonly faults: FaultRanges;
   readonly nemesis: NemesisPlan;
+  /** The hosts of the faults that name some. */
+  readonly targets?: { readonly [fault in NemesisFault]?: readonly string[] };
 }
 
 /** One run. The optional fields are those of the shrinker's `Attempt`. */
@@ -172,6 +179,8 @@ export interface RunOutcome {
   readonly missingPaths: readonly string[];
   /** The first files that were not found inside a working directory, relative to it. */
   readonly missingInCwd: readonly { readonly host: string; readonly file: string }[];
+  /** The first names that were looked up and are not hosts. */
+  readonly unknownNames: readonly string[];
   readonly traceHash: string;
   readonly events: number;
   readonly simulatedMicros: Micros;
@@ -197,6 +206,8 @@ export interface Simulation<Data = unknown> {
   readonly faulty: boolean;
   /** Waits for simulated time. */
   sleep(ms: number): Promise<void>;
+  /** A copy of a stand-in's current `state`. */
+  state<State = Record<string, unknown[]>>(host: string): State;
   /** Kills the host's process, or cuts the host's power, which also loses unsynced writes. Default: `kill`. */
   crash(host: string, how?: "kill" | "power"): Promise<void>;
   /** Starts the host, after killing it if it is running. Resolves when it listens, or after a second. */

@@ -231,8 +231,11 @@ export class SimRun {
     for (const node of this.cluster.machines) this.cluster.start(node);
     this.workload.start();
     this.service.start();
-    startFaults(this.nemesis, withStandardKeys(this.scenario.disturbances ?? {}), (name) =>
-      this.injections.count(name),
+    startFaults(
+      this.nemesis,
+      withStandardKeys(this.scenario.disturbances ?? {}),
+      (name) => this.injections.count(name),
+      this.scenario.restrictFault,
     );
     this.scenario.nemesis?.(this.nemesis);
     if (this.scenario.hasFaultyMinority === true) {

@@ -13,6 +13,7 @@ import type { Retention } from "../core/node/snapshot/retention.ts";
 import type { NodeAtEnd, Violation } from "./checker/checker.ts";
 import type { History } from "./history/history.ts";
 import type { Situation } from "./log/situations.ts";
+import type { NemesisFault } from "./nemesis/catalogue.ts";
 import type { Burst, FaultControls } from "./nemesis/fault-controls.ts";
 import type { NemesisPlan } from "./nemesis/plan.ts";
 import type { Disturbance } from "./released-names.ts";
@@ -110,6 +111,8 @@ export interface Scenario {
   readonly disturbances?: NemesisPlan;
   /** Fails one node at a time, and checks progress during the faults. Use it without other faults. */
   readonly hasFaultyMinority?: boolean;
+  /** Returns the controls that one fault of the catalogue uses, which may hide some machines from it. */
+  readonly restrictFault?: (fault: NemesisFault, controls: FaultControls) => FaultControls;
   /** Schedules custom faults that the catalogue does not have. Called once, at the start of a run. */
   nemesis?(world: FaultControls): void;
 }

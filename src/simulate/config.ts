@@ -1,6 +1,5 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { deserialize, serialize } from "node:v8";
 import type { Plan } from "../guest/protocol.ts";
 import { parseFaults } from "./faults.ts";
 import { isDirectory, mountsFor, packageRoot } from "./mounts.ts";
@@ -9,6 +8,7 @@ import type { Launch } from "./pool.ts";
 import { parseClient, parseEnvironment, parseHosts } from "./programs.ts";
 import {
   checkedString,
+  cloneable,
   type Fields,
   fieldsOf,
   flagOf,
@@ -81,7 +81,8 @@ async function planOf(options: Fields, file: string): Promise<Plan> {
   const bases = options["root"] === undefined ? [here, root, process.cwd()] : [root, here, process.cwd()];
   const project = { root, file, bases, env: parseEnvironment("env", options["env"] ?? {}) };
   const metadata = integerOf("metadata", options["metadata"] ?? 0, 0, 7);
-  const hosts = parseHosts(options["hosts"], project, metadata);
+  const hosts = await parseHosts(options["hosts"], project, metadata);
+  const servers = Array.from({ length: metadata }, (_, n) => ({ name: `metadata${n}` }));
   const plan = {
     name: checkedString(
       "name",
@@ -91,22 +92,11 @@ async function planOf(options: Fields, file: string): Promise<Plan> {
     metadata,
     duration: secondsOf("seconds", options["seconds"] ?? 10, daySeconds),
     clientWithin: secondsOf("timeoutSeconds", options["timeoutSeconds"] ?? 120, 365 * daySeconds),
-    ...parseFaults(options["faults"] ?? {}, hosts.length + metadata),
+    ...parseFaults(options["faults"] ?? {}, [...hosts, ...servers]),
   };
   const mounts = listOf("mounts", options["mounts"] ?? [], directoryOf);
-  const data = cloneable(options["data"]);
+  const data = cloneable("data", options["data"]);
   const client = { ...(await parseClient(options["client"], project)), data };
   const entries = [...hosts, client].map(({ entry }) => path.dirname(entry));
   return { ...plan, client, mounts: [...new Set([...mountsFor([root, ...entries]), ...mounts])] };
-}
-
-/** A copy, so that a `check` that changes the original cannot change later runs. */
-function cloneable(data: unknown): unknown {
-  try {
-    return deserialize(serialize(data));
-  } catch (error) {
-    throw new OptionError(
-      `data must be plain data that can be sent to the client: ${(error as Error).message}`,
-    );
-  }
 }

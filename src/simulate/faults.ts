@@ -1,42 +1,44 @@
 import { millisecond, second } from "../core/base/units.ts";
-import type { Plan } from "../guest/protocol.ts";
+import type { HostPlan, Plan } from "../guest/protocol.ts";
 import type { NemesisFault } from "../sim/nemesis/catalogue.ts";
 import type { NemesisPlan } from "../sim/nemesis/plan.ts";
 import { type FaultRanges, type KnobPath, knobPaths, knobs, parseKnob } from "../sim/settings.ts";
-import { fieldsOf, invalid, OptionError } from "./values.ts";
+import { fieldsOf, invalid, listOf, OptionError } from "./values.ts";
 
 /** Simulated time, such as `"250ms"` or `"3s"`. */
 export type Duration = `${number}${"us" | "ms" | "s" | "m" | "h"}` | 0;
 type Size = number | `${number}${"B" | "KiB" | "MiB" | "GiB"}`;
 /** A value, or a range from which each seed picks one. */
 type Ranged<T> = T | readonly [low: T, high: T];
+/** A mean interval. With `hosts`, the fault affects only those, even if they are otherwise spared. */
+type Schedule = Duration | { readonly every: Duration; readonly hosts?: readonly string[] };
 
 /** Faults that are injected repeatedly, each with its mean interval. */
 interface RepeatedFaults {
   /** A host's process is killed, and restarts. What it wrote survives, even if it is not synced. */
-  readonly crashNode?: Duration;
+  readonly crashNode?: Schedule;
   /** All hosts lose power, and restart. Data that is not synced may be lost. */
-  readonly powerLoss?: Duration;
+  readonly powerLoss?: Schedule;
   /** A host receives SIGTERM, and restarts after it has exited. */
-  readonly gracefulRestart?: Duration;
+  readonly gracefulRestart?: Schedule;
   /** A host's process is paused for up to `process.pauseMax`. */
-  readonly pause?: Duration;
+  readonly pause?: Schedule;
   /** Hosts are partitioned from each other, or one from the client, for up to 3 s. */
-  readonly partition?: Duration;
+  readonly partition?: Schedule;
   /** Traffic from one host to another is delayed for up to 3 s. */
-  readonly clog?: Duration;
+  readonly clog?: Schedule;
   /** A disk is up to 100 times slower for up to 3 s. */
-  readonly slowDisk?: Duration;
+  readonly slowDisk?: Schedule;
   /** Disks are full for up to 3 s. */
-  readonly fullDisk?: Duration;
+  readonly fullDisk?: Schedule;
   /** All reads from a disk fail for up to 2.5 s. */
-  readonly readOutage?: Duration;
+  readonly readOutage?: Schedule;
   /** A bit on a disk is flipped. Usually the host also crashes. */
-  readonly bitFlip?: Duration;
+  readonly bitFlip?: Schedule;
   /** A host crashes, and restarts with an empty disk. */
-  readonly wipe?: Duration;
+  readonly wipe?: Schedule;
   /** A host's wall clock jumps by up to `clock.jumpMax`, in either direction. */
-  readonly clockJump?: Duration;
+  readonly clockJump?: Schedule;
 }
 
 const repeated: { readonly [name in keyof RepeatedFaults]-?: NemesisFault } = {
@@ -106,8 +108,14 @@ export interface Faults
 const defaults: FaultRanges = { "disk.survive": [0, 1], "process.downMax": 500 * millisecond };
 const clockJumpMax = 10 * second;
 
-/** @param machines hosts and metadata servers. @throws OptionError */
-export function parseFaults(value: unknown, machines: number): Pick<Plan, "faults" | "nemesis"> {
+/** A host or a metadata server. */
+type Machine = Pick<HostPlan, "name" | "isSpared">;
+
+/** @throws OptionError */
+export function parseFaults(
+  value: unknown,
+  all: readonly Machine[],
+): Pick<Plan, "faults" | "nemesis" | "targets"> {
   const given = fieldsOf("faults", value);
   const foreign = knobPaths.find((path) => path in given && !settings.includes(path));
   if (foreign !== undefined) {
@@ -122,10 +130,18 @@ export function parseFaults(value: unknown, machines: number): Pick<Plan, "fault
   }
   fieldsOf("faults", given, [...Object.keys(repeated), ...settings]);
   const nemesis: NemesisPlan = {};
+  const targets: { [fault in NemesisFault]?: readonly string[] } = {};
   // In a fixed order, so that reordering the options does not change the runs.
   for (const [name, fault] of Object.entries(repeated)) {
-    const mean = knobOf(`faults.${name}`, `nemesis.${fault}`, given[name] ?? 0);
+    const { mean, hosts } = parseSchedule(`faults.${name}`, fault, given[name] ?? 0, all);
     if (mean === 0) continue;
+    if (hosts !== undefined) targets[fault] = hosts;
+    const machines = all.filter(({ isSpared }) => hosts !== undefined || isSpared !== true).length;
+    if (machines === 0 || (fault === "clog" && machines === 1 && all.length > 1)) {
+      throw new OptionError(
+        `faults.${name} has nothing to affect, because stand-ins and hosts with \`faults: false\` are spared. Name its hosts: { every: "3s", hosts: ["${all[0]?.name}"] }.`,
+      );
+    }
     if (fault === "clog" && machines < 2) {
       throw new OptionError(
         `faults.${name} needs at least two hosts, because it never affects the client. To delay the client's traffic, use "network.stall".`,
@@ -138,7 +154,27 @@ export function parseFaults(value: unknown, machines: number): Pick<Plan, "fault
     given[path] === undefined ? [] : [[path, rangeOf(path, given[path])]],
   );
   const jumps = "clockJump" in nemesis ? { "clock.jumpMax": clockJumpMax } : {};
-  return { faults: { ...defaults, ...jumps, ...Object.fromEntries(ranges) }, nemesis };
+  return { faults: { ...defaults, ...jumps, ...Object.fromEntries(ranges) }, nemesis, targets };
+}
+
+function parseSchedule(
+  option: string,
+  fault: NemesisFault,
+  value: unknown,
+  machines: readonly Machine[],
+): { readonly mean: number; readonly hosts?: readonly string[] } {
+  if (typeof value !== "object" || Array.isArray(value))
+    return { mean: knobOf(option, `nemesis.${fault}`, value) };
+  const fields = fieldsOf(option, value, ["every", "hosts"]);
+  const mean = knobOf(`${option}.every`, `nemesis.${fault}`, fields["every"]);
+  if (fields["hosts"] === undefined) return { mean };
+  const names = machines.map(({ name }) => name);
+  const hosts = listOf(`${option}.hosts`, fields["hosts"], (element, host) => {
+    if (typeof host === "string" && names.includes(host)) return host;
+    throw invalid(element, `one of ${names.join(", ")}`, host);
+  });
+  if (hosts.length === 0) throw invalid(`${option}.hosts`, "at least one host", hosts);
+  return { mean, hosts };
 }
 
 /** Whether the plan asks for any fault. */

@@ -19,7 +19,28 @@ export interface HostOptions extends ProgramOptions {
   readonly entry: string | URL;
   /** Whether to restart the process when it exits. If not, an exit fails the run. Default: false. */
   readonly restart?: boolean;
+  /** False spares the host all faults that do not name it. Default: true, but false for a stand-in. */
+  readonly faults?: boolean;
 }
+
+/**
+ * Answers a request to a stand-in with a `Response`, a string or a JSON value. `Response.error()` drops the
+ * connection. Like a client, it cannot use variables or imports from outside its body.
+ */
+// A method's parameters are bivariant, so a handler can declare the type of its state.
+export type Handler = { handle(request: Request, state: object): unknown }["handle"];
+
+/** A host that stands in for an outside HTTP service. */
+export interface StandInOptions extends Pick<HostOptions, "env" | "restart" | "faults"> {
+  readonly handler: Handler;
+  /** Each run gets a copy, which the handler may change and the client reads with `sim.state`. Default: `{}`. */
+  readonly state?: object;
+  /** Each accepts both HTTP and HTTPS. Default: 80 and 443. */
+  readonly ports?: readonly number[];
+}
+
+/** A host is a plain value, so a function can build one. */
+export type Host = string | URL | HostOptions | Handler | StandInOptions;
 
 /** Only its source is run, in the simulation, so it cannot use variables or imports from outside its body. */
 export type Client<Value, Data> = (sim: Simulation<Data>) => Value | Promise<Value>;
@@ -30,7 +51,7 @@ export interface ClientOptions<Value, Data> extends ProgramOptions {
 
 export interface SimulateOptions<Value = unknown, Data = undefined> {
   /** The simulated machines, by host name. Each runs one Node.js process. */
-  readonly hosts: Readonly<Record<string, string | URL | HostOptions>>;
+  readonly hosts: Readonly<Record<string, Host>>;
   /** A function, or a module whose default export is one. It runs on a machine of its own, which never fails. */
   readonly client: Client<Value, Data> | string | URL | ClientOptions<Value, Data>;
   /** Cloned to `sim.data`. */

@@ -4,12 +4,14 @@ import * as path from "node:path";
 import { types } from "node:util";
 import type { ClientPlan, HostPlan, ProgramPlan } from "../guest/protocol.ts";
 import { posixPath } from "../prod/base/platform.ts";
-import { clientModule } from "./client-source.ts";
+import { functionModule } from "./function-source.ts";
 import {
   checkedString,
+  cloneable,
   type Fields,
   fieldsOf,
   flagOf,
+  integerOf,
   invalid,
   listOf,
   OptionError,
@@ -17,7 +19,9 @@ import {
 } from "./values.ts";
 
 const programKeys = ["entry", "args", "env", "cwd", "files"];
+const standInKeys = ["handler", "state", "ports", "env"];
 const hostsMax = 64;
+const hostNameCharsMax = 253;
 
 export interface Project {
   readonly root: string;
@@ -29,21 +33,39 @@ export interface Project {
 }
 
 /** @param metadata the number of metadata servers, which a client can use without any host. */
-export function parseHosts(value: unknown, project: Project, metadata: number): HostPlan[] {
+export async function parseHosts(value: unknown, project: Project, metadata: number): Promise<HostPlan[]> {
   const hosts = Object.entries(fieldsOf("hosts", value));
   if (hosts.length + metadata === 0 || hosts.length > hostsMax)
     throw new OptionError(`hosts must name 1 to ${hostsMax} hosts, such as { a: "./server.js" }.`);
-  return hosts.map(([name, host]) => {
-    checkHostName(name);
-    const option = `hosts.${name}`;
-    const fields = programFields(option, host, [...programKeys, "restart"]);
-    return {
-      ...programOf(option, fields, project),
-      name,
-      entry: entryOf(option, fields["entry"], project),
-      restart: flagOf(`${option}.restart`, fields["restart"] ?? false),
-    };
-  });
+  const plans: HostPlan[] = [];
+  for (const [name, host] of hosts) plans.push(await parseHost(name, host, project));
+  return plans;
+}
+
+async function parseHost(name: string, value: unknown, project: Project): Promise<HostPlan> {
+  checkHostName(name);
+  const option = name.includes(".") ? `hosts["${name}"]` : `hosts.${name}`;
+  const host = typeof value === "function" ? { handler: value } : value;
+  const isStandIn = "handler" in Object(host);
+  const fields = programFields(option, host, [
+    ...(isStandIn ? standInKeys : programKeys),
+    "restart",
+    "faults",
+  ]);
+  const common = {
+    ...programOf(option, fields, project),
+    name,
+    restart: flagOf(`${option}.restart`, fields["restart"] ?? false),
+    isSpared: !flagOf(`${option}.faults`, fields["faults"] ?? !isStandIn),
+  };
+  if (!isStandIn) return { ...common, entry: entryOf(option, fields["entry"], project) };
+  const { handler, state = {}, ports = [80, 443] } = fields;
+  if (typeof handler !== "function") throw invalid(`${option}.handler`, "a function", handler);
+  const standIn = {
+    ports: listOf(`${option}.ports`, ports, (element, port) => integerOf(element, port, 1, 65_535)),
+    state: cloneable(`${option}.state`, state),
+  };
+  return { ...common, standIn, ...(await functionModule(option, handler, project.file)) };
 }
 
 export async function parseClient(value: unknown, project: Project): Promise<ClientPlan> {
@@ -52,7 +74,7 @@ export async function parseClient(value: unknown, project: Project): Promise<Cli
   const { entry } = fields;
   const program = programOf("client", fields, project);
   if (typeof entry !== "function") return { ...program, entry: entryOf("client", entry, project) };
-  return { ...program, ...(await clientModule(entry, project.file)) };
+  return { ...program, ...(await functionModule("client", entry, project.file)) };
 }
 
 export function parseEnvironment(option: string, value: unknown): Record<string, string> {
@@ -66,9 +88,11 @@ export function parseEnvironment(option: string, value: unknown): Record<string,
 }
 
 function checkHostName(name: string): void {
-  if (!/^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name)) {
+  const hasValidLabels = name.split(".").every((label) => /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(label));
+  // A URL takes a name that ends in a number for an IP address.
+  if (!hasValidLabels || !/(^|\.)[a-z][^.]*$/.test(name) || name.length > hostNameCharsMax) {
     throw new OptionError(
-      `The host name "${name}" is invalid: use up to 63 lowercase letters, digits and inner hyphens, starting with a letter.`,
+      `The host name "${name}" is invalid: use a DNS name in lowercase, such as "app" or "api.example.com", without a scheme or a port.`,
     );
   }
   if (/^(client|localhost|metadata\d*)$/.test(name))

@@ -10,6 +10,7 @@ import { faultGroups } from "./fault-groups.ts";
 import { page } from "./page.ts";
 import { projectFileHint } from "./project-files.ts";
 import type { Shrunk } from "./shrinking.ts";
+import { unknownNamesHint } from "./stand-in-hints.ts";
 import { stepsOf } from "./steps.ts";
 import { isFrame, isUserFrame, printable, shortPath, truncated } from "./text.ts";
 import type { FailedTrial } from "./trial.ts";
@@ -81,7 +82,11 @@ export function report(
   // Hosts may run on after the client has returned.
   const shown = steps.filter(({ at }) => at <= problem.at);
   const isOfSetup = problem.kind === "idle" || outcome?.decisions.length === 0;
-  const hints = [problem.hint, outcome && isOfSetup ? projectFileHint(plan, outcome) : undefined];
+  const hints = [
+    problem.hint,
+    unknownNamesHint(outcome?.unknownNames ?? []),
+    outcome && isOfSetup ? projectFileHint(plan, outcome) : undefined,
+  ];
   const paragraphs = [
     [`${subject} failed: ${sentence.replace(/^(The|Two|Every)\b/, (word) => word.toLowerCase())}`],
     [...excerpt(shown), `${timeHead(problem.at)}! the run fails`],

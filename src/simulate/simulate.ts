@@ -12,7 +12,17 @@ import type { FailureKind } from "./trial.ts";
 
 export type { HttpExchange, Simulation, TimelineEvent } from "../guest/protocol.ts";
 export type { Duration, Faults } from "./faults.ts";
-export type { Client, ClientOptions, HostOptions, Run, SimulateOptions, Summary } from "./options.ts";
+export type {
+  Client,
+  ClientOptions,
+  Handler,
+  Host,
+  HostOptions,
+  Run,
+  SimulateOptions,
+  StandInOptions,
+  Summary,
+} from "./options.ts";
 export type { FailureKind } from "./trial.ts";
 
 type Failure = NonNullable<Result["failure"]>;

@@ -4,6 +4,7 @@ import type { Config } from "./config.ts";
 import { splitSegment } from "./fault-groups.ts";
 import { hasFaults } from "./faults.ts";
 import type { Run, Summary } from "./options.ts";
+import { unknownNamesHint } from "./stand-in-hints.ts";
 import { type FailedTrial, isFailed, type Parameters, runOf, runTrial, type Trial } from "./trial.ts";
 
 /** Later runs lose their timelines, which bounds memory. */
@@ -24,6 +25,7 @@ export async function sweep(
   const { firstSeed, lastSeed, plan } = config;
   const runs: Run[] = [];
   const idle: number[] = [];
+  const unknownNames = new Set<string>();
   const active = new Map<number, AbortController>();
   let failed: FailedTrial | undefined;
   let first: Trial | undefined;
@@ -56,6 +58,7 @@ export async function sweep(
       } else if (trial.outcome !== undefined) {
         runs.push(runOf(trial.outcome, seed - firstSeed < timelinesKept));
         if (trial.outcome.idle !== undefined) idle.push(seed);
+        for (const name of trial.outcome.unknownNames) unknownNames.add(name);
         hadFaults ||= trial.outcome.decisions.some(({ kind }) => kind !== splitSegment);
         onPassed?.(runs.length);
       }
@@ -75,7 +78,8 @@ export async function sweep(
   const warnings = [
     ...(idle.length > 0 ? [idleWarning(idle, runs.length)] : []),
     ...(!hadFaults && hasFaults(plan) && replay === undefined ? [noFaults] : []),
-  ];
+    unknownNamesHint([...unknownNames].sort()) ?? [],
+  ].flat();
   return {
     runs: runs.filter(({ seed }) => seed <= end).sort((a, b) => a.seed - b.seed),
     warnings: failed === undefined ? warnings.map((text) => `${plan.name}: ${text}`) : [],

@@ -3,10 +3,11 @@ import { inspect } from "node:util";
 import type { Micros } from "../core/base/units.ts";
 import type { Failure, RunOutcome, RunRequest, TimelineEvent } from "../guest/protocol.ts";
 import type { Death } from "./child.ts";
-import { closureHint } from "./client-source.ts";
 import type { Config } from "./config.ts";
+import { closureHint } from "./function-source.ts";
 import type { Run } from "./options.ts";
 import { runInChild } from "./pool.ts";
+import { handlerHint } from "./stand-in-hints.ts";
 import { isFrame } from "./text.ts";
 
 /**
@@ -73,6 +74,8 @@ async function runOnce(config: Config, parameters: Parameters): Promise<Trial> {
     return { parameters, outcome: undefined, problem };
   }
   const { failure } = reply.outcome;
+  if (failure?.kind === "exit" && plan.hosts.some(({ name, standIn }) => name === failure.host && standIn))
+    return { parameters, outcome: reply.outcome, problem: { ...failure, hint: handlerHint } };
   const isOfFunction = failure?.kind === "client" && plan.client.source !== undefined;
   const hint = isOfFunction ? closureHint(`${failure.message}\n${failure.detail}`) : undefined;
   return { parameters, outcome: reply.outcome, problem: failure && { ...failure, hint } };

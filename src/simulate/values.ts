@@ -1,6 +1,7 @@
 /** Checks for the values of options. Each takes the option's path, such as `hosts.a.env`, for its error. */
 import { fileURLToPath } from "node:url";
 import { inspect } from "node:util";
+import { deserialize, serialize } from "node:v8";
 import { suggestion } from "../prod/base/suggest.ts";
 
 /** The options of a simulation are invalid. */
@@ -56,4 +57,15 @@ export function pathOf(option: string, value: unknown): string {
   if (typeof text !== "string" || text === "" || (value instanceof URL && value.protocol !== "file:"))
     throw invalid(option, "a path or a file URL", text);
   return text.startsWith("file:") ? fileURLToPath(text) : text;
+}
+
+/** A copy, so that a `check` that changes the original cannot change later runs. */
+export function cloneable(option: string, data: unknown): unknown {
+  try {
+    return deserialize(serialize(data));
+  } catch (error) {
+    throw new OptionError(
+      `${option} must be plain data that can be copied into the simulation: ${(error as Error).message}`,
+    );
+  }
 }

@@ -112,7 +112,11 @@ async function configure(
   let config: Config;
   try {
     const options = fieldsOf("the exported simulation", exported);
-    const faults = { ...fieldsOf("faults", options["faults"] ?? {}), ...Object.fromEntries(overrides) };
+    const faults = { ...fieldsOf("faults", options["faults"] ?? {}) };
+    for (const [name = "", value] of overrides) {
+      const { hosts } = Object(faults[name]);
+      faults[name] = hosts === undefined ? value : { every: value, hosts };
+    }
     config = await parseOptions({ ...options, faults }, fs.realpathSync(moduleOf(scenario) ?? scenario));
   } catch (error) {
     if (!(error instanceof OptionError)) throw error;

@@ -10,6 +10,7 @@ import { dnsBinding } from "../net/dns.ts";
 import { socketBindings } from "../net/handles.ts";
 import { compileBuiltin } from "../process/builtins.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
+import { tlsBinding } from "../tls/binding.ts";
 import { cryptoBinding } from "./crypto.ts";
 import { httpParserBinding } from "./http-parser.ts";
 import { http2Binding } from "./http2.ts";
@@ -30,7 +31,6 @@ const features: Readonly<Record<string, string>> = {
   process_wrap: "node:child_process",
   spawn_sync: "node:child_process",
   udp_wrap: "UDP (node:dgram)",
-  tls_wrap: "TLS",
   fs_event_wrap: "fs.watch",
   worker: "node:worker_threads",
   contextify: "node:vm",
@@ -90,6 +90,7 @@ export function bindingsOf(guest: GuestProcess, state: BootState): (name: string
     task_queue: () => taskQueueBinding(guest),
     tcp_wrap: () => sockets.tcp_wrap,
     timers: () => timersBinding(guest),
+    tls_wrap: () => tlsBinding(guest),
     trace_events: () => ({
       ...ignoring(["trace", "setTraceCategoryStateUpdateHandler", "isTraceCategoryEnabled", "hasAgent"]),
       getCategoryEnabledBuffer: () => new Uint8Array(1),

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Micros } from "../../core/base/units.ts";
 import type { Guest } from "../guest.ts";
 import { type Binding, realBinding, realModule } from "../internals.ts";
+import { SecureContext } from "../tls/secure-context.ts";
 import { copyOf, refusal } from "./parts.ts";
 
 type Outcome = readonly [error: unknown, result: unknown];
@@ -33,9 +34,14 @@ export function cryptoBinding(guest: Guest): Binding {
   return Object.assign(binding, {
     createNativeKeyObjectClass: withBaseOf("KeyObject"),
     createCryptoKeyClass: withBaseOf("InternalCryptoKey"),
-    createX509CertificateClass: (create: (base: unknown) => unknown) => create(refusal(guest, "TLS")),
+    createX509CertificateClass: (create: (base: unknown) => unknown) =>
+      create(
+        nativeBase(
+          realModule<{ InternalX509Certificate: Class }>("internal/crypto/x509").InternalX509Certificate,
+        ),
+      ),
     randomFillSync: (...range: Range) => fillRandomly(guest, ...range),
-    SecureContext: refusal(guest, "TLS"),
+    SecureContext,
     Sign: checkedSign(guest),
     publicEncrypt: (...args: unknown[]) =>
       repeatable(guest, () => Reflect.apply(real["publicEncrypt"] as () => unknown, real, args)),

@@ -29,15 +29,13 @@ export function dnsBinding(guest: Guest): Binding {
     const address = addressOf(name);
     if (address !== undefined && (family === 0 || family === isIP(address)))
       return answer(request, 0, realm.Array.of(address));
-    if (address === undefined) {
-      host.timeline.dialled(host.name);
-      host.timeline.notConnected(host.name, `cannot resolve ${name}, which is not one of the hosts`);
-    }
+    if (address === undefined) host.timeline.unresolved(host.name, name);
     return answer(request, errno("EAI_NONAME"), null);
   };
 
   const query = (type: string) => (request: Request, name: string) => {
     const address = addressOf(name);
+    if (address === undefined && type === "queryA") host.timeline.unresolved(host.name, name);
     if (address === undefined) return answer(request, "ENOTFOUND");
     if (type !== "queryA") return answer(request, "ENODATA");
     return answer(request, 0, realm.Array.of(address), realm.Array.of(ttlSeconds));

@@ -2,20 +2,11 @@
 import { second } from "../../core/base/units.ts";
 import type { Listener } from "../../core/io/network.ts";
 import type { GuestFiles } from "../files/binding.ts";
-import { type Binding, errno, realBinding } from "../internals.ts";
+import { type Binding, errno } from "../internals.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
 import { Ports, socketAddress } from "./ports.ts";
 import type { SocketAddress, SocketError, TcpStream } from "./stream.ts";
-
-interface Request {
-  oncomplete?(status: number, ...details: unknown[]): void;
-}
-
-type StateField = "kReadBytesOrError" | "kArrayBufferOffset" | "kBytesWritten" | "kLastWriteWasAsync";
-/** Node reads the results of a call from this array. */
-const { streamBaseState: state, ...fields } = realBinding<
-  { streamBaseState: Int32Array; kLastWriteErr?: number } & Record<StateField, number>
->("stream_wrap");
+import { type Request, StreamHandle } from "./stream-handle.ts";
 
 /** What all handles of one process share. */
 interface Kernel {
@@ -26,11 +17,8 @@ interface Kernel {
 
 const statusOf = (error: SocketError | undefined): number => (error === undefined ? 0 : errno(error));
 
-class TcpHandle {
-  bytesRead = 0;
-  bytesWritten = 0;
+class TcpHandle extends StreamHandle {
   writeQueueSize = 0;
-  onread: ((buffer: ArrayBufferLike | undefined) => Uint8Array | undefined) | undefined;
   onconnection: ((status: number, handle: TcpHandle) => void) | undefined;
   // These are private at run time too, because programs print their sockets.
   readonly #kernel: Kernel;
@@ -42,7 +30,6 @@ class TcpHandle {
   #onConnected: ((status: number) => void) | undefined;
   #onWritten: ((status: number) => void) | undefined;
   #deliverInScope: () => void = () => undefined;
-  #userBuffer: Uint8Array | undefined;
   #unread: Uint8Array | undefined;
   #keepAlive = 0;
   #isReading = false;
@@ -51,6 +38,7 @@ class TcpHandle {
   #keepsProcessAlive = false;
 
   constructor(kernel: Kernel) {
+    super();
     this.#kernel = kernel;
     this.#id = ++kernel.handles;
   }
@@ -106,43 +94,6 @@ class TcpHandle {
     this.#isReading = false;
     this.#update();
     return 0;
-  }
-
-  useUserBuffer(buffer: Uint8Array): void {
-    this.#userBuffer = buffer;
-  }
-
-  writeBuffer(request: Request | null, bytes: Uint8Array): unknown {
-    // The caller may reuse its buffer as soon as the write has completed.
-    return this.#write(request, new Uint8Array(bytes));
-  }
-
-  writeUtf8String(request: Request | null, text: string): unknown {
-    return this.#write(request, Buffer.from(text));
-  }
-
-  writeLatin1String(request: Request | null, text: string): unknown {
-    return this.#write(request, Buffer.from(text, "latin1"));
-  }
-
-  writeAsciiString(request: Request | null, text: string): unknown {
-    return this.writeLatin1String(request, text);
-  }
-
-  writeUcs2String(request: Request | null, text: string): unknown {
-    return this.#write(request, Buffer.from(text, "ucs2"));
-  }
-
-  /** @param chunks unless they are all buffers, each is followed by its encoding. */
-  writev(request: Request | null, chunks: readonly (Uint8Array | string)[], areBuffers: boolean): unknown {
-    const pieces: Uint8Array[] = [];
-    for (let at = 0; at < chunks.length; at += areBuffers ? 1 : 2) {
-      const chunk = chunks[at] as Uint8Array | string;
-      if (chunk.length === 0) continue;
-      pieces.push(typeof chunk === "string" ? Buffer.from(chunk, chunks[at + 1] as BufferEncoding) : chunk);
-    }
-    const isOwnCopy = pieces.length === 1 && typeof chunks[0] === "string" && chunks[0] !== "";
-    return this.#write(request, isOwnCopy ? (pieces[0] as Uint8Array) : Buffer.concat(pieces));
   }
 
   shutdown(request: Request): number {
@@ -229,39 +180,27 @@ class TcpHandle {
       this.#unread = undefined;
       if (typeof next === "string") {
         this.readStop();
-        state[fields.kReadBytesOrError] = errno(next);
-        this.onread?.(undefined);
-      } else this.#deliverBytes(next);
+        this.emitStatus(errno(next));
+      } else this.#unread = this.emitBytes(next);
     }
   }
 
-  #deliverBytes(bytes: Uint8Array): void {
-    const into = this.#userBuffer;
-    const length = Math.min(bytes.length, into?.length ?? bytes.length);
-    into?.set(bytes.subarray(0, length));
-    if (length < bytes.length) this.#unread = bytes.subarray(length);
-    this.bytesRead += length;
-    state[fields.kReadBytesOrError] = length;
-    state[fields.kArrayBufferOffset] = bytes.byteOffset;
-    this.#userBuffer = this.onread?.(bytes.buffer) ?? into;
-  }
-
-  /** @param given null from late versions of Node 24 on, which expect a request back if the write blocks. */
-  #write(given: Request | null, bytes: Uint8Array): unknown {
+  write(request: Request | null, bytes: Uint8Array): unknown {
     const { guest } = this.#kernel;
     if (this.#stream === undefined || this.#stream.isLost) return errno("EPIPE");
     guest.http2.activity += 1;
     this.bytesWritten += bytes.length;
-    const isComplete = this.#stream.write(bytes);
-    state[fields.kBytesWritten] = bytes.length;
-    state[fields.kLastWriteWasAsync] = isComplete ? 0 : 1;
-    if (isComplete) return 0;
-    const request: Request = given ?? ({ writeStatus: null } as Request);
-    this.writeQueueSize = bytes.length;
-    this.#onWritten = guest.scoped((status) => request.oncomplete?.(status));
-    this.#update();
-    if (fields.kLastWriteErr !== undefined) state[fields.kLastWriteErr] = 0;
-    return given === null ? request : 0;
+    if (this.#stream.write(bytes)) return this.completedWrite(bytes);
+    return this.blockedWrite(request, bytes, (done) => {
+      // A TLS handshake may follow a plain write that is still blocked.
+      const earlier = this.#onWritten;
+      this.writeQueueSize += bytes.length;
+      this.#onWritten = guest.scoped((status) => {
+        earlier?.(status);
+        done(status);
+      });
+      this.#update();
+    });
   }
 
   #written(status: number): void {

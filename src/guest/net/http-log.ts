@@ -1,6 +1,7 @@
 import type { Host } from "../guest.ts";
 import type { HttpExchange } from "../protocol.ts";
 import { clientName } from "../run/timeline.ts";
+import { decodeRecord } from "../tls/handshake.ts";
 
 /** Only the start of a write is examined. */
 const headBytesMax = 2_048;
@@ -19,6 +20,8 @@ export class HttpLog {
   private exchange: HttpExchange | undefined;
   private isOtherProtocol = false;
   private isBinary = false;
+  /** Neither a TLS handshake nor a plain server's complaint about one counts as an answer. */
+  private handshake: "offered" | "accepted" | undefined;
 
   constructor(caller: Host, to: string) {
     this.caller = caller;
@@ -27,6 +30,11 @@ export class HttpLog {
 
   requestSent(bytes: Uint8Array): void {
     const { exchange, caller } = this;
+    const record = decodeRecord(bytes);
+    if (typeof record === "object") {
+      this.handshake ??= "offered";
+      return record.rest.length === 0 ? undefined : this.requestSent(record.rest);
+    }
     if (this.isOtherProtocol) return this.wrote(caller.name, this.to, bytes);
     const text = headOf(bytes);
     const [, method, path] = requestLine.exec(text) ?? [];
@@ -42,6 +50,11 @@ export class HttpLog {
 
   responseSent(bytes: Uint8Array): void {
     const { exchange } = this;
+    if (this.handshake !== undefined && typeof decodeRecord(bytes) === "object") {
+      this.handshake = "accepted";
+      return;
+    }
+    if (this.handshake === "accepted") this.handshake = undefined;
     if (exchange === undefined || this.isOtherProtocol) return this.wrote(this.to, this.caller.name, bytes);
     if (exchange.response?.body) return;
     const text = headOf(bytes);
@@ -62,6 +75,7 @@ export class HttpLog {
   /** The caller received bytes. */
   received(): void {
     const { exchange, caller } = this;
+    if (this.handshake !== undefined) return;
     if (exchange === undefined) caller.timeline.answered(caller.name, undefined);
     if (exchange?.response === undefined || exchange.end !== undefined) return;
     exchange.end = { at: this.now };

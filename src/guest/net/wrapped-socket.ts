@@ -2,6 +2,8 @@ import type { Socket } from "node:net";
 import { errno } from "../internals.ts";
 
 interface Wrapped extends Socket {
+  readonly encrypted?: boolean;
+  readonly secureConnecting?: boolean;
   _getpeername?(): object;
   _getsockname?(): object;
 }
@@ -12,6 +14,27 @@ interface StreamSocket extends Socket {
   doShutdown(request: unknown): number;
 }
 
+/** The key under which a wrapper holds its TLS socket. */
+export const wrappedSocket: unique symbol = Symbol("wrappedSocket");
+
+const tlsMembers = [
+  ...["encrypted", "secureConnecting", "alpnProtocol", "servername", "authorized", "authorizationError"],
+  ...["getCertificate", "getPeerCertificate", "getX509Certificate", "getPeerX509Certificate"],
+  ...["getCipher", "getProtocol", "getSession", "isSessionReused"],
+];
+
+function forwardTls(wrapper: Socket, socket: Wrapped): void {
+  Object.defineProperty(wrapper, wrappedSocket, { value: socket });
+  for (const name of tlsMembers) {
+    const get = (): unknown => {
+      const member = Reflect.get(socket, name);
+      return typeof member === "function" ? member.bind(socket) : member;
+    };
+    Object.defineProperty(wrapper, name, { get });
+  }
+  if (socket.secureConnecting === true) socket.once("secureConnect", () => wrapper.emit("secureConnect"));
+}
+
 /** HTTP/2 wraps a socket whose handle is not native. The wrapper must behave like the socket itself. */
 export function forwardingWrapper(Wrapper: new (stream: Wrapped) => StreamSocket): unknown {
   return class extends Wrapper {
@@ -19,6 +42,7 @@ export function forwardingWrapper(Wrapper: new (stream: Wrapped) => StreamSocket
 
     constructor(stream: Wrapped) {
       super(stream);
+      if (stream.encrypted === true) forwardTls(this, stream);
       if (!stream.connecting) return;
       Object.assign(this, { connecting: true });
       stream.once("connect", () => Object.assign(this, { connecting: false }).emit("connect"));

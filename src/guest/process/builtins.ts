@@ -2,6 +2,7 @@
 import type { FunctionSource, Guest } from "../guest.ts";
 import { realBinding, realModule } from "../internals.ts";
 import { forwardingWrapper } from "../net/wrapped-socket.ts";
+import { patchTls } from "../tls/binding.ts";
 import { bufferModule } from "./shared-buffers.ts";
 
 const { natives } = realBinding<{ natives: Record<string, string> }>("builtins");
@@ -35,19 +36,7 @@ const patches: Readonly<Record<string, (module: Module, guest: Guest) => void>> 
   vm: ({ exports }, guest) => {
     exports["runInNewContext"] = (code: string) => (code === "this" ? globalThis : guest.refuse("node:vm"));
   },
-  // `http2-wrapper`, which `got` loads, creates a TLS socket over a PassThrough only to reach an internal class.
-  tls: ({ exports }, guest) => {
-    const { PassThrough } = guest.builtin<{ PassThrough: new () => object }>("stream");
-    exports["TLSSocket"] = new Proxy(exports["TLSSocket"] as new () => object, {
-      construct(target, args, newTarget) {
-        if (args.length > 1 || !(args[0] instanceof PassThrough))
-          return Reflect.construct(target, args, newTarget);
-        return {
-          _handle: { _parentWrap: Reflect.construct(guest.builtin("internal/js_stream_socket"), args) },
-        };
-      },
-    });
-  },
+  tls: ({ exports }, guest) => patchTls(exports, guest),
   "internal/dns/utils": ({ exports }) => (exports["initializeDns"] as () => void)(),
   "internal/js_stream_socket": (module) => {
     module.exports = forwardingWrapper(module.exports as never) as never;

@@ -44,6 +44,12 @@ export function controlsOf(
       const span = spanOf("sleep", ms);
       return new realm.Promise((resolve) => client.later(span, resolve));
     },
+    state: (host) => {
+      const state = supervisors.get(checked("state", host, cluster.machines))?.standInState;
+      if (state === undefined)
+        throw invalid(`sim.state: ${host} is not a stand-in, so ask it over the network.`);
+      return realm.adopt(deserialize(serialize(state)));
+    },
     crash: (host, how = "kill") => {
       if (how !== "kill" && how !== "power")
         throw invalid(`sim.crash: ${how} is neither "kill" nor "power".`);

@@ -1,5 +1,6 @@
 import type { FaultControls } from "../../sim/nemesis/fault-controls.ts";
 import { defaultDuration, durationOf, pick } from "../../sim/nemesis/helpers.ts";
+import { faultTargets } from "./fault-targets.ts";
 import type { RunState } from "./run-state.ts";
 import { clientName } from "./timeline.ts";
 
@@ -27,11 +28,12 @@ export function partition(run: RunState, side: readonly string[], otherSide: rea
 /** Partitions also separate the client from one host. With a single host, no others are possible. */
 export function partitionClient(run: RunState, faults: FaultControls): void {
   const name = "partition-client";
-  const mean = faults.settings["nemesis.partition"] * (faults.machines.length > 1 ? 2 : 1);
+  const targets = faultTargets(run.plan, "partition", faults.machines);
+  const mean = faults.settings["nemesis.partition"] * (targets.length > 1 ? 2 : 1);
   if (mean === 0) return;
   faults.repeat(name, { min: Math.ceil(mean / 2), max: Math.ceil((3 * mean) / 2) }, (n) => {
     const host = faults.decide({ kind: name, key: `${name}#${n}` }, () =>
-      pick(faults, { stream: `${name}.who`, key: n }, faults.machines),
+      pick(faults, { stream: `${name}.who`, key: n }, targets),
     );
     if (host === undefined) return;
     const lasts = Math.min(durationOf(faults, name, n, defaultDuration), faults.duration - faults.now());

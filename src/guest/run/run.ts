@@ -52,6 +52,7 @@ export async function runPlan(
     idle: idleReason(timeline.client),
     missingPaths: [...timeline.missingPaths],
     missingInCwd: timeline.missingInCwd,
+    unknownNames: [...timeline.unknownNames],
     traceHash: result.traceHash,
     events: result.events,
     simulatedMicros: result.simulatedMicros,

@@ -4,6 +4,7 @@ import type { Scenario } from "../../sim/scenario.ts";
 import type { Role, ServiceWorld, SimService } from "../../sim/service.ts";
 import { noWorkload } from "../../sim/workload/loads.ts";
 import { createClient } from "./client.ts";
+import { targetedControls } from "./fault-targets.ts";
 import { partitionClient } from "./partitions.ts";
 import type { RunState } from "./run-state.ts";
 import { Supervisor } from "./supervisor.ts";
@@ -24,6 +25,7 @@ export function scenarioOf(run: RunState): Scenario {
     faults,
     disturbances: nemesis,
     createService: (world) => createService(run, world),
+    restrictFault: (fault, controls) => targetedControls(run.plan, fault, controls),
     nemesis: (controls) => partitionClient(run, controls),
   };
 }

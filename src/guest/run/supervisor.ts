@@ -1,13 +1,17 @@
+import { deserialize, serialize } from "node:v8";
 import type { NodeId } from "../../core/base/brand.ts";
 import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import type { CrashKind } from "../../sim/machines.ts";
 import type { SimNode } from "../../sim/scenario.ts";
+import { calmSettings } from "../../sim/settings.ts";
 import { describeUnsynced } from "../files/binding.ts";
 import type { GuestEvents, Host } from "../guest.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
 import type { HostPlan } from "../protocol.ts";
+import { inRealm } from "./in-realm.ts";
 import type { RunState } from "./run-state.ts";
+import { type StandInHandler, serveStandIn } from "./stand-in.ts";
 
 /** The delay before a restart doubles while the process keeps exiting soon after it starts. */
 const restartDelayMin: Micros = 100 * millisecond;
@@ -16,9 +20,12 @@ const restartDelayMax: Micros = 10 * second;
 const stopWithin: Micros = 10 * second;
 /** A host that does not listen counts as started after this long. */
 const listenWithin: Micros = second;
+const sparedDisk = calmSettings();
 
 /** Starts, stops and restarts one host's process, as a service manager does. */
 export class Supervisor {
+  /** What the handler of a stand-in has stored since its last start. */
+  standInState: unknown;
   private readonly run: RunState;
   private readonly plan: HostPlan;
   private host: Host | undefined;
@@ -55,10 +62,11 @@ export class Supervisor {
     });
     return {
       start: (done) => {
+        if (plan.isSpared === true) run.cluster.diskOf(node).settings = sparedDisk;
         this.host ??= run.hostOf(plan.name, plan, run.cluster.diskOf(node));
         done();
         guest = run.spawn(this.host, clock, events);
-        guest.start();
+        this.startProgram(guest);
       },
       stop: (done) => {
         const stopping = guest;
@@ -70,6 +78,15 @@ export class Supervisor {
       },
       ended: (how) => this.onEnded(guest, how),
     };
+  }
+
+  private startProgram(guest: GuestProcess): void {
+    const { source, standIn } = this.plan;
+    if (standIn === undefined) return guest.start();
+    this.standInState = guest.realm.adopt(deserialize(serialize(standIn.state)));
+    guest.start(source, ({ default: handler }) =>
+      inRealm(guest.realm, serveStandIn)(handler as StandInHandler, this.standInState, standIn.ports),
+    );
   }
 
   private onListening(port: number, isReachable: boolean): void {

@@ -5,6 +5,7 @@ import type { HttpExchange, RunOutcome, TimelineEvent } from "../protocol.ts";
 const eventsKept = 10_000;
 const lineCharsMax = 2_000;
 const missingPathsMax = 20;
+const unknownNamesMax = 20;
 
 /** The client's host name. */
 export const clientName = "client";
@@ -14,6 +15,7 @@ export class Timeline {
   dropped = 0;
   readonly missingPaths: Set<string> = new Set();
   readonly missingInCwd: RunOutcome["missingInCwd"][number][] = [];
+  readonly unknownNames: Set<string> = new Set();
   /** The TCP ports on which each host has ever listened. */
   readonly ports: Map<string, Set<number>> = new Map();
   /** HTTP/1 requests that received a response. */
@@ -69,6 +71,13 @@ export class Timeline {
 
   dialled(host: string): void {
     if (host === clientName) this.client.connections += 1;
+  }
+
+  unresolved(host: string, name: string): void {
+    if (this.unknownNames.size < unknownNamesMax)
+      this.unknownNames.add(name.toLowerCase().replace(/\.$/, ""));
+    this.dialled(host);
+    this.notConnected(host, `cannot resolve ${name}, which is not one of the hosts`);
   }
 
   notConnected(host: string, text: string): void {

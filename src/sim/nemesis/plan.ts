@@ -162,10 +162,11 @@ export function startFaults(
   world: FaultControls,
   plan: NemesisPlan,
   struck: (name: NemesisFault) => void,
+  restrict?: (name: NemesisFault, controls: FaultControls) => FaultControls,
 ): void {
   for (const name of new Set([...(Object.keys(plan) as NemesisFault[]), ...faultNames]))
     startOne(
-      withInjectionCount(world, () => struck(name)),
+      withInjectionCount(restrict?.(name, world) ?? world, () => struck(name)),
       name,
       plan[name],
     );

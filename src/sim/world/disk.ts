@@ -62,7 +62,8 @@ export class DiskWorld {
   slowness = 1;
   /** Counts completed operations. A sync covers those that completed before it was submitted. */
   completionCount = 0;
-  private readonly settings: WorldSettings;
+  /** The world's, unless this disk is spared its faults. */
+  settings: WorldSettings;
   readonly contents: Contents;
   private readonly latency: RandomStream;
   private readonly slow: Site;

@@ -12,6 +12,8 @@ const method = (path, responseStream) => ({
   responseDeserialize: JSON.parse,
 });
 const service = { double: method("/test/double", false), count: method("/test/count", true) };
+// With a certificate, both sides use TLS and present it.
+const [cert, key] = [process.env.CERT, process.env.KEY].map((pem) => pem && Buffer.from(pem));
 
 if (process.argv[2] === "serve") {
   const server = new grpc.Server();
@@ -22,12 +24,16 @@ if (process.argv[2] === "serve") {
       call.end();
     },
   });
-  server.bindAsync("0.0.0.0:50051", grpc.ServerCredentials.createInsecure(), () => {});
+  const credentials = cert
+    ? grpc.ServerCredentials.createSsl(cert, [{ cert_chain: cert, private_key: key }], true)
+    : grpc.ServerCredentials.createInsecure();
+  server.bindAsync("0.0.0.0:50051", credentials, () => {});
 }
 
 module.exports = async (sim) => {
   const Client = grpc.makeGenericClientConstructor(service);
-  const client = new Client("a:50051", grpc.credentials.createInsecure(), {
+  const credentials = cert ? grpc.credentials.createSsl(cert, key, cert) : grpc.credentials.createInsecure();
+  const client = new Client("a:50051", credentials, {
     "grpc.keepalive_time_ms": 1_000,
   });
   const result = { acknowledged: 0, lost: [] };

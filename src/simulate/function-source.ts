@@ -1,4 +1,4 @@
-/** Turns a client function into a module. Test runners rewrite source, so the text in its file is preferred. */
+/** Turns a client or a handler into a module. Test runners rewrite source, so the text in its file is preferred. */
 import * as fs from "node:fs";
 import { pathToFileURL } from "node:url";
 import { Script } from "node:vm";
@@ -18,13 +18,17 @@ const require = (await import("node:module")).createRequire(import.meta.url);
 `;
 
 /** @param file the calling file. @returns the module, with the function on the same lines as in its file. */
-export async function clientModule(client: object, file: string): Promise<{ entry: string; source: string }> {
-  const text = Function.prototype.toString.call(client);
+export async function functionModule(
+  option: string,
+  target: object,
+  file: string,
+): Promise<{ entry: string; source: string }> {
+  const text = Function.prototype.toString.call(target);
   if (/\{\s*\[native code\]\s*\}$/.test(text))
     throw new OptionError(
-      "client is a bound or native function, which has no source. Pass values in `data`.",
+      `${option} is a bound or native function, which has no source. Pass values in \`${option === "client" ? "data" : "state"}\`.`,
     );
-  const found = verbatim(text, file) ?? (await originalSource(client, text));
+  const found = verbatim(text, file) ?? (await originalSource(target, text));
   const { line, column, ...located } = found ?? { file, text: withoutCounters(text), line: 0, column: 0 };
   const [open, close] = isExpression(located.text) ? ["(", ")"] : ["Object.values({", "})[0]"];
   const head = `export default ${open}`;
