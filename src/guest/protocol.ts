@@ -115,6 +115,8 @@ export interface Failure {
   /** The inspected error with its stack, or other details. May be empty. */
   readonly detail: string;
   readonly at: Micros;
+  /** The name of what was refused. */
+  readonly feature?: string;
 }
 
 /** An HTTP/1 request as it appeared on the wire. Bodies are truncated. */

@@ -8,6 +8,7 @@ import { closureHint } from "./function-source.ts";
 import type { Run } from "./options.ts";
 import { runInChild } from "./pool.ts";
 import { handlerHint } from "./stand-in-hints.ts";
+import { remedyFor } from "./remedies.ts";
 import { isFrame } from "./text.ts";
 
 /**
@@ -77,7 +78,8 @@ async function runOnce(config: Config, parameters: Parameters): Promise<Trial> {
   if (failure?.kind === "exit" && plan.hosts.some(({ name, standIn }) => name === failure.host && standIn))
     return { parameters, outcome: reply.outcome, problem: { ...failure, hint: handlerHint } };
   const isOfFunction = failure?.kind === "client" && plan.client.source !== undefined;
-  const hint = isOfFunction ? closureHint(`${failure.message}\n${failure.detail}`) : undefined;
+  const remedy = failure?.feature === undefined ? undefined : remedyFor(failure.feature);
+  const hint = isOfFunction ? closureHint(`${failure.message}\n${failure.detail}`) : remedy;
   return { parameters, outcome: reply.outcome, problem: failure && { ...failure, hint } };
 }
 

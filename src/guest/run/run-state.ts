@@ -71,8 +71,10 @@ export class RunState {
   }
 
   eventsOf(host: string, events: Omit<GuestEvents, "refused">): GuestEvents {
-    const refused = (feature: string, stack: string): void =>
-      this.fail("refused", host, `${host} uses ${feature}, which is not simulated`, stack);
+    const refused = (feature: string, detail: string): void => {
+      const message = `${host} uses ${feature}, which is not simulated`;
+      this.failure ??= { kind: "refused", host, message, detail, at: this.now, feature };
+    };
     return { ...events, refused };
   }
 

@@ -1,0 +1,36 @@
+/** What to do about each feature that is not simulated. The first pattern that matches its name applies. */
+const remedies: readonly (readonly [feature: RegExp, remedy: string])[] = [
+  [
+    /native addon/,
+    "Native code cannot run in a simulation. Use the package's JavaScript or WebAssembly backend, or a package that has one, such as bcryptjs for bcrypt.",
+  ],
+  [
+    /^node:(child_process|cluster)/,
+    "A host runs one process. Give the other program, or each worker of node:cluster, a host of its own, or disable the call with a variable in `env`.",
+  ],
+  [/^node:worker_threads|^Atomics\./, "A process has one thread. Call the worker's function directly."],
+  [/^node:sqlite/, "Use a WebAssembly build of SQLite that writes through node:fs."],
+  [/^node:wasi/, "Use a build of the WebAssembly module that does not need node:wasi."],
+  [/^node:test/, "Keep tests outside the simulation. Hosts and the client can use node:assert."],
+  [/^UDP|^node:dgram/, "Use TCP, or disable the component that sends datagrams, such as a StatsD client."],
+  [/^dns\./, "Use dns.lookup or dns.resolve, which know the names in `hosts`."],
+  [
+    /^module\.register|loader$/,
+    "Remove the module hook. TypeScript needs none; compile other languages before the simulation.",
+  ],
+  [/^the option --/, "Remove it from `execArgv` or NODE_OPTIONS."],
+  [
+    /key generation/,
+    "Generate the key before the simulation and pass it in `files` or `env`, or use an RSA, P-256 or Ed25519 key.",
+  ],
+  [/randomized/, "Use an RSA, P-256 or Ed25519 key. Encrypt a private key as PKCS #8 with AES-CBC."],
+  [/^node:(inspector|trace_events|repl)|^(heap_utils|v8)\./, "Disable the profiler or the debugging tool."],
+  [/^Web Storage/, "Keep the data in a Map, or in a file."],
+  [/file descriptor/, "Use a port or the path of a Unix socket."],
+];
+
+/** @param feature the name under which the simulator refuses it, such as `node:child_process`. */
+export function remedyFor(feature: string): string {
+  const [, remedy] = remedies.find(([pattern]) => pattern.test(feature)) ?? [];
+  return remedy ?? "Avoid this call in a simulation, for example with a variable in `env`.";
+}
