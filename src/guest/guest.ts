@@ -74,6 +74,8 @@ export interface Guest {
   readonly realm: Realm;
   /** The guest's `process`. */
   readonly process: NodeJS.Process;
+  /** Options of the `node` command, by name, where they differ from the defaults. */
+  readonly options: Map<string, unknown>;
   /** False once it has exited or was killed. It then has no effect on the world, and gets no more turns. */
   readonly alive: boolean;
   /** The absolute working directory. */

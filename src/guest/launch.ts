@@ -11,5 +11,5 @@ export const nodeFlags: readonly string[] = [
   "--single-threaded",
 ];
 
-/** The engine reads the time zone and the locale once per process, so guests cannot have their own. */
+/** The engine reads the locale once per process, so guests cannot have their own. */
 export const nodeEnvironment: Readonly<Record<string, string>> = { TZ: "UTC", LC_ALL: "en_US.UTF-8" };

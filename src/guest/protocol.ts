@@ -18,6 +18,8 @@ export interface ProgramPlan {
    */
   readonly source?: string;
   readonly args: readonly string[];
+  /** Options of the `node` command. */
+  readonly execArgv?: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   /** The absolute working directory. It is created if it does not exist. */
   readonly cwd: string;
@@ -44,6 +46,8 @@ export interface ClientPlan extends ProgramPlan {
 /** What to simulate, already validated. */
 export interface Plan {
   readonly name: string;
+  /** The project's real directory, for reports. */
+  readonly root?: string;
   readonly hosts: readonly HostPlan[];
   /** The number of metadata servers, `metadata0:2181` and so on. */
   readonly metadata: number;

@@ -88,6 +88,7 @@ async function planOf(options: Fields, file: string): Promise<Plan> {
       "name",
       options["name"] ?? path.basename(file).replace(/(\.(test|spec|sim))?\.\w+$/, ""),
     ),
+    root,
     hosts,
     metadata,
     duration: secondsOf("seconds", options["seconds"] ?? 10, daySeconds),

@@ -4,6 +4,8 @@ import type { Faults } from "./faults.ts";
 
 export interface ProgramOptions {
   readonly args?: readonly string[];
+  /** Options of the `node` command, such as `--require`, `--import` and `--env-file`. */
+  readonly execArgv?: readonly string[];
   /** Added to the `env` of the simulation. Nothing is inherited from the real environment. */
   readonly env?: Environment;
   /** The working directory on the simulated disk. A relative path is relative to `root`. Default: `/srv`. */

@@ -18,7 +18,7 @@ import {
   pathOf,
 } from "./values.ts";
 
-const programKeys = ["entry", "args", "env", "cwd", "files"];
+const programKeys = ["entry", "args", "execArgv", "env", "cwd", "files"];
 const standInKeys = ["handler", "state", "ports", "env"];
 const hostsMax = 64;
 const hostNameCharsMax = 253;
@@ -112,6 +112,7 @@ function programOf(option: string, fields: Fields, { root, env }: Project): Omit
   }
   return {
     args: listOf(`${option}.args`, fields["args"] ?? [], checkedString),
+    execArgv: listOf(`${option}.execArgv`, fields["execArgv"] ?? [], checkedString),
     env: { ...env, ...parseEnvironment(`${option}.env`, fields["env"] ?? {}) },
     cwd: path.posix.resolve(posixPath(root), posixPath(pathOf(`${option}.cwd`, fields["cwd"] ?? "/srv"))),
     files: files as ProgramPlan["files"],

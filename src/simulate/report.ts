@@ -81,7 +81,8 @@ export function report(
   const subject = replayed === undefined ? `Seed ${seed}` : "The replayed run";
   // Hosts may run on after the client has returned.
   const shown = steps.filter(({ at }) => at <= problem.at);
-  const isOfSetup = problem.kind === "idle" || outcome?.decisions.length === 0;
+  // Without shrinking, it is not known whether the failure needs its faults.
+  const isOfSetup = problem.kind === "idle" || shrunk.runs === 0 || outcome?.decisions.length === 0;
   const hints = [
     problem.hint,
     unknownNamesHint(outcome?.unknownNames ?? []),

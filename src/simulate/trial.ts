@@ -7,8 +7,8 @@ import type { Config } from "./config.ts";
 import { closureHint } from "./function-source.ts";
 import type { Run } from "./options.ts";
 import { runInChild } from "./pool.ts";
-import { handlerHint } from "./stand-in-hints.ts";
 import { remedyFor } from "./remedies.ts";
+import { handlerHint } from "./stand-in-hints.ts";
 import { isFrame } from "./text.ts";
 
 /**

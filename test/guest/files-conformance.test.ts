@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { bothOutputs, run } from "./support/run.ts";
+import { bothOutputs } from "./support/run.ts";
 
 // The simulated file system is that of Linux.
 (process.platform === "linux" ? describe : describe.skip)("node:fs in a simulated process", () => {
@@ -13,15 +13,5 @@ import { bothOutputs, run } from "./support/run.ts";
     const { real, simulated } = await bothOutputs("files-api.cjs");
     expect(real).to.include('async context: "kept"');
     expect(simulated).to.equal(real);
-  });
-
-  it("refuses to watch files, by name @slow", async () => {
-    for (const method of ["watch", "watchFile"]) {
-      const { failure } = await run({
-        client: `async () => (await import("node:fs")).${method}(".", () => {})`,
-      });
-      expect(failure.kind).to.equal("refused");
-      expect(failure.message).to.include(`fs.${method}`);
-    }
   });
 });

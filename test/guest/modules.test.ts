@@ -1,28 +1,11 @@
-import * as fs from "node:fs";
-import * as os from "node:os";
-import * as path from "node:path";
 import { expect } from "chai";
 import { type Files, graphProgram } from "./modules/graphs.ts";
 import { programs, typeScript } from "./modules/programs.ts";
+import { temporaryProjects } from "./support/projects.ts";
 import { bothOutputs, passed, printed, returnedBy, run } from "./support/run.ts";
 
 describe("modules in a simulated process @slow", () => {
-  let root: string;
-
-  before(() => {
-    root = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-modules-")));
-  });
-  after(() => fs.rmSync(root, { recursive: true }));
-
-  /** @returns the path of the first file. */
-  function write(files: Files): string {
-    const directory = fs.mkdtempSync(path.join(root, "p"));
-    for (const [name, text] of Object.entries(files)) {
-      fs.mkdirSync(path.dirname(path.join(directory, name)), { recursive: true });
-      fs.writeFileSync(path.join(directory, name), text);
-    }
-    return path.join(directory, Object.keys(files)[0]);
-  }
+  const write = temporaryProjects();
 
   async function expectAsInNode(files: Files): Promise<void> {
     const { real, simulated } = await bothOutputs(write(files));
@@ -74,21 +57,29 @@ describe("modules in a simulated process @slow", () => {
       const { failure } = await run({ client: write({ [name]: "1;\n2;\nlet = = 3;\n" }) });
       expect(failure.message).to.contain(`/${name}:3`);
     }
-    const others = {
-      "b.mjs": `import { none } from "node:os";`,
-      "b.ts": "namespace A {\n  export let a;\n}",
-      "c.ts": "export namespace A.B { namespace C { export abstract class D {} } }",
-    };
-    for (const [name, text] of Object.entries(others)) {
-      const { failure } = await run({ client: write({ [name]: `1;\n${text}` }) });
-      expect(failure.detail).to.contain("SyntaxError").and.contain(`/${name}:2`);
-    }
+    const { failure } = await run({ client: write({ "b.mjs": `1;\nimport { none } from "node:os";` }) });
+    expect(failure.detail).to.contain("SyntaxError").and.contain("/b.mjs:2");
   });
+
+  it("match Node.js in require.extensions and module._compile", () =>
+    expectAsInNode({
+      "main.cjs": `const original = require.extensions[".js"];
+        require.extensions[".js"] = (module, file) => {
+          const compile = module._compile;
+          module._compile = (text) => compile.call(module, text.replace("1", "2"), file);
+          original(module, file);
+        };
+        require.extensions[".txt"] = (module) => { module.exports = "text"; };
+        const fromText = new module.constructor("");
+        fromText._compile("exports.file = __filename", "/virtual.js");
+        console.log(require("./a"), require("./b.txt"), fromText.exports);`,
+      "a.js": "module.exports = 1;",
+      "b.txt": "",
+    }));
 
   it("are not loaded after the process has exited", async () => {
     const host = write({
-      "main.cjs": `try { process.exit(0); } finally { require("./addon.node"); }`,
-      "addon.node": "",
+      "main.cjs": `try { process.exit(0); } finally { require("node:test"); }`,
     });
     const { failure } = await run({
       hosts: { a: host },
@@ -99,13 +90,11 @@ describe("modules in a simulated process @slow", () => {
 
   it("refuse by name what cannot be simulated, even if the error is caught", async () => {
     const features = {
-      "addon.node": `require("./addon")`,
       "node:test": `process.getBuiltinModule("node:test")`,
       "module.register": `require("module").register("./hooks.mjs")`,
-      'require.extensions[".js"]': `require.extensions[".js"] = () => {}; require("./other")`,
     };
     for (const [feature, code] of Object.entries(features)) {
-      const client = write({ "main.cjs": `try { ${code} } catch {}`, "addon.node": "", "other.js": "" });
+      const client = write({ "main.cjs": `try { ${code} } catch {}` });
       const { failure } = await run({ client });
       expect(failure.kind).to.equal("refused");
       expect(failure.message).to.contain(feature);

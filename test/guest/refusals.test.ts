@@ -2,7 +2,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { expect } from "chai";
 import { run } from "./support/run.ts";
 
-const key = generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey.export({
+const key = generateKeyPairSync("ec", { namedCurve: "secp224r1" }).privateKey.export({
   type: "pkcs8",
   format: "pem",
 });
@@ -11,18 +11,14 @@ const features = [
   ["node:child_process", 'load("child_process").execSync("true")'],
   ["node:child_process", 'load("child_process").spawn("true")'],
   ["node:worker_threads", 'new (load("worker_threads").Worker)("", { eval: true })'],
-  ["node:vm", 'new (load("vm").Script)("1")'],
-  ["node:vm", 'load("vm").runInNewContext("1")'],
   ["UDP", 'load("dgram").createSocket("udp4")'],
   ["TLS with pre-shared keys", 'load("tls").connect({ port: 1, pskCallback() {} })'],
   ["dns.reverse", 'await load("dns").promises.reverse("10.0.0.1")'],
-  ["key generation", 'load("crypto").generateKeyPairSync("ed25519")'],
+  ["key generation", 'load("crypto").generateKeyPairSync("dsa", { modulusLength: 1024 })'],
   ["randomized signature", 'load("crypto").sign("sha256", Buffer.alloc(1), sim.data)'],
   ["randomized signature", 'load("crypto").createSign("sha256").update("x").sign(sim.data)'],
-  ["fs.watch", 'load("fs").watch(".")'],
-  ["Atomics.wait", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)"],
-  ["MessageChannel", "new MessageChannel()"],
-  ["native addon", 'process.dlopen({}, "addon.node")'],
+  ["Atomics.wait", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)"],
+  ["crypto.setFipsCrypto", 'load("crypto").setFips(true)'],
   ["heap_utils.createHeapSnapshotStream", 'load("v8").getHeapSnapshot()'],
 ];
 

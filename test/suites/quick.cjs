@@ -3,7 +3,7 @@ module.exports = {
   parallel: true,
   jobs: 2,
   spec: ["test/**/*.test.ts"],
-  ignore: ["test/e2e/**", "test/interop/**", "test/simulate/**"],
+  ignore: ["test/backends/**", "test/e2e/**", "test/interop/**", "test/simulate/**"],
   fgrep: "@slow",
   invert: true,
 };

@@ -3,7 +3,13 @@ module.exports = {
   parallel: true,
   jobs: 2,
   spec: ["test/**/*.test.ts"],
-  ignore: ["test/e2e/**", "test/interop/**", ...require("./simulate.cjs").spec, "test/simulate/**"],
+  ignore: [
+    "test/backends/**",
+    "test/e2e/**",
+    "test/interop/**",
+    ...require("./simulate.cjs").spec,
+    "test/simulate/**",
+  ],
   fgrep: "@slow",
   timeout: 60_000,
 };

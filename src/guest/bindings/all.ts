@@ -11,36 +11,38 @@ import { socketBindings } from "../net/handles.ts";
 import { compileBuiltin } from "../process/builtins.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
 import { tlsBinding } from "../tls/binding.ts";
+import { processWrapBinding, spawnSyncBinding } from "./child-process.ts";
 import { cryptoBinding } from "./crypto.ts";
 import { httpParserBinding } from "./http-parser.ts";
 import { http2Binding } from "./http2.ts";
-import { copyOf, ignoring, pick, refusal } from "./parts.ts";
+import { v8Binding } from "./memory.ts";
+import { messagingBinding } from "./messaging.ts";
+import { adopting, copyOf, ignoring, pick, refusal } from "./parts.ts";
 import { errorsBinding, taskQueueBinding, timersBinding } from "./queues.ts";
+import { reportBinding } from "./report.ts";
 import { credentialsBinding, osBinding, performanceBinding, processBinding } from "./system.ts";
-import { messagingBinding, serdesBinding, utilBinding } from "./values.ts";
+import { blobBinding, serdesBinding, utilBinding } from "./values.ts";
+import { contextifyBinding } from "./vm.ts";
 import { zlibBinding } from "./zlib.ts";
 
 const shared: ReadonlySet<string> = new Set([
-  ...["async_context_frame", "blob", "config", "encoding_binding", "icu", "js_stream"],
-  ...["mksnapshot", "options", "permission", "stream_wrap", "string_decoder", "symbols", "types", "url"],
-  ...["url_pattern", "uv"],
+  ...["async_context_frame", "config", "encoding_binding", "icu", "js_stream"],
+  ...["mksnapshot", "options", "stream_wrap", "string_decoder", "symbols", "types", "url"],
+  ...["url_pattern"],
 ]);
 
 /** The names by which users know the features of closed bindings. */
 const features: Readonly<Record<string, string>> = {
-  process_wrap: "node:child_process",
-  spawn_sync: "node:child_process",
   udp_wrap: "UDP (node:dgram)",
-  fs_event_wrap: "fs.watch",
   worker: "node:worker_threads",
-  contextify: "node:vm",
   inspector: "node:inspector",
   webstorage: "Web Storage",
 };
 
 export interface BootState {
   readonly files: GuestFiles;
-  readonly DOMException: unknown;
+  /** `DOMException` and its subclasses. */
+  readonly exceptions: Binding;
   setLoaders(internalBinding: unknown, require: (name: string) => unknown): void;
 }
 
@@ -49,6 +51,7 @@ export function bindingsOf(guest: GuestProcess, state: BootState): (name: string
   const sockets = socketBindings(guest, state.files.socketFiles);
   const simulated: Readonly<Record<string, () => Binding>> = {
     async_wrap: () => guest.async.binding(guest.callbacks, (run) => guest.loop.guarded(run)),
+    blob: () => blobBinding(guest),
     block_list: () => pick("block_list", ["BlockList", "SocketAddress"]),
     buffer: () => ({ ...copyOf("buffer"), ...ignoring(["setBufferPrototype"]) }),
     builtins: () => ({
@@ -61,6 +64,7 @@ export function bindingsOf(guest: GuestProcess, state: BootState): (name: string
       fs: constants,
       os: Object.assign(Object.create(null), copyOf("constants")["os"], { signals }),
     }),
+    contextify: () => contextifyBinding(guest),
     credentials: () => credentialsBinding(guest),
     crypto: () => cryptoBinding(guest),
     diagnostics_channel: () =>
@@ -73,20 +77,25 @@ export function bindingsOf(guest: GuestProcess, state: BootState): (name: string
     errors: () => errorsBinding(guest),
     fs: () => state.files.fs,
     fs_dir: () => state.files.fs_dir,
+    fs_event_wrap: state.files.fsEvents,
     http2: () => http2Binding(guest),
     http_parser: () => httpParserBinding(guest),
     inspector: () => ({
       console: {},
       ...ignoring(["consoleCall", "isEnabled", "setConsoleExtensionInstaller", "registerAsyncHook", "url"]),
     }),
-    messaging: () => messagingBinding(guest, state.DOMException),
+    messaging: () => messagingBinding(guest, state.exceptions),
     module_wrap: () =>
       ignoring(["setImportModuleDynamicallyCallback", "setInitializeImportMetaObjectCallback"]),
     os: () => osBinding(guest),
     performance: () => performanceBinding(guest),
+    permission: () => pick("permission", ["has"]),
     pipe_wrap: () => sockets.pipe_wrap,
     process_methods: () => processBinding(guest),
+    process_wrap: () => processWrapBinding(guest),
+    report: () => reportBinding(guest),
     serdes: () => serdesBinding(guest),
+    spawn_sync: () => spawnSyncBinding(guest),
     task_queue: () => taskQueueBinding(guest),
     tcp_wrap: () => sockets.tcp_wrap,
     timers: () => timersBinding(guest),
@@ -97,13 +106,8 @@ export function bindingsOf(guest: GuestProcess, state: BootState): (name: string
     }),
     tty_wrap: () => ({ isTTY: () => false }),
     util: () => utilBinding(guest),
-    v8: () =>
-      ignoring([
-        "setFlagsFromString",
-        "updateHeapStatisticsBuffer",
-        "updateHeapSpaceStatisticsBuffer",
-        "updateHeapCodeStatisticsBuffer",
-      ]),
+    uv: () => ({ ...copyOf("uv"), ...adopting(guest, "uv", ["getErrorMap"]) }),
+    v8: () => v8Binding(guest),
     wasm_web_api: () => ignoring(["setImplementation"]),
     worker: () => ({
       isMainThread: true,

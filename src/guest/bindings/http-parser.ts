@@ -24,6 +24,7 @@ interface List {
 const real = realBinding<{
   HTTPParser: (new () => Parser) & { kOnMessageBegin: number };
   ConnectionsList: new () => List;
+  methods: string[];
 }>("http_parser");
 
 /** The real HTTP/1 parser. Its list of connections would time requests, and sort them, by the real clock. */
@@ -45,6 +46,8 @@ export function httpParserBinding(guest: GuestProcess): Binding {
       };
       begin();
       Reflect.set(this, real.HTTPParser.kOnMessageBegin, begin);
+      // The parser would take its default limit from the real process.
+      args[2] ||= guest.options.get("--max-http-header-size") ?? 0;
       super.initialize(...args);
     }
 
@@ -75,5 +78,10 @@ export function httpParserBinding(guest: GuestProcess): Binding {
     }
   }
 
-  return { ...copyOf("http_parser"), HTTPParser, ConnectionsList };
+  return {
+    ...copyOf("http_parser"),
+    methods: guest.realm.Array.from(real.methods),
+    HTTPParser,
+    ConnectionsList,
+  };
 }

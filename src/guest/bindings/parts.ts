@@ -21,6 +21,14 @@ export function pick(name: string, keys: readonly string[]): Binding {
   return Object.fromEntries(keys.map((key) => [key, real[key]]));
 }
 
+/** Real functions whose results are plain data, which must equal the guest's own arrays and objects. */
+export function adopting({ realm }: Guest, name: string, keys: readonly string[]): Binding {
+  const real = realBinding<Record<string, (...args: unknown[]) => unknown>>(name);
+  return Object.fromEntries(
+    keys.map((key) => [key, (...args: unknown[]) => realm.adopt(real[key]?.(...args))]),
+  );
+}
+
 /** Functions that do nothing. */
 export function ignoring(keys: readonly string[]): Binding {
   return Object.fromEntries(keys.map((key) => [key, () => undefined]));

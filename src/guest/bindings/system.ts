@@ -1,20 +1,34 @@
-import { mebibyte, millisecond, second } from "../../core/base/units.ts";
+import { millisecond, second } from "../../core/base/units.ts";
 import { signals } from "../constants.ts";
 import { terminated } from "../guest.ts";
 import { type Binding, errno, realBinding } from "../internals.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
-import { ignoring, pick } from "./parts.ts";
+import { machineMemory, memoryUsage } from "./memory.ts";
+import { ignoring } from "./parts.ts";
 
 const userId = 1_000;
-const usedMemory = 64 * mebibyte;
-const totalMemory = 8_192 * mebibyte;
+const freeMemory = machineMemory - memoryUsage.rss;
+/** Computation takes no time, but programs divide by these figures. */
+const startCpuTime = 50 * millisecond;
+const cpuShare = 0.01;
+const bootTime = 10 * second;
+/** These do not end a process that has no handler. */
+const harmlessSignals = /^SIG(CHLD|CONT|PIPE|URG|USR1|WINCH|XFSZ)$/;
 
 export function processBinding(guest: GuestProcess): Binding {
   const hrtimeBuffer = new Uint32Array(4);
   const hrtimeBigInt = new BigUint64Array(hrtimeBuffer.buffer);
   const none = (): unknown[] => new guest.realm.Array();
+  const cpuTimes = (): number[] => [
+    startCpuTime + Math.floor((guest.micros() - guest.loop.startedAt) * cpuShare),
+    0,
+  ];
+  const cpuUsage = (into: Float64Array): void => into.set(cpuTimes());
   return {
-    ...ignoring(["setEmitWarningSync", "cpuUsage", "threadCpuUsage", "resourceUsage"]),
+    ...ignoring(["setEmitWarningSync"]),
+    cpuUsage,
+    threadCpuUsage: cpuUsage,
+    resourceUsage: (into: Float64Array) => into.set([...cpuTimes(), memoryUsage.rss / 1_024]),
     hrtimeBuffer,
     hrtime: () => {
       const now = guest.micros();
@@ -22,16 +36,16 @@ export function processBinding(guest: GuestProcess): Binding {
     },
     hrtimeBigInt: () => hrtimeBigInt.fill(BigInt(guest.micros()) * 1_000n),
     uptime: () => (guest.micros() - guest.loop.startedAt) / second,
-    memoryUsage: (into: Float64Array) => into.fill(usedMemory),
-    rss: () => usedMemory,
+    memoryUsage: (into: Float64Array) => into.set(Object.values(memoryUsage)),
+    rss: () => memoryUsage.rss,
     constrainedMemory: () => 0,
-    availableMemory: () => totalMemory - usedMemory,
+    availableMemory: () => freeMemory,
     _getActiveRequests: none,
     _getActiveHandles: none,
     getActiveResourcesInfo: none,
     _rawDebug: (text: string) => guest.print("stderr", `${text}\n`),
     _kill: (pid: number, signal: number) => kill(guest, pid, signal),
-    dlopen: () => guest.refuse("a native addon"),
+    dlopen: (_module: unknown, path: string) => guest.loadAddon(path),
     loadEnvFile: (path = ".env") => {
       const text = guest.builtin<typeof import("node:fs")>("fs").readFileSync(path, "utf8");
       const variables = guest.builtin<typeof import("node:util")>("util").parseEnv(text);
@@ -53,6 +67,7 @@ function kill(guest: GuestProcess, pid: number, signal: number): number {
     guest.later(0, () => guest.signal(name, signal));
     return 0;
   }
+  if (harmlessSignals.test(name)) return 0;
   guest.signal(name, signal);
   throw terminated;
 }
@@ -71,6 +86,7 @@ export function credentialsBinding(guest: GuestProcess): Binding {
 export function osBinding(guest: GuestProcess): Binding {
   const { host, realm } = guest;
   const home = (): string => guest.process.env["HOME"] ?? host.program.cwd;
+  const uptimeMs = (): number => (bootTime + guest.micros()) / millisecond;
   const user = () => ({ uid: userId, gid: userId, username: "node", homedir: home(), shell: "/bin/sh" });
   return {
     ...ignoring(["getLoadAvg", "setPriority"]),
@@ -84,11 +100,15 @@ export function osBinding(guest: GuestProcess): Binding {
           ? Object.values(user())
           : user(),
       ),
-    getUptime: () => guest.micros() / second,
-    getTotalMem: () => totalMemory,
-    getFreeMem: () => totalMemory - usedMemory,
+    getUptime: () => uptimeMs() / 1_000,
+    getTotalMem: () => machineMemory,
+    getFreeMem: () => freeMemory,
     getAvailableParallelism: () => 1,
-    getCPUs: () => ["simulated", 1_000, 0, 0, 0, 0, 0],
+    getCPUs: () => [
+      "simulated",
+      1_000,
+      ...[cpuShare, 0, 0, 1 - cpuShare, 0].map((share) => Math.floor(share * uptimeMs())),
+    ],
     getOSInformation: () => ["Linux", "simulated", "6.0.0", "x86_64"],
     getInterfaceAddresses: () => [
       ...["lo", "127.0.0.1", "255.0.0.0", "IPv4", "00:00:00:00:00:00", true, -1],
@@ -100,26 +120,49 @@ export function osBinding(guest: GuestProcess): Binding {
 interface Performance {
   readonly constants: Record<string, number>;
   readonly milestones: Float64Array;
-  readonly Histogram: new (lowest: number, highest: number, figures: number) => object;
+  readonly Histogram: new (
+    lowest: number,
+    highest: number,
+    figures: number,
+  ) => { record(value: number): void; reset(): void };
 }
 
 export function performanceBinding(guest: GuestProcess): Binding {
   const { constants, milestones: real, Histogram } = realBinding<Performance>("performance");
   const { startedAt } = guest.loop;
-  const milestones = new Float64Array(real.length);
+  const milestones = new Float64Array(real.length).fill(startedAt * 1_000);
   const set = (name: string, value: number): void =>
     milestones.set([value], constants[`NODE_PERFORMANCE_MILESTONE_${name}`]);
-  set("TIME_ORIGIN", startedAt * 1_000);
+  // Node.js reports no utilization unless the loop started after the origin.
+  set("LOOP_START", startedAt * 1_000 + 1);
+  set("LOOP_EXIT", -1);
   set("TIME_ORIGIN_TIMESTAMP", guest.clock.wall());
   return {
     ...ignoring(["setupObservers", "installGarbageCollectionTracking", "removeGarbageCollectionTracking"]),
     ...ignoring(["updateGarbageCollectionTracking"]),
-    ...pick("performance", ["Histogram"]),
+    Histogram: class extends Histogram {
+      #previous: number | undefined;
+
+      // In Node.js 20, the native method is a property of the instance.
+      recordDelta = (): void => {
+        const now = guest.micros();
+        if (this.#previous !== undefined) this.record(Math.max(1, (now - this.#previous) * 1_000));
+        this.#previous = now;
+      };
+    },
+    uvMetricsInfo: () => [0, 0, 0],
     milestones,
     now: () => (guest.micros() - startedAt) / millisecond,
-    // Turns take no time, so the loop is always idle and never delayed.
-    loopIdleTime: () => (guest.micros() - startedAt) / millisecond,
-    createELDHistogram: () =>
-      Object.assign(new Histogram(1, Number.MAX_SAFE_INTEGER, 1), ignoring(["start", "stop"])),
+    loopIdleTime: () => ((guest.micros() - startedAt) / millisecond) * (1 - cpuShare),
+    // The loop is never delayed. Without a sample the mean would be NaN, which load shedders take for overload.
+    createELDHistogram: (resolutionMs: number) => {
+      const histogram = new Histogram(1, Number.MAX_SAFE_INTEGER, 3);
+      const clear = histogram.reset.bind(histogram);
+      const reset = (): void => {
+        clear();
+        histogram.record(resolutionMs * 1_000_000);
+      };
+      return Object.assign(histogram, { start: reset, reset }, ignoring(["stop"]));
+    },
   };
 }

@@ -1,7 +1,7 @@
 /** Bindings that only compute, but whose results or lookups would belong to the outer realm. */
 import type { Guest } from "../guest.ts";
 import { type Binding, realBinding } from "../internals.ts";
-import { copyOf, ignoring, refusal } from "./parts.ts";
+import { adopting, copyOf, pick, refusal } from "./parts.ts";
 
 export function utilBinding(guest: Guest): Binding {
   /** @param from the module that exports all keys, or for each key the module that is its value. */
@@ -27,28 +27,49 @@ export function utilBinding(guest: Guest): Binding {
   };
   return {
     ...copyOf("util"),
+    ...adopting(guest, "util", ["parseEnv"]),
     defineLazyProperties,
+    getCallSites: (count: number) => callSites(guest, count),
     sleep: refusal(guest, "a blocking sleep"),
     guessHandleType: refusal(guest, "a socket or terminal from a file descriptor"),
     shouldAbortOnUncaughtToggle: new Uint32Array(1),
   };
 }
 
-export function messagingBinding(guest: Guest, DOMException: unknown): Binding {
-  const { realm } = guest;
-  const real = realBinding<{ structuredClone(...args: unknown[]): unknown }>("messaging");
+/** The native function would include the simulator's frames. */
+function callSites({ realm }: Guest, count: number): unknown {
+  const { prepareStackTrace } = realm.Error;
+  realm.Error.prepareStackTrace = (_, frames) => frames;
+  const frames = new realm.Error().stack as unknown as NodeJS.CallSite[];
+  realm.Error.prepareStackTrace = prepareStackTrace;
+  return realm.Array.from(frames.slice(1, count + 1), (frame) =>
+    realm.adopt({
+      functionName: frame.getFunctionName() ?? "",
+      scriptId: "0",
+      scriptName: frame.getFileName() ?? "",
+      lineNumber: frame.getLineNumber(),
+      columnNumber: frame.getColumnNumber(),
+      column: frame.getColumnNumber(),
+    }),
+  );
+}
+
+/** The real binding reads real files, and has one table of object URLs for all guests. */
+export function blobBinding(guest: Guest): Binding {
+  const { createBlob } = realBinding<{ createBlob(parts: Uint8Array[], length: number): object }>("blob");
+  const objects = new Map<string, unknown[]>();
   return {
-    ...ignoring(["setDeserializerCreateObjectFunction"]),
-    DOMException,
-    JSTransferable: class {},
-    MessageChannel: refusal(guest, "MessageChannel"),
-    structuredClone: realm.own((...args: unknown[]) => realm.adopt(real.structuredClone(...args))),
-    exposeLazyDOMExceptionProperty: () =>
-      Object.defineProperty(realm.global, "DOMException", {
-        value: DOMException,
-        writable: true,
-        configurable: true,
-      }),
+    ...pick("blob", ["createBlob", "concat"]),
+    storeDataObject: (id: string, ...blob: unknown[]) => objects.set(id, blob),
+    getDataObject: (id: string) => objects.get(id),
+    revokeObjectURL: (url: string) => void objects.delete(url.replace("blob:nodedata:", "")),
+    createBlobFromFilePath(path: string): unknown {
+      const bytes = new Uint8Array(guest.builtin<typeof import("node:fs")>("fs").readFileSync(path));
+      const { length } = bytes;
+      const blob = createBlob([bytes], length);
+      // A pair in some versions, and an object in others.
+      return Object.assign([blob, length], { blob, size: length });
+    },
   };
 }
 

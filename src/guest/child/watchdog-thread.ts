@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { workerData } from "node:worker_threads";
+import { parseSourceMapUrl } from "../typescript/source-map-url.ts";
 import { writeHang } from "./status.ts";
 import type { WatchdogData } from "./watchdog.ts";
 
@@ -18,7 +19,9 @@ async function mainStack(): Promise<string[]> {
   const session = new Session();
   session.connectToMainThread();
   const files = new Map<string, string>();
-  session.on("Debugger.scriptParsed", ({ params: { scriptId, url } }) => {
+  const sourceMaps = new Map<string, string>();
+  session.on("Debugger.scriptParsed", ({ params: { scriptId, url, sourceMapURL = "" } }) => {
+    if (/\.[cm]?tsx?$/.test(url)) sourceMaps.set(scriptId, sourceMapURL);
     files.set(scriptId, url.startsWith("file:") ? fileURLToPath(url) : url);
   });
   return new Promise((resolve) => {
@@ -27,7 +30,14 @@ async function mainStack(): Promise<string[]> {
         const file = files.get(location.scriptId) ?? "";
         if (file === "" || file.startsWith("node:") || ownFolders.some((folder) => file.startsWith(folder)))
           return [];
-        const place = `${file}:${location.lineNumber + 1}:${(location.columnNumber ?? 0) + 1}`;
+        const { scriptId, lineNumber, columnNumber = 0 } = location;
+        const entry = parseSourceMapUrl(sourceMaps.get(scriptId) ?? "")?.findEntry(lineNumber, columnNumber);
+        const { originalLine, originalColumn } = {
+          originalLine: lineNumber,
+          originalColumn: columnNumber,
+          ...entry,
+        };
+        const place = `${file}:${originalLine + 1}:${originalColumn + 1}`;
         return [`    at ${functionName === "" ? place : `${functionName} (${place})`}`];
       });
       if (frames.length > 0) resolve(frames.slice(0, framesMax));

@@ -64,6 +64,7 @@ export function attributeCalls(context: Context): Binding {
     const run = (inode: Inode): void => {
       apply(inode);
       inode.ctimeMs = guest.wallMs();
+      files.watches.changed(inode, "attribute");
     };
     return requests.perform(request, () =>
       syscall.startsWith("f")

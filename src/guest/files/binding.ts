@@ -11,6 +11,7 @@ import { volumeOf } from "./prepare.ts";
 import { recursiveCalls } from "./recursive-calls.ts";
 import { Requests } from "./requests.ts";
 import { unsyncedPhrase } from "./unsynced.ts";
+import { fsEventBinding, statWatcherClass } from "./watchers.ts";
 
 /** The files that name Unix sockets. */
 export interface SocketFiles {
@@ -23,6 +24,7 @@ export interface SocketFiles {
 export interface GuestFiles {
   readonly fs: Binding;
   readonly fs_dir: Binding;
+  fsEvents(): Binding;
   chdir(path: string): void;
   readonly socketFiles: SocketFiles;
 }
@@ -50,12 +52,9 @@ export function fileBindings(guest: Guest): GuestFiles {
       ...directoryCalls(context),
       ...recursiveCalls(context),
       FSReqCallback: class {},
-      StatWatcher: class {
-        start(): never {
-          return guest.refuse("fs.watchFile");
-        }
-      },
+      StatWatcher: statWatcherClass(guest, files),
     },
+    fsEvents: () => fsEventBinding(guest, files),
     fs_dir: directoryHandleCalls(context),
     chdir(path: string): void {
       const found = attempt(() => {

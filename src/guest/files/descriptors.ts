@@ -89,6 +89,7 @@ export class Descriptor {
       at += bytes.length;
     }
     inode.mtimeMs = inode.ctimeMs = guest.wallMs();
+    this.volume.watches.changed(inode, "modify");
     if (this.syncsWrites) {
       file.onSyncStarted();
       file.syncDone(disk.completionCount, !syncFails, start, end);
@@ -136,6 +137,7 @@ export function resize(guest: Guest, volume: Volume, file: RegularFile, length: 
   const stamp = ++disk.completionCount;
   file.node.truncate(length, stamp, stamp);
   file.mtimeMs = file.ctimeMs = guest.wallMs();
+  volume.watches.changed(file, "modify");
 }
 
 /** The descriptors of one process. */

@@ -6,6 +6,7 @@ import { attempt, Errno, fail } from "./errors.ts";
 import { isWithin } from "./mounts.ts";
 import { isEntry, type Location, locate } from "./paths.ts";
 import { type Directory, type Inode, type NonDirectory, sizeOf, type Volume } from "./volume.ts";
+import type { Watches } from "./watches.ts";
 
 const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = constants;
 const temporaryNameCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
@@ -18,6 +19,7 @@ const copyBytesMax = 1_024 * 1_024;
 export class FileSystem {
   readonly root: Directory;
   readonly descriptors: DescriptorTable;
+  readonly watches: Watches;
   private readonly guest: Guest;
   private readonly volume: Volume;
   /** `/proc/self/fd`. */
@@ -28,6 +30,8 @@ export class FileSystem {
     this.guest = guest;
     this.volume = volume;
     this.root = volume.root;
+    this.watches = volume.watches;
+    this.watches.all.clear();
     this.descriptors = new DescriptorTable(guest, volume);
     this.descriptorDirectory = this.find("/proc/self/fd");
   }
@@ -77,7 +81,7 @@ export class FileSystem {
     if (location.inode !== undefined) fail("EEXIST");
     const directory = this.volume.newDirectory(this.masked(mode) & 0o1777, this.guest.wallMs());
     this.guest.host.disk.tree.setDirectory(location.path, directory.node);
-    this.modified(location.parent);
+    this.modified(location, "create");
     if (!this.isForeign(location.path)) return;
     this.volume.ownDirectories.push(location.path);
     this.guest.host.timeline.created(this.guest.host.name, location.path);
@@ -113,7 +117,8 @@ export class FileSystem {
     const inode = location.inode ?? fail("ENOENT");
     this.checkEmptyDirectory(inode);
     this.guest.host.disk.tree.setDirectory(location.path, undefined);
-    this.removed(location.parent, inode);
+    this.removed(inode);
+    this.modified(location, "delete");
   }
 
   unlink(path: string): void {
@@ -122,7 +127,8 @@ export class FileSystem {
     if (inode.kind === "directory") fail("EISDIR");
     if (location.wantsDirectory) fail("ENOTDIR");
     this.completed(this.guest.host.disk.tree.remove(location.path));
-    this.removed(location.parent, inode);
+    this.removed(inode);
+    this.modified(location, "delete");
   }
 
   rename(fromPath: string, toPath: string): void {
@@ -144,10 +150,11 @@ export class FileSystem {
       change.addsFirst = true;
       this.completed(change);
     }
-    if (to.inode !== undefined) this.removed(to.parent, to.inode);
     inode.ctimeMs = this.guest.wallMs();
-    this.modified(from.parent);
-    this.modified(to.parent);
+    this.modified(from, "delete");
+    this.modified(to, "create");
+    this.watches.notify(inode, "move");
+    if (to.inode !== undefined) this.removed(to.inode);
   }
 
   link(existingPath: string, path: string): void {
@@ -241,21 +248,25 @@ export class FileSystem {
 
   private create(location: Location, inode: NonDirectory): void {
     this.completed(this.guest.host.disk.tree.create(location.path, inode.node));
-    this.modified(location.parent);
+    this.modified(location, "create");
   }
 
   private completed(change: { stamp: number }): void {
     change.stamp = ++this.guest.host.disk.completionCount;
   }
 
-  private removed(parent: Directory, inode: Inode): void {
+  private removed(inode: Inode): void {
     this.unlinked.add(inode);
     inode.ctimeMs = this.guest.wallMs();
-    this.modified(parent);
+    if (inode.kind !== "directory") this.watches.notify(inode, "attribute");
+    if (this.watches.all.size === 0 || this.linkCount(inode) > 0) return;
+    this.watches.notify(inode, "delete");
+    this.watches.notify(inode, "ignored");
   }
 
-  private modified(directory: Directory): void {
-    directory.mtimeMs = directory.ctimeMs = this.guest.wallMs();
+  private modified({ parent, name }: Location, event: "create" | "delete"): void {
+    parent.mtimeMs = parent.ctimeMs = this.guest.wallMs();
+    this.watches.notify(parent, event, name);
   }
 
   private masked(mode: number): number {

@@ -3,6 +3,7 @@ import type { SimFile } from "../../sim/world/sim-file.ts";
 import type { Host } from "../guest.ts";
 import { fail } from "./errors.ts";
 import { realBytes, realEntry, realNames } from "./mounts.ts";
+import { Watches } from "./watches.ts";
 
 /** The times of everything that exists before the first start. */
 const initialTimeMs = Date.UTC(2020, 0, 1);
@@ -59,6 +60,7 @@ export class Volume {
   readonly root: Directory;
   /** Directories whose contents are up to the program. It adds those that it creates elsewhere. */
   readonly ownDirectories: string[];
+  readonly watches: Watches = new Watches();
   private readonly inodes = new WeakMap<DirectoryNode, Inode>();
   private inodeCount = 1;
 
@@ -104,6 +106,15 @@ export class Volume {
     }
     const found = node.entries.get(name);
     return found && this.inodeOf(found);
+  }
+
+  /** The file at an absolute path, if its content is on the simulated disk. This does not read the mounts. */
+  writtenFile(path: string): RegularFile | undefined {
+    let node: DirectoryNode | undefined = this.root.node;
+    for (const name of path.slice(1).split("/"))
+      node = node instanceof SimDirectory ? node.entries.get(name) : undefined;
+    const inode = node && this.inodeOf(node);
+    return inode?.kind === "file" && inode.original === undefined ? inode : undefined;
   }
 
   /** In sorted order. */

@@ -3,26 +3,22 @@ import * as realModuleApi from "node:module";
 import type { Guest } from "../guest.ts";
 import type { ModuleClass } from "./commonjs.ts";
 import { isPublicBuiltin } from "./resolve.ts";
+import { findSubstitute } from "./substitutions.ts";
 
 /** Modules that are useless in a simulation. Others, such as `child_process`, refuse only when they are used. */
 const refusedModules = new Set(["repl", "sqlite", "test", "test/reporters", "trace_events", "wasi"]);
 
-const refusedFunctions = [
-  "findPackageJSON",
-  "register",
-  "registerHooks",
-  "runMain",
-  "SourceMap",
-  "stripTypeScriptTypes",
-];
-const ignoredFunctions = [
-  "_initPaths",
-  "findSourceMap",
-  "flushCompileCache",
-  "getCompileCacheDir",
-  "setSourceMapsSupport",
-];
+const refusedFunctions = ["findPackageJSON", "registerHooks", "runMain", "stripTypeScriptTypes"];
+const ignoredFunctions = ["_initPaths", "findSourceMap", "flushCompileCache", "getCompileCacheDir"];
 const publicModules = realModuleApi.builtinModules.filter(isPublicBuiltin);
+
+/** Hooks run in another thread. Those for TypeScript are not needed, and a program runs without those for tracing. */
+function registerHooks(guest: Guest, specifier: string): void {
+  if (findSubstitute(specifier, "") !== undefined) return;
+  if (!/import-in-the-middle|@opentelemetry\/instrumentation/.test(specifier))
+    guest.refuse("module.register");
+  guest.host.timeline.note(guest.host.name, "ignores the module hook that would trace ES modules");
+}
 
 /** Adds the rest of `node:module` to the class, as far as the running version of Node has it. */
 export function completeModuleApi(guest: Guest, Module: ModuleClass, syncExports: () => void): void {
@@ -36,8 +32,11 @@ export function completeModuleApi(guest: Guest, Module: ModuleClass, syncExports
     isBuiltin: realm.own((name: unknown) => typeof name === "string" && isPublicBuiltin(name)),
     syncBuiltinESMExports: realm.own(syncExports),
     enableCompileCache: realm.own(() => realm.adopt({ status: compileCacheStatus.DISABLED })),
+    SourceMap: realModuleApi.SourceMap,
+    register: realm.own((specifier: unknown) => registerHooks(guest, String(specifier))),
+    setSourceMapsSupport: realm.own((isEnabled: boolean) => guest.process.setSourceMapsEnabled(isEnabled)),
     getSourceMapsSupport: realm.own(() =>
-      realm.adopt({ enabled: false, nodeModules: false, generatedCode: false }),
+      realm.adopt({ enabled: guest.process.sourceMapsEnabled, nodeModules: false, generatedCode: false }),
     ),
   };
   for (const name of refusedFunctions) members[name] = realm.own(() => guest.refuse(`module.${name}`));

@@ -1,20 +1,28 @@
 /** Modules are cached until this process exits, but under a test runner's watch mode they change meanwhile. */
 import { readFileSync, statSync } from "node:fs";
 
-const versions = new Map<string, string>();
+const inputs = new Map<string, () => boolean>();
 
-function versionOf(path: string): string {
-  const stats = statSync(path, { throwIfNoEntry: false });
-  return `${stats?.ctimeMs} ${stats?.size}`;
+/** @param version returns another value once the input has changed. */
+export function watchInput(name: string, version: () => unknown): void {
+  if (inputs.has(name)) return;
+  const first = version();
+  inputs.set(name, () => version() !== first);
+}
+
+export function watchModule(path: string): void {
+  watchInput(path, () => {
+    const stats = statSync(path, { throwIfNoEntry: false });
+    return `${stats?.ctimeMs} ${stats?.size}`;
+  });
 }
 
 export function readModule(path: string): string {
-  versions.set(path, versionOf(path));
+  watchModule(path);
   return readFileSync(path, "utf8");
 }
 
-/** Whether the file of any module has changed since it was read. */
+/** Whether any module, or the configuration of its compiler, has changed since it was read. */
 export function haveModulesChanged(): boolean {
-  for (const [path, version] of versions) if (versionOf(path) !== version) return true;
-  return false;
+  return [...inputs.values()].some((hasChanged) => hasChanged());
 }

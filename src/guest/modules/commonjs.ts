@@ -1,10 +1,12 @@
 /** `require` and the `Module` class of one guest. */
 import { dirname, isAbsolute, join, resolve } from "node:path/posix";
 import { type FunctionSource, type Guest, terminated } from "../guest.ts";
+import { orUndefined } from "../or-undefined.ts";
 import { compileModule } from "./compile.ts";
+import type { DiskModules } from "./disk-modules.ts";
 import { guestError, translating } from "./errors.ts";
 import { type ModuleFile, moduleFile } from "./module-file.ts";
-import { isPublicBuiltin, modulePath, nodeModulePaths, resolveRequire } from "./resolve.ts";
+import { isPublicBuiltin, modulePath, nodeModulePaths } from "./resolve.ts";
 
 interface Module {
   id: string;
@@ -16,8 +18,10 @@ interface Module {
   paths?: string[];
   readonly parent?: Module | null;
   require(specifier: unknown): unknown;
+  _compile(text: string, filename: string): unknown;
 }
 
+type Handler = (module: Module, filename: string) => void;
 type Parent = Module | null | undefined;
 type ResolveOptions = { readonly paths?: readonly string[] } | undefined;
 
@@ -26,13 +30,14 @@ export interface ModuleClass {
   new (id: string, parent?: Parent): Module;
   readonly prototype: Module;
   readonly _cache: Record<string, Module | undefined>;
-  readonly _extensions: Record<string, unknown>;
+  readonly _extensions: Record<string, Handler | undefined>;
   _load(specifier: string, parent: Parent, isMain: boolean): unknown;
   _resolveFilename(specifier: string, parent: Parent, isMain: boolean, options?: ResolveOptions): string;
 }
 
 /** What `require` needs from the rest of the loader. */
 export interface CommonJsHost {
+  readonly modules: DiskModules;
   builtin(specifier: string): unknown;
   requireModule(file: ModuleFile): unknown;
   importer(parentURL: string): unknown;
@@ -41,10 +46,14 @@ export interface CommonJsHost {
 /** The parts that need `new` or `this`. Node's `parent` is not enumerable either. */
 const classSource: FunctionSource = {
   filename: import.meta.url,
-  parameters: ["initialize", "load"],
+  parameters: ["initialize", "load", "compile", "loadFile"],
   body: `"use strict";
     function Module(id = "", parent) { initialize(this, id, parent); }
     Module.prototype.require = function require(id) { return load(id, this); };
+    Module.prototype._compile = function _compile(text, filename) { return compile(this, text, filename); };
+    Module.prototype.load = function load(filename) { loadFile(this, filename); };
+    Module.wrapper = ["(function (exports, require, module, __filename, __dirname) { ", "\\n});"];
+    Module.wrap = (text) => Module.wrapper[0] + text + Module.wrapper[1];
     return Module;`,
 };
 
@@ -52,20 +61,26 @@ export class CommonJs {
   readonly Module: ModuleClass;
   readonly #guest: Guest;
   readonly #host: CommonJsHost;
-  /** Marks an entry of `require.extensions` that the guest has not replaced. */
-  readonly #defaultHandler: () => never;
+  /** The guest may replace these two in order to transform modules. */
+  readonly #defaultHandler: Handler;
+  readonly #defaultCompile: Module["_compile"];
   #main: Module | undefined;
 
   constructor(guest: Guest, host: CommonJsHost) {
     this.#guest = guest;
     this.#host = host;
     const { realm } = guest;
-    const handler = realm.own(() => guest.refuse("require.extensions"));
+    const handler = realm.own((module: Module, filename: string) =>
+      this.#handle(module, this.#file(filename)),
+    );
     this.#defaultHandler = handler;
     this.Module = realm.compile(classSource)(
       (module: Module, id: string, parent: Parent) => this.#initialize(module, id, parent),
       (specifier: unknown, parent: Module) => this.Module._load(this.#checked(specifier), parent, false),
+      (module: Module, text: string, filename: string) => this.#compile(module, text, filename),
+      (module: Module, filename: string) => this.#fill(module, this.#file(filename)),
     ) as ModuleClass;
+    this.#defaultCompile = this.Module.prototype._compile;
     Object.assign(this.Module, {
       _cache: Object.create(null),
       _extensions: Object.assign(Object.create(null), { ".js": handler, ".json": handler, ".node": handler }),
@@ -73,12 +88,18 @@ export class CommonJs {
       _resolveFilename: realm.own((specifier: string, parent: Parent, _: boolean, options: ResolveOptions) =>
         this.#resolve(specifier, parent, options),
       ),
+      _findPath: realm.own((specifier: string, directories: readonly string[] | null) => {
+        const candidates = isAbsolute(specifier)
+          ? [specifier]
+          : (directories ?? []).map((directory) => resolve(guest.cwd, directory, specifier));
+        return (
+          candidates.map((path) => orUndefined(() => this.#resolve(path, null, undefined))).find(Boolean) ??
+          false
+        );
+      }),
       _nodeModulePaths: realm.own((directory: string) => this.#searchPaths(resolve(guest.cwd, directory))),
-      createRequire: realm.own((from: unknown) => this.#createRequire(from)),
+      createRequire: realm.own((from: unknown) => this.createRequire(from)),
     });
-    for (const name of ["_compile", "load"]) {
-      Object.assign(this.Module.prototype, { [name]: realm.own(() => guest.refuse(`module.${name}`)) });
-    }
   }
 
   /** Runs a CommonJS or JSON module unless it is in the cache. @returns its exports. */
@@ -88,8 +109,6 @@ export class CommonJs {
     const cached = cache[file.path];
     if (cached !== undefined) return cached.exports;
     const module = new this.Module(file.path, parent);
-    module.filename = file.path;
-    module.paths = this.#searchPaths(file.directory);
     if (isMain) {
       module.id = ".";
       this.#main = module;
@@ -98,9 +117,8 @@ export class CommonJs {
     // A cycle sees the unfinished exports of CommonJS, but never those of an ES module.
     if (file.format !== "module") cache[file.path] = module;
     try {
-      this.#run(module, file);
+      this.#fill(module, file);
       if (file.format === "module") cache[file.path] = module;
-      module.loaded = true;
     } finally {
       if (!module.loaded) {
         delete cache[file.path];
@@ -111,12 +129,42 @@ export class CommonJs {
     return module.exports;
   }
 
-  #run(module: Module, file: ModuleFile): void {
-    const { realm } = this.#guest;
+  #file(path: string): ModuleFile {
+    return translating(this.#guest.realm, () => this.#host.modules.file(path));
+  }
+
+  #fill(module: Module, file: ModuleFile): void {
+    module.filename = file.path;
+    module.paths = this.#searchPaths(file.directory);
     const handler = this.Module._extensions[file.extension] ?? this.#defaultHandler;
-    if (handler !== this.#defaultHandler) this.#guest.refuse(`require.extensions["${file.extension}"]`);
-    if (file.format === "addon") this.#guest.refuse(`the native addon ${file.path}`);
-    if (file.format === "module") module.exports = this.#host.requireModule(file);
+    // TypeScript has already been compiled.
+    if (handler === this.#defaultHandler || file.mappings !== undefined) this.#handle(module, file);
+    else handler(module, file.path);
+    module.loaded = true;
+  }
+
+  #handle(module: Module, file: ModuleFile): void {
+    if (file.format === "commonjs" && module._compile !== this.#defaultCompile)
+      module._compile(file.text, file.path);
+    else this.#run(module, file);
+  }
+
+  #compile(module: Module, text: string, filename: string): void {
+    const { realm, cwd } = this.#guest;
+    const path = resolve(cwd, filename || "noop.js");
+    this.#run(
+      module,
+      translating(realm, () => {
+        const loaded = module.filename === path ? orUndefined(() => moduleFile(path)) : undefined;
+        return loaded?.text === text ? loaded : moduleFile(path, { text, format: "commonjs" });
+      }),
+    );
+  }
+
+  #run(module: Module, file: ModuleFile): void {
+    const { realm, process } = this.#guest;
+    if (file.format === "addon") process.dlopen(module, file.path);
+    else if (file.format === "module") module.exports = this.#host.requireModule(file);
     else if (file.format === "json") {
       try {
         module.exports = realm.JSON.parse(file.text);
@@ -158,7 +206,7 @@ export class CommonJs {
     const from = parent?.filename ?? join(cwd, "noop.js");
     const paths = options?.paths?.map((path) => resolve(cwd, path));
     try {
-      return translating(realm, () => resolveRequire(specifier, from, paths));
+      return translating(realm, () => this.#host.modules.resolveRequire(specifier, from, paths));
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
       if (code !== "MODULE_NOT_FOUND") throw error;
@@ -178,11 +226,10 @@ export class CommonJs {
       return cached.exports;
     }
     if (isPublicBuiltin(path)) return this.#host.builtin(path);
-    const file = translating(this.#guest.realm, () => moduleFile(path));
-    return this.load(file, parent);
+    return this.load(this.#file(path), parent);
   }
 
-  #requireFor(module: Module): unknown {
+  #requireFor(module: Module): (specifier: string) => unknown {
     const { realm } = this.#guest;
     const resolver = realm.own((specifier: unknown, options: ResolveOptions) =>
       this.Module._resolveFilename(this.#checked(specifier), module, false, options),
@@ -202,7 +249,7 @@ export class CommonJs {
     );
   }
 
-  #createRequire(from: unknown): unknown {
+  createRequire(from: unknown): (specifier: string) => unknown {
     const { realm } = this.#guest;
     const text = String(from);
     const path = text.startsWith("file:") ? translating(realm, () => modulePath(text)) : text;

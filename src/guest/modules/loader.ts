@@ -1,25 +1,33 @@
+import { dirname, join } from "node:path/posix";
+import { posixPath } from "../../prod/base/platform.ts";
+import { isWithin } from "../files/mounts.ts";
 import { type Guest, type Realm, terminated } from "../guest.ts";
+import { orUndefined } from "../or-undefined.ts";
+import type { Preloads } from "../process/node-options.ts";
 import { completeModuleApi, loadBuiltin } from "./builtins.ts";
 import { CommonJs } from "./commonjs.ts";
+import { DiskModules } from "./disk-modules.ts";
 import { guestError, translating } from "./errors.ts";
 import { Evaluator } from "./evaluate.ts";
 import { Memo } from "./memo.ts";
 import { type ModuleFile, moduleFile } from "./module-file.ts";
 import { BuiltinRecord, createNamespace, type ModuleRecord, SnapshotRecord } from "./record.ts";
-import { isPublicBuiltin, modulePath, resolveImport } from "./resolve.ts";
+import { isPublicBuiltin, isTypeScript, modulePath, moduleUrl, resolveImport } from "./resolve.ts";
 import type { ModuleRequest } from "./rewrite.ts";
 import { type ModuleHost, SourceRecord } from "./source-record.ts";
+import { findSubstitute } from "./substitutions.ts";
 
 /** The names under which `import` offers `module.exports`. */
 const commonJsNames =
   Number.parseInt(process.versions.node, 10) >= 23 ? ["default", "module.exports"] : ["default"];
-const importableExtension = /^(?:\.[cm]?[jt]s|\.json|\.node|)$/;
+const importableExtension = /^(?:\.[cm]?[jt]s|\.tsx|\.json|\.node|)$/;
 const paths = new Memo<string>(50_000);
 
 export class Loader {
   readonly #guest: Guest;
   readonly #realm: Realm;
   readonly #commonJs: CommonJs;
+  readonly #modules: DiskModules;
   readonly #evaluator: Evaluator;
   readonly #host: ModuleHost;
   /** By URL. */
@@ -29,6 +37,7 @@ export class Loader {
   constructor(guest: Guest) {
     this.#guest = guest;
     this.#realm = guest.realm;
+    this.#modules = new DiskModules(guest);
     this.#evaluator = new Evaluator(guest);
     const importer = (parentURL: string) => (specifier: unknown, options: unknown) =>
       this.#import(() => this.#request(specifier, options), parentURL);
@@ -39,12 +48,15 @@ export class Loader {
       meta: (record) => this.#meta(record),
     };
     this.#commonJs = new CommonJs(guest, {
+      modules: this.#modules,
       builtin: (specifier) => this.#builtin(specifier),
       requireModule: (file) => this.#requireModule(file),
       importer,
     });
     completeModuleApi(guest, this.#commonJs.Module, () => this.#syncBuiltins());
     const getBuiltinModule = (name: unknown): unknown => {
+      if (typeof name === "string" && name.startsWith("node:") && findSubstitute(name, ""))
+        return this.#commonJs.createRequire("/")(name);
       if (typeof name === "string") return isPublicBuiltin(name) ? this.#builtin(name) : undefined;
       const message = 'The "id" argument must be of type string';
       throw guestError(this.#realm, "TypeError", message, "ERR_INVALID_ARG_TYPE");
@@ -57,8 +69,47 @@ export class Loader {
    * @param source an ES module that replaces the contents of `entry`.
    * @returns the module's namespace, or a promise of the guest for it.
    */
-  runMain(entry: string, source?: string): unknown {
-    const file = translating(this.#realm, () => moduleFile(entry, source));
+  runMain(entry: string, { required, imported }: Preloads, source?: string): unknown {
+    for (const specifier of required.map(posixPath)) {
+      const parent = this.#preloadParent(entry, (from) => this.#modules.resolveRequire(specifier, from));
+      this.#commonJs.createRequire(parent)(specifier);
+    }
+    const [specifier, ...rest] = imported;
+    if (specifier === undefined) return this.#runEntry(entry, source);
+    const parent = this.#preloadParent(entry, (from) =>
+      this.#modules.resolveImport(specifier, moduleUrl(from).href),
+    );
+    const next = this.#realm.own(() => this.runMain(entry, { required: [], imported: rest }, source));
+    return this.importFrom(parent, specifier, {}).then(next);
+  }
+
+  /** `import()` in code that is not a module of its own. @param referrer a path or a URL, if it is known. */
+  importFrom(referrer: string, specifier: string, attributes: ModuleRequest["attributes"]): Promise<unknown> {
+    const path = referrer.startsWith("/") ? referrer : this.#guest.host.program.entry;
+    return this.#import(
+      () => ({ specifier, attributes }),
+      referrer.startsWith("file:") ? referrer : moduleUrl(path).href,
+    );
+  }
+
+  /** The working directory is empty by default, so the directories above the main module are searched too. */
+  #preloadParent(entry: string, resolveFrom: (parent: string) => string): string {
+    const { cwd, host } = this.#guest;
+    const directories = [cwd];
+    for (
+      let at = dirname(entry);
+      at !== "/" && host.mounts.some((mount) => isWithin(at, mount));
+      at = dirname(at)
+    )
+      directories.push(at);
+    const parents = directories.map((directory) => join(directory, "noop.js"));
+    return parents.find((parent) => orUndefined(() => resolveFrom(parent))) ?? join(cwd, "noop.js");
+  }
+
+  #runEntry(entry: string, source: string | undefined): unknown {
+    const file = translating(this.#realm, () =>
+      moduleFile(entry, source === undefined ? undefined : { text: source, format: "module" }),
+    );
     if (file.format !== "module") {
       const exports = this.#commonJs.load(file, null, true);
       return createNamespace(new Map([["default", { read: () => exports, final: "evaluated" }]])).object;
@@ -98,8 +149,9 @@ export class Loader {
 
   #resolve({ specifier, attributes }: ModuleRequest, parentURL: string): ModuleRecord {
     if (!this.#guest.alive) throw terminated;
-    const url = translating(this.#realm, () => resolveImport(specifier, parentURL));
-    this.#checkAttributes(url, attributes);
+    const url = translating(this.#realm, () => this.#modules.resolveImport(specifier, parentURL));
+    // TypeScript's `resolveJsonModule` needs no attribute.
+    if (!(url.endsWith(".json") && isTypeScript(parentURL))) this.#checkAttributes(url, attributes);
     return this.#record(url);
   }
 
@@ -131,7 +183,7 @@ export class Loader {
       const message = `Only file: and node: URLs can be imported. Received ${url}`;
       throw guestError(realm, "Error", message, "ERR_UNSUPPORTED_ESM_URL_SCHEME");
     }
-    const file = translating(realm, () => moduleFile(paths.get(url, () => modulePath(url))));
+    const file = translating(realm, () => this.#modules.file(paths.get(url, () => modulePath(url))));
     if (!importableExtension.test(file.extension)) {
       const message = `Unknown file extension "${file.extension}" for ${file.path}`;
       throw guestError(realm, "TypeError", message, "ERR_UNKNOWN_FILE_EXTENSION");

@@ -3,7 +3,10 @@ import { createRequire, isBuiltin } from "node:module";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { nativePath, posixPath } from "../../prod/base/platform.ts";
 import { realModule } from "../internals.ts";
+import { orUndefined } from "../or-undefined.ts";
+import { findProject } from "../typescript/project.ts";
 import { Memo } from "./memo.ts";
+import { findSubstitute } from "./substitutions.ts";
 
 const { defaultResolve } = realModule<{
   defaultResolve(specifier: string, context: { parentURL: string }): { url: string };
@@ -33,7 +36,7 @@ export function isPublicBuiltin(specifier: string): boolean {
 }
 
 export function isTypeScript(path: string): boolean {
-  return /\.[cm]?ts$/.test(path);
+  return /\.(?:[cm]?ts|tsx)$/.test(path);
 }
 
 /** The `node_modules` directories that are searched from `directory`. */
@@ -51,38 +54,47 @@ function rejectUnknownBuiltin(specifier: string): void {
 }
 
 /** TypeScript names a file by its compiled name, or without an extension. */
-function typeScriptAlternatives(specifier: string): string[] {
-  if (!/^[./#]|^file:/.test(specifier)) return [];
+function typeScriptNames(specifier: string): string[] {
   const source = specifier.replace(/\.([cm]?)js(?=$|\?)/, ".$1ts");
-  if (source !== specifier) return [source];
-  return [".ts", ".js", "/index.ts", "/index.js"].map((suffix) => specifier + suffix);
+  if (source !== specifier) return [specifier, source, `${source}x`];
+  // `require` would prefer config.json to config.ts.
+  const first = /^[./]/.test(specifier) && !isTypeScript(specifier) ? [".ts", ""] : ["", ".ts"];
+  return [...first, ".tsx", ".js", "/index.ts", "/index.tsx", "/index.js"].map(
+    (suffix) => specifier + suffix,
+  );
 }
 
-function resolveFrom(parent: string, specifier: string, resolve: (specifier: string) => string): string {
-  try {
-    return resolve(specifier);
-  } catch (error) {
-    for (const alternative of isTypeScript(parent) ? typeScriptAlternatives(specifier) : []) {
-      try {
-        return resolve(alternative);
-      } catch {
-        // The error to report is the one about the name that the user wrote.
-      }
-    }
-    throw error;
+/** @param toSpecifier turns a path of the real system into an argument of `resolve`. */
+function resolveFrom(
+  parent: string,
+  specifier: string,
+  resolve: (specifier: string) => string,
+  toSpecifier: (file: string) => string,
+): string {
+  if (!isTypeScript(parent)) return resolve(specifier);
+  const aliases = /^[./]|^file:/.test(specifier)
+    ? []
+    : (findProject(nativePath(parent))?.aliases(specifier) ?? []);
+  for (const name of [...aliases.map(toSpecifier), specifier].flatMap(typeScriptNames)) {
+    const found = orUndefined(() => resolve(name));
+    if (found !== undefined && !found.endsWith(".d.ts")) return found;
   }
+  // The error to report is the one about the name that the user wrote.
+  return resolve(specifier);
 }
 
 /** @returns a URL, whose scheme is `node:` for a built-in module. */
 export function resolveImport(specifier: string, parentURL: string): string {
   return imports.get(parentURL, bySpecifier).get(specifier, () => {
+    const substitute = findSubstitute(specifier, parentURL);
+    if (substitute !== undefined) return substitute;
     if (isPublicBuiltin(specifier)) return specifier.startsWith("node:") ? specifier : `node:${specifier}`;
     rejectUnknownBuiltin(specifier);
     if (internal.test(specifier)) {
       throw failure("ERR_MODULE_NOT_FOUND", `Cannot find package 'internal' imported from ${parentURL}`);
     }
-    const parent = new URL(parentURL).pathname;
-    return resolveFrom(parent, specifier, (name) => defaultResolve(name, { parentURL }).url);
+    const resolve = (name: string): string => defaultResolve(name, { parentURL }).url;
+    return resolveFrom(modulePath(parentURL), specifier, resolve, (file) => pathToFileURL(file).href);
   });
 }
 
@@ -90,12 +102,17 @@ export function resolveImport(specifier: string, parentURL: string): string {
 export function resolveRequire(specifier: string, parent: string, paths?: readonly string[]): string {
   const key = paths === undefined ? specifier : `${specifier}\0${paths.join("\0")}`;
   return requires.get(parent, bySpecifier).get(key, () => {
+    const substitute = findSubstitute(specifier, parent);
+    if (substitute !== undefined) return modulePath(substitute);
     if (isPublicBuiltin(specifier)) return specifier;
     rejectUnknownBuiltin(specifier);
     if (internal.test(specifier)) throw failure("MODULE_NOT_FOUND", `Cannot find module '${specifier}'`);
     const { resolve } = createRequire(moduleUrl(parent));
-    return resolveFrom(parent, specifier, (name) =>
-      posixPath(resolve(nativePath(name), paths && { paths: paths.map(nativePath) })),
+    return resolveFrom(
+      parent,
+      specifier,
+      (name) => posixPath(resolve(nativePath(name), paths && { paths: paths.map(nativePath) })),
+      posixPath,
     );
   });
 }

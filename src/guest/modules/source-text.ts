@@ -44,7 +44,11 @@ export function locatedSyntaxError(error: unknown, filename: string): unknown {
 let acorn: typeof Acorn | undefined;
 
 /** @throws SyntaxError that names the file, line and column. */
-export function parse(source: string, filename: string, sourceType: "module" | "commonjs"): Acorn.Program {
+export function parse(
+  source: string,
+  filename: string,
+  sourceType: "module" | "commonjs" | "script",
+): Acorn.Program {
   acorn ??= realModule<typeof Acorn>("acorn");
   try {
     return acorn.parse(source, { ecmaVersion: "latest", sourceType });

@@ -1,9 +1,11 @@
 import type { Readable, Writable } from "node:stream";
 import { bindingsOf } from "../bindings/all.ts";
 import { fileBindings } from "../files/binding.ts";
+import { systemError } from "../files/errors.ts";
 import { type Binding, realBinding } from "../internals.ts";
 import { nodeSource } from "./builtins.ts";
 import type { GuestProcess } from "./guest-process.ts";
+import { enterThread } from "./thread-hooks.ts";
 
 type Functions = Record<string, (...args: unknown[]) => unknown>;
 
@@ -26,7 +28,7 @@ export function boot(guest: GuestProcess): void {
   let internalBinding: unknown;
   const getInternalBinding = bindingsOf(guest, {
     files,
-    DOMException: exports["DOMException"],
+    exceptions: exports,
     setLoaders: (binding, require) => {
       internalBinding = binding;
       guest.requireBuiltin = require;
@@ -45,9 +47,20 @@ export function boot(guest: GuestProcess): void {
 /** The properties that native code gives `process`. */
 function describeProcess(guest: GuestProcess): void {
   const { realm, host } = guest;
-  const { entry, args, env } = host.program;
+  const { entry, args, env, execArgv = [] } = host.program;
   const { version, versions, release, execPath } = process;
-  const variables = realm.adopt({ HOME: guest.cwd, HOSTNAME: host.name, PATH: "/usr/bin:/bin", ...env });
+  const variables: Record<string, string> = realm.adopt({
+    HOME: guest.cwd,
+    HOSTNAME: host.name,
+    PATH: "/usr/bin:/bin",
+    ...env,
+  });
+  const applyTimeZone = (): true => {
+    guest.callbacks.timeZone = variables["TZ"] || "UTC";
+    enterThread(guest.callbacks);
+    return true;
+  };
+  applyTimeZone();
   const properties = realm.adopt({
     version,
     versions: { ...versions },
@@ -58,10 +71,14 @@ function describeProcess(guest: GuestProcess): void {
     title: "node",
     pid: 100 + (guest.draw() % 30_000),
     ppid: 1,
-    execArgv: [],
+    execArgv: [...execArgv],
+    debugPort: 9229,
     argv: [execPath, entry, ...args],
     argv0: "node",
-    env: new Proxy(variables, { set: (all, name, value) => Reflect.set(all, name, `${value}`) }),
+    env: new Proxy(variables, {
+      set: (all, name, value) => Reflect.set(all, name, `${value}`) && applyTimeZone(),
+      deleteProperty: (all, name) => Reflect.deleteProperty(all, name) && applyTimeZone(),
+    }),
   });
   Object.assign(guest.process, properties);
   Reflect.set(guest.process, privateSymbols.exit_info_private_symbol, new Int32Array(3));
@@ -79,14 +96,21 @@ function addProcessState(guest: GuestProcess, chdir: (path: string) => void): vo
     guest.exit(134);
     guest.crashPoint();
   };
-  const refuseReport = own(() => guest.refuse("process.report"));
   Object.assign(guest.process, {
     cwd: own(() => guest.cwd),
     chdir: own(chdir),
     umask: own(umask),
     abort: own(abort),
-    report: guest.realm.adopt({ getReport: refuseReport, writeReport: refuseReport }),
   });
+  const report = (): unknown => guest.builtin<Binding>("internal/process/report")["report"];
+  Object.defineProperty(guest.process, "report", { get: report, enumerable: true, configurable: true });
+  // The process is not privileged.
+  for (const syscall of ["setuid", "setgid", "seteuid", "setegid", "setgroups", "initgroups"]) {
+    const change = (id: unknown): void => {
+      if (id !== guest.process.getuid?.() && id !== "node") throw systemError(guest, "EPERM", { syscall });
+    };
+    Reflect.set(guest.process, syscall, own(change));
+  }
 }
 
 /** As under a service manager: the input is empty, and the output is not a terminal. */

@@ -1,4 +1,7 @@
 /** Node's own JavaScript modules, as the running executable contains them, and our few changes to them. */
+
+import type { KeyObject } from "node:crypto";
+import { exportEncrypted, type KeyEncryption } from "../crypto/encrypted-key.ts";
 import type { FunctionSource, Guest } from "../guest.ts";
 import { realBinding, realModule } from "../internals.ts";
 import { forwardingWrapper } from "../net/wrapped-socket.ts";
@@ -34,7 +37,33 @@ const replacements: Readonly<Record<string, (guest: Guest) => unknown>> = {
 const patches: Readonly<Record<string, (module: Module, guest: Guest) => void>> = {
   // Node asks for a second realm only to run regular expressions without side effects.
   vm: ({ exports }, guest) => {
-    exports["runInNewContext"] = (code: string) => (code === "this" ? globalThis : guest.refuse("node:vm"));
+    const run = exports["runInNewContext"] as (...args: unknown[]) => unknown;
+    exports["runInNewContext"] = guest.realm.own(
+      (code: unknown, sandbox: unknown, options?: { contextName?: string }) =>
+        code === "this" && options?.contextName === "internal" ? globalThis : run(code, sandbox, options),
+    );
+  },
+  "internal/crypto/keys": ({ exports }, guest) => {
+    const { prototype } = exports["PrivateKeyObject"] as () => void;
+    const { export: exportKey } = prototype;
+    prototype.export = function (this: KeyObject, options: KeyEncryption) {
+      // This also checks the options.
+      const exported = exportKey.call(this, options);
+      return options.cipher && options.format !== "jwk" ? exportEncrypted(guest, this, options) : exported;
+    };
+  },
+  "internal/options": ({ exports }, guest) => {
+    const realValue = exports["getOptionValue"] as (name: string) => unknown;
+    exports["getOptionValue"] = (name: string) => guest.options.get(name) ?? realValue(name);
+  },
+  // The parser creates the list of raw headers in the outer realm.
+  _http_incoming: ({ exports }, { realm }) => {
+    const { prototype } = exports["IncomingMessage"] as () => void;
+    const { _addHeaderLines: add } = prototype;
+    const { slice } = realm.Array.prototype;
+    prototype._addHeaderLines = function (this: unknown, headers: string[] | undefined, count: number) {
+      add.call(this, headers && slice.call(headers), count);
+    };
   },
   tls: ({ exports }, guest) => patchTls(exports, guest),
   "internal/dns/utils": ({ exports }) => (exports["initializeDns"] as () => void)(),

@@ -47,7 +47,7 @@ export class EventLoop {
   /** Turns in a row that only ran immediates. */
   private immediateTurns = 0;
   private clockReads = 0;
-  /** Time that the process has spent polling the clock. */
+  /** Time that the process has spent polling the clock or sleeping. */
   private busyTime: Micros = 0;
 
   constructor(owner: LoopOwner) {
@@ -65,6 +65,11 @@ export class EventLoop {
   micros(): Micros {
     if (++this.clockReads > freeClockReads) this.busyTime += clockReadCost;
     return this.owner.clock.monotonic() + this.busyTime;
+  }
+
+  /** A turn cannot be suspended, so a blocking sleep moves the clocks of this process ahead. */
+  block(duration: Micros): void {
+    this.busyTime += duration;
   }
 
   /** The time base of Node's timers. */

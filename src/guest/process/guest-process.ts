@@ -6,12 +6,14 @@ import type { RandomStream } from "../../sim/world/random.ts";
 import { AsyncState } from "../bindings/async-wrap.ts";
 import { type Guest, type GuestEvents, type Host, terminated } from "../guest.ts";
 import { Loader } from "../modules/loader.ts";
+import { mapFrame } from "../modules/stack-frames.ts";
 import { boot } from "./boot.ts";
 import { describeError } from "./error-text.ts";
 import { EventLoop } from "./event-loop.ts";
+import { applyNodeOptions } from "./node-options.ts";
 import { LineSplitter } from "./output.ts";
 import { GuestRealm } from "./realm.ts";
-import { register, stackTraceLimit, type ThreadCallbacks } from "./thread-hooks.ts";
+import { enterThread, register, stackTraceLimit, type ThreadCallbacks } from "./thread-hooks.ts";
 
 /** The parts of `process` that Node does not document. */
 interface PrivateProcess extends NodeJS.Process {
@@ -25,6 +27,10 @@ const outputKind = 99;
 const unsettledAwait = 13;
 const signalExitBase = 128;
 
+function addonMessage(path: string): string {
+  return `${path}: a native addon cannot be loaded in a simulation`;
+}
+
 /** One start of one host's process: Node's own JavaScript, in its own realm, over simulated bindings. */
 export class GuestProcess implements Guest {
   readonly host: Host;
@@ -33,7 +39,12 @@ export class GuestProcess implements Guest {
   readonly realm: GuestRealm;
   readonly loop: EventLoop;
   readonly async: AsyncState = new AsyncState();
-  readonly callbacks: ThreadCallbacks = { uncaught: (error) => this.uncaught(error, false) };
+  readonly callbacks: ThreadCallbacks = {
+    uncaught: (error) => this.uncaught(error, false),
+    adopt: (value) => this.realm.adopt(value),
+    timeZone: "UTC",
+  };
+  readonly options: Map<string, unknown> = new Map();
   /** How to release each native object that would keep the realm in memory. */
   readonly natives: Map<object, () => void> = new Map();
   /** Actions of the kernel when the process exits, as opposed to being killed. */
@@ -49,6 +60,7 @@ export class GuestProcess implements Guest {
   private readonly output: { readonly stdout: LineSplitter; readonly stderr: LineSplitter };
   private readonly onTurn: (guest: GuestProcess) => void;
   private ownBuffer: BufferConstructor = Buffer;
+  private readonly failedAddons = new Set<string>();
   private draws = 0;
   private hasEnded = false;
   private isMainPending = false;
@@ -69,6 +81,7 @@ export class GuestProcess implements Guest {
     this.realm = new GuestRealm({
       wallMs: () => Math.floor(this.wallMs()),
       random: () => ((this.draw() >>> 5) * 2 ** 26 + (this.draw() >>> 6)) / 2 ** 53,
+      block: (ms) => this.loop.block(Math.ceil(ms * millisecond)),
       refuse: (feature) => this.refuse(feature),
     });
     this.realm.Error.stackTraceLimit = stackTraceLimit;
@@ -94,7 +107,11 @@ export class GuestProcess implements Guest {
     this.ownBuffer = this.realm.global.Buffer;
     this.isMainPending = true;
     this.turn(() => {
-      const namespace = new Loader(this).runMain(this.host.program.entry, source);
+      const { entry } = this.host.program;
+      const loader = new Loader(this);
+      this.callbacks.importFrom = (...request) => loader.importFrom(...request);
+      this.callbacks.mapFrame = (frame) => mapFrame(frame, this.process.sourceMapsEnabled, source && entry);
+      const namespace = loader.runMain(entry, applyNodeOptions(this), source);
       const onLoaded = (exports: unknown): void => {
         this.isMainPending = false;
         this.loop.guarded(() => loaded?.(exports as Record<string, unknown>));
@@ -128,6 +145,7 @@ export class GuestProcess implements Guest {
 
   enter(): void {
     this.onTurn(this);
+    enterThread(this.callbacks);
     this.async.clearFrame();
     Buffer.prototype.constructor = this.ownBuffer;
   }
@@ -203,6 +221,12 @@ export class GuestProcess implements Guest {
     throw terminated;
   }
 
+  /** Fails as on a platform that the addon was not built for, so that its package can use a fallback. */
+  loadAddon(path: string): never {
+    this.failedAddons.add(path);
+    throw Object.assign(new this.realm.Error(addonMessage(path)), { code: "ERR_DLOPEN_FAILED" });
+  }
+
   uncaught(error: unknown, fromPromise: boolean): void {
     if (!this.alive) return;
     try {
@@ -233,6 +257,11 @@ export class GuestProcess implements Guest {
     this.loop.flush();
     for (const act of this.atExit) act();
     this.end();
+    for (const path of code === 0 || code > signalExitBase ? [] : this.failedAddons) {
+      if (error?.detail.includes(addonMessage(path)))
+        return this.events.refused(`the native addon ${path}`, error.detail);
+      this.host.timeline.note(this.host.name, `had failed to load the native addon ${path}`);
+    }
     this.events.exited(code, error);
   }
 

@@ -4,19 +4,24 @@ import type { Realm } from "../guest.ts";
 export interface IntrinsicSources {
   wallMs(): number;
   random(): number;
-  compileWasm(bytes: ArrayBuffer | ArrayBufferView): object;
+  /** @returns a new object of the outer realm, or undefined if the bytes are not a valid module. */
+  compileWasm(bytes: ArrayBuffer | ArrayBufferView): object | undefined;
+  block(ms: number): void;
   refuse(feature: string): never;
 }
 
 export interface RealmFunctions extends Pick<Realm, "when" | "own"> {
   microtask(run: () => void): void;
+  readonly objectPrototype: object;
 }
 
 interface Wasm {
   Module: new (...args: never[]) => object;
   Instance: new (module: object, imports: unknown) => object;
   compile: unknown;
-  instantiate: unknown;
+  instantiate(from: never, imports: unknown): unknown;
+  compileStreaming: unknown;
+  instantiateStreaming: unknown;
 }
 
 /**
@@ -42,7 +47,7 @@ export function replaceIntrinsics(outer: typeof globalThis, sources: IntrinsicSo
   const temporal = Reflect.get(globalThis, "Temporal");
   if (temporal !== undefined) {
     const instant = () => temporal.Instant.fromEpochMilliseconds(sources.wallMs());
-    const zoned = (zone: unknown = "UTC") => instant().toZonedDateTimeISO(zone);
+    const zoned = (zone: unknown = temporal.Now.timeZoneId()) => instant().toZonedDateTimeISO(zone);
     replace(temporal.Now, "instant", instant);
     replace(temporal.Now, "zonedDateTimeISO", zoned);
     for (const part of ["DateTime", "Date", "Time"])
@@ -96,20 +101,44 @@ export function replaceIntrinsics(outer: typeof globalThis, sources: IntrinsicSo
 
   // The engine would compile on another thread.
   const wasm = (globalThis as unknown as { WebAssembly: Wasm }).WebAssembly;
-  const compiled = (bytes: ArrayBuffer): object => sources.compileWasm(bytes);
+  const compiled = (bytes: ArrayBuffer): object =>
+    Object.setPrototypeOf(
+      sources.compileWasm(bytes) ?? new wasm.Module(bytes as never),
+      wasm.Module.prototype,
+    );
   wasm.compile = async (bytes: ArrayBuffer) => compiled(bytes);
   wasm.instantiate = async (from: ArrayBuffer, imports: unknown) => {
-    if (!ArrayBuffer.isView(from) && !(from instanceof ArrayBuffer)) return new wasm.Instance(from, imports);
+    if (Object.prototype.toString.call(from) === "[object WebAssembly.Module]")
+      return new wasm.Instance(from, imports);
     const module = compiled(from);
     return { module, instance: new wasm.Instance(module, imports) };
   };
-  for (const name of ["wait", "waitAsync"]) replace(Atomics, name, () => sources.refuse(`Atomics.${name}`));
+  const download = async (source: Promise<Response>): Promise<ArrayBuffer> => {
+    const response = await source;
+    if (response.ok && response.headers.get("content-type") === "application/wasm")
+      return response.arrayBuffer();
+    throw new TypeError("WebAssembly needs a successful response of the type application/wasm");
+  };
+  wasm.compileStreaming = async (source: Promise<Response>) => compiled(await download(source));
+  wasm.instantiateStreaming = async (source: Promise<Response>, imports: unknown) =>
+    wasm.instantiate((await download(source)) as never, imports);
+
+  // No other thread can end the wait, so it is a sleep.
+  const { wait } = Atomics;
+  replace(Atomics, "wait", (array: Int32Array, index: number, value: number, timeoutMs: unknown) => {
+    if (wait(array, index, value, 0) === "not-equal") return "not-equal";
+    if (!Number.isFinite(Number(timeoutMs))) sources.refuse("Atomics.wait without a timeout");
+    sources.block(Math.max(0, Number(timeoutMs)));
+    return "timed-out";
+  });
+  replace(Atomics, "waitAsync", () => sources.refuse("Atomics.waitAsync"));
 
   const NativePromise = Promise;
   const { then } = Promise.prototype;
   const { resolve } = Promise;
   const resolved = Promise.resolve();
   return {
+    objectPrototype: Object.prototype,
     microtask: (run) => void apply(then, resolved, [() => run()]),
     when: (value, fulfilled, rejected) =>
       void apply(then, apply(resolve, NativePromise, [value]), [

@@ -1,7 +1,9 @@
 import * as vm from "node:vm";
 import type { FunctionSource, Realm } from "../guest.ts";
+import { orUndefined } from "../or-undefined.ts";
 import { type IntrinsicSources, type RealmFunctions, replaceIntrinsics } from "./intrinsics.ts";
 import { sharedGlobals } from "./shared-buffers.ts";
+import { countPromiseEvents, routePromiseHooks, stackTraceLimit } from "./thread-hooks.ts";
 
 type Global = typeof globalThis;
 
@@ -18,7 +20,8 @@ const intrinsics: FunctionSource = {
 
 const adoptedClasses = [
   ...["Object", "Array", "Map", "Set", "Date", "RegExp"],
-  ...["Error", "TypeError", "RangeError", "SyntaxError", "ReferenceError"],
+  ...["Error", "TypeError", "RangeError", "SyntaxError", "ReferenceError", "EvalError", "URIError"],
+  ...["Boolean", "Number", "String", "BigInt"],
 ] as const;
 
 /** A `vm` context with its own microtask queue. */
@@ -34,6 +37,10 @@ export class GuestRealm implements Realm {
   readonly microtask: RealmFunctions["microtask"];
   /** This realm's prototype for each of the outer realm's. */
   private readonly prototypes: ReadonlyMap<object, object>;
+  private readonly sources: IntrinsicSources;
+  /** Those of `node:vm`. */
+  private readonly contexts: vm.Context[] = [];
+  private drainedAtEvent = -1;
 
   constructor(sources: Omit<IntrinsicSources, "compileWasm">) {
     const { DONT_CONTEXTIFY } = vm.constants as unknown as { DONT_CONTEXTIFY: vm.Context };
@@ -47,16 +54,59 @@ export class GuestRealm implements Realm {
     );
     for (const name of sharedGlobals) Reflect.set(global, name, Reflect.get(globalThis, name));
     const replace = this.compile(intrinsics)() as typeof replaceIntrinsics;
-    const functions = replace(globalThis, { ...sources, compileWasm });
+    this.sources = {
+      ...sources,
+      compileWasm: (bytes) => orUndefined(() => structuredClone(compileWasm(bytes))),
+    };
+    const functions = replace(globalThis, this.sources);
     ({ when: this.when, own: this.own, microtask: this.microtask } = functions);
   }
 
   /** A context runs its microtasks after every script that completes. */
   runMicrotasks(): void {
     runNatively.call(emptyScript, this.global, noTimeout, false, false, false);
+    // Contexts cannot share a queue, and the microtasks of each may add to the others.
+    while (this.contexts.length > 0 && this.drainedAtEvent !== countPromiseEvents()) {
+      this.drainedAtEvent = countPromiseEvents();
+      for (const context of [...this.contexts, this.global])
+        runNatively.call(emptyScript, context, noTimeout, false, false, false);
+    }
   }
 
-  compile(source: FunctionSource): (...args: unknown[]) => unknown {
+  /** Creates a further deterministic context. @param sandbox the first argument of `vm.createContext`. */
+  createContext(
+    sandbox: object | symbol,
+    options: vm.CreateContextOptions,
+  ): { context: vm.Context; objectPrototype: object } {
+    const given: object = typeof sandbox === "symbol" ? {} : sandbox;
+    const prototype = Object.getPrototypeOf(given);
+    const properties = Object.getOwnPropertyDescriptors(given);
+    const isFixed = !Object.isExtensible(given);
+    const context = vm.createContext((isFixed ? {} : sandbox) as vm.Context, {
+      ...options,
+      microtaskMode: "afterEvaluate",
+    });
+    // The sandbox would hide the context's own built-in objects while they are replaced.
+    const hidden = typeof sandbox === "symbol" ? given : context;
+    const empty = (): void => {
+      for (const key of Object.keys(properties)) Reflect.deleteProperty(hidden, key);
+    };
+    empty();
+    Reflect.setPrototypeOf(hidden, null);
+    const { objectPrototype } = (this.compile(intrinsics, context)() as typeof replaceIntrinsics)(
+      globalThis,
+      this.sources,
+    );
+    vm.runInContext(`Error.stackTraceLimit = ${stackTraceLimit}`, context);
+    empty();
+    Reflect.setPrototypeOf(Object.defineProperties(hidden, properties), prototype);
+    if (isFixed) Object.preventExtensions(context);
+    routePromiseHooks();
+    this.contexts.push(context);
+    return { context, objectPrototype };
+  }
+
+  compile(source: FunctionSource, context: vm.Context = this.global): (...args: unknown[]) => unknown {
     let script = scripts.get(source);
     if (script === undefined) {
       const { filename, parameters, body, prologue = "", kind = "function" } = source;
@@ -69,7 +119,7 @@ export class GuestRealm implements Realm {
       scripts.set(source, script);
     }
     try {
-      return script.runInContext(this.global, { displayErrors: false });
+      return script.runInContext(context, { displayErrors: false });
     } catch (thrown) {
       if (typeof thrown !== "function") throw thrown;
       return thrown as (...args: unknown[]) => unknown;
@@ -85,6 +135,7 @@ export class GuestRealm implements Realm {
       const prototype = this.prototypes.get(Object.getPrototypeOf(next));
       if (prototype === undefined) continue;
       for (const child of Object.values(next)) pending.push(child);
+      if (next instanceof Error) pending.push(next.cause);
       if (next instanceof Map || next instanceof Set)
         next.forEach((child: unknown, key: unknown) => void pending.push(key, child));
       Reflect.setPrototypeOf(next, prototype);

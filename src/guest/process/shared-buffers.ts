@@ -6,6 +6,7 @@ import { types } from "node:util";
 import { compileFunction } from "node:vm";
 import type { Guest } from "../guest.ts";
 import { realBinding, realModule } from "../internals.ts";
+import { adoptByCurrent } from "./thread-hooks.ts";
 
 /**
  * Newer versions of Node.js align the pool of small buffers in memory, so a `byteOffset` depends on an address.
@@ -43,6 +44,15 @@ Object.defineProperty(ArrayBuffer, Symbol.hasInstance, {
   },
 });
 
+// These methods create plain objects and arrays, which must equal the guest's own.
+const { toJSON } = Buffer.prototype;
+Buffer.prototype.toJSON = function (this: Buffer) {
+  return adoptByCurrent(toJSON.call(this));
+};
+Object.getPrototypeOf(Uint8Array.prototype).entries = function (this: Uint8Array) {
+  return adoptByCurrent([]).entries.call(this);
+};
+
 const classes: { readonly prototype: object }[] = [
   Buffer,
   Object.getPrototypeOf(Uint8Array),
@@ -79,6 +89,7 @@ export function bufferModule(guest: Guest): object {
       const property = Reflect.getOwnPropertyDescriptor(from, key) as PropertyDescriptor;
       const { value } = property;
       if (typeof value === "function" && typeof key === "string") property.value = realm.own(value);
+      if (key === "constants") property.value = realm.adopt({ ...value });
       Reflect.defineProperty(to, key, property);
     }
     return to;

@@ -10,6 +10,12 @@ export interface ThreadCallbacks {
   rejection?: Callback;
   prepareStackTrace?: Callback;
   promiseHooks?: readonly (Callback | undefined)[];
+  mapFrame?: (frame: NodeJS.CallSite) => NodeJS.CallSite;
+  /** Creates the empty object that a clone or a transfer fills. */
+  createCloned?: (className: string) => object;
+  importFrom?: (referrer: string, specifier: string, attributes: Record<string, string>) => Promise<unknown>;
+  adopt<Value>(value: Value): Value;
+  timeZone: string;
   http2?: (index: number, target: unknown, args: unknown[]) => void;
 }
 
@@ -20,6 +26,22 @@ export function register(objectPrototype: object, callbacks: ThreadCallbacks): v
   byRealm.set(objectPrototype, callbacks);
 }
 
+/** The guest whose turn it is. */
+let current: ThreadCallbacks | undefined;
+let timeZone = "UTC";
+
+export function enterThread(callbacks: ThreadCallbacks): void {
+  current = callbacks;
+  if (callbacks.timeZone === timeZone) return;
+  ({ timeZone } = callbacks);
+  process.env["TZ"] = timeZone;
+}
+
+/** For the results of code that all guests share. */
+export function adoptByCurrent<Value>(value: Value): Value {
+  return current === undefined ? value : current.adopt(value);
+}
+
 function ownerOf(object: unknown): ThreadCallbacks | undefined {
   let root = object as object;
   for (let up = Object.getPrototypeOf(root); up !== null; up = Object.getPrototypeOf(up)) root = up;
@@ -28,13 +50,21 @@ function ownerOf(object: unknown): ThreadCallbacks | undefined {
 
 const asyncWrap = realBinding<{ setPromiseHooks: Callback }>("async_wrap");
 let routesPromises = false;
+let promiseEvents = 0;
+
+/** Counts while promise hooks are routed. A microtask cannot be queued without such an event. */
+export function countPromiseEvents(): number {
+  return promiseEvents;
+}
 
 /** `AsyncLocalStorage` needs these before Node 24. They slow down all promises, so they are set on demand. */
 export function routePromiseHooks(): void {
   if (routesPromises) return;
   routesPromises = true;
-  const route = (index: number) => (promise: unknown, parent: unknown) =>
+  const route = (index: number) => (promise: unknown, parent: unknown) => {
+    promiseEvents += 1;
     ownerOf(promise)?.promiseHooks?.[index]?.(promise, parent);
+  };
   asyncWrap.setPromiseHooks(route(0), route(1), route(2), route(3));
 }
 
@@ -62,14 +92,26 @@ function onUncaught(error: unknown): void {
   uncaught(error);
 }
 
-/** Routes unhandled errors during a run. @returns a function that ends this, and the routing of promise hooks. */
-export function routeErrors(): () => void {
+/** Routes unhandled errors, clones and `import()` during a run. @returns a function that ends this, and the routing of promise hooks. */
+export function routeHooks(): () => void {
   process.on("uncaughtException", onUncaught);
   realBinding<{ setPromiseRejectCallback: Callback }>("task_queue").setPromiseRejectCallback(
     (type: unknown, promise: unknown, reason: unknown) =>
       ownerOf(promise)?.rejection?.(type, promise, reason),
   );
+  realBinding<{ setDeserializerCreateObjectFunction: Callback }>(
+    "messaging",
+  ).setDeserializerCreateObjectFunction((className: string) => current?.createCloned?.(className));
+  // Modules are rewritten, so only `eval`, `new Function` and `node:vm` reach this. Node 24 added a third argument.
+  realBinding<{ setImportModuleDynamicallyCallback: Callback }>(
+    "module_wrap",
+  ).setImportModuleDynamicallyCallback((_: symbol, specifier: string, ...rest: unknown[]) =>
+    current?.importFrom?.(String(rest.at(-1)), specifier, rest.at(-2) as Record<string, string>),
+  );
   return () => {
+    current = undefined;
+    realModule<{ initializeESM(): void }>("internal/modules/esm/utils").initializeESM();
+    realModule<{ setup(): void }>("internal/worker/js_transferable").setup();
     process.off("uncaughtException", onUncaught);
     realModule<{ listenForRejections(): void }>("internal/process/promises").listenForRejections();
     if (routesPromises) asyncWrap.setPromiseHooks(undefined, undefined, undefined, undefined);
@@ -108,10 +150,11 @@ realBinding<{ setPrepareStackTraceCallback: Callback }>("errors").setPrepareStac
     const trace = frames as NodeJS.CallSite[];
     const prepare = ownerOf(global)?.prepareStackTrace;
     const { Error: RealmError } = global as typeof globalThis;
-    if (prepare !== undefined)
-      return prepare(global, error, framesOfGuest(trace, RealmError.stackTraceLimit));
+    const visible = (limit: number): NodeJS.CallSite[] =>
+      framesOfGuest(trace, limit).map((frame) => current?.mapFrame?.(frame) ?? frame);
+    if (prepare !== undefined) return prepare(global, error, visible(RealmError.stackTraceLimit));
     // Shared code, such as Buffer's, creates its errors in the outer realm. The simulator's own keep their stack.
     const isShared = trace[0]?.getFileName()?.startsWith("file:") !== true;
-    return prepareStackTraceCallback(global, error, isShared ? framesOfGuest(trace, 0) : trace);
+    return prepareStackTraceCallback(global, error, isShared ? visible(0) : trace);
   },
 );

@@ -5,7 +5,7 @@ import type { RunViolation } from "../../sim/scenario.ts";
 import { isNemesisKnob, knobPaths } from "../../sim/settings.ts";
 import { settleHttp2 } from "../bindings/http2.ts";
 import { resetSharedBuffers } from "../process/shared-buffers.ts";
-import { routeErrors } from "../process/thread-hooks.ts";
+import { routeHooks } from "../process/thread-hooks.ts";
 import type { RunOutcome, RunRequest } from "../protocol.ts";
 import { RunState } from "./run-state.ts";
 import { scenarioOf } from "./scenario.ts";
@@ -33,7 +33,7 @@ export async function runPlan(
   state.machines = run.cluster;
   if (until !== undefined) state.after(until, () => state.fail("timeout", "", "The run was stopped", ""));
   resetSharedBuffers();
-  const stopRouting = routeErrors();
+  const stopRouting = routeHooks();
   try {
     await drive(run, state);
   } finally {
