@@ -30,6 +30,8 @@ const outputs = {
   "examples/": "examples/",
   "test/soak/": "soak/",
 };
+/** These also get a CommonJS form, for loaders that cannot require an ES module. */
+const commonJsInputs = ["src/simulate/assertions.ts", "src/simulate/commonjs-entry.ts"];
 const rootInputs = [
   "package.json",
   "package-lock.json",
@@ -77,7 +79,8 @@ function outputsOf(name) {
   if (base === undefined || name.endsWith(".d.ts") || name.endsWith(".json")) return [];
   if (name.endsWith(".proto")) return [base];
   const stem = base.slice(0, -".ts".length);
-  return [`${stem}.js`, `${stem}.js.map`, `${stem}.d.ts`];
+  const commonJs = commonJsInputs.includes(name) ? [`${stem}.cjs`, `${stem}.d.cts`] : [];
+  return [`${stem}.js`, `${stem}.js.map`, `${stem}.d.ts`, ...commonJs];
 }
 
 function readStamp() {
@@ -221,8 +224,15 @@ ${JSON.stringify(Object.fromEntries(texts), null, 2)};
   if (!fs.existsSync(file) || fs.readFileSync(file, "utf8") !== source) fs.writeFileSync(file, source);
 }
 
-/** What the compiler does not do: copy the .proto files and make the CLI executable. */
-function finish(now) {
+/** What the compiler does not do: copy the .proto files, write CommonJS, and make the CLI executable. */
+async function finish(now) {
+  for (const name of commonJsInputs.filter((input) => input in now)) {
+    const { transform } = await import("sucrase");
+    const [, , types, commonJs, commonJsTypes] = outputsOf(name);
+    const options = { transforms: ["typescript", "imports"], disableESTransforms: true };
+    fs.writeFileSync(commonJs, transform(fs.readFileSync(path.join(root, name), "utf8"), options).code);
+    fs.copyFileSync(types, commonJsTypes);
+  }
   for (const name of Object.keys(now).filter((input) => input.endsWith(".proto"))) {
     const [target] = outputsOf(name);
     fs.mkdirSync(path.dirname(target), { recursive: true });
@@ -272,7 +282,7 @@ async function build() {
     say("failed");
     return code;
   }
-  finish(now);
+  await finish(now);
   writeStamp(true, now);
   noteAsOf(started);
   say(`done in ${Date.now() - started} ms`);

@@ -137,6 +137,13 @@ const commands: readonly Command[] = [
     crashExitCode: 5,
   },
   {
+    name: "sim-init",
+    section: test,
+    summary: "check whether a Node.js service can be simulated, and write a first test for it",
+    load: async () => (await import("./sim/sim-init.ts")).simInitCommand,
+    syntax: async () => (await import("./sim/sim-init.ts")).simInitProgram(),
+  },
+  {
     name: "mutants",
     section: test,
     summary: "inject known bugs and count the seeds until the simulator finds them (in a clone only)",

@@ -8,6 +8,15 @@ const decisionFormat = 1;
 /** Per kind, because their addresses share a subnet. */
 const machinesMax = 250;
 
+interface Regression {
+  /** A hash of the hosts and the faults. */
+  readonly setup: string;
+  /** A hash of the failure. */
+  readonly symptom: string;
+  /** The seed that failed, before shrinking. */
+  readonly foundBy: number;
+}
+
 /** A replayable run: its settings, and every random decision that departed from the default. */
 export interface DecisionFile {
   readonly format: number;
@@ -15,6 +24,8 @@ export interface DecisionFile {
   readonly scenario: string;
   /** Identifies the `simulate` call that made the run, if a test did. */
   readonly call?: string | undefined;
+  /** Set if `simulate` replays it as a regression test. */
+  readonly regression?: Regression | undefined;
   readonly seed: number;
   readonly nodes: number;
   /** Machines of a service. For files that predate this field, the seed picks the counts. */
@@ -29,12 +40,18 @@ export interface DecisionFile {
 /** JSON with one decision per line, so that deleting a line removes a decision. */
 export function formatDecisionFile(
   result: Pick<RunResult, "seed" | "nodes" | "roles" | "traceHash" | "settings" | "decisions">,
-  { scenario, call, durationMicros }: Pick<DecisionFile, "scenario" | "call" | "durationMicros">,
+  {
+    scenario,
+    call,
+    regression,
+    durationMicros,
+  }: Pick<DecisionFile, "scenario" | "call" | "regression" | "durationMicros">,
 ): string {
   const head = [
     `"format": ${decisionFormat}`,
     `"scenario": ${JSON.stringify(scenario)}`,
     ...(call === undefined ? [] : [`"call": ${JSON.stringify(call)}`]),
+    ...(regression === undefined ? [] : [`"regression": ${JSON.stringify(regression)}`]),
     `"seed": ${result.seed}`,
     `"nodes": ${result.nodes}`,
     ...(Object.keys(result.roles).length === 0 ? [] : [`"roles": ${JSON.stringify(result.roles)}`]),

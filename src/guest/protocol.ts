@@ -7,6 +7,7 @@ import type { NemesisFault } from "../sim/nemesis/catalogue.ts";
 import type { NemesisPlan } from "../sim/nemesis/plan.ts";
 import type { FaultRanges, FaultSettings } from "../sim/settings.ts";
 import type { Decision } from "../sim/world/decisions.ts";
+import type { Workloads } from "./history/types.ts";
 
 /** What a simulated process runs. */
 export interface ProgramPlan {
@@ -107,12 +108,14 @@ export interface ChildHang {
 export interface Failure {
   /**
    * - `client`: the client threw or exited.
+   * - `assertion`: the condition of an `always` was false.
+   * - `history`: a check of a history found a violation.
    * - `timeout`: the client did not return.
    * - `exit`: a host without `restart` exited.
    * - `refused`: a process used something that is not simulated.
    * - `simulator`: the simulator itself failed, or one of its own checkers did.
    */
-  readonly kind: "client" | "timeout" | "exit" | "refused" | "simulator";
+  readonly kind: "client" | "assertion" | "history" | "timeout" | "exit" | "refused" | "simulator";
   readonly host: string;
   /** One sentence. */
   readonly message: string;
@@ -181,12 +184,18 @@ export interface RunOutcome {
   readonly returned: { readonly value: unknown; readonly at: Micros } | undefined;
   /** Set if the client's requests all failed, so that passing would prove nothing. One sentence. */
   readonly idle: string | undefined;
+  /** Why a check of a history proved nothing. */
+  readonly inconclusive: string | undefined;
+  /** Whether the condition of each `sometimes` held at least once. */
+  readonly sometimes: readonly (readonly [name: string, isReached: boolean])[];
   /** Files that a process looked for outside its working directory and did not find: `a: /etc/app.conf`. */
   readonly missingPaths: readonly string[];
   /** The first files that were not found inside a working directory, relative to it. */
   readonly missingInCwd: readonly { readonly host: string; readonly file: string }[];
   /** The first names that were looked up and are not hosts. */
   readonly unknownNames: readonly string[];
+  /** The ports on which each host has listened that others can reach, except those that the system picked. */
+  readonly fixedPorts: ReadonlyMap<string, readonly number[]>;
   readonly traceHash: string;
   readonly events: number;
   readonly simulatedMicros: Micros;
@@ -203,8 +212,15 @@ export interface RunOutcome {
   readonly timelineDropped: number;
 }
 
+export interface Assertions {
+  /** Fails the run unless the condition holds. It never throws. @param details shown in the report. */
+  always(condition: unknown, name: string, details?: unknown): void;
+  /** Marks a situation that the simulation should reach. It warns if the condition holds in no seed. */
+  sometimes(condition: unknown, name: string): void;
+}
+
 /** The client's view of the simulation. Faults that it injects last until it ends them. */
-export interface Simulation<Data = unknown> {
+export interface Simulation<Data = unknown> extends Assertions, Workloads {
   readonly seed: number;
   /** A copy of the option `data`. */
   readonly data: Data;
@@ -213,7 +229,7 @@ export interface Simulation<Data = unknown> {
   /** Waits for simulated time. */
   sleep(ms: number): Promise<void>;
   /** A copy of a stand-in's current `state`. */
-  state<State = Record<string, unknown[]>>(host: string): State;
+  state<State = Record<string, unknown>>(host: string): State;
   /** Kills the host's process, or cuts the host's power, which also loses unsynced writes. Default: `kill`. */
   crash(host: string, how?: "kill" | "power"): Promise<void>;
   /** Starts the host, after killing it if it is running. Resolves when it listens, or after a second. */

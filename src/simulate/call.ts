@@ -5,9 +5,9 @@ import * as path from "node:path";
 import { parseDecisionFile } from "../explain/decision-file.ts";
 import { posixPath, withVariable } from "../prod/base/platform.ts";
 import type { Config } from "./config.ts";
-import type { Replay } from "./execute.ts";
 import { packageRoot } from "./mounts.ts";
 import type { Origin } from "./report.ts";
+import type { Replay } from "./saved-failures.ts";
 import type { Test } from "./test-runner.ts";
 import { integerOf, OptionError } from "./values.ts";
 

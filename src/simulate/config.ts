@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import type { Plan } from "../guest/protocol.ts";
+import { seedsMax } from "./environment.ts";
 import { parseFaults } from "./faults.ts";
 import { isDirectory, mountsFor, packageRoot } from "./mounts.ts";
 import type { Run, SimulateOptions } from "./options.ts";
@@ -26,8 +27,13 @@ export interface Config extends Launch {
   readonly check: ((value: unknown, run: Run) => unknown) | undefined;
   readonly firstSeed: number;
   readonly lastSeed: number;
+  /** Whether particular seeds were asked for. Neither saved failures nor other seeds are run then. */
+  readonly isPinned: boolean;
+  /** The real time after which no further seed starts. */
+  readonly budgetMs?: number | undefined;
   /** 0 disables shrinking. */
   readonly shrinkRuns: number;
+  readonly keepsRegressions: boolean;
   readonly checkDeterminism: boolean;
   /** 0 disables the watchdog. */
   readonly turnMsMax: number;
@@ -37,7 +43,7 @@ export interface Config extends Launch {
 const keys: readonly (keyof SimulateOptions)[] = [
   ...(["hosts", "client", "data", "check", "env", "faults", "seed", "seeds", "seconds"] as const),
   ...(["timeoutSeconds", "watchdogSeconds", "heapMiB", "metadata", "root", "mounts", "jobs"] as const),
-  ...(["shrink", "checkDeterminism", "signal", "name"] as const),
+  ...(["shrink", "regressions", "checkDeterminism", "signal", "name"] as const),
 ];
 const daySeconds = 86_400;
 const shrinkRunsDefault = 30;
@@ -54,10 +60,12 @@ export async function parseOptions(value: unknown, file: string): Promise<Config
   return {
     check: check as Config["check"],
     firstSeed: only ?? 1,
-    lastSeed: only ?? integerOf("seeds", seeds ?? 20, 1, 1_000_000),
+    lastSeed: only ?? integerOf("seeds", seeds ?? 20, 1, seedsMax),
+    isPinned: only !== undefined,
     jobs: integerOf("jobs", options["jobs"] ?? 1, 1, 256),
     shrinkRuns:
       shrink === true ? shrinkRunsDefault : integerOf("shrink", shrink === false ? 0 : shrink, 0, 999_999),
+    keepsRegressions: flagOf("regressions", options["regressions"] ?? true),
     checkDeterminism: flagOf("checkDeterminism", options["checkDeterminism"] ?? false),
     turnMsMax: Math.floor(secondsOf("watchdogSeconds", options["watchdogSeconds"] ?? 10, daySeconds) / 1_000),
     flags:

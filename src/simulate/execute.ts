@@ -1,20 +1,15 @@
-import type { DecisionFile } from "../explain/decision-file.ts";
 import { count } from "../explain/story/lines.ts";
 import type { Config } from "./config.ts";
 import { withDebugger } from "./debugging.ts";
 import { closeChildren } from "./pool.ts";
 import { type Origin, type Report, report } from "./report.ts";
+import { type Replay, replayParameters, replaySaved } from "./saved-failures.ts";
 import { type Shrunk, shrinkTrial } from "./shrinking.ts";
 import { type Sweep, sweep } from "./sweep.ts";
 import { type FailedTrial, withTimeline } from "./trial.ts";
 
-/** A decision file, and the path that it was read from. */
-export interface Replay {
-  readonly path: string;
-  readonly file: DecisionFile;
-}
-
 export interface Result extends Omit<Sweep, "failed"> {
+  readonly replayed: readonly string[];
   readonly failure: (Report & { readonly failed: FailedTrial; readonly shrunk: Shrunk }) | undefined;
 }
 
@@ -28,26 +23,37 @@ interface Execution {
 const replayDiffers =
   "The replayed run passed, but differs from the recorded one, because the code, the file or Node.js has changed. Run all seeds to confirm a fix.";
 
-/** Runs the seeds or the replay, then shrinks and reports the first failure. */
+/** Runs the replay, or the saved failures and the seeds, then shrinks and reports the first failure. */
 export async function execute(
   given: Config,
   origin: Origin,
   { replay, mayDebug, progress }: Execution,
 ): Promise<Result> {
   const file = replay?.file;
-  const parameters = file && {
-    seed: file.seed,
-    duration: file.durationMicros,
-    settings: file.settings,
-    decisions: file.decisions,
-  };
+  const parameters = file && replayParameters(file);
   const selected = file === undefined ? given : { ...given, firstSeed: file.seed, lastSeed: file.seed };
   const config = mayDebug ? withDebugger(selected) : selected;
   try {
+    const skipsSaved = file !== undefined || config.isPinned || !config.keepsRegressions;
+    const { replayed, warnings, recurred } = skipsSaved
+      ? { replayed: [], warnings: [] }
+      : await replaySaved(config, origin.stem);
+    if (recurred !== undefined) {
+      const trial = await withTimeline(config, recurred.trial);
+      const failed = { ...trial, parameters: { seed: recurred.foundBy } };
+      const shrunk = { trial, runs: 0, minimal: false };
+      const failure = {
+        failed,
+        shrunk,
+        ...report(config, origin, { failed, shrunk, replayed: recurred.path, isSaved: true }),
+      };
+      return { runs: [], sometimes: {}, first: undefined, replayed, warnings, failure };
+    }
     const total = count(config.lastSeed - config.firstSeed + 1, "seed");
-    const { failed: lowest, ...rest } = await sweep(config, parameters, (seeds) =>
-      progress?.(`${seeds} of ${total} passed`),
+    const { failed: lowest, ...swept } = await sweep(config, parameters, (seeds) =>
+      progress?.(`${config.budgetMs === undefined ? `${seeds} of ${total}` : count(seeds, "seed")} passed`),
     );
+    const rest = { ...swept, replayed, warnings: [...warnings, ...swept.warnings] };
     if (lowest === undefined) {
       const differs = file?.traceHash !== undefined && file.traceHash !== rest.first?.outcome?.traceHash;
       return {

@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 
 /** A directory and those above it, nearest first. */
-function ancestors(directory: string): string[] {
+export function ancestors(directory: string): string[] {
   const parent = path.dirname(directory);
   return parent === directory ? [directory] : [directory, ...ancestors(parent)];
 }

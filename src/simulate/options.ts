@@ -85,6 +85,8 @@ export interface SimulateOptions<Value = unknown, Data = undefined> {
   readonly jobs?: number;
   /** The most runs to spend on shrinking a failure, or false. Default: 30. */
   readonly shrink?: boolean | number;
+  /** Saves failures in `./failures`, and replays them before the seeds. Default: true. */
+  readonly regressions?: boolean;
   /** Runs each seed twice, and fails if the runs differ. */
   readonly checkDeterminism?: boolean;
   /** Stops the simulation, which then rejects with the signal's reason. */
@@ -118,6 +120,10 @@ export interface Run<Value = unknown> {
 export interface Summary<Value = unknown> {
   /** In the order of their seeds. */
   readonly runs: readonly Run<Value>[];
+  /** For each `sometimes`, the number of seeds in which its condition held. */
+  readonly sometimes: Readonly<Record<string, number>>;
+  /** The files of earlier failures that were replayed before the seeds, and passed. */
+  readonly replayed: readonly string[];
   /** Reasons why passing may prove little. Each is also emitted as a process warning. */
   readonly warnings: readonly string[];
 }

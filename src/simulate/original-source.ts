@@ -4,6 +4,7 @@ import type { Debugger, Runtime } from "node:inspector";
 import { SourceMap, type SourceMapPayload } from "node:module";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
+import { runInThisContext } from "node:vm";
 import type { Node } from "acorn";
 
 /** Both numbers count from 0. */
@@ -40,7 +41,9 @@ async function placeOf(target: object): Promise<Place | undefined> {
   let location: Debugger.Location | undefined;
   let script: Debugger.ScriptParsedEventDataType | undefined;
   session.connect();
-  Reflect.set(globalThis, key, target);
+  // The inspector evaluates in the main context, in which Jest does not run its tests.
+  const main: object = runInThisContext("globalThis");
+  Reflect.set(main, key, target);
   try {
     session.post("Runtime.evaluate", { expression: `globalThis["${key}"]` }, (_, evaluated) => {
       const objectId = evaluated?.result.objectId ?? "";
@@ -54,7 +57,7 @@ async function placeOf(target: object): Promise<Place | undefined> {
     });
     session.post("Debugger.enable");
   } finally {
-    Reflect.deleteProperty(globalThis, key);
+    Reflect.deleteProperty(main, key);
     session.disconnect();
   }
   return location && script && mapped(location, script);

@@ -65,7 +65,9 @@ async function parseHost(name: string, value: unknown, project: Project): Promis
     ports: listOf(`${option}.ports`, ports, (element, port) => integerOf(element, port, 1, 65_535)),
     state: cloneable(`${option}.state`, state),
   };
-  return { ...common, standIn, ...(await functionModule(option, handler, project.file)) };
+  // The service's preloads are not meant for a stand-in.
+  const { NODE_OPTIONS: _, ...env } = common.env;
+  return { ...common, env, standIn, ...(await functionModule(option, handler, project.file)) };
 }
 
 export async function parseClient(value: unknown, project: Project): Promise<ClientPlan> {

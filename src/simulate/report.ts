@@ -4,11 +4,13 @@ import * as path from "node:path";
 import { pathToFileURL } from "node:url";
 import { failuresDirectory, formatDecisionFile } from "../explain/decision-file.ts";
 import { count, timeHead, wrapped } from "../explain/story/lines.ts";
+import { posixPath } from "../prod/base/platform.ts";
 import type { Config } from "./config.ts";
 import { excerpt } from "./excerpt.ts";
 import { faultGroups } from "./fault-groups.ts";
 import { page } from "./page.ts";
 import { projectFileHint } from "./project-files.ts";
+import { holdsOtherRegression, regressionFields } from "./saved-failures.ts";
 import type { Shrunk } from "./shrinking.ts";
 import { unknownNamesHint } from "./stand-in-hints.ts";
 import { stepsOf } from "./steps.ts";
@@ -40,11 +42,19 @@ export interface Report {
   readonly replay: string | undefined;
 }
 
-/** @param replayed the decision file that the failed run came from. */
+interface Finding {
+  readonly failed: FailedTrial;
+  readonly shrunk: Shrunk;
+  /** The decision file that the failed run came from. */
+  readonly replayed: string | undefined;
+  /** Whether that file ran as a regression test, not on request. */
+  readonly isSaved?: boolean;
+}
+
 export function report(
-  { plan }: Config,
+  { plan, keepsRegressions }: Config,
   origin: Origin,
-  { failed, shrunk, replayed }: { failed: FailedTrial; shrunk: Shrunk; replayed: string | undefined },
+  { failed, shrunk, replayed, isSaved = false }: Finding,
 ): Report {
   const { seed } = failed.parameters;
   const { problem, outcome, parameters } = shrunk.trial;
@@ -63,10 +73,24 @@ export function report(
   const name = replayed === undefined ? `${origin.stem}-${seed}` : `${path.parse(replayed).name}-replay`;
   const stem = path.join(failuresDirectory, name.replace(/\W+/g, "-"));
   let replay = replayed;
-  if (outcome !== undefined && shrunk.trial !== failed) {
-    const scenario = path.relative(failuresDirectory, origin.file);
-    const head = { scenario, call: origin.call, durationMicros: parameters.duration ?? plan.duration };
-    replay = write(`${stem}.json`, formatDecisionFile({ ...outcome, nodes: 0, roles: {} }, head));
+  const isShrunk = shrunk.trial !== failed;
+  // A failure that needs no fault, such as a wrong port, is worth keeping only if the seeds would not find it again.
+  const isRegression =
+    keepsRegressions && problem.kind !== "idle" && (seed !== 1 || outcome?.decisions.length !== 0);
+  if (outcome !== undefined && (isShrunk || (isRegression && replayed === undefined))) {
+    const scenario = posixPath(path.relative(failuresDirectory, origin.file));
+    const regression = isRegression ? regressionFields(plan, problem, seed) : undefined;
+    const head = {
+      scenario,
+      call: origin.call,
+      regression,
+      durationMicros: parameters.duration ?? plan.duration,
+    };
+    const contents = formatDecisionFile({ ...outcome, nodes: 0, roles: {} }, head);
+    // The same seed may have found an earlier bug, whose regression test must stay.
+    const suffix = holdsOtherRegression(`${stem}.json`, outcome) ? `-${outcome.traceHash.slice(0, 6)}` : "";
+    const saved = write(`${stem}${suffix}.json`, contents);
+    if (isShrunk) replay = saved;
   }
   const ofSeed = origin.command({ seed });
   const command = replay === undefined ? ofSeed : origin.command({ replay });
@@ -78,7 +102,7 @@ export function report(
     outcome && page({ plan, outcome, steps, command, seed, failure: { ...problem, sentence, detail, size } });
   const written = html && write(origin.page ?? `${stem}.html`, html);
   const missing = outcome?.missingPaths ?? [];
-  const subject = replayed === undefined ? `Seed ${seed}` : "The replayed run";
+  const subject = replayed === undefined || isSaved ? `Seed ${seed}` : "The replayed run";
   // Hosts may run on after the client has returned.
   const shown = steps.filter(({ at }) => at <= problem.at);
   // Without shrinking, it is not known whether the failure needs its faults.
@@ -89,7 +113,7 @@ export function report(
     outcome && isOfSetup ? projectFileHint(plan, outcome) : undefined,
   ];
   const paragraphs = [
-    [`${subject} failed: ${sentence.replace(/^(The|Two|Every)\b/, (word) => word.toLowerCase())}`],
+    [`${subject} failed: ${sentence.replace(/^(The|Two|Every|An?)\b/, (word) => word.toLowerCase())}`],
     [...excerpt(shown), `${timeHead(problem.at)}! the run fails`],
     detail,
     ...hints.map((hint) => (hint === undefined ? [] : wrapped("", hint, 100))),
@@ -101,9 +125,14 @@ export function report(
         ],
     [
       ...(size === "" ? [] : [size]),
+      ...(isSaved
+        ? ["This is a saved failure, which runs before the seeds for as long as its file exists."]
+        : []),
       `Replay: ${command}`,
       `Debug:  QUORUMLOG_INSPECT=1 ${command}`,
-      ...(replay === undefined || replayed !== undefined ? [] : [`Before shrinking: ${ofSeed}`]),
+      ...(replay === undefined || (replayed !== undefined && !isSaved)
+        ? []
+        : [`Before shrinking: ${ofSeed}`]),
       ...(written === undefined ? [] : [`Page:   ${shortPath(path.resolve(written))}`]),
       ...unwritten,
     ],

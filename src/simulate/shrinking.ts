@@ -22,6 +22,8 @@ export interface Shrunk {
 /** Identifies a failure across runs, so that shrinking cannot slide into another one. */
 export function signatureOf({ kind, host, message, detail }: Problem): string {
   const place = userFrames(detail)[0] ?? "";
+  if (kind === "assertion" || kind === "history")
+    return [kind, place, message.replace(/\d+/g, "0")].join("\n");
   // The message of an assertion shows values, which change as the run shrinks.
   const isAssertion = place !== "" && /^\w*AssertionError\b/.test(detail);
   const text = isAssertion ? "" : `${message} ${detail.split("\n")[0]}`;

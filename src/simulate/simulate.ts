@@ -4,12 +4,15 @@ import type { TimelineEvent } from "../guest/protocol.ts";
 import { nameCall, originOf, requestedReplay, requestedSeed } from "./call.ts";
 import { parseOptions } from "./config.ts";
 import { isInspected } from "./debugging.ts";
+import { withEnvironment } from "./environment.ts";
 import { execute, type Result } from "./execute.ts";
+import { inTestContext } from "./jest.ts";
 import type { SimulateOptions, Summary } from "./options.ts";
 import { currentTest, joinTestRunner } from "./test-runner.ts";
 import { userFrames } from "./text.ts";
 import type { FailureKind } from "./trial.ts";
 
+export type { History, HistoryOptions, Model, Operation } from "../guest/history/types.ts";
 export type { HttpExchange, Simulation, TimelineEvent } from "../guest/protocol.ts";
 export type { Duration, Faults } from "./faults.ts";
 export type {
@@ -89,9 +92,13 @@ export async function simulate<Value = unknown, Data = undefined>(
   const { stack = "" } = new Error();
   const test = currentTest(stack, isInspected());
   const call = nameCall(test, options?.name);
-  let config = await parseOptions(options, test.callingFile);
+  const given = await parseOptions(options, test.callingFile);
   const seed = requestedSeed();
-  if (seed !== undefined) config = { ...config, firstSeed: seed, lastSeed: seed };
+  let config =
+    seed === undefined
+      ? withEnvironment(given)
+      : { ...given, firstSeed: seed, lastSeed: seed, isPinned: true };
+  const isWidened = seed === undefined && config !== given;
   if (test.signal !== undefined)
     config = { ...config, signal: AbortSignal.any([config.signal, test.signal]) };
   const requested = requestedReplay();
@@ -104,11 +111,16 @@ export async function simulate<Value = unknown, Data = undefined>(
     );
   }
   const mayDebug = requested === replay;
-  const { failure, runs, warnings } = await execute(config, originOf(test, call, config), {
-    replay,
-    mayDebug,
-  });
+  const { failure, runs, warnings, sometimes, replayed } = await execute(
+    config,
+    originOf(test, call, config),
+    {
+      replay,
+      mayDebug,
+    },
+  );
   if (failure !== undefined) throw new SimulationError(failure, stack);
   for (const warning of warnings) process.emitWarning(warning, "SimulationWarning");
-  return { runs, warnings } as Summary<Value>;
+  if (isWidened) process.stderr.write(`${call}: seeds ${runs[0]?.seed}..${runs.at(-1)?.seed} passed\n`);
+  return inTestContext({ runs, warnings, sometimes, replayed }) as Summary<Value>;
 }

@@ -1,3 +1,4 @@
+import { performance } from "node:perf_hooks";
 import { count } from "../explain/story/lines.ts";
 import { inParallel } from "../prod/base/worker-pool.ts";
 import type { Config } from "./config.ts";
@@ -10,13 +11,13 @@ import { type FailedTrial, isFailed, type Parameters, runOf, runTrial, type Tria
 /** Later runs lose their timelines, which bounds memory. */
 const timelinesKept = 20;
 
-export interface Sweep extends Summary {
+export interface Sweep extends Omit<Summary, "replayed"> {
   /** The lowest seed that failed. `runs` then holds the seeds before it. */
   readonly failed: FailedTrial | undefined;
   readonly first: Trial | undefined;
 }
 
-/** Runs the seeds until one fails. @param replay the parameters of every run, besides its seed. */
+/** Runs the seeds until one fails or the budget is spent. @param replay the parameters of every run, besides its seed. */
 export async function sweep(
   config: Config,
   replay?: Parameters,
@@ -24,7 +25,10 @@ export async function sweep(
 ): Promise<Sweep> {
   const { firstSeed, lastSeed, plan } = config;
   const runs: Run[] = [];
-  const idle: number[] = [];
+  /** Why each of these seeds proved nothing. */
+  const idle = new Map<number, string>();
+  const reached = new Map<string, number>();
+  const deadline = performance.now() + (config.budgetMs ?? Number.POSITIVE_INFINITY);
   const unknownNames = new Set<string>();
   const active = new Map<number, AbortController>();
   let failed: FailedTrial | undefined;
@@ -38,7 +42,7 @@ export async function sweep(
   };
 
   const work = async (): Promise<void> => {
-    while (next <= end) {
+    while (next <= end && (next === firstSeed || performance.now() < deadline)) {
       const seed = next++;
       const controller = new AbortController();
       active.set(seed, controller);
@@ -57,7 +61,11 @@ export async function sweep(
         endAt(seed - 1);
       } else if (trial.outcome !== undefined) {
         runs.push(runOf(trial.outcome, seed - firstSeed < timelinesKept));
-        if (trial.outcome.idle !== undefined) idle.push(seed);
+        const { inconclusive, sometimes } = trial.outcome;
+        const reason = trial.outcome.idle === undefined ? inconclusive : "all requests of the client failed.";
+        if (reason !== undefined) idle.set(seed, reason);
+        for (const [name, isReached] of sometimes)
+          reached.set(name, (reached.get(name) ?? 0) + Number(isReached));
         for (const name of trial.outcome.unknownNames) unknownNames.add(name);
         hadFaults ||= trial.outcome.decisions.some(({ kind }) => kind !== splitSegment);
         onPassed?.(runs.length);
@@ -74,15 +82,24 @@ export async function sweep(
   }
   config.signal.throwIfAborted();
 
-  if (failed === undefined && idle.length === runs.length) failed = first && idleFailure(first, runs.length);
+  // After a fix, a shrunk run may be too short for a check to have anything to judge.
+  const provesNothing = replay === undefined ? idle.size === runs.length : first?.outcome?.idle !== undefined;
+  if (failed === undefined && provesNothing) failed = first && idleFailure(first, runs.length);
+  const sometimes = [...reached].sort(([a], [b]) => (a < b ? -1 : 1));
+  const unreached = sometimes.filter(([, seeds]) => seeds === 0 && replay === undefined);
   const warnings = [
-    ...(idle.length > 0 ? [idleWarning(idle, runs.length)] : []),
+    ...(idle.size > 0 ? [idleWarning(idle, runs.length)] : []),
     ...(!hadFaults && hasFaults(plan) && replay === undefined ? [noFaults] : []),
+    unreached.map(
+      ([name]) =>
+        `sometimes "${name}" was never true in ${count(runs.length, "seed")}, so that situation is untested.`,
+    ),
     unknownNamesHint([...unknownNames].sort()) ?? [],
   ].flat();
   return {
     runs: runs.filter(({ seed }) => seed <= end).sort((a, b) => a.seed - b.seed),
     warnings: failed === undefined ? warnings.map((text) => `${plan.name}: ${text}`) : [],
+    sometimes: Object.fromEntries(sometimes),
     failed,
     first,
   };
@@ -91,15 +108,23 @@ export async function sweep(
 const noFaults =
   "faults are configured, but none occurred. Shorten their intervals, raise `seconds`, or keep the client running while `sim.faulty` is true.";
 
-function idleWarning(idle: readonly number[], seeds: number): string {
-  return `${idle.length} of ${count(seeds, "seed")} proved nothing, because all requests of the client failed. The first is seed ${idle.reduce((a, b) => Math.min(a, b))}.`;
+function idleWarning(idle: ReadonlyMap<number, string>, seeds: number): string {
+  const first = [...idle.keys()].reduce((a, b) => Math.min(a, b));
+  return `${idle.size} of ${count(seeds, "seed")} proved nothing, because ${idle.get(first)} The first is seed ${first}.`;
 }
 
 function idleFailure(trial: Trial, seeds: number): FailedTrial {
-  const { idle = "", simulatedMicros = 0 } = trial.outcome ?? {};
-  const hint = `Passing would prove nothing${seeds > 1 ? `, and the other seeds do no better` : ""}. Check the host names and ports that the client uses.`;
+  const { idle, inconclusive = "", simulatedMicros = 0 } = trial.outcome ?? {};
+  const hint = `Passing would prove nothing${seeds > 1 ? `, and the other seeds do no better` : ""}.${idle === undefined ? "" : " Check the host names and ports that the client uses."}`;
   return {
     ...trial,
-    problem: { kind: "idle", host: "client", message: idle, detail: "", at: simulatedMicros, hint },
+    problem: {
+      kind: "idle",
+      host: "client",
+      message: idle ?? inconclusive,
+      detail: "",
+      at: simulatedMicros,
+      hint,
+    },
   };
 }

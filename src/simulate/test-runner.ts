@@ -1,7 +1,9 @@
-/** What `simulate` knows about mocha, Vitest and node:test. It works without any of them. */
+/** What `simulate` knows about mocha, Vitest, Jest and node:test. It works without any of them. */
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
 import { quoted } from "../prod/base/platform.ts";
+import { testTimeoutMs } from "./environment.ts";
+import { jestTest, joinJest } from "./jest.ts";
 import { shortPath, userFrames } from "./text.ts";
 
 /** The parts that we use of mocha's test or hook, and of Vitest's task and worker state. */
@@ -47,8 +49,6 @@ export interface Test {
 const globals = globalThis as Globals;
 const isMocha = typeof globals.specify === "function" && typeof globals.before === "function";
 const defaultTimeoutsMs = { mocha: 2_000, vitest: 5_000 };
-/** A simulation has limits of its own, so this one only needs to be out of the way. */
-const timeoutMs = 600_000;
 let mocha: { readonly runnable: MochaRunnable; readonly controller: AbortController } | undefined;
 
 /**
@@ -63,7 +63,8 @@ export function joinTestRunner(isInspected: boolean): void {
   }
   const config = globals.__vitest_worker__?.config;
   if (config !== undefined && isInspected) config.testTimeout = 0;
-  else if (config?.testTimeout === defaultTimeoutsMs.vitest) config.testTimeout = timeoutMs;
+  else if (config?.testTimeout === defaultTimeoutsMs.vitest) config.testTimeout = testTimeoutMs();
+  joinJest(globalThis);
 }
 
 /**
@@ -92,20 +93,34 @@ export function currentTest(stack: string, isInspected: boolean): Test {
   const runnable = mocha?.runnable;
   const test = runnable?.type === "hook" ? runnable.ctx?.currentTest : runnable;
   const frames = userFrames(stack).flatMap((frame) => fileOf(frame) ?? []);
-  const file = vitest?.filepath ?? test?.file ?? (isMocha ? frames.at(-1) : undefined) ?? main;
+  const jest = jestTest();
+  const file =
+    vitest?.filepath ?? jest?.testPath ?? test?.file ?? (isMocha ? frames.at(-1) : undefined) ?? main;
   const common = { callingFile: frames[0] ?? file, file, title: "", signal: undefined };
   const command = (...words: string[]): string => words.map(quoted).join(" ");
   if (vitest !== undefined) {
     // Among concurrent tests, the current one is only the one that started last.
     const task =
       vitest.current?.type === "test" && vitest.current.concurrent !== true ? vitest.current : undefined;
-    const filter = task === undefined ? [] : ["-t", `${task.name.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}$`];
+    const filter = task === undefined ? [] : titleFilter(task.name);
     const run = command("npx", "vitest", "run", shortPath(file), ...filter);
     return { ...common, title: task?.name ?? "", command: run, signal: task?.context?.signal };
   }
+  if (jest !== undefined) {
+    const title = jest.currentTestName ?? "";
+    const flag = "--experimental-vm-modules";
+    const runner = [...process.execArgv, ...nodeOptions()].includes(flag)
+      ? ["node", flag, "node_modules/jest/bin/jest.js"]
+      : ["npx", "jest"];
+    return {
+      ...common,
+      title,
+      command: command(...runner, "--runTestsByPath", shortPath(file), ...titleFilter(title)),
+    };
+  }
   if (isMocha) {
     if (isInspected) runnable?.timeout(0);
-    else if (runnable?.timeout() === defaultTimeoutsMs.mocha) runnable.timeout(timeoutMs);
+    else if (runnable?.timeout() === defaultTimeoutsMs.mocha) runnable.timeout(testTimeoutMs());
     const flags = loaderFlags([...process.execArgv, ...process.argv.slice(2)]);
     const filter = test === undefined ? [] : ["-f", test.fullTitle()];
     return {
@@ -123,6 +138,10 @@ export function currentTest(stack: string, isInspected: boolean): Test {
     ...common,
     command: command("node", ...flags, ...runner, shortPath(file)),
   };
+}
+
+function titleFilter(title: string): string[] {
+  return ["-t", `${title.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}$`];
 }
 
 function fileOf(frame: string): string | undefined {

@@ -13,7 +13,7 @@ const ownPrefixes = ownFolders.flatMap((folder) => [
   pathToFileURL(folder).href,
   folder.replaceAll(path.sep, "/"),
 ]);
-const runners = /node_modules[\\/](mocha|chai|vitest|@vitest)[\\/]/;
+const runners = /node_modules[\\/](mocha|chai|vitest|@vitest|jest-[\w-]+|expect)[\\/]/;
 
 /** Makes a user's text safe for a terminal: no escape sequences, control characters or changes of direction. */
 export function printable(text: string): string {

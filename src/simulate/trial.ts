@@ -5,6 +5,7 @@ import type { Failure, RunOutcome, RunRequest, TimelineEvent } from "../guest/pr
 import type { Death } from "./child.ts";
 import type { Config } from "./config.ts";
 import { closureHint } from "./function-source.ts";
+import { inTestContext } from "./jest.ts";
 import type { Run } from "./options.ts";
 import { runInChild } from "./pool.ts";
 import { remedyFor } from "./remedies.ts";
@@ -17,7 +18,7 @@ import { isFrame } from "./text.ts";
  * - `hang`: a process never returned to its event loop.
  * - `abort`: the real process that held the run aborted or ran out of memory.
  * - `nondeterminism`: two runs of one seed differ.
- * - `idle`: the client reached no host in any seed.
+ * - `idle`: the client reached no host, or its checks had nothing to judge, in any seed.
  */
 export type FailureKind = Failure["kind"] | "check" | "hang" | "abort" | "nondeterminism" | "idle";
 
@@ -130,7 +131,7 @@ async function checked({ check }: Config, outcome: RunOutcome): Promise<Problem 
     message: "The check rejected the client's result.",
   } as const;
   try {
-    const run = runOf(outcome);
+    const run = inTestContext(runOf(outcome));
     // A predicate would otherwise pass whatever it returns.
     return (await check?.(run.value, run)) === false
       ? { ...problem, detail: `check returned false for ${shown(run.value)}` }
@@ -164,7 +165,7 @@ export function runOf(outcome: RunOutcome, hasTimeline = true): Run {
   const { seed, traceHash, events, requests, starts, faults } = outcome;
   const kept = hasTimeline ? outcome.timeline : undefined;
   const timeline = (): readonly TimelineEvent[] => {
-    if (kept !== undefined) return kept;
+    if (kept !== undefined) return inTestContext(kept);
     throw new Error(
       `The timeline of seed ${seed} was not retained. Read it in \`check\`, or run that seed alone.`,
     );

@@ -8,7 +8,9 @@ describe("a service with one bug", () => {
   const seeds = isFull ? 200 : 5;
   for (const [name, [message, options]] of Object.entries(bugs)) {
     it(`fails within 50 seeds: ${name}`, async () => {
-      const error = await simulate({ ...options, seeds: 50, shrink: false }).catch((thrown) => thrown);
+      const error = await simulate({ ...options, seeds: 50, shrink: false, regressions: false }).catch(
+        (thrown) => thrown,
+      );
       expect(error.thrown?.message, error.stack).to.match(message);
       fs.rmSync(error.page);
     });

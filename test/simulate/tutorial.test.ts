@@ -87,10 +87,11 @@ describe("the tutorial", () => {
     const files = {
       "server.js": read("test/simulate/services/list.js"),
       "example.js": example,
-      "notes.sim.js": `import assert from "node:assert/strict";\nexport default ${options};`,
+      "notes.sim.js": `export default ${options};`,
     };
     for (const [name, text] of Object.entries(files)) fs.writeFileSync(path.join(project, name), text);
-    const commands = blocks("docs/SIMULATE.md", "sh")[0]
+    const commands = blocks("docs/SIMULATE.md", "sh")
+      .join("")
       .replaceAll("npx quorumlog", "node_modules/quorumlog/dist/cli/quorumlog.js")
       .replace("1..500 --jobs 4", "1..2 --jobs 1")
       .trim()
@@ -109,6 +110,6 @@ describe("the tutorial", () => {
     for (const sync of [", { flush: true }", ".sync()"])
       it(`fails again without ${sync}`, () => {
         const source = fixed.replace(sync, sync === ".sync()" ? ".stat()" : "");
-        expect(run("node:test", source).output).to.include("acknowledged notes were lost");
+        expect(run("node:test", source).output).to.include("an acknowledged write was lost");
       });
 });

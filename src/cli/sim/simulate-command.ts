@@ -8,12 +8,14 @@ import { quoted } from "../../prod/base/platform.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import type { Verdict } from "../../sim/scenario.ts";
 import { type Config, parseOptions } from "../../simulate/config.ts";
+import { withEnvironment } from "../../simulate/environment.ts";
 import { excerpt } from "../../simulate/excerpt.ts";
-import { execute, type Replay, type Result } from "../../simulate/execute.ts";
+import { execute, type Result } from "../../simulate/execute.ts";
 import { faultGroups } from "../../simulate/fault-groups.ts";
 import { page } from "../../simulate/page.ts";
 import { SelfTestError } from "../../simulate/pool.ts";
 import type { Origin } from "../../simulate/report.ts";
+import type { Replay } from "../../simulate/saved-failures.ts";
 import { stepsOf } from "../../simulate/steps.ts";
 import type { FailureKind } from "../../simulate/trial.ts";
 import { fieldsOf, OptionError } from "../../simulate/values.ts";
@@ -25,6 +27,8 @@ import { moduleOf } from "./simulation.ts";
 
 const verdicts: { readonly [kind in FailureKind]: Verdict } = {
   check: "safety",
+  assertion: "safety",
+  history: "safety",
   client: "safety",
   timeout: "liveness",
   hang: "liveness",
@@ -118,6 +122,7 @@ async function configure(
       faults[name] = hosts === undefined ? value : { every: value, hosts };
     }
     config = await parseOptions({ ...options, faults }, fs.realpathSync(moduleOf(scenario) ?? scenario));
+    if ((raw.seed ?? raw.seeds) === undefined) config = withEnvironment(config);
   } catch (error) {
     if (!(error instanceof OptionError)) throw error;
     throw new UsageError(
@@ -128,7 +133,11 @@ async function configure(
   const budget = raw.shrinkRuns === undefined ? config.shrinkRuns || args.shrinkRuns : args.shrinkRuns;
   config = {
     ...config,
-    ...((raw.seed ?? raw.seeds) !== undefined && { firstSeed: args.firstSeed, lastSeed: args.lastSeed }),
+    ...((raw.seed ?? raw.seeds) !== undefined && {
+      firstSeed: args.firstSeed,
+      lastSeed: args.lastSeed,
+      isPinned: true,
+    }),
     ...(raw.jobs !== undefined && { jobs: args.jobs }),
     plan: { ...config.plan, duration: args.plan.duration ?? config.plan.duration },
     shrinkRuns: shrinks ? budget : 0,
@@ -179,10 +188,10 @@ function passedText({ runs, first }: Result, wallMs: number): string {
   ].join("\n");
 }
 
-function jsonOf({ runs, warnings, failure }: Result): object {
+function jsonOf({ runs, warnings, sometimes, replayed, failure }: Result): object {
   // The client's value may have no JSON form.
   const passed = runs.map(({ value: _, ...run }) => run);
-  if (failure === undefined) return { passed, warnings, failure: null };
+  if (failure === undefined) return { passed, warnings, sometimes, replayed, failure: null };
   const { failed, shrunk, page, replay } = failure;
   const { kind, host, message, detail, at } = failed.problem;
   const faults = faultGroups(shrunk.trial.outcome?.decisions ?? []).length;

@@ -21,6 +21,7 @@ export class Ports {
   private readonly guest: Guest;
   private readonly streams = new Set<TcpStream>();
   private ephemeral: number;
+  private lastFreePort = 0;
 
   constructor(guest: Guest) {
     this.guest = guest;
@@ -29,6 +30,7 @@ export class Ports {
 
   freePort(): number {
     const port = firstEphemeralPort + (this.ephemeral++ % ephemeralPorts);
+    this.lastFreePort = port;
     return this.isTaken(socketAddress("::", port)) ? this.freePort() : port;
   }
 
@@ -61,7 +63,10 @@ export class Ports {
       world.network.claimAddress(address, process);
       return world.network.listen(process, address, onConnection, () => undefined, anyProtocol);
     });
-    guest.events.listening(local.port, listeners.length > 1 || local.address === guest.host.ip);
+    const isReachable = listeners.length > 1 || local.address === guest.host.ip;
+    if (isReachable && local.port !== this.lastFreePort)
+      guest.host.timeline.listenedOnFixedPort(guest.host.name, local.port);
+    guest.events.listening(local.port, isReachable);
     return {
       close: () => {
         for (const listener of listeners) listener.close();

@@ -35,6 +35,7 @@ export class GuestRealm implements Realm {
   readonly when: Realm["when"];
   readonly own: Realm["own"];
   readonly microtask: RealmFunctions["microtask"];
+  onCompile: ((source: FunctionSource) => void) | undefined;
   /** This realm's prototype for each of the outer realm's. */
   private readonly prototypes: ReadonlyMap<object, object>;
   private readonly sources: IntrinsicSources;
@@ -107,6 +108,7 @@ export class GuestRealm implements Realm {
   }
 
   compile(source: FunctionSource, context: vm.Context = this.global): (...args: unknown[]) => unknown {
+    this.onCompile?.(source);
     let script = scripts.get(source);
     if (script === undefined) {
       const { filename, parameters, body, prologue = "", kind = "function" } = source;

@@ -3,9 +3,11 @@ import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { Guest } from "../guest.ts";
 import type { Simulation } from "../protocol.ts";
+import { createAssertions } from "./assertions.ts";
 import { partition } from "./partitions.ts";
 import type { RunState } from "./run-state.ts";
 import type { Supervisor } from "./supervisor.ts";
+import { createWorkloads } from "./workloads.ts";
 
 /** The client's `sim`. */
 export function controlsOf(
@@ -40,6 +42,8 @@ export function controlsOf(
   };
 
   const methods: Omit<Simulation, "seed" | "data" | "faulty"> = {
+    ...createAssertions(run, client),
+    ...createWorkloads(run, client),
     sleep: (ms) => {
       const span = spanOf("sleep", ms);
       return new realm.Promise((resolve) => client.later(span, resolve));

@@ -11,6 +11,8 @@ import { prepareDisk } from "../files/binding.ts";
 import type { GuestEvents, Host } from "../guest.ts";
 import { GuestProcess } from "../process/guest-process.ts";
 import type { Failure, Plan, ProgramPlan, RunOutcome } from "../protocol.ts";
+import { assertionsKey, createAssertions } from "./assertions.ts";
+import { declaredNames } from "./declared-names.ts";
 import { Timeline } from "./timeline.ts";
 
 /** What the hosts and the client of one run share. */
@@ -22,6 +24,11 @@ export class RunState {
   readonly peers: Map<string, { readonly ip: string; readonly process: SimProcess }> = new Map();
   failure: Failure | undefined;
   returned: RunOutcome["returned"];
+  inconclusive: RunOutcome["inconclusive"];
+  /** Checks of histories that have begun and not completed. */
+  pendingChecks = 0;
+  /** Whether each `sometimes` has been reached. */
+  readonly sometimes: Map<string, boolean> = new Map();
   starts = 0;
   /** The process that ran last. */
   current: GuestProcess | undefined;
@@ -83,6 +90,11 @@ export class RunState {
       this.current = entering;
       this.onTurn(host.name, this.now);
     });
+    Object.defineProperty(guest.realm.global, assertionsKey, { value: createAssertions(this, guest) });
+    guest.realm.onCompile = (source) => {
+      for (const name of declaredNames(source))
+        if (!this.sometimes.has(name)) this.sometimes.set(name, false);
+    };
     this.running.add(guest);
     if (host.program !== this.plan.client) this.starts += 1;
     return guest;

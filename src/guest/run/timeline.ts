@@ -18,6 +18,7 @@ export class Timeline {
   readonly unknownNames: Set<string> = new Set();
   /** The TCP ports on which each host has ever listened. */
   readonly ports: Map<string, Set<number>> = new Map();
+  readonly fixedPorts: Map<string, readonly number[]> = new Map();
   /** HTTP/1 requests that received a response. */
   requests = 0;
   /** What the client attempted and achieved. */
@@ -67,6 +68,10 @@ export class Timeline {
 
   listened(host: string, port: number): void {
     this.ports.set(host, (this.ports.get(host) ?? new Set<number>()).add(port));
+  }
+
+  listenedOnFixedPort(host: string, port: number): void {
+    this.fixedPorts.set(host, [...new Set(this.fixedPorts.get(host)).add(port)]);
   }
 
   dialled(host: string): void {

@@ -1,0 +1,96 @@
+import * as fs from "node:fs";
+import * as path from "node:path";
+import { Command } from "commander";
+import { exitCodes } from "../../prod/base/exit-codes.ts";
+import { hostMessage } from "../../prod/base/host-error.ts";
+import { quoted } from "../../prod/base/platform.ts";
+import { type Survey, survey } from "../../simulate/first-test/probe.ts";
+import { firstTest, projectRunner } from "../../simulate/first-test/template.ts";
+import { isDirectory, packageRoot } from "../../simulate/mounts.ts";
+import { SelfTestError } from "../../simulate/pool.ts";
+import { printable, shortPath } from "../../simulate/text.ts";
+import { matching, runCommander } from "../command/commander.ts";
+import { Interrupt } from "../command/interrupt.ts";
+
+export function simInitProgram(): Command {
+  const variable = matching(/^[^=]+=/, "NAME=VALUE");
+  return new Command("quorumlog sim-init")
+    .description(
+      "List what a Node.js service uses that is not simulated, with a remedy for each, and write a first test for it. " +
+        "The service runs only in a simulation. An existing test file is kept.",
+    )
+    .argument("<entry>", "the service's main module")
+    .argument("[arguments...]", "its arguments, after --")
+    .option(
+      "--env <name=value>",
+      "a variable of its environment; repeatable",
+      (text, earlier: string[] = []) => [...earlier, variable(text)],
+    )
+    .option("--out <file>", "the test to write (default: NAME.sim.test.js or .mjs)")
+    .option("--json", "print the result as JSON");
+}
+
+/** `quorumlog sim-init ENTRY`. @returns the exit code. */
+export async function simInitCommand(argv: readonly string[]): Promise<number> {
+  const program = simInitProgram();
+  const code = runCommander(program, argv);
+  if (code !== undefined) return code;
+  const [entry = "", ...args] = program.args;
+  const options = program.opts<{ env?: string[]; out?: string; json?: boolean }>();
+  if (!fs.existsSync(entry) || isDirectory(entry)) {
+    process.stderr.write(
+      `quorumlog sim-init: ${entry} is not a file. Name the module that starts the service.\n`,
+    );
+    return exitCodes.usage;
+  }
+  const root = packageRoot(process.cwd()) ?? process.cwd();
+  const runner = projectRunner(root);
+  const file = path.resolve(options.out ?? `${path.parse(entry).name}.sim.test${runner.extension}`);
+  const env = Object.fromEntries(options.env?.map((text) => text.split(/=(.*)/s)) ?? []);
+  const [interrupt, controller] = [new Interrupt(), new AbortController()];
+  interrupt.onRequest(() => controller.abort());
+  try {
+    process.stderr.write(`Starting ${entry} in a simulation…\n`);
+    const found = await survey(
+      { entry: fs.realpathSync(entry), cwd: ".", args, env },
+      root,
+      controller.signal,
+    );
+    const isWritten = !fs.existsSync(file);
+    if (isWritten) {
+      fs.mkdirSync(path.dirname(file), { recursive: true });
+      fs.writeFileSync(file, firstTest(found, runner, file), { flag: "wx" });
+    }
+    const [test, command] = [shortPath(file), `${runner.command} ${quoted(shortPath(file))}`];
+    const closing = isWritten
+      ? `Wrote ${test}. Run it with:\n  ${command}`
+      : `Kept ${test}. Delete it to have it written again.`;
+    const text = options.json
+      ? JSON.stringify({ ...found, test, isWritten, command })
+      : printable(`${surveyText(found)}\n${closing}`);
+    process.stdout.write(`${text}\n`);
+    return found.obstacles.length === 0 ? exitCodes.ok : exitCodes.failed;
+  } catch (error) {
+    if (interrupt.requested) return interrupt.exitCode;
+    if (!(error instanceof SelfTestError || "syscall" in Object(error))) throw error;
+    process.stderr.write(`quorumlog sim-init: ${hostMessage(error as Error)}\n`);
+    return exitCodes.failed;
+  } finally {
+    interrupt.release();
+  }
+}
+
+function surveyText({ obstacles, standIns, url }: Survey): string {
+  const items = [...new Set(obstacles.map(({ feature }) => feature))].map((name) => {
+    const uses = obstacles.filter(({ feature }) => feature === name);
+    return `- ${name} (${uses.map(({ place }) => place).join(", ")})\n  ${uses[0]?.remedy}\n`;
+  });
+  return [
+    items.length === 0
+      ? "Found nothing that is unsupported."
+      : "Unsupported, or in the way of a test. Code that a test never runs does no harm.\n",
+    ...items,
+    ...(url === undefined ? [] : [`The service is at ${url}`]),
+    ...(standIns.length === 0 ? [] : [`The test has stand-ins for ${standIns.join(", ")}.`]),
+  ].join("\n");
+}

@@ -1,0 +1,103 @@
+/**
+ * Reads a service's own modules. A run stops at the first refusal and misses code that no request reaches, so
+ * only the text can show them all. It matches patterns, which work for every dialect of TypeScript.
+ */
+import * as fs from "node:fs";
+import { isBuiltin } from "node:module";
+import * as path from "node:path";
+import { remedyFor } from "../remedies.ts";
+import { shortPath } from "../text.ts";
+import { findPackage, nativePackages, serverNeededBy } from "./packages.ts";
+
+export interface Obstacle {
+  readonly feature: string;
+  /** `file:line`, or when it occurred. */
+  readonly place: string;
+  readonly remedy: string;
+}
+
+export interface Scan {
+  readonly obstacles: Obstacle[];
+  /** Of the URLs in the code. */
+  readonly hostNames: Set<string>;
+  /** Of the GET routes without parameters. */
+  readonly paths: Set<string>;
+}
+
+/** For each built-in module, the feature that is refused, and the use that it takes, if an import is not enough. */
+const refusals: readonly (readonly [module: string, feature: string, use?: RegExp])[] = [
+  ...["child_process", "repl", "sqlite", "test", "trace_events", "wasi"].map(
+    (name) => [name, `node:${name}`] as const,
+  ),
+  ["dgram", "UDP (node:dgram)"],
+  ["cluster", "node:cluster", /\bfork\(/],
+  ["worker_threads", "node:worker_threads", /\bnew [\w.]*Worker\(/],
+  ["inspector", "node:inspector", /\b(Session|open)\(/],
+  ["module", "module.register", /(?<!\.)\b([mM]odule\.)?register(Hooks)?\(/],
+  ["v8", "v8.writeHeapSnapshot", /HeapSnapshot\(/],
+  ["dns", "dns.reverse", /\breverse\([^)]/],
+  ["dns", "dns.lookupService", /\blookupService\(/],
+  ["dns", "dns.setServers", /\bsetServers\(/],
+];
+
+const stringOrIgnored =
+  /("(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`(?:\\.|[^`\\])*`|\\.)|\/\/[^\n]*|\/\*.*?\*\/|\bimport type\b[^;]*?\bfrom\b/gs;
+const imported =
+  /(?:(?<!\.)\bfrom\s*|\bimport\s*\(?\s*|\b(?:require|getBuiltinModule)\s*\(\s*)["']([^"'\s]+)["']/g;
+const url = /["'`]https?:\/\/(?!www\.w3\.org|json-schema\.org)((?:[a-z\d]+(?:-+[a-z\d]+)*\.)+[a-z]+)[/?"'`]/g;
+const route = /\.get\(\s*["'`](\/[\w/.-]*)["'`]|\b(?:url|pathname) ===? ["'](\/[\w/.-]*)["']/g;
+
+export function scanSources(entry: string, root: string): Scan {
+  const scan: Scan = { obstacles: [], hostNames: new Set(), paths: new Set() };
+  const files = new Set([entry]);
+  const packages = new Set<string>();
+  for (const file of files) {
+    const code = fs
+      .readFileSync(file, "utf8")
+      .replace(stringOrIgnored, (text, kept) => kept ?? text.replace(/[^\n]/g, " "));
+    const add = (feature: string, offset: number, remedy = remedyFor(feature)): void => {
+      const place = `${shortPath(file)}:${code.slice(0, offset).split("\n").length}`;
+      if (offset >= 0) scan.obstacles.push({ feature, place, remedy });
+    };
+    for (const [, name = ""] of code.matchAll(url)) scan.hostNames.add(name);
+    for (const [, routed, compared = ""] of code.matchAll(route)) scan.paths.add(routed ?? compared);
+    for (const { 1: specifier = "", index } of code.matchAll(imported)) {
+      const name = /^(?:node:)?((?:@[^/]*\/)?[^/]*)/.exec(specifier)?.[1] ?? "";
+      if (specifier.startsWith("node:") || isBuiltin(specifier)) {
+        for (const [module, feature, use] of refusals)
+          if (module === name) add(feature, use ? code.search(use) : index);
+      } else if (specifier.endsWith(".node")) add(`the native addon ${specifier}`, index);
+      else if (specifier.startsWith("."))
+        files.add(findModule([path.resolve(file, "..", specifier)]) ?? file);
+      else if (!packages.has(name)) {
+        const [server, directory] = [serverNeededBy(name), findPackage(name, path.dirname(file))];
+        if (server !== undefined) add(`a ${server} server, for ${name}`, index, serverRemedy);
+        if (directory === undefined)
+          files.add(findModule(aliasTargets(specifier, [path.dirname(entry), root])) ?? file);
+        else
+          for (const native of nativePackages(name, directory)) add(`the native addon in ${native}`, index);
+        if ((server ?? directory) !== undefined) packages.add(name);
+      }
+    }
+  }
+  return scan;
+}
+
+const serverRemedy =
+  "Only Node.js programs run. Add a host with a server written in JavaScript, or configure the service to use files or memory.";
+
+/** Where an alias such as `@app/users/service` conventionally points. */
+function aliasTargets(specifier: string, bases: readonly string[]): string[] {
+  const tails = [specifier.replace(/^[@#~]/, ""), specifier.replace(/^[^/]*\//, "")];
+  return bases.flatMap((base) => tails.map((tail) => path.join(base, tail)));
+}
+
+function findModule(stems: readonly string[]): string | undefined {
+  return stems
+    .flatMap((stem) => [
+      stem.replace(/js$/, "ts"),
+      ...["", ".ts", ".js", "/index.ts", "/index.js"].map((end) => stem + end),
+    ])
+    .map((file) => path.normalize(file))
+    .find((file) => /\.[cm]?[jt]sx?$/.test(file) && fs.existsSync(file) && fs.statSync(file).isFile());
+}

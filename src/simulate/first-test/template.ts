@@ -1,0 +1,88 @@
+import * as path from "node:path";
+import { posixPath } from "../../prod/base/platform.ts";
+import { readManifest } from "./packages.ts";
+import type { Survey } from "./probe.ts";
+
+export interface Runner {
+  readonly command: string;
+  readonly extension: string;
+  /** The lines that define `it` and `simulate`. */
+  readonly header: string;
+}
+
+const importLine = 'import { simulate } from "quorumlog/simulate";';
+
+/** The runner that the project uses, or else that of Node.js. */
+export function projectRunner(root: string): Runner {
+  const { type, scripts, dependencies, devDependencies } = readManifest(root);
+  const known = ["vitest", "jest", "mocha"];
+  const name =
+    known.find((runner) => scripts?.["test"]?.includes(runner)) ??
+    known.find((runner) => runner in { ...dependencies, ...devDependencies });
+  const extension = type === "module" || name === "jest" ? ".js" : ".mjs";
+  if (name === "mocha") return { command: "npx mocha", extension, header: importLine };
+  if (name === "vitest")
+    return { command: "npx vitest run", extension, header: `${importLine}\nimport { it } from "vitest";` };
+  if (name === undefined)
+    return { command: "node --test", extension, header: `import { it } from "node:test";\n${importLine}` };
+  return type === "module"
+    ? {
+        command: "node --experimental-vm-modules node_modules/jest/bin/jest.js",
+        extension,
+        header: importLine,
+      }
+    : { command: "npx jest", extension, header: 'const { simulate } = require("quorumlog/simulate");' };
+}
+
+/** @param file where the test will be written. */
+export function firstTest(
+  { service, standIns, url = "http://app:8080/" }: Survey,
+  { header }: Runner,
+  file: string,
+): string {
+  const entry = posixPath(path.relative(path.dirname(file), service.entry)).replace(/^(?![./])/, "./");
+  const fields = Object.entries({ ...service, entry })
+    .filter(([, value]) => Object.keys(value).length > 0)
+    .map(([name, value]) => `${name}: ${JSON.stringify(value)}`);
+  const hosts = [
+    `app: { ${fields.join(", ")} },`,
+    ...(standIns.length === 0
+      ? []
+      : [
+          "// Stand-ins for outside services. Return what the service expects, and remove those that it never calls.",
+        ]),
+    ...standIns.map((name) => `"${name}": (request) => Response.json({}),`),
+  ];
+  const request = url.startsWith("tcp:")
+    ? `// Replace this with a request in the service's protocol.
+      const request = (signal) =>
+        new Promise((resolve, reject) => {
+          const socket = require("node:net").connect({ host: "app", port: ${new URL(url).port}, signal });
+          socket.on("error", reject).once("data", resolve).end("hello\\r\\n");
+        });`
+    : `const request = (signal) => fetch("${url}", { signal });`;
+  return `${header}
+
+it("recovers from crashes, power losses and partitions", () =>
+  simulate({
+    hosts: {
+      ${hosts.join("\n      ")}
+    },
+    faults: { crashNode: "4s", powerLoss: "6s", partition: "5s" },
+    seeds: 5,
+    // This function runs in the simulation, so it cannot use the variables and imports around it.
+    async client(sim) {
+      ${request}
+      const history = sim.history();
+      await sim.clients(2, async ({ id }) => {
+        await history.read("home", request);
+        // To check for data loss, create something here,
+        // await history.add(id, (signal) => fetch(ITEMS + id, { method: "PUT", body: id, signal }));
+      });
+      await sim.retry(request);
+      // and read it back here.
+      // await history.checkNoLostWrites((id, signal) => fetch(ITEMS + id, { signal }));
+    },
+  }));
+`;
+}

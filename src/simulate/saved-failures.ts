@@ -1,0 +1,88 @@
+/** Replays the decision files of earlier failures, as regression tests. */
+import { createHash } from "node:crypto";
+import * as fs from "node:fs";
+import * as path from "node:path";
+import { type DecisionFile, failuresDirectory, parseDecisionFile } from "../explain/decision-file.ts";
+import type { Plan, RunOutcome } from "../guest/protocol.ts";
+import type { Config } from "./config.ts";
+import { isDirectory } from "./mounts.ts";
+import { signatureOf } from "./shrinking.ts";
+import { isFrame } from "./text.ts";
+import { type FailedTrial, isFailed, type Parameters, type Problem, runTrial } from "./trial.ts";
+
+/** A decision file, and the path that it was read from. */
+export interface Replay {
+  readonly path: string;
+  readonly file: DecisionFile;
+}
+
+export interface Regressions {
+  /** The paths of the files whose runs now pass. */
+  readonly replayed: string[];
+  readonly warnings: string[];
+  readonly recurred?: { readonly path: string; readonly trial: FailedTrial; readonly foundBy: number };
+}
+
+export function replayParameters({ seed, durationMicros, settings, decisions }: DecisionFile): Parameters {
+  return { seed, duration: durationMicros, settings, decisions };
+}
+
+/** What a decision file needs to serve as a regression test. It holds no paths, so it works in any checkout. */
+export function regressionFields(plan: Plan, problem: Problem, foundBy: number): DecisionFile["regression"] {
+  return { setup: setupHash(plan), symptom: symptomHash(problem), foundBy };
+}
+
+export function holdsOtherRegression(name: string, { seed, decisions }: RunOutcome): boolean {
+  const file = fs.existsSync(name) ? parseDecisionFile(fs.readFileSync(name, "utf8")) : undefined;
+  return (
+    typeof file === "object" &&
+    file.regression !== undefined &&
+    JSON.stringify([file.seed, file.decisions]) !== JSON.stringify([seed, decisions])
+  );
+}
+
+/** @param stem the start of the names of the simulation's files. */
+export async function replaySaved(config: Config, stem: string): Promise<Regressions> {
+  const result: Regressions = { replayed: [], warnings: [] };
+  const pattern = new RegExp(`^${`${stem}-`.replace(/\W+/g, "-")}\\d+(-[\\da-f]+)?\\.json$`);
+  const names = isDirectory(failuresDirectory) ? fs.readdirSync(failuresDirectory) : [];
+  for (const name of names.filter((name) => pattern.test(name)).sort()) {
+    const saved = path.join(failuresDirectory, name);
+    const file = parseDecisionFile(fs.readFileSync(saved, "utf8"));
+    if (typeof file === "object" && file.regression === undefined) continue;
+    // The file would inject faults that the test no longer asks for.
+    if (typeof file === "string" || file.regression?.setup !== setupHash(config.plan)) {
+      const why = typeof file === "string" ? file : "the hosts or the faults have changed";
+      result.warnings.push(`${saved} was not replayed: ${why}. Delete it if it is obsolete.`);
+      continue;
+    }
+    const parameters = replayParameters(file);
+    let trial = await runTrial(config, parameters);
+    // A shrunk run may be too short for a later check, such as one that enough requests succeeded.
+    if (isFailed(trial) && symptomHash(trial.problem) !== file.regression.symptom) {
+      const whole = await runTrial(config, { ...parameters, duration: config.plan.duration });
+      if (!isFailed(whole)) trial = whole;
+    }
+    if (isFailed(trial))
+      return { ...result, recurred: { path: saved, trial, foundBy: file.regression.foundBy } };
+    result.replayed.push(saved);
+  }
+  return result;
+}
+
+/** Adding a stand-in or changing an interval does not make a saved run invalid. */
+function setupHash({ hosts, metadata, faults, nemesis, targets }: Plan): string {
+  const exposed = hosts.filter(({ isSpared }) => isSpared !== true).map(({ name }) => name);
+  return hash(JSON.stringify([exposed.sort(), metadata, faults, Object.keys(nemesis), targets]));
+}
+
+/** Without stack frames, which change with every edit. */
+function symptomHash(problem: Problem): string {
+  return hash(
+    signatureOf({ ...problem, detail: problem.detail.split("\n").find((line) => !isFrame(line)) ?? "" }),
+  );
+}
+
+function hash(text: string): string {
+  return createHash("sha256").update(text).digest("hex").slice(0, 12);
+}
