@@ -103,6 +103,20 @@ export const start = () => new Worker("job.js");`,
     expect([status, fs.readFileSync("mine.js", "utf8")]).to.deep.equal([1, "mine"]);
   });
 
+  it("takes a route and options of Node.js, and replaces a test on request", () => {
+    fs.writeFileSync("setup.cjs", 'process.env.API = "api.rates.test";');
+    fs.writeFileSync("old.js", "old");
+    const { output } = init(
+      "shop.cjs",
+      "--exec-argv=--require=./setup.cjs",
+      "--path=/none",
+      "--out=old.js",
+      "--force",
+    );
+    expect(output).to.include("GET http://app:8080/none returns status 404");
+    expect(fs.readFileSync("old.js", "utf8")).to.include('execArgv: ["--require=./setup.cjs"]');
+  });
+
   it("rejects an entry that is not a file", () => {
     expect(init("lib").status).to.equal(64);
   });

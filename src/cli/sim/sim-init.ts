@@ -17,7 +17,7 @@ export function simInitProgram(): Command {
   return new Command("quorumlog sim-init")
     .description(
       "List what a Node.js service uses that is not simulated, with a remedy for each, and write a first test for it. " +
-        "The service runs only in a simulation. An existing test file is kept.",
+        "The service runs only in a simulation.",
     )
     .argument("<entry>", "the service's main module")
     .argument("[arguments...]", "its arguments, after --")
@@ -26,6 +26,17 @@ export function simInitProgram(): Command {
       "a variable of its environment; repeatable",
       (text, earlier: string[] = []) => [...earlier, variable(text)],
     )
+    .option(
+      "--exec-argv <option>",
+      "an option of its node command, such as --exec-argv=--import=./setup.js; repeatable",
+      (text, earlier: string[] = []) => [...earlier, text],
+    )
+    .option(
+      "--path <path>",
+      "a route that answers GET (default: one is looked for)",
+      matching(/^\/[^\s"\\]*$/, "a path such as /health"),
+    )
+    .option("--force", "replace the test if it exists")
     .option("--out <file>", "the test to write (default: NAME.sim.test.js or .mjs)")
     .option("--json", "print the result as JSON");
 }
@@ -36,7 +47,14 @@ export async function simInitCommand(argv: readonly string[]): Promise<number> {
   const code = runCommander(program, argv);
   if (code !== undefined) return code;
   const [entry = "", ...args] = program.args;
-  const options = program.opts<{ env?: string[]; out?: string; json?: boolean }>();
+  const options = program.opts<{
+    env?: string[];
+    execArgv?: string[];
+    path?: string;
+    force?: boolean;
+    out?: string;
+    json?: boolean;
+  }>();
   if (!fs.existsSync(entry) || isDirectory(entry)) {
     process.stderr.write(
       `quorumlog sim-init: ${entry} is not a file. Name the module that starts the service.\n`,
@@ -52,19 +70,18 @@ export async function simInitCommand(argv: readonly string[]): Promise<number> {
   try {
     process.stderr.write(`Starting ${entry} in a simulation…\n`);
     const found = await survey(
-      { entry: fs.realpathSync(entry), cwd: ".", args, env },
-      root,
-      controller.signal,
+      { entry: fs.realpathSync(entry), cwd: ".", args, execArgv: options.execArgv ?? [], env },
+      { root, route: options.path, signal: controller.signal },
     );
-    const isWritten = !fs.existsSync(file);
+    const isWritten = options.force === true || !fs.existsSync(file);
     if (isWritten) {
       fs.mkdirSync(path.dirname(file), { recursive: true });
-      fs.writeFileSync(file, firstTest(found, runner, file), { flag: "wx" });
+      fs.writeFileSync(file, firstTest(found, runner, file));
     }
     const [test, command] = [shortPath(file), `${runner.command} ${quoted(shortPath(file))}`];
     const closing = isWritten
       ? `Wrote ${test}. Run it with:\n  ${command}`
-      : `Kept ${test}. Delete it to have it written again.`;
+      : `Kept ${test}. Add --force to replace it.`;
     const text = options.json
       ? JSON.stringify({ ...found, test, isWritten, command })
       : printable(`${surveyText(found)}\n${closing}`);

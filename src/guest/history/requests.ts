@@ -93,7 +93,8 @@ export function createRequests(isFaulty: () => boolean): Requests {
       return answer;
     },
     async retry(type, send, options = {}) {
-      for (let since = performance.now(); ; await sleep(retryPauseMs)) {
+      // The pauses grow, so that a request that can never succeed is reported quickly.
+      for (let since = performance.now(); ; await sleep(retryPauseMs + (performance.now() - since) / 2)) {
         const { outcome, result, error } = await attempt(type, send, options);
         if (outcome === "ok") return result;
         if (isFaulty()) since = performance.now();

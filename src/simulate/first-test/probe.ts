@@ -37,7 +37,11 @@ const tryUrls: Client<Answer[], readonly string[]> = async (sim) => {
   return answers;
 };
 
-export async function survey(given: Service, root: string, signal: AbortSignal): Promise<Survey> {
+/** @param options.route the path to request, instead of those that are usual or in the code. */
+export async function survey(
+  given: Service,
+  { root, route, signal }: { root: string; route: string | undefined; signal: AbortSignal },
+): Promise<Survey> {
   const { obstacles, hostNames, paths } = scanSources(given.entry, root);
   const standIns = (): string[] => [...hostNames].slice(-standInsMax);
   const run = async (app: Service, client: unknown, data?: unknown): Promise<Trial> => {
@@ -58,7 +62,8 @@ export async function survey(given: Service, root: string, signal: AbortSignal):
     if (reachablePorts(again).length > 0) [service, trial] = [exposed, again];
   }
   const ports = reachablePorts(trial);
-  const candidates = [...new Set(["/", "/health", "/healthz", ...paths])].slice(0, pathsMax);
+  const candidates =
+    route !== undefined ? [route] : [...new Set(["/", "/health", "/healthz", ...paths])].slice(0, pathsMax);
   const urls = ["http", "https"].flatMap((scheme) =>
     ports.flatMap((port) => candidates.map((end) => `${scheme}://app:${port}${end}`)),
   );
@@ -67,9 +72,16 @@ export async function survey(given: Service, root: string, signal: AbortSignal):
   const answer = answers?.find(([, status]) => status < 300) ?? answers?.[0];
   const url = answer?.[0] ?? (answers === undefined ? urls[0] : `tcp://app:${ports[0]}`);
   const found = obstaclesInRun(trial, answer).filter(
-    ({ feature }) => !obstacles.some((known) => known.feature === feature),
+    ({ feature }) => !obstacles.some((known) => isSameFeature(known.feature, feature)),
   );
   return { service, obstacles: [...obstacles, ...found], standIns: standIns(), url };
+}
+
+/** A scan names the package of an addon, and a run names its file. */
+function isSameFeature(scanned: string, refused: string): boolean {
+  return (
+    scanned === refused || refused.includes(`/node_modules/${scanned.replace("the native addon in ", "")}`)
+  );
 }
 
 function reachablePorts({ outcome }: Trial): readonly number[] {
@@ -106,7 +118,7 @@ function obstaclesInRun(trial: Trial, answer: Answer | undefined): Obstacle[] {
   } else if (answer !== undefined && answer[1] >= 300)
     add(
       `GET ${answer[0]} returns status ${answer[1]}`,
-      "Change the request in the test to one that the service accepts.",
+      "Name a route with --path, or change the request in the test to one that the service accepts.",
     );
   return obstacles;
 }

@@ -45,7 +45,8 @@ const stringOrIgnored =
 const imported =
   /(?:(?<!\.)\bfrom\s*|\bimport\s*\(?\s*|\b(?:require|getBuiltinModule)\s*\(\s*)["']([^"'\s]+)["']/g;
 const url = /["'`]https?:\/\/(?!www\.w3\.org|json-schema\.org)((?:[a-z\d]+(?:-+[a-z\d]+)*\.)+[a-z]+)[/?"'`]/g;
-const route = /\.get\(\s*["'`](\/[\w/.-]*)["'`]|\b(?:url|pathname) ===? ["'](\/[\w/.-]*)["']/g;
+const route = /\.(?:get|use|route)\(\s*["'`](\/[\w/.-]*)["'`]|\b(?:url|pathname) ===? ["'](\/[\w/.-]*)["']/g;
+const controller = /@(?:Controller|Get)\(\s*["']\/?([\w/.-]+)["']/g;
 
 export function scanSources(entry: string, root: string): Scan {
   const scan: Scan = { obstacles: [], hostNames: new Set(), paths: new Set() };
@@ -61,6 +62,7 @@ export function scanSources(entry: string, root: string): Scan {
     };
     for (const [, name = ""] of code.matchAll(url)) scan.hostNames.add(name);
     for (const [, routed, compared = ""] of code.matchAll(route)) scan.paths.add(routed ?? compared);
+    for (const [, name] of code.matchAll(controller)) scan.paths.add(`/${name}`);
     for (const { 1: specifier = "", index } of code.matchAll(imported)) {
       const name = /^(?:node:)?((?:@[^/]*\/)?[^/]*)/.exec(specifier)?.[1] ?? "";
       if (specifier.startsWith("node:") || isBuiltin(specifier)) {
