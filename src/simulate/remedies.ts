@@ -13,7 +13,6 @@ const remedies: readonly (readonly [feature: RegExp, remedy: string])[] = [
   [/^node:wasi/, "Use a build of the WebAssembly module that does not need node:wasi."],
   [/^node:test/, "Keep tests outside the simulation. Hosts and the client can use node:assert."],
   [/^UDP|^node:dgram/, "Use TCP, or disable the component that sends datagrams, such as a StatsD client."],
-  [/^dns\./, "Use dns.lookup or dns.resolve, which know the names in `hosts`."],
   [
     /^module\.register|loader$/,
     "Remove the module hook. TypeScript needs none; compile other languages before the simulation.",

@@ -13,7 +13,6 @@ const features = [
   ["node:worker_threads", 'new (load("worker_threads").Worker)("", { eval: true })'],
   ["UDP", 'load("dgram").createSocket("udp4")'],
   ["TLS with pre-shared keys", 'load("tls").connect({ port: 1, pskCallback() {} })'],
-  ["dns.reverse", 'await load("dns").promises.reverse("10.0.0.1")'],
   ["key generation", 'load("crypto").generateKeyPairSync("dsa", { modulusLength: 1024 })'],
   ["randomized signature", 'load("crypto").sign("sha256", Buffer.alloc(1), sim.data)'],
   ["randomized signature", 'load("crypto").createSign("sha256").update("x").sign(sim.data)'],

@@ -138,6 +138,18 @@ describe("a client's history", () => {
     await run({ ...options(true), checkDeterminism: true });
   });
 
+  it("names the write whose key stays unreadable", async () => {
+    const { kind, message } = await failing({
+      async client(sim) {
+        const history = sim.history();
+        for (const key of [200, 500]) await history.write(key, "v", () => true);
+        await history.checkNoLostWrites((status) => new Response("v", { status }));
+      },
+    });
+    expect(kind).to.equal("history");
+    expect(message).to.match(/write\(500, 'v'\) -> ok\nReading 500: .*status 500/);
+  });
+
   const mistakes = {
     "no acknowledged write to check (last error: typo)": async (sim) => {
       const history = sim.history();

@@ -49,6 +49,20 @@ describe("the outside world of a simulation", () => {
     expect(runs[1].timeline.find(({ kind }) => kind === "http")).to.include({ to: api, path: "/a?b" });
   });
 
+  it("resolves a name and its address, whatever the DNS servers", async () => {
+    const { runs } = await run({
+      hosts: { [api]: () => "ok" },
+      async client() {
+        const dns = await import("node:dns/promises");
+        dns.setServers(["10.0.0.53"]);
+        const [ip] = await dns.resolve4("API.payments.test.");
+        const unknown = await dns.reverse("10.9.9.9").catch(({ code }) => code);
+        return [await dns.reverse(ip), (await dns.lookupService(ip, 80)).hostname, unknown];
+      },
+    });
+    expect(runs[0].value).to.deep.equal([[api], api, "ENOTFOUND"]);
+  });
+
   it("explains a handler that uses a variable of its file", async () => {
     const { message } = await failing({ hosts: { a: () => api } });
     expect(message).to.include("api is not defined").and.include("A stand-in's handler takes");

@@ -29,6 +29,15 @@ export function acknowledgedKeys(operations: readonly Operation[]): Key[] {
   return lastWrites(operations).flatMap(([write]) => write?.key ?? []);
 }
 
+export function unreadable(operations: readonly Operation[], key: Key, reason: string): Verdict {
+  const involved = lastWrites(operations.filter((operation) => String(operation.key) === String(key))).flat();
+  return violation(
+    "An acknowledged write cannot be read",
+    involved,
+    `Reading ${shownValue(key)}: ${reason}.`,
+  );
+}
+
 /** Stands for the value of a key of which only the existence is known. */
 export const anyValue: unique symbol = Symbol("any value");
 

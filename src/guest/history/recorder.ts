@@ -51,11 +51,15 @@ export function createHistory(ports: RecorderPorts, options: HistoryOptions): Hi
       const values = new Map<string, unknown>();
       const acknowledged = new Set(operations.filter(({ outcome }) => outcome === "ok"));
       if (typeof stored === "function") {
-        for (const key of effects.acknowledgedKeys(operations))
-          values.set(
-            String(key),
-            copy(await requests.retry("read", (signal) => stored(key, signal), options)),
+        for (const key of effects.acknowledgedKeys(operations)) {
+          const { result, error } = await requests.sendUntilOk(
+            "read",
+            (signal) => stored(key, signal),
+            options,
           );
+          if (error !== undefined) return complete(effects.unreadable(operations, key, error));
+          values.set(String(key), copy(result));
+        }
       } else
         for (const key of keyList("checkNoLostWrites", stored)) values.set(String(key), effects.anyValue);
       // A write that was acknowledged during these reads may have come too late for them.

@@ -7,8 +7,9 @@ export interface Requests {
   readonly clients: Workloads["clients"];
   /** @param type of the operation, on which the meaning of some answers depends. */
   send(type: string, send: Send, options: HistoryOptions): Promise<Answer>;
-  /** Sends until it succeeds. */
-  retry(type: string, send: Send, options?: HistoryOptions): Promise<unknown>;
+  /** Sends until it succeeds, or has failed for long without faults. */
+  sendUntilOk(type: string, send: Send, options: HistoryOptions): Promise<Answer>;
+  retry(send: Send, options: HistoryOptions): Promise<unknown>;
 }
 
 export function createRequests(isFaulty: () => boolean): Requests {
@@ -92,17 +93,23 @@ export function createRequests(isFaulty: () => boolean): Requests {
       }
       return answer;
     },
-    async retry(type, send, options = {}) {
+    async sendUntilOk(type, send, options) {
       // The pauses grow, so that a request that can never succeed is reported quickly.
       for (let since = performance.now(); ; await sleep(retryPauseMs + (performance.now() - since) / 2)) {
         const { outcome, result, error } = await attempt(type, send, options);
-        if (outcome === "ok") return result;
+        if (outcome === "ok") return { outcome, result };
         if (isFaulty()) since = performance.now();
         if (performance.now() - since > recoveryMsMax)
-          throw new Error(
-            `a request kept failing for ${recoveryMsMax / 1_000} s after the faults had ended: ${error}`,
-          );
+          return {
+            outcome,
+            error: `the request kept failing for ${recoveryMsMax / 1_000} s after the faults had ended: ${error}`,
+          };
       }
+    },
+    async retry(send, options) {
+      const { result, error } = await this.sendUntilOk("sim.retry", send, options);
+      if (error !== undefined) throw new Error(error);
+      return result;
     },
     async clients(count, step, { pauseMs = 100 } = {}) {
       if (!Number.isInteger(count) || count < 1 || typeof step !== "function" || !(pauseMs >= 0))

@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import type { Micros } from "../../core/base/units.ts";
-import { ignoring, pick, refusal } from "../bindings/parts.ts";
+import { ignoring, pick } from "../bindings/parts.ts";
 import type { Guest } from "../guest.ts";
 import { type Binding, errno, realBinding } from "../internals.ts";
 
@@ -12,7 +12,7 @@ const delayMin: Micros = 100;
 const delaySpread: Micros = 400;
 const ttlSeconds = 60;
 
-/** Name resolution. Each host has one A record, and no other name exists. */
+/** Name resolution. Each host has one A and one PTR record, and no other name exists. */
 export function dnsBinding(guest: Guest): Binding {
   const { realm, host } = guest;
   const addressOf = (name: string): string | undefined => {
@@ -33,6 +33,23 @@ export function dnsBinding(guest: Guest): Binding {
     return answer(request, errno("EAI_NONAME"), null);
   };
 
+  const nameAt = (address: string): string | undefined => {
+    const ip = address.replace(/^::ffff:/, "");
+    return ip === "::1"
+      ? "localhost"
+      : ["localhost", ...host.peers.keys()].find((name) => addressOf(name) === ip);
+  };
+  const getHostByAddr = (request: Request, address: string): number => {
+    if (isIP(address) === 0) return errno("EINVAL");
+    const name = nameAt(address);
+    return name === undefined ? answer(request, "ENOTFOUND") : answer(request, 0, realm.Array.of(name));
+  };
+  // A host has no /etc/services, so a service is known by its port.
+  const getnameinfo = (request: Request, address: string, port: number): number => {
+    const name = nameAt(address);
+    return name === undefined ? answer(request, errno("EAI_NONAME")) : answer(request, 0, name, String(port));
+  };
+
   const query = (type: string) => (request: Request, name: string) => {
     const address = addressOf(name);
     if (address === undefined && type === "queryA") host.timeline.unresolved(host.name, name);
@@ -47,14 +64,15 @@ export function dnsBinding(guest: Guest): Binding {
     ...Object.fromEntries(queries.map((name) => [name, query(name)])),
     ...ignoring(["cancel", "setLocalAddress"]),
     getServers: () => new realm.Array(),
-    setServers: refusal(guest, "dns.setServers"),
-    getHostByAddr: refusal(guest, "dns.reverse"),
+    // Every server would give the same answers.
+    setServers: () => 0,
+    getHostByAddr,
   });
 
   return {
     ...pick("cares_wrap", ["canonicalizeIP", "convertIpv6StringToBuffer"]),
     getaddrinfo,
-    getnameinfo: refusal(guest, "dns.lookupService"),
+    getnameinfo,
     ChannelWrap,
     GetAddrInfoReqWrap: class {},
     GetNameInfoReqWrap: class {},

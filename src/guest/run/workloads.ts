@@ -44,7 +44,7 @@ export function createWorkloads(run: RunState, client: Guest): Workloads {
   return {
     clients: requests.clients,
     retry: (send, options = {}) =>
-      requests.retry("sim.retry", send, checked("retry", options, ["timeoutMs"])) as Promise<never>,
+      requests.retry(send, checked("retry", options, ["timeoutMs"])) as Promise<never>,
     history: (options = {}) =>
       inRealm(realm, createHistory)(
         ports,

@@ -35,9 +35,6 @@ const refusals: readonly (readonly [module: string, feature: string, use?: RegEx
   ["inspector", "node:inspector", /\b(Session|open)\(/],
   ["module", "module.register", /(?<!\.)\b([mM]odule\.)?register(Hooks)?\(/],
   ["v8", "v8.writeHeapSnapshot", /HeapSnapshot\(/],
-  ["dns", "dns.reverse", /\breverse\([^)]/],
-  ["dns", "dns.lookupService", /\blookupService\(/],
-  ["dns", "dns.setServers", /\bsetServers\(/],
 ];
 
 const stringOrIgnored =
