@@ -1,6 +1,7 @@
 import { AssertionError, assertions } from "../core/base/assert.ts";
 import { type GroupId, groupId, type NodeId } from "../core/base/brand.ts";
 import { type Micros, millisecond, second } from "../core/base/units.ts";
+import { checkActions } from "./checker/actions.ts";
 import { allCheckers, type Checkers } from "./checker/all.ts";
 import type { Report, Violation } from "./checker/checker.ts";
 import { progressWithin } from "./checker/liveness/liveness.ts";
@@ -131,6 +132,9 @@ export class SimRun {
     this.situations = new Situations(this.checkers.model);
     this.world.trace.add(this.situations);
     for (const checker of this.checkers.all) this.world.trace.add(checker);
+    // Another implementation of the node has other files and frames.
+    if (options.createNode === undefined)
+      checkActions(report, this.checkers.model, world, (node) => cluster.diskOf(node));
     this.nemesis = new Nemesis(this.world, this.cluster, {
       duration: this.duration,
       crashWithin: scenario.crashWithin,

@@ -134,6 +134,86 @@ export const properties: { readonly [checker: string]: Property } = {
   },
   "honest-sync": { subject: "entries", sentence: "Data that a node reports as synced is on its disk." },
   "synced-files-have-names": { subject: "entries", sentence: "A synced file can be found after a restart." },
+  "synced-before-rename": {
+    subject: "entries",
+    sentence: "A file gets its final name only after it is synced.",
+  },
+  "removes-only-obsolete": {
+    subject: "entries",
+    sentence: "A file is removed or shortened only when synced data proves that it is obsolete.",
+  },
+  "valid-meta-write": {
+    subject: "entries",
+    sentence:
+      "A write of the meta file keeps a synced copy, and records only what is already true on the disk.",
+  },
+  "valid-segment-write": {
+    subject: "entries",
+    sentence:
+      "A write to a segment follows synced records, and overwrites only what a synced truncation or repair names.",
+  },
+  "valid-snapshot": {
+    subject: "entries",
+    sentence: "A snapshot is complete and synced before it is used, and is not ahead of the synced log.",
+  },
+  "valid-bootstrap": {
+    subject: "votes",
+    sentence: "A directory becomes active only after every voter has the cluster id.",
+  },
+  "synced-before-send": {
+    subject: "votes",
+    sentence: "Whatever a message asserts is on its sender's disk.",
+  },
+  "valid-vote": {
+    subject: "votes",
+    sentence: "A node votes only for a candidate with an up-to-date log, and only without a live leader.",
+  },
+  "valid-replication": {
+    subject: "entries",
+    sentence: "A node replicates, truncates and commits only as the messages that it has received allow.",
+  },
+  "valid-read-index": {
+    subject: "clients",
+    sentence: "A read is confirmed only by a leader that a majority has answered since the read arrived.",
+  },
+  "snapshot-is-offered": {
+    subject: "entries",
+    sentence: "A node offers its snapshot to a peer that has lost its own.",
+  },
+  "valid-checkpoint": {
+    subject: "service",
+    sentence: "A bookie's checkpoint lists synced files, which hold every entry and fence that it covers.",
+  },
+  "valid-cookie": {
+    subject: "service",
+    sentence:
+      "A bookie changes its cookie and its watermark only in ways that keep a loss or a restore detectable.",
+  },
+  "conditional-update": {
+    subject: "service",
+    sentence: "Every update of a ledger's metadata is conditional on its version.",
+  },
+  "recovery-is-proved": {
+    subject: "service",
+    sentence:
+      "A recovery marks the ledger, fences every write set and proves the end before it closes the ledger.",
+  },
+  "replacement-is-fenced": {
+    subject: "service",
+    sentence: "A bookie joins a closed ledger only after it has fenced it.",
+  },
+  "writer-follows-metadata": {
+    subject: "service",
+    sentence: "A writer uses a bookie only after the ledger's metadata names it.",
+  },
+  "audit-is-proved": {
+    subject: "service",
+    sentence: "The auditor records as verified only the copies that it has listed.",
+  },
+  "writer-is-stopped-first": {
+    subject: "service",
+    sentence: "A stream's open ledger is deleted only after its writer was stopped.",
+  },
   "true-match": {
     subject: "entries",
     sentence: "A follower acknowledges an entry only if it has the leader's entry there.",

@@ -6,6 +6,7 @@ import type { ServiceWorld } from "../service.ts";
 import { SimDirectory } from "../world/sim-directory.ts";
 import { SimFile } from "../world/sim-file.ts";
 import { aboutGroup, groupName } from "./describe.ts";
+import { watchIndexFiles } from "./monitor/index-files.ts";
 import type { ReplicaModel } from "./monitor/replica.ts";
 import { failureReporter } from "./monitor/violations.ts";
 
@@ -21,6 +22,8 @@ export class IndexAccidents {
   private readonly excused = new Set<NodeId>();
   /** The highest offset before which any broker may have dropped its index. */
   private expired = 0;
+  private readonly faulty = new Set<NodeId>();
+  private readonly replicas = new Map<NodeId, ReplicaModel>();
 
   constructor(world: ServiceWorld) {
     this.world = world;
@@ -46,6 +49,24 @@ export class IndexAccidents {
 
   finish(): void {
     this.isActive = false;
+  }
+
+  /** Checks each change of a broker's index files. @param replica that of its current process. */
+  watch(node: NodeId, base: number, replica: ReplicaModel): void {
+    const { world, replicas } = this;
+    if (!replicas.has(node))
+      watchIndexFiles(world, world.diskOf(node), {
+        base,
+        expired: () => Math.max(this.expired, ...[...replicas.values()].map(({ model }) => model.expired)),
+        isExcused: () => this.faulty.has(node),
+      });
+    replicas.set(node, replica);
+  }
+
+  /** The broker has reported that its index is corrupt, or cannot be written. */
+  reported(node: NodeId): void {
+    this.faulty.add(node);
+    this.excuse(node);
   }
 
   excuse(node: NodeId): void {

@@ -114,13 +114,14 @@ export function brokerRole({
         },
         diskShortage: () => (isOverDiskLimit() ? "it exceeds its limit" : undefined),
         warn: (text) => {
-          if (/^(Rebuilding|Cannot write the message index)/.test(text)) accidents.excuse(spec.node);
+          if (/^(Rebuilding|Cannot write the message index)/.test(text)) accidents.reported(spec.node);
         },
         connectionsMax,
         about: () => ({ messages: String(service.broker.messages), rate: service.broker.rates.taken }),
       });
       service.state.imported = imported && (() => imported.snapshot);
       const replica = monitor.attach(service);
+      accidents.watch(spec.node, history.base, replica);
       const network = new InProcessNetwork(spec.address, ports.clock, ports.network);
       const compatibleWith = upgrade?.boot(spec.node);
       const node = coreNode({ ...spec, compatibleWith }, { ...ports, network }, () => replica);

@@ -27,6 +27,7 @@ import type { Conditions } from "./model/bookie-refusals.ts";
 import type { BookieMonitor } from "./monitor/bookie-monitor.ts";
 import { BookieConnectionMonitor, type MonitoredBookie } from "./monitor/connection-monitor.ts";
 import { watchCopies } from "./monitor/copy-monitor.ts";
+import type { BookieFiles } from "./rules/bookie-files.ts";
 
 const port = 3181;
 
@@ -145,7 +146,8 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   readonly clock: MachinePorts["clock"];
   readonly tasks = new TaskHealth();
   node: BookieNode;
-  private readonly cluster: LedgerCluster;
+  readonly cluster: LedgerCluster;
+  readonly files: BookieFiles;
   private readonly host: string;
   private readonly ports: MachinePorts;
   private readonly options: Required<BookieRoleOptions>;
@@ -175,7 +177,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     this.options = options;
     this.limits = limits;
     this.metadata = cluster.metadata(ports);
-    cluster.assignNode(this.id, node);
+    this.files = cluster.assignNode(this.id, node, options.extraDirectories);
     this.monitor = cluster.watch(this.id);
     clientFaults.follow(node, this.metadata, this.id);
     this.watchLookups();

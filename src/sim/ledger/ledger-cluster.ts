@@ -7,13 +7,17 @@ import { Ledgers } from "../../core/ledger/client/ledgers.ts";
 import type { LedgerClientLimits } from "../../core/ledger/client/limits.ts";
 import { formatCluster } from "../../core/ledger/metadata/cluster.ts";
 import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
-import { ledgerPath } from "../../core/ledger/metadata/ledger-path.ts";
+import { ledgerIdOf, ledgerPath } from "../../core/ledger/metadata/ledger-path.ts";
+import type { BookieRequest } from "../../core/ledger/protocol/request.ts";
+import type { Status } from "../../core/ledger/protocol/status.ts";
 import { type EnsembleView, SimEnsemble } from "../metadata/ensemble.ts";
 import { ReplicatedEnsemble } from "../metadata/replicated-ensemble.ts";
 import { SimMetadata } from "../metadata/sim-metadata.ts";
 import type { ClientHost, MachinePorts } from "../scenario.ts";
 import type { Role, ServiceWorld } from "../service.ts";
 import { BookieMonitor } from "./monitor/bookie-monitor.ts";
+import { BookieFiles } from "./rules/bookie-files.ts";
+import { type MetadataRule, watchMetadata } from "./rules/metadata-rules.ts";
 
 const root = "/ledgers";
 /** Shorter than many pauses, so that other processes take over from one that later resumes. */
@@ -31,6 +35,12 @@ export type ClusterPorts = Pick<
   "clock" | "random" | "wire" | "process" | "events"
 >;
 
+/** Sees the requests that reach bookies from ledger clients, which are named by their process. */
+export interface RequestObserver {
+  arrived?(client: string, bookie: BookieId, request: BookieRequest): void;
+  answered(client: string, bookie: BookieId, request: BookieRequest, status: Status): void;
+}
+
 /** What the processes of a run share: a simulated metadata ensemble that contains one bookie cluster. */
 export class LedgerCluster {
   readonly root: string = root;
@@ -44,6 +54,11 @@ export class LedgerCluster {
   readonly world: ServiceWorld;
   /** The address of the client that speaks the bookie protocol directly. */
   probeHost: string | undefined;
+  readonly metadataRules: MetadataRule[] = [];
+  readonly requestObservers: RequestObserver[] = [];
+  /** The name of each process that uses the metadata, by its IP address. */
+  readonly clientNames: Map<string, string> = new Map();
+  private readonly files = new Map<BookieId, BookieFiles>();
   /** The session of each process since its last restart. */
   private readonly sessions = new Map<string, SimMetadata>();
   private readonly watches = new Map<BookieId, BookieMonitor>();
@@ -169,9 +184,28 @@ export class LedgerCluster {
     this.watch(bookie).lostDisk();
   }
 
-  /** Records which machine a bookie runs on. */
-  assignNode(bookie: BookieId, node: NodeId): void {
+  /** Records which machine a bookie runs on, and checks its files from now on. */
+  assignNode(bookie: BookieId, node: NodeId, extraDirectories: readonly string[]): BookieFiles {
+    const { world } = this;
     this.bookies.set(node, bookie);
+    const files =
+      this.files.get(bookie) ??
+      new BookieFiles(world, world.diskOf(node), this.watch(bookie), extraDirectories);
+    this.files.set(bookie, files);
+    return files;
+  }
+
+  filesOf(bookie: BookieId): BookieFiles | undefined {
+    return this.files.get(bookie);
+  }
+
+  machineOf(bookie: BookieId): string {
+    return [...this.bookies].find(([, id]) => id === bookie)?.[0] ?? bookie;
+  }
+
+  /** The id of the ledger with this znode; -1 for any other path. */
+  ledgerAt(path: string): bigint {
+    return ledgerIdOf("hierarchical", path.slice(root.length + 1)) ?? -1n;
   }
 
   get bookieIds(): readonly BookieId[] {
@@ -210,6 +244,13 @@ export class LedgerCluster {
 
   /** Creates a session for this process. */
   metadata(ports: ClusterPorts): Metadata {
+    const metadata = this.connect(ports);
+    this.clientNames.set(this.world.world.network.hostOf(ports.process), ports.process.id);
+    watchMetadata(this.world, ports.process.id, metadata, this.metadataRules);
+    return metadata;
+  }
+
+  private connect(ports: ClusterPorts): Metadata {
     if (this.servers !== undefined) return this.servers.connect(ports);
     const { process, clock } = ports;
     const wrong = this.bookies.has(process.id as NodeId) ? this.wrongMetadata : undefined;

@@ -2,11 +2,14 @@ import { runTask } from "../../core/base/task.ts";
 import { kibibyte, millisecond } from "../../core/base/units.ts";
 import { between } from "../../core/io/random.ts";
 import type { StoreLimits } from "../../core/storage/options.ts";
+import { DurableLog } from "../checker/files/durable-log.ts";
+import { watchFiles } from "../checker/files/file-rules.ts";
+import { logFileRules } from "../checker/files/log-file-rules.ts";
 import type { CreateNode } from "../scenario.ts";
 import type { CreateService } from "../service.ts";
 import { LogModel } from "./log-model.ts";
 import { StoreDriver } from "./store-driver.ts";
-import type { StoreRun } from "./store-run.ts";
+import { type StoreRun, storeGroup } from "./store-run.ts";
 
 const about = ["log store"];
 
@@ -65,7 +68,14 @@ export const storeAgainstModel: CreateService = (world) => {
     get acked() {
       return rounds;
     },
-    start: () => undefined,
+    start: () => {
+      // The driver trims without snapshots, and its model checks the start.
+      const owner = { checkStart: () => undefined, mayBeCorrupt: () => true };
+      for (const { node } of world.machines["store"] ?? []) {
+        const log = new DurableLog(world.diskOf(node), storeGroup);
+        watchFiles(world, log.disk, log.path, logFileRules(log, owner), about);
+      }
+    },
     finish: () => {
       isFinishing = true;
     },

@@ -3,8 +3,10 @@ import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { bookies } from "../ledger/bookies.ts";
 import { LedgerCluster } from "../ledger/ledger-cluster.ts";
 import { LedgerRegistry } from "../ledger/model/ledger-registry.ts";
+import { ClientRules } from "../ledger/rules/client-rules.ts";
 import type { MachinePorts, SimNode } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
+import { deletionRules } from "./deletion-rules.ts";
 import { DirectWriters } from "./direct-writers.ts";
 import { addRetiredBookie, EnsembleMonitor } from "./ensemble-monitor.ts";
 import { FinalChecks } from "./final-checks.ts";
@@ -63,6 +65,8 @@ class Streams implements SimService {
       acked: 0,
     };
     this.registry = new LedgerRegistry(world, cluster);
+    new ClientRules(cluster, this.registry);
+    cluster.metadataRules.push(...deletionRules(cluster, this.registry, models));
     this.roles = {
       metadata: cluster.metadataServers,
       bookie: bookies(cluster),

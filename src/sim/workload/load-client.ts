@@ -92,6 +92,7 @@ export class LoadClient {
   private churnAt: Micros = Number.POSITIVE_INFINITY;
   private readonly eager: boolean;
   private readBacks = 0;
+  private deletedIndex = -1;
   /** The size of the append queue. Undefined if it never fills. */
   private readonly room: number | undefined;
   /** Appends with an unknown outcome since the client connected. */
@@ -258,7 +259,11 @@ export class LoadClient {
 
   private get(): void {
     // Also read beyond the known end: "not there yet" is an observation like any other.
-    this.getAt(this.draw(slot.index) % (this.recorder.highestIndex + 3), this.target());
+    const end = this.recorder.highestIndex + 3;
+    const draw = this.draw(slot.index);
+    // Most of a trimmed log is deleted, so most reads stay after the last entry that was found to be.
+    const first = (draw >>> 24) % 4 === 0 ? 0 : Math.min(this.deletedIndex + 1, end - 1);
+    this.getAt(first + (draw % (end - first)), this.target());
   }
 
   private getAt(index: number, target: Target): void {
@@ -266,6 +271,7 @@ export class LoadClient {
     this.begin(operation, () =>
       this.client.get(index, { timeout: this.timeout(), target }, (error, entry) => {
         const code = error instanceof LogError ? error.code : "";
+        if (code === "index-below-start") this.deletedIndex = Math.max(this.deletedIndex, index);
         if (code in resultKeys) {
           const key = resultKeys[code];
           this.end(operation, undefined, (now) => this.recorder.got(operation, now, key));

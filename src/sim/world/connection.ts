@@ -120,6 +120,7 @@ export class SimConnection implements Connection, EventTarget {
   }
 
   send(first: Uint8Array, rest: readonly Uint8Array[] = []): boolean {
+    if (this.datagram) this.world.peerObserver?.sending(this, first);
     if (this.ended || this.closing) return true;
     // Simulated processes share no memory: each receiver gets its own copy.
     const frame = rest.length === 0 ? first : this.world.copies.concat([first, ...rest]);
@@ -361,7 +362,10 @@ export class SimConnection implements Connection, EventTarget {
     if (!this.ended && this.alive) {
       sender.silentSince = -1;
       this.world.wiretap?.taken(frame);
+      const observer = this.datagram ? this.world.peerObserver : undefined;
+      observer?.receiving(this, frame);
       this.events?.frame(frame);
+      observer?.received();
       return;
     }
     // A running machine resets connections to a process that has exited. A machine that is off stays silent.
@@ -417,6 +421,7 @@ export class SimConnection implements Connection, EventTarget {
     if (this.ended) return;
     this.ended = true;
     this.world.ends(this.host).delete(this);
+    if (this.datagram) this.world.peerObserver?.closed(this);
     this.events?.closed(reason);
   }
 

@@ -6,6 +6,7 @@ import type { Contents } from "./contents.ts";
 import type { Decisions, Site } from "./decisions.ts";
 import { type DiskOperation, errorKnobs, latencyKnobs } from "./disk-operation.ts";
 import { FailedAllocations } from "./failed-allocations.ts";
+import type { FileChange } from "./file-change.ts";
 import { SimOpenFile } from "./open-file.ts";
 import type { SimProcess } from "./process.ts";
 import type { RandomStream, SeededRandom } from "./random.ts";
@@ -81,6 +82,8 @@ export class DiskWorld {
   onRemoval: ((path: string) => void) | undefined;
   /** Called with the new name before a file is renamed. */
   onRename: ((path: string) => void) | undefined;
+  /** Checkers. They have no effect on the run. */
+  readonly observers: ((change: FileChange) => void)[] = [];
   /** Set to inject corruption. */
   corrupter: DiskCorrupter | undefined;
   /** The next operation of this kind fails. */
@@ -127,6 +130,10 @@ export class DiskWorld {
     this.stall = site("stalled-disk");
     this.survive = site("unsynced-survives");
     this.trace = options.trace;
+  }
+
+  requested(change: FileChange): void {
+    for (const observer of this.observers) observer(change);
   }
 
   newFile(): SimFile {
@@ -386,6 +393,8 @@ export class SimDisk implements Disk {
 
   rename(from: string, to: string, done: Done<void>): void {
     const { world } = this;
+    const source = world.tree.lookUp(from);
+    if (source instanceof SimFile) world.requested({ kind: "rename", path: from, file: source, to });
     world.onRename?.(to);
     world.submit("write", { path: to, bytes: 0 }, done, (failed) => {
       if (failed !== undefined) return;
@@ -397,6 +406,8 @@ export class SimDisk implements Disk {
 
   remove(path: string, done: Done<void>): void {
     const { world } = this;
+    const file = world.tree.lookUp(path);
+    if (file instanceof SimFile) world.requested({ kind: "remove", path, file });
     world.onRemoval?.(path);
     world.submit("write", { path, bytes: 0 }, done, (failed) => {
       if (failed !== undefined) return;

@@ -85,10 +85,22 @@ export interface Wiretap {
   taken(frame: Uint8Array): void;
 }
 
+/** Sees what Raft nodes send to each other and receive, for checkers. It has no effect on the run. */
+export interface PeerObserver {
+  /** @param head the frame without its records. The send buffer may still reject it. */
+  sending(end: SimConnection, head: Uint8Array): void;
+  /** Called before the process handles a frame. */
+  receiving(end: SimConnection, frame: Uint8Array): void;
+  /** The process has handled that frame. */
+  received(): void;
+  closed(end: SimConnection): void;
+}
+
 /** The network between all processes of a run. */
 export class NetworkWorld implements EventTarget {
   readonly copies: BytePool = new BytePool();
   wiretap: Wiretap | undefined;
+  peerObserver: PeerObserver | undefined;
   readonly scheduler: Scheduler;
   readonly settings: WorldSettings;
   /** The loss probability for frames between nodes. Applies if it exceeds `network.loss`. */

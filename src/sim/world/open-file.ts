@@ -32,6 +32,7 @@ export class SimOpenFile implements DiskFile {
     const full = this.diskFullError(offset + length);
     // The page cache changes immediately, so any part of the write may survive a crash before completion.
     if (full === undefined && length > 0) {
+      world.requested({ kind: "write", path: this.path, file, offset, length, parts });
       if (offset < file.end) world.onOverwrite?.(this.path);
       world.writing(file, offset, parts, length);
       file.write(offset, parts, n);
@@ -70,6 +71,7 @@ export class SimOpenFile implements DiskFile {
 
   truncate(length: number, done: Done<void>): void {
     const { world, file } = this;
+    world.requested({ kind: "truncate", path: this.path, file, length });
     const full = this.diskFullError(length);
     world.submit("write", this.on(0), done, (failed) => {
       if (full !== undefined) throw full;

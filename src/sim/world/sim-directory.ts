@@ -67,6 +67,14 @@ export class DirectoryTree {
     return found instanceof SimDirectory ? undefined : found;
   }
 
+  /** Unlike `find` and `directory`, it never throws. */
+  lookUp(path: string): DirectoryNode | undefined {
+    let at: DirectoryNode | undefined = this.root;
+    for (const name of path.includes("/") ? namesOf(path) : [path])
+      at = at instanceof SimDirectory ? at.entries.get(name) : undefined;
+    return at;
+  }
+
   create(path: string, file: SimFile): Change {
     const { parent, name } = split(path);
     const directory = this.directory(parent);

@@ -46,7 +46,7 @@ export class SimFile {
   /** Incremented on every change of the content. */
   version = 0;
   /** The durable length, and the lengths that were set since. */
-  private durableLength = 0;
+  durableLength = 0;
   private lengths = noLengths;
   private readonly chunks: Chunks;
   private dirty = noSectors;
@@ -91,6 +91,29 @@ export class SimFile {
   /** Returns a snapshot of up to `length` bytes from `offset`. The caller must not modify it. */
   read(offset: number, length: number): Uint8Array {
     return this.chunks.view(offset, Math.max(offset, Math.min(offset + length, this.length)));
+  }
+
+  /** Like `read`, but returns what is left if no unsynced write survives. */
+  readDurable(offset: number, length: number): Uint8Array {
+    const cached = this.read(offset, Math.min(length, this.durableLength - offset));
+    if (this.isClean(offset, offset + cached.length)) return cached;
+    return cached.map(
+      (byte, at) =>
+        this.dirty.get(Math.floor((offset + at) / sectorBytes))?.durable[(offset + at) % sectorBytes] ?? byte,
+    );
+  }
+
+  /** Whether the bytes in [from, to) are on the disk, even if other bytes of their sectors are not. */
+  isSynced(from: number, to: number): boolean {
+    if (Math.min(to, this.length) > this.durableLength) return false;
+    for (const [n, { durable }] of this.dirty) {
+      const start = n * sectorBytes;
+      if (start >= to || start + sectorBytes <= from) continue;
+      const cached = this.sectorBytes(n);
+      for (let at = Math.max(0, from - start); at < Math.min(sectorBytes, to - start); at++)
+        if (cached[at] !== durable[at]) return false;
+    }
+    return true;
   }
 
   /** Whether [from, to) has no dirty sector. */

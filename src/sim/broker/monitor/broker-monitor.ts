@@ -237,6 +237,8 @@ export class BrokerMonitor implements ServerModel {
     if (isServing === this.wasServing) return isServing;
     this.wasServing = isServing;
     if (isServing) {
+      if (this.isStopped)
+        this.fail("broker-leadership", [aboutGroup], "the broker starts to serve after it was stopped");
       if (this.barrierTerm === undefined || !this.leads())
         this.fail(
           "broker-leadership",

@@ -48,6 +48,11 @@ export class Monotonic implements Checker {
         reached.appliedIndex = event.restoredIndex ?? -1;
         break;
       case "restored":
+        if (event.index <= reached.appliedIndex)
+          this.fail(
+            member,
+            `installed a snapshot of index ${event.index} after it had applied index ${reached.appliedIndex}`,
+          );
         reached.appliedIndex = event.index;
         break;
       case "role":

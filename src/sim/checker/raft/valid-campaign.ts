@@ -7,7 +7,7 @@ import type { Checker, Report } from "../checker.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 /** The minimum election timeout on the fastest clock of any scenario, which runs 10 % fast. */
-const electionTimeoutFloor: Micros = Math.floor((simulatedLimits.electionTimeoutMin * 10) / 11);
+export const electionTimeoutFloor: Micros = Math.floor((simulatedLimits.electionTimeoutMin * 10) / 11);
 
 /** The campaigns observed in one group. */
 interface Campaigns {

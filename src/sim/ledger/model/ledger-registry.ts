@@ -19,7 +19,10 @@ export const creatorKey = "creator";
 type Watch = (now: LedgerMetadata, before: LedgerMetadata) => void;
 
 /** The bookies on which readers look for an entry. */
-function bookiesOf({ fragments, writeQuorumSize }: LedgerMetadata, entryId: number): readonly BookieId[] {
+export function bookiesOf(
+  { fragments, writeQuorumSize }: LedgerMetadata,
+  entryId: number,
+): readonly BookieId[] {
   const { bookies = [] } = fragments.findLast(({ firstEntryId }) => firstEntryId <= entryId) ?? {};
   const first = entryId % bookies.length;
   return [...bookies, ...bookies].slice(first, first + writeQuorumSize);
@@ -51,6 +54,8 @@ export class LedgerRegistry {
   /** The ledger that each call to create has made, and the calls that reported that they made none. */
   private readonly created = new Map<string, bigint>();
   private readonly refused = new Set<string>();
+  /** As `ledgerId bookie`. */
+  private readonly named = new Set<string>();
   private count = 0;
 
   constructor(world: ServiceWorld, cluster: LedgerCluster) {
@@ -84,6 +89,10 @@ export class LedgerRegistry {
 
   get ids(): readonly bigint[] {
     return [...this.ledgers.keys()];
+  }
+
+  hasEverNamed(ledgerId: bigint, bookie: BookieId): boolean {
+    return this.named.has(`${ledgerId} ${bookie}`);
   }
 
   changedAt(ledgerId: bigint): Micros {
@@ -136,6 +145,7 @@ export class LedgerRegistry {
   private changed(ledgerId: bigint, now: LedgerMetadata): void {
     const before = this.ledgers.get(ledgerId);
     this.ledgers.set(ledgerId, now);
+    for (const bookie of lastFragment(now).bookies) this.named.add(`${ledgerId} ${bookie}`);
     const isMoved = JSON.stringify(before?.fragments) !== JSON.stringify(now.fragments);
     const changedAt = this.world.now();
     this.times.set(ledgerId, {

@@ -11,7 +11,6 @@ import type { ZnodeView } from "../../../core/metadata/znode.ts";
 import { dataOf } from "../../metadata/outcomes.ts";
 import type { ServiceWorld } from "../../service.ts";
 import { BookieModel } from "../model/bookie-model.ts";
-import { isFence } from "../model/bookie-refusals.ts";
 import { type LedgerBounds, never } from "../model/bookie-state.ts";
 
 /** After a restart, this many of the newest entries of each ledger are read back. They are the most likely to be lost. */
@@ -19,8 +18,7 @@ const checkedEntriesMax = 3;
 
 /**
  * Follows one bookie across restarts and disks. It owns the bookie's model, and checks what responses do not
- * show: that a write is synced before it is confirmed, that a restart restores the model's lower bounds, and
- * that only deleted ledgers are garbage-collected.
+ * show: that a restart restores the model's lower bounds, and that only deleted ledgers are garbage-collected.
  */
 export class BookieMonitor {
   model: BookieModel = this.newModel();
@@ -38,7 +36,7 @@ export class BookieMonitor {
   /** Orphans that an operator has told it to keep. */
   kept: readonly bigint[] = [];
   private readonly world: ServiceWorld;
-  private readonly id: BookieId;
+  readonly id: BookieId;
   private readonly znodeOf: (ledgerId: bigint) => ZnodeView | undefined;
   /** The models of the disks that it has lost. */
   private readonly former: BookieModel[] = [];
@@ -132,7 +130,6 @@ export class BookieMonitor {
     this.hasLimbo = () => node.limbo.all.size > 0;
     this.model.restarted();
     this.checkEntries(entries, checkedEntriesMax);
-    this.checkSyncs(bookie, entries);
     this.watchDeletions(node, bookie);
     this.watchResolutions(entries);
   }
@@ -194,55 +191,9 @@ export class BookieMonitor {
     };
   }
 
-  /** A crash reveals a premature response only if it comes before the sync, so watch the journal itself. */
-  private checkSyncs(bookie: Bookie, store: EntryStore): void {
-    const { journal } = store;
-    /** The journal index of the first write of each entry, and of each fence, since the restart. */
-    const indexes = new Map<string, number>();
-    const [add, fence, handle] = [store.add.bind(store), store.fence.bind(store), bookie.handle.bind(bookie)];
-    const written = (key: string, index: number): number => {
-      if (!indexes.has(key)) indexes.set(key, journal.lastIndex);
-      return index;
-    };
-    store.fence = (ledger) => written(`${ledger.id} fence`, fence(ledger));
-    let adding = "";
-    store.add = (ledger, entry) => written(adding, add(ledger, entry));
-    bookie.handle = (request, respond, reads) => {
-      if (!("ledgerId" in request)) return handle(request, respond, reads);
-      const { ledgerId, type } = request;
-      const entry = "entryId" in request ? `${ledgerId} ${request.entryId}` : "";
-      const arrivedAt = journal.lastIndex;
-      // A later add does not count: the read may already have found an earlier copy.
-      const addedAt = indexes.get(entry);
-      // An entry that an entry log holds is durable, whatever is written later.
-      adding = type === "add" && !this.holds(ledgerId, request.entryId) ? entry : "";
-      handle(
-        request,
-        (response) => {
-          const isDeferred = type === "add" && ((request.writeFlags ?? 0) & 1) !== 0;
-          const needed = [isFence(request) ? indexes.get(`${ledgerId} fence`) : undefined];
-          if (response.status === "EOK" && !isDeferred) {
-            if (type === "read" && entry !== "") needed.push(addedAt);
-            if (type === "add" || type === "write-lac") needed.push(arrivedAt + 1);
-            if (type === "force") needed.push(arrivedAt);
-          }
-          const isConfirmed = response.status === "EOK" || response.status === "ENOENTRY";
-          if (
-            isConfirmed &&
-            needed.some((index = -1) => index > journal.durable) &&
-            !this.isCollected(ledgerId)
-          )
-            this.fail(
-              "synced-before-response",
-              `answers a ${type} of ledger ${ledgerId} before the sync`,
-              ledgerId,
-            );
-          respond(response);
-        },
-        reads,
-      );
-      adding = "";
-    };
+  /** Whether it must keep what it has stored of the ledger. */
+  needs(ledgerId: bigint): boolean {
+    return !this.isCollected(ledgerId);
   }
 
   private isCollected(ledgerId: bigint): boolean {

@@ -6,8 +6,10 @@ import { decodeRequest, decodeResponse } from "../../../core/ledger/protocol/fra
 import type { BookieRequest } from "../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
 import type { Status } from "../../../core/ledger/protocol/status.ts";
+import type { LedgerCluster } from "../ledger-cluster.ts";
 import type { Exchange } from "../model/bookie-model.ts";
 import { type Conditions, protocolLimits } from "../model/bookie-refusals.ts";
+import type { BookieFiles } from "../rules/bookie-files.ts";
 import {
   type BatchLimits,
   decodeV2Call,
@@ -23,6 +25,8 @@ const respondsWithin: Micros = 1_500 * millisecond;
 /** The bookie process that has accepted a connection. */
 export interface MonitoredBookie {
   readonly monitor: BookieMonitor;
+  readonly cluster: LedgerCluster;
+  readonly files: BookieFiles;
   readonly limits: BookieLimits;
   readonly clock: Clock;
   conditions(request?: BookieRequest): Conditions;
@@ -49,6 +53,8 @@ export class BookieConnectionMonitor {
   /** Requests that the client's role forbids. The model never sees them, so it also notices if one takes effect. */
   private readonly denied = new Set<bigint | string>();
   private readonly mayOnlyRead: boolean;
+  /** Undefined for the probe, which follows no rules. */
+  private readonly client: string | undefined;
   private arriving: Pending | undefined;
   private isV2 = false;
   private isMalformed = false;
@@ -57,6 +63,7 @@ export class BookieConnectionMonitor {
 
   constructor(bookie: MonitoredBookie, connection: WireConnection, mayOnlyRead = false) {
     this.bookie = bookie;
+    this.client = bookie.cluster.clientNames.get(connection.remote.host);
     this.mayOnlyRead = mayOnlyRead;
     if (mayOnlyRead)
       connection.refusal = (needs) =>
@@ -115,6 +122,9 @@ export class BookieConnectionMonitor {
     );
     this.arriving = { exchange, batch: v2?.batch, refusal, dueAt: exchange.deadline };
     this.pending.set(key, this.arriving);
+    if (this.client !== undefined)
+      for (const observer of this.bookie.cluster.requestObservers)
+        observer.arrived?.(this.client, monitor.id, request);
   }
 
   private send(frame: Uint8Array, send: (frame: Uint8Array) => boolean): boolean {
@@ -143,6 +153,17 @@ export class BookieConnectionMonitor {
     }
     this.pending.delete(key);
     this.check(pending, response, v2?.entries ?? []);
+    const { cluster, files, monitor } = this.bookie;
+    const unsynced = files.journal.checkResponse(pending.exchange, response);
+    if (unsynced !== undefined)
+      this.fail(
+        pending,
+        "synced-before-response",
+        `too early: expected ${unsynced.expected}, but ${unsynced.actual}`,
+      );
+    if (this.client !== undefined)
+      for (const observer of cluster.requestObservers)
+        observer.answered(this.client, monitor.id, pending.exchange.request, response.status);
     return true;
   }
 

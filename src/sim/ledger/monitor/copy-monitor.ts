@@ -1,3 +1,4 @@
+import { concatBytes } from "../../../core/base/bytes.ts";
 import { type Micros, second } from "../../../core/base/units.ts";
 import type { Clock } from "../../../core/io/clock.ts";
 import type { WireNetwork } from "../../../core/io/wire.ts";
@@ -11,7 +12,6 @@ const listedMax = 10_000;
 
 interface Listing {
   readonly txnId: bigint;
-  readonly ledgerId: bigint;
   readonly askedAt: Micros;
   entries?: ReadonlySet<number>;
 }
@@ -23,30 +23,37 @@ interface Listing {
  */
 export function watchCopies(wire: WireNetwork, clock: Clock, monitor: BookieMonitor): WireNetwork["connect"] {
   return (address, protocol, handlers) => {
-    let listing: Listing | undefined;
+    /** The latest of each ledger. */
+    const listings = new Map<bigint, Listing>();
+    let unanswered = 0;
     const connection = wire.connect(address, protocol, {
       ...handlers,
       frame: (frame) => {
-        if (listing !== undefined && listing.entries === undefined) {
-          const response = decodeResponse(frame);
-          if (response.type === "list-entries" && response.txnId === listing.txnId)
-            listing.entries = response.availability ? listedIn(response.availability, listedMax) : new Set();
+        const response = unanswered > 0 ? decodeResponse(frame) : undefined;
+        if (response?.type === "list-entries") {
+          unanswered -= 1;
+          const listing = listings.get(response.ledgerId);
+          if (listing?.txnId === response.txnId && response.availability)
+            listing.entries = listedIn(response.availability, listedMax);
         }
         handlers.frame(frame);
       },
     });
     const send = connection.send.bind(connection);
     connection.send = (frame, parts) => {
-      // Only recovery sends its adds in parts, and it rewrites entries on purpose.
-      const request = parts === undefined ? decodeRequest(frame) : undefined;
+      const request = decodeRequest(concatBytes([frame, ...(parts ?? [])]));
       const now = clock.monotonic();
-      if (listing !== undefined && now - listing.askedAt > bindingFor) listing = undefined;
-      if (request?.type === "list-entries")
-        listing = { txnId: request.txnId, ledgerId: request.ledgerId, askedAt: now };
+      if (request.type === "list-entries") {
+        unanswered += 1;
+        listings.set(request.ledgerId, { txnId: request.txnId, askedAt: now });
+      }
+      // A recovery has priority, and rewrites entries on purpose.
+      const listing =
+        request.type === "add" && !request.priority ? listings.get(request.ledgerId) : undefined;
       if (
-        request?.type === "add" &&
-        request.ledgerId === listing?.ledgerId &&
-        listing.entries?.has(request.entryId)
+        request.type === "add" &&
+        listing?.entries?.has(request.entryId) &&
+        now - listing.askedAt <= bindingFor
       ) {
         const what = `copies entry ${request.entryId} of ledger ${request.ledgerId} to ${address}, which has it`;
         monitor.fail("no-needless-copy", what, request.ledgerId);

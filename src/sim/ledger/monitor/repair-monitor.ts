@@ -1,3 +1,4 @@
+import { viewOf } from "../../../core/base/bytes.ts";
 import { type Micros, second } from "../../../core/base/units.ts";
 import { ledgerName } from "../../../core/ledger/events.ts";
 import {
@@ -9,7 +10,9 @@ import { ledgerIdOf } from "../../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../../core/ledger/metadata/metadata-codec.ts";
 import type { BookieRequest } from "../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
+import { brokenPrecondition } from "../../checker/precondition.ts";
 import type { ServiceWorld } from "../../service.ts";
+import type { FileChange } from "../../world/file-change.ts";
 import { type BookieObserver, type BookieProcess, repair } from "../bookies.ts";
 import { type LedgerCluster, sessionTimeout } from "../ledger-cluster.ts";
 import { never } from "../model/bookie-state.ts";
@@ -72,6 +75,7 @@ export class RepairMonitor implements BookieObserver {
   private readonly outages = new Map<BookieId, { readonly first: Micros; readonly last: Absence }>();
   /** The changes of registrations after which no bookie has reported 0 under-replicated ledgers yet. */
   private unaudited: Micros[] = [];
+  private readonly watched = new Set<BookieId>();
   private readonly wereLost = new Set<BookieId>();
 
   constructor(world: ServiceWorld, cluster: LedgerCluster, register: LedgerRegistry) {
@@ -168,7 +172,10 @@ export class RepairMonitor implements BookieObserver {
 
   /** Notices when a serving bookie starts to recover a ledger, or replaces one of its bookies. */
   booted(bookie: BookieProcess): void {
-    const { metadata } = bookie;
+    const { metadata, id, machine } = bookie;
+    if (!this.watched.has(id))
+      this.world.diskOf(machine).observers.push((change) => this.checkLimbo(id, change));
+    this.watched.add(id);
     const set = metadata.set.bind(metadata);
     const multi = metadata.multi.bind(metadata);
     const writing = (path: string, data: Uint8Array, version: number): void => {
@@ -212,12 +219,34 @@ export class RepairMonitor implements BookieObserver {
         );
   }
 
-  private missingOn(bookie: BookieId): (EntryRef & { readonly text: string }) | undefined {
+  /** The file `returning` lists every ledger of which the bookie still lacks an entry that it has lost. */
+  private checkLimbo(bookie: BookieId, { kind, path, file }: FileChange): void {
+    const isSaved = kind === "rename" && path === "ledgers/returning.new" && file.length > 0;
+    if (!isSaved && (kind !== "remove" || path !== "ledgers/returning")) return;
+    const view = viewOf(file.read(0, file.length));
+    const listed = Array.from({ length: isSaved ? view.getUint32(8) : 0 }, (_, n) =>
+      view.getBigInt64(12 + 9 * n),
+    );
+    const missing = this.missingOn(bookie, listed);
+    if (missing === undefined) return;
+    const { ledgerId, entryId } = missing;
+    const action = `${this.cluster.machineOf(bookie)} saves its limbo without ledger ${ledgerId}`;
+    const mismatch = { expected: `a new copy of the lost entry ${entryId}`, actual: "it has none" };
+    this.world.fail(brokenPrecondition("lost-entry-is-not-denied", action, mismatch, [ledgerName(ledgerId)]));
+  }
+
+  private missingOn(
+    bookie: BookieId,
+    ignored: readonly bigint[] = [],
+  ): (EntryRef & { readonly text: string }) | undefined {
     const watch = this.cluster.watch(bookie);
     const missing = this.losses
       .get(bookie)
       ?.entries.find(
-        (entry) => !watch.holds(entry.ledgerId, entry.entryId) && this.isNeededOn(bookie, entry),
+        (entry) =>
+          !ignored.includes(entry.ledgerId) &&
+          !watch.holds(entry.ledgerId, entry.entryId) &&
+          this.isNeededOn(bookie, entry),
       );
     return (
       missing && {

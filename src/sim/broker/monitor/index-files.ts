@@ -1,0 +1,50 @@
+import { getU64 } from "../../../core/base/bytes.ts";
+import type { Span } from "../../../core/broker/index/run.ts";
+import { spanOfName } from "../../../core/broker/index/run-format.ts";
+import type { Report } from "../../checker/checker.ts";
+import { directoryAt, durableNames, rule, watchFiles } from "../../checker/files/file-rules.ts";
+import { brokenPrecondition, listOrNone, type Mismatch } from "../../checker/precondition.ts";
+import type { DiskWorld } from "../../world/disk.ts";
+import { aboutGroup, groupName } from "../describe.ts";
+
+export interface IndexFacts {
+  /** The commit log offset of the group's first entry. */
+  readonly base: number;
+  /** The highest offset before which messages may have expired. */
+  expired(): number;
+  /** Whether a fault has given this index a reason to be incomplete. */
+  isExcused(): boolean;
+}
+
+/** Synced index files cover the range of a file that is removed, and the last entry of a snapshot or a checkpoint. */
+export function watchIndexFiles(report: Report, disk: DiskWorld, facts: IndexFacts): void {
+  const directory = `${groupName}/index`;
+  const checkCovered = ({ from, to }: Span, except?: string): Mismatch | undefined => {
+    if (facts.isExcused()) return undefined;
+    const spans = durableNames(directoryAt(disk, directory)).flatMap((name) =>
+      name === except ? [] : (spanOfName(name) ?? []),
+    );
+    let next = Math.max(from, facts.expired());
+    for (const span of spans.sort((a, b) => a.from - b.from))
+      if (span.from <= next) next = Math.max(next, span.to + 1);
+    if (next > to) return undefined;
+    return {
+      expected: `a synced index file for offset ${next}`,
+      actual: `those cover ${listOrNone(spans.map((span) => `${span.from} to ${span.to}`))}`,
+    };
+  };
+  const removal = rule("remove", /./, "removes-only-obsolete", (_, name) => {
+    const span = spanOfName(name);
+    return span && checkCovered(span, name);
+  });
+  watchFiles(report, disk, directory, [removal], [aboutGroup]);
+  disk.observers.push(({ kind, path, file }) => {
+    if (kind !== "rename" || !/\/(snapshot|checkpoint)\.new$/.test(path)) return;
+    const offset = facts.base + getU64(file.read(10, 8), 0) - 1;
+    const mismatch = checkCovered({ from: offset, to: offset });
+    if (mismatch !== undefined)
+      report.fail(
+        brokenPrecondition("broker-index", `${disk.host.id} renames ${path}`, mismatch, [aboutGroup]),
+      );
+  });
+}

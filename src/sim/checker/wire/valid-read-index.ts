@@ -1,0 +1,113 @@
+import type { TraceEvent } from "../../../core/io/trace.ts";
+import type { ReadIndexResult } from "../../../core/raft/message.ts";
+import type { Member } from "../model/cluster-model.ts";
+import { listOrNone } from "../precondition.ts";
+import { type Fail, type MessageRule, nodeName, type PeerMessage } from "./peer-wire.ts";
+
+/**
+ * A leader confirms a read only after it has committed an entry of its term. For a follower's read, the index is at
+ * least the commit index at its arrival, and a majority has answered a heartbeat that was sent after that. A follower
+ * uses the leader's response to its latest request.
+ * Source: Raft §8; dissertation §6.4.
+ */
+export class ValidReadIndex implements MessageRule {
+  private readonly member: Member;
+  private readonly fail: Fail;
+  /** The term to which the next three fields belong. */
+  private term = 0;
+  private sentRound = 0;
+  private readonly answeredRounds = new Map<string, number>();
+  /** The state at the first arrival of each process's latest request. */
+  private readonly arrivals = new Map<
+    string,
+    { readonly request: number; readonly round: number; readonly commitIndex: number }
+  >();
+  private latestRequest = 0;
+  private arriving: ReadIndexResult | undefined;
+
+  constructor(member: Member, fail: Fail) {
+    this.member = member;
+    this.fail = fail;
+  }
+
+  private enterTerm(): void {
+    if (this.term === this.member.term) return;
+    this.term = this.member.term;
+    this.sentRound = 0;
+    this.answeredRounds.clear();
+    this.arrivals.clear();
+  }
+
+  receiving(message: PeerMessage, peer: string): void {
+    this.enterTerm();
+    if (message.type === "read-index-result") this.arriving = message;
+    else if (message.type === "heartbeat-result" && message.term === this.term)
+      this.answeredRounds.set(
+        nodeName(peer),
+        Math.max(message.round, this.answeredRounds.get(nodeName(peer)) ?? 0),
+      );
+    else if (message.type === "read-index" && message.request > (this.arrivals.get(peer)?.request ?? 0))
+      this.arrivals.set(peer, {
+        request: message.request,
+        round: this.sentRound,
+        commitIndex: this.member.commitIndex,
+      });
+  }
+
+  received(): void {
+    this.arriving = undefined;
+  }
+
+  sending(message: PeerMessage, peer: string): void {
+    this.enterTerm();
+    if (message.type === "heartbeat") this.sentRound = Math.max(this.sentRound, message.round);
+    else if (message.type === "read-index") this.latestRequest = message.request;
+    else if (message.type === "read-index-result" && message.index >= 0) this.checkResponse(message, peer);
+  }
+
+  onEvent(event: TraceEvent): void {
+    if (event.kind !== "read") return;
+    const { term, index } = event;
+    if (this.member.role === "leader") return this.checkOwnTerm(term, index);
+    const { arriving, latestRequest } = this;
+    if (arriving !== undefined && arriving.request >= latestRequest && arriving.index <= index) return;
+    const actual = arriving
+      ? `it has received index ${arriving.index} for request ${arriving.request}`
+      : "none has arrived";
+    this.fail(
+      `confirms a read at index ${index}`,
+      `the leader's response to request ${latestRequest}`,
+      actual,
+    );
+  }
+
+  private checkOwnTerm(term: number, index: number): void {
+    const entryTerm = this.member.termAt(index);
+    if (entryTerm !== term)
+      this.fail(
+        `confirms a read at index ${index}`,
+        `a committed entry of its own term ${term}`,
+        `that one has term ${entryTerm}`,
+      );
+  }
+
+  private checkResponse({ term, index, request }: ReadIndexResult, peer: string): void {
+    const { member, answeredRounds } = this;
+    this.checkOwnTerm(term, index);
+    const arrival = this.arrivals.get(peer);
+    if (arrival?.request !== request) return;
+    const action = `confirms a read of ${peer}`;
+    if (index < arrival.commitIndex)
+      this.fail(action, `index ${arrival.commitIndex} or later`, `it states ${index}`);
+    const { voters, majority } = member.group.lists.votersBy(member);
+    const confirming = voters.filter(
+      (voter) => voter === member || (answeredRounds.get(voter.node) ?? 0) > arrival.round,
+    );
+    if (confirming.length < majority)
+      this.fail(
+        action,
+        `${majority} voters to answer a heartbeat round after ${arrival.round}`,
+        `only these have: ${listOrNone(confirming.map(({ node }) => node))}`,
+      );
+  }
+}

@@ -1,0 +1,76 @@
+import { ledgerName } from "../../../core/ledger/events.ts";
+import type { BookieId } from "../../../core/ledger/metadata/ledger-metadata.ts";
+import { ledgerPath } from "../../../core/ledger/metadata/ledger-path.ts";
+import type { BookieRequest } from "../../../core/ledger/protocol/request.ts";
+import { auditorPath } from "../../../core/ledger/repair/report.ts";
+import { dataOf } from "../../metadata/outcomes.ts";
+import type { LedgerCluster, RequestObserver } from "../ledger-cluster.ts";
+import { bookiesOf, type LedgerRegistry } from "../model/ledger-registry.ts";
+import { type MetadataRule, metadataRule } from "./metadata-rules.ts";
+
+/**
+ * The auditor's record lets its successors skip every ledger that was closed by a zxid, on every disk that had joined
+ * by then. So an auditor must have listed each such ledger on each of those disks.
+ */
+export class AuditRules implements RequestObserver {
+  private readonly cluster: LedgerCluster;
+  private readonly registry: LedgerRegistry;
+  /** The machines that have been the auditor. */
+  private readonly auditors = new Set<string>();
+  /** As `ledgerId bookie cookieZxid`. */
+  private readonly listings = new Set<string>();
+
+  constructor(cluster: LedgerCluster, registry: LedgerRegistry) {
+    this.cluster = cluster;
+    this.registry = registry;
+    cluster.requestObservers.push(this);
+    cluster.metadataRules.push(
+      metadataRule("set", /\/underreplication\/audit$/, "audit-is-proved", ({ data }) =>
+        this.checkRecord(Number(new TextDecoder().decode(data).split(" ")[2])),
+      ),
+    );
+    const election = `${cluster.root}/${auditorPath}`;
+    cluster.ensemble.observe((path) => {
+      const znode = path === election ? cluster.ensemble.view(path) : undefined;
+      if (znode !== undefined) this.auditors.add(cluster.machineOf(new TextDecoder().decode(dataOf(znode))));
+    });
+  }
+
+  private cookieZxid(bookie: BookieId): number {
+    const { ensemble, root } = this.cluster;
+    return ensemble.view(`${root}/cookies/${bookie}`)?.znode.czxid ?? Number.POSITIVE_INFINITY;
+  }
+
+  answered(client: string, bookie: BookieId, request: BookieRequest): void {
+    if (request.type !== "list-entries") return;
+    // An operator's command lists the bookie to which it moves entries. A bookie's own refill does not count.
+    if (this.auditors.has(client) || client !== this.cluster.machineOf(bookie))
+      this.listings.add(`${request.ledgerId} ${bookie} ${this.cookieZxid(bookie)}`);
+  }
+
+  private checkRecord(zxid: number): ReturnType<MetadataRule["check"]> {
+    const { cluster, registry } = this;
+    if (cluster.hadWrongMetadata) return undefined;
+    const cookies = new Map(cluster.bookieIds.map((bookie) => [bookie, this.cookieZxid(bookie)]));
+    for (const ledgerId of registry.ids) {
+      const metadata = registry.of(ledgerId);
+      const { mzxid = 0 } =
+        cluster.ensemble.view(`${cluster.root}/${ledgerPath("hierarchical", ledgerId)}`)?.znode ?? {};
+      if (metadata?.state !== "CLOSED" || mzxid > zxid) continue;
+      for (let entryId = 0; entryId <= metadata.lastEntryId; entryId++)
+        for (const bookie of bookiesOf(metadata, entryId)) {
+          const cookie = cookies.get(bookie) ?? Number.POSITIVE_INFINITY;
+          const isListed = this.listings.has(`${ledgerId} ${bookie} ${cookie}`);
+          if (cookie > zxid || (isListed && cluster.watch(bookie).has(ledgerId, entryId))) continue;
+          return {
+            expected: `a verified copy of entry ${entryId} of ledger ${ledgerId} on ${cluster.machineOf(bookie)}`,
+            actual: isListed
+              ? "it has never stored one"
+              : "no auditor has listed that ledger on its current disk",
+            about: ledgerName(ledgerId),
+          };
+        }
+    }
+    return undefined;
+  }
+}

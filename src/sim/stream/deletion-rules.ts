@@ -1,0 +1,47 @@
+import { ledgerName } from "../../core/ledger/events.ts";
+import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
+import type { LedgerRegistry } from "../ledger/model/ledger-registry.ts";
+import { ledgerPaths } from "../ledger/rules/client-rules.ts";
+import { type MetadataRule, metadataRule } from "../ledger/rules/metadata-rules.ts";
+import type { NamespaceModel } from "./namespace-model.ts";
+
+const checker = "writer-is-stopped-first";
+
+/**
+ * A stream's open ledger is deleted only after its writer was stopped: by a recovery if it is a segment, and otherwise
+ * by reserving it again. A stream's deletion goes ahead if the recovery fails.
+ */
+export function deletionRules(
+  cluster: LedgerCluster,
+  registry: LedgerRegistry,
+  models: NamespaceModel,
+): readonly MetadataRule[] {
+  /** As `client ledgerId`. */
+  const reservations = new Set<string>();
+  return [
+    ...(["create", "set"] as const).map((type) =>
+      metadataRule(
+        type,
+        /\/allocation$/,
+        checker,
+        ({ data }, { name }) => void reservations.add(`${name} ${new TextDecoder().decode(data)}`),
+      ),
+    ),
+    metadataRule("remove", ledgerPaths, checker, ({ path }, { name, unreachable }) => {
+      const ledgerId = cluster.ledgerAt(path);
+      const metadata = registry.of(ledgerId);
+      if (metadata?.state !== "OPEN" || !metadata.customMetadata.has("stream") || unreachable.has(path))
+        return undefined;
+      const owner = models.ownerOf(ledgerId);
+      if (owner === undefined && reservations.has(`${name} ${ledgerId}`)) return undefined;
+      const expected = owner
+        ? `a recovery of segment ${owner.segment.node.sequence} of stream ${owner.model.name}`
+        : "a recovery or a new reservation";
+      return {
+        expected,
+        actual: `the writer of ledger ${ledgerId} can continue`,
+        about: ledgerName(ledgerId),
+      };
+    }),
+  ];
+}
