@@ -38,6 +38,8 @@ export class RunDirectory {
   *open(): Task<RunFile[]> {
     const { disk, directory } = this.place;
     yield* wait<void>((done) => disk.makeDirectory(directory, done));
+    // A killed process may have renamed a merged file without a sync.
+    yield* wait<void>((done) => disk.syncDirectory(directory, done));
     const names = yield* wait<readonly string[]>((done) => disk.list(directory, done));
     for (const name of names) if (name.endsWith(unfinishedSuffix)) yield* this.remove(name);
     const spans = names

@@ -109,6 +109,21 @@ class Rig {
   }
 }
 
+describe("the index of a killed broker", () => {
+  it("syncs the names of its files before it uses them", () => {
+    const rig = new Rig();
+    const { entries, durable } = rig.disk.tree.directory("index");
+    const finished = () => [...entries.keys()].filter((name) => !name.endsWith(".new"));
+    rig.state.index.flush(rig.next - 1, () => undefined);
+    while (finished().length === 0) expect(rig.step()).to.equal(true);
+    expect(durable.size).to.equal(0);
+    rig.disk.onProcessExit("kill");
+    rig.world.begin(rig.process);
+    rig.open(1);
+    expect([...durable.keys()]).to.deep.equal(finished());
+  });
+});
+
 describe("the message index", () => {
   it("answers as a list of all messages does, through flushes, merges, restarts and deleted topics @slow", () => {
     const step = fc.record({

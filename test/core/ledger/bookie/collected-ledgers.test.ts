@@ -44,6 +44,22 @@ describe("a bookie that has collected a ledger", () => {
     expect([0n, 69_999n, 70_000n].map(isDoubtful)).to.deep.equal([true, true, false]);
   });
 
+  it("keeps a writer's requests in order if a recovery creates the ledger during the lookup", () => {
+    const [metadata, stored] = [{ find: () => wait(() => undefined) }, new Map()];
+    const collected = new CollectedLedgers({ metadata, stored, highestLedgerId: 1n });
+    const request = {
+      type: "write-lac",
+      ledgerId: 1n,
+      masterKey: new Uint8Array(1),
+      body: new Uint8Array(1),
+    };
+    collected.lookUp(request, () => undefined);
+    stored.set(1n, {});
+    expect(collected.doubtful(request)).to.equal(request);
+    collected.stop();
+    expect(collected.doubtful(request)).to.equal(undefined);
+  });
+
   it("limits the bytes that wait for the metadata, and refuses them when it stops", () => {
     const metadata = { find: () => wait(() => undefined) };
     const collected = new CollectedLedgers({ metadata, stored: new Map(), highestLedgerId: 1n });

@@ -64,6 +64,24 @@ describe("a bookie's disk space", () => {
     );
   });
 
+  it("keeps the logs of the previous checkpoint until that of a killed process is durable", () => {
+    const rig = new BookieRig();
+    for (const ledgerId of [0n, 1n]) {
+      rig.add(ledgerId, 0);
+      rig.flush();
+    }
+    const { entries, durable } = rig.disk.tree.directory("ledgers");
+    rig.bookie.forget(0n);
+    rig.store.checkpoint();
+    rig.settle(() => entries.get("checkpoint") !== durable.get("checkpoint"));
+    rig.restart("kill");
+    expect(entries.has("entries-0000000000")).to.equal(false);
+    // The removal reaches the disk, and no other unsynced change does.
+    durable.delete("entries-0000000000");
+    rig.restart("power");
+    expect(rig.read(1n, 0)).to.equal("1/0");
+  });
+
   it("frees whole logs when something else has taken the last byte", () => {
     const rig = new BookieRig(1, 16 * kibibyte);
     fill(rig, 40);

@@ -67,7 +67,8 @@ export class CollectedLedgers {
     const { ledgerId } = request;
     const mayBeCollected =
       this.remembered.has(ledgerId) || (ledgerId <= this.bound && !this.options.stored.has(ledgerId));
-    return mayBeCollected ? request : undefined;
+    // A recovery add may have created the ledger during the lookup. Later requests must not overtake those that wait.
+    return mayBeCollected || this.waiting.has(ledgerId) ? request : undefined;
   }
 
   /** The requests of one ledger share a lookup, and keep their order. @param done receives a copy of the request. */

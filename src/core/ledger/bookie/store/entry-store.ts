@@ -105,6 +105,8 @@ export class EntryStore {
     const { disk } = ports;
     const { ledgerDirectory, journalDirectory } = options;
     yield* wait<void>((done) => disk.makeDirectory(ledgerDirectory, done));
+    // A killed process may have renamed its checkpoint without a sync, and the logs that it omits are deleted below.
+    yield* wait<void>((done) => disk.syncDirectory(ledgerDirectory, done));
     const checkpoint = yield* readCheckpoint(disk, ledgerDirectory);
     const ledgers = new Map(checkpoint?.ledgers.map((ledger) => [ledger.id, ledger]));
     const { memtableBytesMax, readCacheBytesMax } = options.limits;
