@@ -1,6 +1,8 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { BrokerService } from "../../core/broker/service.ts";
+import { inheritedNames } from "../checker/files/file-rules.ts";
+import { brokenPrecondition } from "../checker/precondition.ts";
 import { type Dice, worldDice } from "../dice.ts";
 import type { ServiceWorld } from "../service.ts";
 import { SimDirectory } from "../world/sim-directory.ts";
@@ -51,8 +53,8 @@ export class IndexAccidents {
     this.isActive = false;
   }
 
-  /** Checks each change of a broker's index files. @param replica that of its current process. */
-  watch(node: NodeId, base: number, replica: ReplicaModel): void {
+  /** Checks each change of a broker's index files. @returns what to call once this process has started. */
+  watch(node: NodeId, base: number, replica: ReplicaModel): () => void {
     const { world, replicas } = this;
     if (!replicas.has(node))
       watchIndexFiles(world, world.diskOf(node), {
@@ -61,6 +63,12 @@ export class IndexAccidents {
         isExcused: () => this.faulty.has(node),
       });
     replicas.set(node, replica);
+    const checkInherited = inheritedNames(world.diskOf(node), `${groupName}/index`, /(?<!\.new)$/);
+    return () => {
+      const unsynced = this.faulty.has(node) ? undefined : checkInherited();
+      if (unsynced !== undefined)
+        world.fail(brokenPrecondition("honest-sync", `${node} starts`, unsynced, [aboutGroup]));
+    };
   }
 
   /** The broker has reported that its index is corrupt, or cannot be written. */

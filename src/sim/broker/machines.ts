@@ -121,7 +121,7 @@ export function brokerRole({
       });
       service.state.imported = imported && (() => imported.snapshot);
       const replica = monitor.attach(service);
-      accidents.watch(spec.node, history.base, replica);
+      const checkIndexFiles = accidents.watch(spec.node, history.base, replica);
       const network = new InProcessNetwork(spec.address, ports.clock, ports.network);
       const compatibleWith = upgrade?.boot(spec.node);
       const node = coreNode({ ...spec, compatibleWith }, { ...ports, network }, () => replica);
@@ -131,6 +131,7 @@ export function brokerRole({
             if (error !== undefined) return done(error);
             brokers.set(spec.node, monitor);
             accidents.checkRecovered(spec.node, service, last);
+            checkIndexFiles();
             replica.isRunning = true;
             // A crash may have come between receiving a snapshot and restoring it.
             if (service.broker.rebuilder.gaps.some(({ to }) => to >= history.base))

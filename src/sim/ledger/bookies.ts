@@ -15,6 +15,8 @@ import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import type { BookieRequest } from "../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
 import type { StoreLimits } from "../../core/storage/options.ts";
+import { inheritedNames } from "../checker/files/file-rules.ts";
+import { brokenPrecondition, type Mismatch } from "../checker/precondition.ts";
 import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
 import type { Role } from "../service.ts";
 import { ClientFaults } from "./faults/client-faults.ts";
@@ -152,6 +154,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   private readonly ports: MachinePorts;
   private readonly options: Required<BookieRoleOptions>;
   private readonly life: number;
+  private readonly checkInherited: () => Mismatch | undefined;
   private connections: BookieConnectionMonitor[] = [];
   private isHanging = (): boolean => false;
   private slowedAt: Micros = 0;
@@ -181,6 +184,11 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     this.monitor = cluster.watch(this.id);
     clientFaults.follow(node, this.metadata, this.id);
     this.watchLookups();
+    this.checkInherited = inheritedNames(
+      cluster.world.diskOf(node),
+      "ledgers",
+      /^(checkpoint|watermark|returning)$/,
+    );
     this.node = this.create();
     for (const observer of observers) observer.booted?.(this);
     if (observers.length > 0) this.pollStatus();
@@ -270,6 +278,11 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     const { cluster, node, id } = this;
     for (const observer of this.options.observers) observer.serving?.(this);
     this.monitor.started(node);
+    const unsynced = this.checkInherited();
+    if (unsynced !== undefined)
+      cluster.world.fail(
+        brokenPrecondition("honest-sync", `${this.machine} starts`, unsynced, [`bookie ${id}`]),
+      );
     if (node.bookie !== undefined)
       this.isHanging = hangAfterFence(
         node.bookie,

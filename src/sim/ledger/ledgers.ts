@@ -1,5 +1,6 @@
 import type { Task } from "../../core/base/task.ts";
 import { kibibyte, type Micros, millisecond, second } from "../../core/base/units.ts";
+import { ledgerName } from "../../core/ledger/events.ts";
 import { ensureNode } from "../../core/ledger/metadata/ledger-ids.ts";
 import { processDice } from "../dice.ts";
 import type { MachinePorts, SimNode } from "../scenario.ts";
@@ -29,8 +30,9 @@ import { LedgerRegistry } from "./model/ledger-registry.ts";
 import { RepairMonitor } from "./monitor/repair-monitor.ts";
 import { ReplacementMonitor } from "./monitor/replacement-monitor.ts";
 import { AuditRules } from "./rules/audit-rules.ts";
-import { ClientRules } from "./rules/client-rules.ts";
+import { ClientRules, ledgerPaths } from "./rules/client-rules.ts";
 import { cookieRules } from "./rules/cookie-rules.ts";
+import { metadataRule } from "./rules/metadata-rules.ts";
 import { AdminWorkload } from "./workload/admin-workload.ts";
 import { BookieProbe } from "./workload/bookie-probe.ts";
 import { DecommissionOperator } from "./workload/decommission-operator.ts";
@@ -96,7 +98,15 @@ class LedgerService implements SimService {
     const registry = new LedgerRegistry(world, cluster);
     new ClientRules(cluster, registry);
     new AuditRules(cluster, registry);
-    cluster.metadataRules.push(...cookieRules(cluster));
+    cluster.metadataRules.push(
+      ...cookieRules(cluster),
+      metadataRule("remove", ledgerPaths, "deletes-only-on-proof", ({ path }) => {
+        const id = cluster.ledgerAt(path);
+        if (this.workload.models.findLast(({ ledgerId }) => ledgerId === id)?.isDeleted !== false)
+          return undefined;
+        return { expected: "a call to delete the ledger", actual: "there was none", about: ledgerName(id) };
+      }),
+    );
     const clientFaults = new ClientFaults(world);
     const limits = drawBookieLimits(world);
     const corruption = new CorruptResponses(world, registry, () => cluster.areFaultsOver);

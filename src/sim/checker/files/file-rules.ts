@@ -105,3 +105,23 @@ export function directoryAt({ tree }: DiskWorld, path: string): SimDirectory {
 export function durableNames({ durable, entries }: SimDirectory): readonly string[] {
   return [...durable].filter(([name, file]) => file.isDurable && entries.has(name)).map(([name]) => name);
 }
+
+/**
+ * A process relies on the files that it finds, so it must sync what a killed predecessor has renamed. Call this
+ * before it renames any of these files itself. @returns the check for when it has started.
+ */
+export function inheritedNames(disk: DiskWorld, path: string, names: RegExp): () => Mismatch | undefined {
+  const inherited = [...directoryAt(disk, path).entries].filter(([name]) => names.test(name));
+  return () => {
+    const { entries, durable } = directoryAt(disk, path);
+    const unsynced = inherited.find(
+      ([name, file]) => entries.get(name) === file && durable.get(name) !== file,
+    );
+    return (
+      unsynced && {
+        expected: `a sync of the directory ${path}`,
+        actual: `a power loss can undo its file ${unsynced[0]}`,
+      }
+    );
+  };
+}

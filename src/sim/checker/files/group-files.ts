@@ -11,7 +11,7 @@ import type { Checker, Report } from "../checker.ts";
 import type { ClusterModel, GroupModel, Member } from "../model/cluster-model.ts";
 import { brokenPrecondition, listOrNone, type Mismatch } from "../precondition.ts";
 import { type DurableLog, numberInName } from "./durable-log.ts";
-import { type Change, rule, watchFiles } from "./file-rules.ts";
+import { type Change, inheritedNames, rule, watchFiles } from "./file-rules.ts";
 import { type LogOwner, logFileRules } from "./log-file-rules.ts";
 
 /** What the members of a group have done together. */
@@ -20,8 +20,8 @@ interface GroupFacts {
   startIndex: number;
   /** The checksums of the snapshots that members have taken. Undefined once an unobserved process may take some. */
   snapshots: Set<number> | undefined;
-  /** The nodes that have saved the cluster id. */
-  readonly adopters: Set<string>;
+  /** By node, except for those that have had a second directory. */
+  readonly firstDirectories: Map<string, DurableLog>;
 }
 
 /** Applies the file rules to the directory of every Raft node, and compares what a node reports with its files. */
@@ -46,9 +46,10 @@ export class GroupFiles implements Checker {
       const facts = this.groups.get(member.group) ?? {
         startIndex: -1,
         snapshots: new Set(),
-        adopters: new Set(),
+        firstDirectories: new Map(),
       };
       this.groups.set(member.group, facts);
+      facts.firstDirectories.set(member.node, log);
       this.members.set(member, new MemberFiles(report, member, log, facts));
     }
   }
@@ -57,6 +58,8 @@ export class GroupFiles implements Checker {
     if (event.kind !== "fault") return this.members.get(this.model.of(event))?.onEvent(event);
     if (event.fault === duplicateProcessFaults.begins)
       for (const facts of this.groups.values()) facts.snapshots = undefined;
+    if (event.fault === "wipe" || event.fault === duplicateProcessFaults.begins)
+      for (const facts of this.groups.values()) facts.firstDirectories.delete(event.node);
     if (event.fault !== snapshotFault) return;
     const [group, , , index] = event.detail.split(" ");
     for (const [member, files] of this.members)
@@ -111,6 +114,11 @@ class MemberFiles implements LogOwner {
       case "recovered":
         this.hasFoundCorruption = event.standing === "damaged";
         this.repaired.clear();
+        this.expect(
+          "honest-sync",
+          "starts",
+          inheritedNames(this.log.disk, this.log.path, /^(identity|meta|snapshot-\d+)$/)(),
+        );
         return this.checkSynced(event.lastIndex);
       case "damage":
         return this.onCorruption(event);
@@ -213,12 +221,13 @@ class MemberFiles implements LogOwner {
 
   private checkStage(file: SimFile): Mismatch | undefined {
     const { stage, voters } = decodeIdentity(file.read(0, file.length));
-    const { adopters } = this.group;
-    if (stage !== "empty") adopters.add(this.member.node);
-    if (stage !== "active" || voters.every((voter) => adopters.has(voter))) return undefined;
+    const lacking = voters.filter(
+      (voter) => this.group.firstDirectories.get(voter)?.identity?.stage === "empty",
+    );
+    if (stage !== "active" || lacking.length === 0) return undefined;
     return {
-      expected: `the cluster id on ${voters.join(", ")} before it becomes active`,
-      actual: `only these have it: ${listOrNone(adopters)}`,
+      expected: "the cluster id on the disk of every voter before it becomes active",
+      actual: `it is not synced on ${lacking.join(", ")}`,
     };
   }
 
