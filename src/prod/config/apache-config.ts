@@ -3,7 +3,14 @@ import { whyUnreadable } from "../base/read-file.ts";
 import { readApacheFile } from "./apache-file.ts";
 import type { ConfigFile } from "./config-file.ts";
 import type { Environment } from "./environment.ts";
-import { accepts, KeyClassifier, type KeyTable, type Restriction, words } from "./key-table.ts";
+import {
+  accepts,
+  KeyClassifier,
+  type KeyTable,
+  misspeltVariables,
+  type Restriction,
+  words,
+} from "./key-table.ts";
 import { ConfigReader, type GivenSetting, shown } from "./reader.ts";
 import type { RulesOf } from "./rules.ts";
 import { holdVariable } from "./service-keys.ts";
@@ -41,6 +48,7 @@ export function readApacheConfig<Values>(
   if (harmless.length > 0) config.warn(`these keys have no effect here: ${harmless.join(", ")}`);
   config.reportUnknown(unknown);
   if (config.hasRule("compatibleWith")) {
+    config.problems.push(...misspeltVariables(environment, [holdVariable]));
     const value = environment[holdVariable]?.trim();
     if (value) config.set({ key: "compatibleWith", value, origin: `variable ${holdVariable}` });
     // Servers that store nothing never read the value.

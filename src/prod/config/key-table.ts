@@ -1,4 +1,5 @@
 import { editDistance } from "../base/suggest.ts";
+import type { Environment } from "./environment.ts";
 import { serviceKeys } from "./service-keys.ts";
 
 /**
@@ -127,4 +128,22 @@ export class KeyClassifier {
     }
     return best;
   }
+}
+
+/**
+ * One problem for each near miss of a variable that affects safety.
+ * @param examined limits the search, if other programs may use similar names.
+ */
+export function misspeltVariables(
+  environment: Environment,
+  variables: readonly string[],
+  examined: RegExp = /./,
+): readonly string[] {
+  const classifier = new KeyClassifier(variables, { product: "", restricted: [], harmless: [] });
+  return Object.keys(environment).flatMap((name) => {
+    const found = examined.test(name) && environment[name] ? classifier.classOf(name) : undefined;
+    // A script may keep its own variable beside the right one.
+    if (found?.kind !== "misspelt" || environment[found.intended]) return [];
+    return [`unknown variable ${name}; did you mean ${found.intended}?`];
+  });
 }

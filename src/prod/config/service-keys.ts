@@ -17,6 +17,7 @@ export const logRules: RulesOf<Pick<ServiceSettings, "logLevel">> = {
   ),
 };
 
+/** A misspelling is refused, because the group would switch to a format that cannot be rolled back. */
 export const holdVariable = "QUORUMLOG_COMPATIBLE_WITH";
 
 export function holdRule(releases: readonly Release[]): Rule<Release | ""> {

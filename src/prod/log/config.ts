@@ -16,7 +16,9 @@ import { didYouMean } from "../base/suggest.ts";
 import { brokerKeyProblems } from "../config/broker-keys.ts";
 import { type ConfigFile, readConfigFile } from "../config/config-file.ts";
 import { type Environment, variablesOf } from "../config/environment.ts";
+import { misspeltVariables } from "../config/key-table.ts";
 import { ConfigReader, type Setting } from "../config/reader.ts";
+import { holdVariable } from "../config/service-keys.ts";
 import { readServerTls } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 import { brokerKeys, type ConfigKey, configKeys, type NodeConfigValues, nodeRules } from "./config-keys.ts";
@@ -83,6 +85,7 @@ export function loadConfig(sources: ConfigSources): ServerConfig {
   const brokerSettings = file === undefined ? [] : applyFile(config, file);
   const environment = variablesOf(sources.environment ?? {});
   applyEnvironment(config, environment);
+  config.problems.push(...misspeltVariables(sources.environment ?? {}, [holdVariable]));
   applyFlags(config, flags);
   for (const problem of brokerKeyProblems(brokerSettings, config)) config.problem(problem);
   if (environment["QUORUMLOG_PEERS"] !== undefined && !config.has("dLegerPeers"))

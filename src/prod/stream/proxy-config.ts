@@ -5,7 +5,7 @@ import type { ClusterAccess } from "../client/cluster-access.ts";
 import { readApacheConfig } from "../config/apache-config.ts";
 import { clusterRules, readClusterAccess } from "../config/cluster-settings.ts";
 import type { Environment } from "../config/environment.ts";
-import { KeyClassifier } from "../config/key-table.ts";
+import { misspeltVariables } from "../config/key-table.ts";
 import { distributedlogKeys, noRateLimits } from "../config/keys/distributedlog-keys.ts";
 import { anyText, hostName, trueOrFalse, wholeNumber } from "../config/rules.ts";
 import { holdRules, logRules } from "../config/service-keys.ts";
@@ -68,21 +68,11 @@ export const proxyKeys: readonly string[] = Object.keys(rules);
 
 const variables = ["WP_NAMESPACE", "WP_CONF_FILE", "WP_SERVICE_PORT", "WP_STATS_PORT", "WP_SHARD_ID"];
 
-/** A misspelt variable would leave the proxy with the default namespace, or the default file's retention. */
-function misspeltVariables(environment: Environment): readonly string[] {
-  const classifier = new KeyClassifier(variables, { product: "", restricted: [], harmless: [] });
-  return Object.keys(environment).flatMap((name) => {
-    const found = /^wp/i.test(name) && environment[name] ? classifier.classOf(name) : undefined;
-    // A script may keep its own variable beside the right one.
-    if (found?.kind !== "misspelt" || environment[found.intended]) return [];
-    return [`unknown variable ${name}; did you mean ${found.intended}?`];
-  });
-}
-
 /** @throws LogError bad-configuration, with one line per problem. */
 export function loadProxySettings(file: string, environment: Environment = process.env): ProxySettings {
   const config = readApacheConfig(file, rules, distributedlogKeys, environment);
-  config.problems.push(...misspeltVariables(environment));
+  // A misspelt variable would leave the proxy with the default namespace, or the default file's retention.
+  config.problems.push(...misspeltVariables(environment, variables, /^wp/i));
   const retentionKey = config.either("logSegmentRetentionHours", "retention-size");
   const hours = config.get(retentionKey);
   const truncatedOnly = config.get("explicitTruncationByApp");

@@ -39,6 +39,16 @@ describe("compatibleWith", () => {
       expect(load("compatibleWith=0.3", variable("0.2")).compatibleWith).to.equal("0.2");
       expect(() => load("", variable("3"))).to.throw(/QUORUMLOG_COMPATIBLE_WITH.*0.2 or 0.3/);
       expect(() => load("compatibleWth=0.3", {})).to.throw(/did you mean.*compatibleWith/i);
+      for (const name of [
+        "QUORUMLOG_COMPATIBLEWITH",
+        "QUORUMLOG_COMPATABLE_WITH",
+        "QUORUM_LOG_COMPATIBLE_WITH",
+      ]) {
+        expect(() => load("", { [name]: "0.3" })).to.throw(
+          `${name}; did you mean QUORUMLOG_COMPATIBLE_WITH?`,
+        );
+        expect(load("", { [name]: "0.3", ...variable("0.2") }).compatibleWith).to.equal("0.2");
+      }
     });
 
   it("is accepted by the servers that store nothing", () => {
