@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import { overviewText } from "#cli/status/render";
 import { encodeAvailability } from "#core/ledger/protocol/availability";
 import { checkCopies } from "#inspect/collect/copy-check";
 import { observed } from "#inspect/collect/observations";
@@ -76,6 +77,14 @@ describe("the status of an upgrade", () => {
       withServers([leader, reporting(second, { version: "0.1.0" }), old(third)]),
     );
     expect(problems.map(({ text }) => text)).to.deep.equal(["The servers run versions 0.2, 0.3 and 1.0.0."]);
+  });
+
+  it("gives no name to a log of release 0.1, which reports none", () => {
+    const servers = group.servers.map((server) => failed(server, "no-report"));
+    const snapshot = snapshotOf({ groups: [{ role: "log", name: "log", servers }] });
+    const plain = { dim: String, bold: String, red: String, yellow: String, green: String };
+    expect(overviewText(overviewOf(snapshot), plain)).to.contain("\nLog: 0 of 3");
+    expect(verdictOf(snapshot, ["n1"]).reasons.join()).to.contain("The log has no leader");
   });
 
   it("shows a hold, and warns if it came after the switch", () => {

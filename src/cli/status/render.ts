@@ -57,7 +57,7 @@ export function overviewText({ health, services, problems }: Overview, colours: 
     `  ${cells.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join("  ")}`.trimEnd();
   const lines = [colours.dim(line(head))];
   for (const { role, name, title, summary, servers } of services) {
-    const own = name === "" || name === "default" || role === "metadata" ? title : `${title} ${name}`;
+    const own = ["", "default", role].includes(name) || role === "metadata" ? title : `${title} ${name}`;
     lines.push(`${colours.bold(escapeControls(own))}: ${escapeControls(summary)}`);
     for (const row of servers) {
       const paint = row.ready ? String : row.version === null ? colours.red : colours.yellow;

@@ -19,7 +19,9 @@ export const capital = (text: string): string =>
 
 export function groupTitle({ role, name }: RaftGroup): string {
   if (role === "metadata") return "the metadata service";
-  return role === "broker" ? `broker group ${name}` : name === "default" ? "the log" : `the log ${name}`;
+  if (role === "broker") return `broker group ${name}`;
+  // A group that gives no report is named after its role.
+  return name === "default" || name === role ? "the log" : `the log ${name}`;
 }
 
 export const counted = (count: number, singular: string, many = `${singular}s`): string =>
