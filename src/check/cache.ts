@@ -40,7 +40,11 @@ export class Cache {
 
   /** @returns the newest first. Empty if the last run failed, and undefined if the step has never run. */
   passes(step: string): readonly Pass[] | undefined {
-    return this.read(`step ${step}`, []);
+    const passes = this.read<unknown>(`step ${step}`, []);
+    if (passes === undefined) return undefined;
+    return Array.isArray(passes)
+      ? passes.filter((pass) => pass?.fingerprints && Array.isArray(pass.skipped))
+      : [];
   }
 
   addPass(step: string, pass: Pass): void {

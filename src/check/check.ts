@@ -1,5 +1,6 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
+import { nearest } from "../prod/base/suggest.ts";
 import { UsageError } from "../prod/base/usage-error.ts";
 import { Cache } from "./cache.ts";
 import { Checkout } from "./checkout.ts";
@@ -158,10 +159,18 @@ export function filtered<Named extends Pick<Step, "name">>(
   filters: readonly string[],
 ): readonly Named[] {
   const groups = new Set(steps.map(groupName));
-  const matches = (step: Named, filter: string): boolean =>
-    groups.has(filter) ? groupName(step) === filter : step.name.includes(filter.replaceAll("\\", "/"));
-  for (const filter of filters)
-    if (!steps.some((step) => matches(step, filter)))
-      throw new UsageError(`no step matches "${filter}". The groups are ${[...groups].join(", ")}.`);
-  return steps.filter((step) => filters.length === 0 || filters.some((filter) => matches(step, filter)));
+  const selected = filters.flatMap((filter) => {
+    // Shells complete a path as `./test` or `.\test`, and editors copy absolute ones.
+    const text = filter.replaceAll("\\", "/");
+    const isPath = text.startsWith("./") || (path.isAbsolute(text) && fs.existsSync(text));
+    const part = isPath ? path.relative(".", text).replaceAll("\\", "/") : text;
+    const found = steps.filter((step) =>
+      groups.has(filter) ? groupName(step) === filter : step.name.includes(part),
+    );
+    if (found.length > 0) return found;
+    const near = nearest(part, [...groups, ...steps.map(({ name }) => name.slice(name.indexOf(":") + 1))]);
+    const hint = near === undefined ? "" : ` Did you mean ${near}?`;
+    throw new UsageError(`no step matches "${filter}".${hint} The groups are ${[...groups].join(", ")}.`);
+  });
+  return steps.filter((step) => filters.length === 0 || selected.includes(step));
 }

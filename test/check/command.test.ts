@@ -100,6 +100,24 @@ describe("the commands check and hunt, in a small project @slow", function () {
     expect(run("check", "quik").status).to.equal(64);
   });
 
+  it("accepts a path as a filter, and suggests a name for a misspelt one", () => {
+    write({ "test/quick/first.test.js": test(""), "test/quick/other.test.js": test("") });
+    const file = "test/quick/first.test.js";
+    for (const filter of [`./${file}`, ".\\test\\quick\\first", path.join(fs.realpathSync(root), file)])
+      expect(run("check", "--list", filter).stdout).to.equal(`quick:${file}  (it has not run yet)\n`);
+    expect(run("check", "test/quick/frist.test.js").stderr).to.contain(`Did you mean ${file}?`);
+  });
+
+  it("repeats a step whose record is corrupt", () => {
+    write({ "test/quick/a.test.js": test("") });
+    expect(run("check", "quick").status).to.equal(0);
+    const record = fs.readdirSync(path.join(root, ".cache/check")).find((name) => name.startsWith("step"));
+    for (const text of ["[{", "{}", "[null]"]) {
+      write({ [`.cache/check/${record}`]: text });
+      expect(due(), text).to.deep.equal(["a"]);
+    }
+  });
+
   it("fails for an unexpected skip with --all, even a remembered one", () => {
     write({ "test/quick/skips.test.js": test("this.skip();") });
     expect(run("check", "quick").status).to.equal(0);
