@@ -211,6 +211,18 @@ function compile(force) {
   });
 }
 
+/** The dependencies that are not installed in their pinned version, as after a pull that changed them. */
+function stalePackages() {
+  const manifest = (folder) => {
+    const file = path.join(root, folder, "package.json");
+    return fs.existsSync(file) ? JSON.parse(fs.readFileSync(file, "utf8")) : {};
+  };
+  const { dependencies, devDependencies } = manifest(".");
+  return Object.entries({ ...dependencies, ...devDependencies })
+    .filter(([name, version]) => /^\d/.test(version) && manifest(`node_modules/${name}`).version !== version)
+    .map(([name]) => name);
+}
+
 /** Embeds the .proto files that servers load in a module, because a bundler does not copy data files. */
 function embedProtos() {
   const directory = path.join(root, "src/prod/proto");
@@ -280,6 +292,8 @@ async function build() {
   const code = await compile(force);
   if (code !== 0) {
     say("failed");
+    const stale = fs.existsSync(tsc) ? stalePackages() : [];
+    if (stale.length > 0) say(`missing or outdated in node_modules: ${stale.join(", ")}. Run \`npm ci\`.`);
     return code;
   }
   await finish(now);

@@ -58,4 +58,24 @@ describe("a command in a working copy", () => {
       if (fs.existsSync(place("tsconfig.json"))) expect(call(), `after ${what}`).to.equal("");
     }
   });
+
+  it("names the packages to install when the build fails", () => {
+    for (const folder of ["scripts", "src/prod/proto"])
+      fs.cpSync(path.join(projectRoot, folder), place(`pulled/${folder}`), { recursive: true });
+    const files = {
+      "package.json": JSON.stringify({ dependencies: { added: "1.0.0", raised: "2.0.0", same: "1.0.0" } }),
+      "node_modules/raised/package.json": '{ "version": "1.0.0" }',
+      "node_modules/same/package.json": '{ "version": "1.0.0" }',
+      "node_modules/typescript/bin/tsc": "process.exit(2);",
+    };
+    for (const [name, text] of Object.entries(files)) {
+      fs.mkdirSync(path.dirname(place(`pulled/${name}`)), { recursive: true });
+      fs.writeFileSync(place(`pulled/${name}`), text);
+    }
+    const { status, stderr } = spawnSync(process.execPath, [place("pulled/scripts/build.mjs")], {
+      encoding: "utf8",
+    });
+    expect(status).to.equal(2);
+    expect(stderr).to.contain("node_modules: added, raised. Run `npm ci`.");
+  });
 });
