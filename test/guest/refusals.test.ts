@@ -11,7 +11,7 @@ const features = [
   ["node:child_process", 'load("child_process").execSync("true")'],
   ["node:child_process", 'load("child_process").spawn("true")'],
   ["node:worker_threads", 'new (load("worker_threads").Worker)("", { eval: true })'],
-  ["UDP", 'load("dgram").createSocket("udp4")'],
+  ["UDP", 'await new Promise((sent) => load("dgram").createSocket("udp4").send("x", 1, sent))'],
   ["TLS with pre-shared keys", 'load("tls").connect({ port: 1, pskCallback() {} })'],
   ["key generation", 'load("crypto").generateKeyPairSync("dsa", { modulusLength: 1024 })'],
   ["randomized signature", 'load("crypto").sign("sha256", Buffer.alloc(1), sim.data)'],

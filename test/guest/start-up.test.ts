@@ -93,10 +93,23 @@ describe("the start of a simulated process @slow", () => {
     expect(notes(unrelated)).to.include("fast.node");
   });
 
+  it("runs a tracer without its module hooks", async () => {
+    const files = {
+      "main.js": 'require("dd-trace"); console.log("started")',
+      "node_modules/dd-trace/index.js": `const { register, registerHooks } = require("module");
+        register("./hook.mjs");
+        registerHooks?.({}).deregister();
+        require("dgram").createSocket("udp4").unref().close();`,
+    };
+    const outcome = passed(await start(files, { execArgv: ["--loader", "import-in-the-middle/hook.mjs"] }));
+    expect(printed(outcome)).to.equal("started\n");
+    expect(notes(outcome)).to.include("ignores the module hooks");
+  });
+
   it("finds no tools on its machine", async () => {
     const main = `const { execFile, spawnSync } = require("child_process");
       console.log(spawnSync("git rev-parse HEAD", { shell: true }).error.code);
-      execFile("npm", ["-v"], (error) => console.log(error.code));`;
+      execFile(process.execPath, ["/npm/cli.js", "-v"], (error) => console.log(error.code));`;
     expect(await output({ "main.js": main })).to.equal("ENOENT\nENOENT\n");
   });
 

@@ -107,6 +107,16 @@ describe("TypeScript in a simulated process", () => {
     );
   });
 
+  it("keeps its default exports where tsconfig.json makes it CommonJS", async () => {
+    const client = write({
+      "client.ts": 'export default async () => [typeof exports, (await import("./awaiting")).value];',
+      "awaiting.ts": 'import one from "./one"; export const value = await one;',
+      "one.ts": "export default 1;",
+      "tsconfig.json": { compilerOptions: { module: "nodenext" } },
+    });
+    expect(passed(await run({ client })).returned.value).to.deep.equal(["object", 1]);
+  });
+
   it("names a tsconfig.json that cannot be read", async () => {
     const { failure } = await run({
       client: write({ "main.ts": "", "tsconfig.json": { extends: "./none.json" } }),

@@ -94,6 +94,7 @@ export function bindingsOf(guest: GuestProcess, state: BootState): (name: string
     process_methods: () => processBinding(guest),
     process_wrap: () => processWrapBinding(guest),
     report: () => reportBinding(guest),
+    sea: () => ({ isSea: () => false }),
     serdes: () => serdesBinding(guest),
     spawn_sync: () => spawnSyncBinding(guest),
     task_queue: () => taskQueueBinding(guest),
@@ -105,6 +106,7 @@ export function bindingsOf(guest: GuestProcess, state: BootState): (name: string
       getCategoryEnabledBuffer: () => new Uint8Array(1),
     }),
     tty_wrap: () => ({ isTTY: () => false }),
+    udp_wrap: () => ({ UDP: unusedSocketClass(guest) }),
     util: () => utilBinding(guest),
     uv: () => ({ ...copyOf("uv"), ...adopting(guest, "uv", ["getErrorMap"]) }),
     v8: () => v8Binding(guest),
@@ -119,6 +121,16 @@ export function bindingsOf(guest: GuestProcess, state: BootState): (name: string
   };
   return (name) =>
     shared.has(name) ? copyOf(name) : Object.assign(closed(guest, name), simulated[name]?.());
+}
+
+/** Metrics clients create a UDP socket even if they have nothing to send, so only its use is refused. */
+function unusedSocketClass(guest: GuestProcess): unknown {
+  class UDP {}
+  const { prototype } = copyOf("udp_wrap")["UDP"] as typeof UDP;
+  for (const name of Object.keys(prototype))
+    Reflect.set(UDP.prototype, name, refusal(guest, `${features["udp_wrap"]}`));
+  Object.assign(UDP.prototype, ignoring(["ref", "unref", "close"]), { getAsyncId: () => 0 });
+  return UDP;
 }
 
 /** A binding with the real one's constants, its own copy of each array, and functions that refuse. */

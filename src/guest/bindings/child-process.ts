@@ -10,7 +10,7 @@ const inquiry =
 
 function spawn(guest: Guest, args: readonly string[]): number {
   const command = (args[1] === "-c" ? args.slice(2) : args).join(" ");
-  if (!inquiry.test(command)) guest.refuse("node:child_process");
+  if (!inquiry.test(command.replace(`${process.execPath} /`, "/"))) guest.refuse("node:child_process");
   guest.host.timeline.note(
     guest.host.name,
     `cannot run \`${command}\` (ENOENT): a simulated host has no other programs`,

@@ -17,12 +17,18 @@ const unrepeatable = /random|GenJob$|^KEMEncapsulateJob$|^setEngine$|^setFipsCry
 
 /** The real algorithms, with seeded randomness and without the thread pool. */
 export function cryptoBinding(guest: Guest): Binding {
+  let trustedCertificates: readonly unknown[] = [];
   const binding: Binding = {
     ...copyOf("crypto"),
     ...adopting(guest, "crypto", ["getHashes", "getCiphers", "getCurves", "getSSLCiphers", "getCipherInfo"]),
     ...keyExchanges(guest),
     ...signingCalls(guest),
+    ...adopting(guest, "crypto", ["getRootCertificates", "getBundledRootCertificates"]),
     getSystemCACertificates: () => new guest.realm.Array(),
+    resetRootCertStore: (certificates: readonly unknown[]) => {
+      trustedCertificates = certificates;
+    },
+    getUserRootCertificates: () => guest.realm.Array.from(trustedCertificates, String),
   };
   const seeded: Record<string, PrepareJob> = {
     ...keyGenerationJobs(guest),

@@ -75,7 +75,8 @@ export function http2Binding(guest: GuestProcess): Binding {
       guest.http2.activity += 1;
       // The peer's streams arrive with their headers.
       if (target instanceof Http2Session) target.track(args[0]);
-      if (guest.alive) guest.loop.guarded(() => callbacks[index]?.apply(target, args));
+      const own = args.map((arg) => (Array.isArray(arg) ? guest.realm.Array.from(arg) : arg));
+      if (guest.alive) guest.loop.guarded(() => callbacks[index]?.apply(target, own));
     };
     routeHttp2(callbacks.length);
   };

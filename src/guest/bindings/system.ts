@@ -151,6 +151,10 @@ export function performanceBinding(guest: GuestProcess): Binding {
       };
     },
     uvMetricsInfo: () => [0, 0, 0],
+    constants: guest.realm.Object.create(
+      guest.realm.Object.prototype,
+      Object.getOwnPropertyDescriptors(constants),
+    ),
     milestones,
     now: () => (guest.micros() - startedAt) / millisecond,
     loopIdleTime: () => ((guest.micros() - startedAt) / millisecond) * (1 - cpuShare),

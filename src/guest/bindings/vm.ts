@@ -16,6 +16,9 @@ const { privateSymbols } = realBinding<{ privateSymbols: { contextify_context_pr
 const realTimeoutMsMin = 2_000;
 /** A constant in each context, which is not a property of its global object. */
 const completion = "$q_";
+/** Every context that may have microtasks slows down every turn, and many only evaluate one expression. */
+const mayQueueMicrotasks =
+  /=>|\{.*\}|\b(Promise|then|catch|finally|fromAsync|import|eval|Function|constructor|this|globalThis|WebAssembly)\b/s;
 const rewritten = new Memo<string>(1_000);
 
 function capturingEdits(code: string, node: AnyNode | null | undefined): Edit[] {
@@ -61,6 +64,7 @@ export function contextifyBinding(guest: GuestProcess): Binding {
 
   class ContextifyScript {
     readonly #script: vm.Script;
+    readonly #mayQueueMicrotasks: boolean;
 
     constructor(
       code: string,
@@ -76,6 +80,7 @@ export function contextifyBinding(guest: GuestProcess): Binding {
         return throwingItsValue(code, filename);
       };
       this.#script = translating(realm, () => new vm.Script(rewritten.get(code, rewrite), options));
+      this.#mayQueueMicrotasks = mayQueueMicrotasks.test(code);
       if (cachedData !== undefined) Object.assign(this, { cachedDataRejected: true });
     }
 
@@ -86,6 +91,7 @@ export function contextifyBinding(guest: GuestProcess): Binding {
 
     runInContext(sandbox: object | null, timeoutMs: number): unknown {
       const context = contextFor(sandbox);
+      if (this.#mayQueueMicrotasks) realm.runMicrotasksIn(context);
       const result = completionIn(context);
       const limit = timeoutMs < 0 ? {} : { timeout: Math.max(timeoutMs, realTimeoutMsMin) };
       const { v: enclosing } = result;
@@ -125,6 +131,7 @@ export function contextifyBinding(guest: GuestProcess): Binding {
       const handle = typeof sandbox === "symbol" ? context : sandbox;
       register(objectPrototype, guest.callbacks);
       contexts.set(handle, context);
+      if (typeof sandbox === "symbol") realm.runMicrotasksIn(context);
       if (hasOwnQueue) completesAtOnce.add(context);
       if (handle !== context) Reflect.set(handle, privateSymbols.contextify_context_private_symbol, true);
       return handle;
@@ -149,6 +156,7 @@ export function contextifyBinding(guest: GuestProcess): Binding {
         contextExtensions,
         parsingContext: contextFor(sandbox),
       };
+      realm.runMicrotasksIn(options.parsingContext);
       return { function: vm.compileFunction(code, parameters, options) };
     },
   };

@@ -2,23 +2,15 @@
 import * as realModuleApi from "node:module";
 import type { Guest } from "../guest.ts";
 import type { ModuleClass } from "./commonjs.ts";
+import { skipHooks } from "./hooks.ts";
 import { isPublicBuiltin } from "./resolve.ts";
-import { findSubstitute } from "./substitutions.ts";
 
 /** Modules that are useless in a simulation. Others, such as `child_process`, refuse only when they are used. */
 const refusedModules = new Set(["repl", "sqlite", "test", "test/reporters", "trace_events", "wasi"]);
 
-const refusedFunctions = ["findPackageJSON", "registerHooks", "runMain", "stripTypeScriptTypes"];
+const refusedFunctions = ["findPackageJSON", "runMain", "stripTypeScriptTypes"];
 const ignoredFunctions = ["_initPaths", "findSourceMap", "flushCompileCache", "getCompileCacheDir"];
 const publicModules = realModuleApi.builtinModules.filter(isPublicBuiltin);
-
-/** Hooks run in another thread. Those for TypeScript are not needed, and a program runs without those for tracing. */
-function registerHooks(guest: Guest, specifier: string): void {
-  if (findSubstitute(specifier, "") !== undefined) return;
-  if (!/import-in-the-middle|@opentelemetry\/instrumentation/.test(specifier))
-    guest.refuse("module.register");
-  guest.host.timeline.note(guest.host.name, "ignores the module hook that would trace ES modules");
-}
 
 /** Adds the rest of `node:module` to the class, as far as the running version of Node has it. */
 export function completeModuleApi(guest: Guest, Module: ModuleClass, syncExports: () => void): void {
@@ -33,7 +25,11 @@ export function completeModuleApi(guest: Guest, Module: ModuleClass, syncExports
     syncBuiltinESMExports: realm.own(syncExports),
     enableCompileCache: realm.own(() => realm.adopt({ status: compileCacheStatus.DISABLED })),
     SourceMap: realModuleApi.SourceMap,
-    register: realm.own((specifier: unknown) => registerHooks(guest, String(specifier))),
+    register: realm.own((specifier: unknown) => skipHooks(guest, "module.register", String(specifier))),
+    registerHooks: realm.own(() => {
+      skipHooks(guest, "module.registerHooks");
+      return realm.adopt({ deregister: realm.own(() => undefined) });
+    }),
     setSourceMapsSupport: realm.own((isEnabled: boolean) => guest.process.setSourceMapsEnabled(isEnabled)),
     getSourceMapsSupport: realm.own(() =>
       realm.adopt({ enabled: guest.process.sourceMapsEnabled, nodeModules: false, generatedCode: false }),

@@ -111,7 +111,7 @@ export class Loader {
       moduleFile(entry, source === undefined ? undefined : { text: source, format: "module" }),
     );
     if (file.format !== "module") {
-      const exports = this.#commonJs.load(file, null, true);
+      const exports = file.defaultExport(this.#commonJs.load(file, null, true));
       return createNamespace(new Map([["default", { read: () => exports, final: "evaluated" }]])).object;
     }
     const main = new SourceRecord(this.#host, file.url, file);
@@ -191,7 +191,9 @@ export class Loader {
     if (file.format === "module") return new SourceRecord(this.#host, url, file);
     const load = (): unknown => this.#commonJs.load(file, undefined);
     if (file.format === "json") return new SnapshotRecord(url, [], ["default"], load);
-    return new SnapshotRecord(url, file.exportNames(), commonJsNames, load);
+    return new SnapshotRecord(url, file.exportNames(), commonJsNames, load, (exports) =>
+      file.defaultExport(exports),
+    );
   }
 
   #builtin(specifier: string): unknown {

@@ -51,6 +51,13 @@ export class ModuleFile {
     }
   }
 
+  /** TypeScript without a package type may become CommonJS, which must not change its default export. */
+  defaultExport(exports: unknown): unknown {
+    const isCompiled =
+      this.mappings !== undefined && Object(exports).__esModule === true && "default" in Object(exports);
+    return isCompiled && declaredFormat(this.path) === undefined ? Object(exports).default : exports;
+  }
+
   shape(): ModuleShape {
     this.#shape ??= analyzeModule(this.text, this.url);
     return this.#shape;

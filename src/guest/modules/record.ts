@@ -125,12 +125,20 @@ export class SnapshotRecord extends ModuleRecord {
   readonly #values = new Map<string, unknown>();
   readonly #wholeNames: readonly string[];
   readonly #load: () => unknown;
+  readonly #whole: (loaded: unknown) => unknown;
 
-  /** @param wholeNames the names under which the loaded value itself is exported. */
-  constructor(url: string, names: Iterable<string>, wholeNames: readonly string[], load: () => unknown) {
+  /** @param wholeNames the names under which the loaded value is exported, as `whole` converts it. */
+  constructor(
+    url: string,
+    names: Iterable<string>,
+    wholeNames: readonly string[],
+    load: () => unknown,
+    whole = (loaded: unknown): unknown => loaded,
+  ) {
     super(url);
     this.#wholeNames = wholeNames;
     this.#load = load;
+    this.#whole = whole;
     for (const name of [...names, ...wholeNames]) {
       this.cells.set(name, { read: () => this.#values.get(name), final: "evaluated" });
     }
@@ -140,7 +148,7 @@ export class SnapshotRecord extends ModuleRecord {
     const exports = this.#load();
     for (const name of this.cells.keys()) {
       try {
-        if (this.#wholeNames.includes(name)) this.#values.set(name, exports);
+        if (this.#wholeNames.includes(name)) this.#values.set(name, this.#whole(exports));
         else if (Object.hasOwn(exports as object, name))
           this.#values.set(name, Reflect.get(exports as object, name));
       } catch {

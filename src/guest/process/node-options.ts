@@ -1,8 +1,9 @@
 /** The options of the `node` command, from `execArgv` and NODE_OPTIONS. */
 import type * as NodeFs from "node:fs";
 import { parseEnv } from "node:util";
+import { posixPath } from "../../prod/base/platform.ts";
 import type { Guest } from "../guest.ts";
-import { findSubstitute } from "../modules/substitutions.ts";
+import { skipHooks } from "../modules/hooks.ts";
 import { stackTraceLimit } from "./thread-hooks.ts";
 
 export interface Preloads {
@@ -18,8 +19,7 @@ const aliases: Readonly<Record<string, string>> = {
   "--experimental-loader": "--loader",
 };
 /** Ignoring these would run other code than a real process does. */
-const refused =
-  /^--(conditions|loader|(experimental-)?permission|preserve-symlinks(-main)?|frozen-intrinsics)$/;
+const refused = /^--(conditions|(experimental-)?permission|preserve-symlinks(-main)?|frozen-intrinsics)$/;
 /** Node's own JavaScript or the simulated bindings read these. */
 const forwarded =
   /^--(unhandled-rejections|dns-result-order|disable-warning|max-old-space-size|max-http-header-size|insecure-http-parser)$/;
@@ -51,15 +51,17 @@ function loadEnvFiles(guest: Guest, options: readonly Option[]): void {
   for (const [name, value] of options) {
     if (!name.startsWith("--env-file")) continue;
     const fs = guest.builtin<typeof NodeFs>("fs");
-    if (name === "--env-file" || fs.existsSync(`${value}`))
-      Object.assign(variables, parseEnv(fs.readFileSync(`${value}`, "utf8")));
+    const file = posixPath(`${value}`);
+    if (name === "--env-file" || fs.existsSync(file))
+      Object.assign(variables, parseEnv(fs.readFileSync(file, "utf8")));
   }
   for (const [name, value] of Object.entries(variables)) guest.process.env[name] ??= value;
 }
 
 function applyOption(guest: Guest, [name, value]: Option): void {
   const { process, realm, host, options } = guest;
-  if (handledElsewhere.test(name) || (name === "--loader" && findSubstitute(`${value}`, ""))) return;
+  if (handledElsewhere.test(name)) return;
+  if (name === "--loader") return skipHooks(guest, "the option --loader", `${value}`);
   if (refused.test(name)) guest.refuse(`the option ${name}`);
   if (name === "--disable-warning") options.set(name, [options.get(name) ?? [], value].flat());
   else if (forwarded.test(name)) options.set(name, name.endsWith("-size") ? Number(value) : value);

@@ -40,7 +40,7 @@ export class GuestRealm implements Realm {
   private readonly prototypes: ReadonlyMap<object, object>;
   private readonly sources: IntrinsicSources;
   /** Those of `node:vm`. */
-  private readonly contexts: vm.Context[] = [];
+  private readonly contexts = new Set<vm.Context>();
   private drainedAtEvent = -1;
 
   constructor(sources: Omit<IntrinsicSources, "compileWasm">) {
@@ -67,7 +67,7 @@ export class GuestRealm implements Realm {
   runMicrotasks(): void {
     runNatively.call(emptyScript, this.global, noTimeout, false, false, false);
     // Contexts cannot share a queue, and the microtasks of each may add to the others.
-    while (this.contexts.length > 0 && this.drainedAtEvent !== countPromiseEvents()) {
+    while (this.contexts.size > 0 && this.drainedAtEvent !== countPromiseEvents()) {
       this.drainedAtEvent = countPromiseEvents();
       for (const context of [...this.contexts, this.global])
         runNatively.call(emptyScript, context, noTimeout, false, false, false);
@@ -102,9 +102,14 @@ export class GuestRealm implements Realm {
     empty();
     Reflect.setPrototypeOf(Object.defineProperties(hidden, properties), prototype);
     if (isFixed) Object.preventExtensions(context);
-    routePromiseHooks();
-    this.contexts.push(context);
     return { context, objectPrototype };
+  }
+
+  /** From now on, `runMicrotasks` also runs those of this context. */
+  runMicrotasksIn(context: vm.Context): void {
+    if (context === this.global) return;
+    routePromiseHooks();
+    this.contexts.add(context);
   }
 
   compile(source: FunctionSource, context: vm.Context = this.global): (...args: unknown[]) => unknown {

@@ -43,7 +43,12 @@ export function stripTypes(text: string, path: string, format: Format, project?:
 /** Whether the project's output may depend on the types in other files, or on how `tsc` imports CommonJS. */
 function reliesOnCompiler({ options }: Project): boolean {
   const isIsolated = options.isolatedModules === true || options.verbatimModuleSyntax === true;
-  return !isIsolated || (emitsCommonJs(options) && options.esModuleInterop !== true);
+  // With decorators most files need it anyway, and the two compilers treat import cycles differently.
+  return (
+    !isIsolated ||
+    options.experimentalDecorators === true ||
+    (emitsCommonJs(options) && options.esModuleInterop !== true)
+  );
 }
 
 function compile(text: string, path: string, compilation: Compilation): Transpiled {
@@ -51,7 +56,10 @@ function compile(text: string, path: string, compilation: Compilation): Transpil
   // This also reports syntax errors, which do not stop `tsc`.
   const stripped = stripTypes(text, path, format, project);
   const syntax = path.endsWith("x") ? { name: "JSX", start: 0 } : findCompiledSyntax(text);
-  if (syntax === undefined && !(project?.includes(file) && reliesOnCompiler(project))) return stripped;
+  // `tsc` may drop `import a = require("a")` from an ES module.
+  const importsByRequire = format === "module" && /\bimport [\w$]+ = require\(/.test(text);
+  const prefersCompiler = project?.includes(file) && reliesOnCompiler(project) && !importsByRequire;
+  if (syntax === undefined && !prefersCompiler) return stripped;
   const emitted = runCompiler(compilation, syntax === undefined);
   if (emitted !== undefined) {
     const { mappings } = JSON.parse(emitted.map);

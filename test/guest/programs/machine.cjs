@@ -53,6 +53,7 @@ async function values() {
       util.getCallSites?.(),
     ],
     v8: [v8.getHeapSpaceStatistics(), structuredClone(new Error("", { cause: [] })).cause],
+    others: [perf.constants, require("node:tls").rootCertificates, require("node:sea").isSea()],
     dns: await require("node:dns").promises.lookup("localhost", { all: true }),
   };
   log(foreignParts(results, ""), util.isDeepStrictEqual(Buffer.of(1).toJSON().data, [1]));
