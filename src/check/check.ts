@@ -12,6 +12,9 @@ import { type Decision, decide, newPass } from "./selection.ts";
 import { type Counts, groupName, type Outcome, type Step } from "./step.ts";
 import { inputPath } from "./tree.ts";
 
+/** The folders of tests that have packages of their own, and where those are installed. */
+const packageFolders = { "test/simulate": "test/simulate/packages", "test/backends": "test/backends" };
+
 export interface CheckOptions {
   readonly root: string;
   readonly level: Level;
@@ -93,11 +96,17 @@ export class Check {
       inputs: [],
     });
     const types = script("types", "scripts/build.mjs", "--check");
-    if (!due.some(({ name }) => name.includes(":test/simulate/"))) return [types];
+    const needed = Object.entries(packageFolders).filter(([tests]) =>
+      due.some(({ name }) => name.includes(`:${tests}/`)),
+    );
+    if (needed.length === 0) return [types];
     const npm = process.env["npm_execpath"];
     if (npm === undefined) throw new UsageError("cannot find npm. Start this command with `npm run check`.");
-    const flags = ["--no-save", "--no-audit", "--ignore-scripts", "--prefix", "test/simulate/packages"];
-    return [types, script("simulated packages", npm, "install", ...flags)];
+    const flags = ["--no-save", "--no-audit", "--ignore-scripts", "--prefix"];
+    return [
+      types,
+      ...needed.map(([, folder]) => script(`packages of ${folder}`, npm, "install", ...flags, folder)),
+    ];
   }
 
   private record(step: Step, outcome: Outcome): void {

@@ -76,6 +76,9 @@ export class Plan {
       ...this.scenarios(),
       ...this.mutants(),
       ...nodes.flatMap((node) => this.tests("simulate", { node })),
+      ...(isRelease
+        ? [runningNode, ...nodes].filter(runsBackends).flatMap((node) => this.tests("backends", { node }))
+        : []),
     ];
   }
 
@@ -213,6 +216,11 @@ export class Plan {
   private trustingBase(triggers: readonly Input[]): Pick<Step, "triggers"> {
     return this.level === "change" ? { triggers } : {};
   }
+}
+
+/** The oldest version that their packages support, and the newest. */
+function runsBackends({ suffix, version }: NodeInstallation): boolean {
+  return /^[@v](22|26)\b/.test(suffix || version);
 }
 
 function globPattern(globs: readonly string[]): RegExp {

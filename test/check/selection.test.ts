@@ -28,6 +28,7 @@ const base = edit(new Tree(new Map()), {
   "test/log.test.ts": 'import "#core/log";',
   "test/broker.test.ts": 'import "#core/broker"; it("x @slow");',
   "test/simulate/a.test.ts": "",
+  "test/backends/a.test.ts": "",
   "test/interop/a.test.ts": 'it("x @slow");',
   "test/e2e/docs.test.ts": 'import "node:child_process";',
   "test/mutants/of-log.json": mutant("of-log", "src/core/log.ts"),
@@ -140,8 +141,8 @@ describe("the selection of a check", () => {
     const [all, release] = ["all", "release"].map((level) => due({}, { hasPassed: false, level }));
     expect(all).to.include.members(["package", "e2e:docs/A.md", "interop:test/interop/a.test.ts", ...broker]);
     expect(all.filter((name) => name.startsWith("simulate"))).to.have.length.of.at.least(4);
-    const added = release.filter((name) => !all.includes(name)).map((name) => name.replace(/\d*:.*/, ""));
-    expect([...new Set(added)]).to.have.members(["interop-slow", "quick@", "mutant"]);
+    const added = release.filter((name) => !all.includes(name)).map((name) => name.replace(/(@\d+)?:.*/, ""));
+    expect([...new Set(added)]).to.have.members(["interop-slow", "quick", "mutant", "backends"]);
   });
 
   it("repeats a step that failed, or that passed on another version of Node.js", () => {

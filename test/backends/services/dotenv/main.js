@@ -1,0 +1,4 @@
+import "dotenv/config";
+import { serve } from "../serve.js";
+
+serve(() => process.env.ANSWER);

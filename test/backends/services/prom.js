@@ -1,0 +1,5 @@
+import client from "prom-client";
+import { serve } from "./serve.js";
+
+client.collectDefaultMetrics();
+serve(async () => `ok ${await client.register.metrics()}`);

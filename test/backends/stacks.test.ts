@@ -1,0 +1,57 @@
+import { execFileSync } from "node:child_process";
+import * as fs from "node:fs";
+import { fileURLToPath } from "node:url";
+import { expect } from "chai";
+import { simulate } from "../../dist/simulate/simulate.js";
+import { compiledNest, stacks } from "./stacks.ts";
+
+const root = fileURLToPath(new URL(".", import.meta.url));
+
+/** Compiles NestJS, and creates the database that PGlite starts from. Another version of Node.js may do so too. */
+async function prepare(): Promise<void> {
+  execFileSync(
+    process.execPath,
+    ["node_modules/typescript/bin/tsc", "-p", "services/nest", "--outDir", compiledNest],
+    { cwd: root },
+  );
+  const image = `${root}.cache/pglite.tar`;
+  if (fs.existsSync(image)) return;
+  const database = await (await import("@electric-sql/pglite")).PGlite.create();
+  fs.writeFileSync(`${image}.${process.pid}`, await (await database.dumpDataDir("none")).bytes());
+  fs.renameSync(`${image}.${process.pid}`, image);
+  await database.close();
+}
+
+describe("common backends in a simulation", () => {
+  before(() => {
+    expect(
+      Number.parseInt(process.versions.node, 10),
+      "the version of Node.js that these packages need",
+    ).to.be.at.least(22);
+    return prepare();
+  });
+
+  for (const [name, { hosts, faults = { crashNode: "2s" }, failure, ...probe }] of Object.entries(stacks)) {
+    const data = { expect: /^ok/, ...probe };
+    const run = () =>
+      simulate({
+        root,
+        hosts,
+        faults,
+        data,
+        env: { DB: "db", CACHE: "cache", API: "api" },
+        client: "./client.js",
+        check: (answer) => void expect(answer).to.match(data.expect),
+        seconds: 3,
+        seeds: 1,
+        checkDeterminism: true,
+        shrink: false,
+        watchdogSeconds: 30,
+      });
+    if (failure === undefined) it(`runs ${name}, twice alike`, run);
+    else
+      it(`explains why it cannot run ${name}`, async () => {
+        expect((await run().catch((error) => error)).message).to.match(failure);
+      });
+  }
+});
