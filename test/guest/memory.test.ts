@@ -11,11 +11,13 @@ const client = async (sim) => {
     fill(stream);
   });
   fill(http2.connect("http://localhost").request({ ":method": "POST" }));
+  new MessageChannel().port1.on("message", () => undefined);
+  (await import("node:vm")).runInNewContext("(async () => body)()", { body: new Response("a").body });
   await sim.sleep(100);
 };
 
 describe("a finished run @slow", () => {
-  it("is not kept in memory by its open HTTP/2 streams", async () => {
+  it("is not kept in memory by its open HTTP/2 streams, ports or contexts", async () => {
     const realmsAfter = async (runs: number): Promise<number> => {
       for (let n = 0; n < runs; n++) passed(await run({ client }));
       return await runRequest("realms");

@@ -44,5 +44,5 @@ export function processWrapBinding(guest: Guest): Binding {
 
     unref(): void {}
   }
-  return { Process };
+  return { Process, getEnvPairs: () => Object.entries(guest.process.env).map((pair) => pair.join("=")) };
 }

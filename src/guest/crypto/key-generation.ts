@@ -92,7 +92,9 @@ export function keyGenerationJobs(guest: Guest): Record<string, PrepareJob> {
   return {
     EcKeyPairGenJob: onCurve("EcKeyPairGenJob", native["OPENSSL_EC_NAMED_CURVE"]),
     NidKeyPairGenJob: onCurve("NidKeyPairGenJob"),
-    NamedKeyPairGenJob: onCurve("NamedKeyPairGenJob"),
+    // Outside Web Crypto, some versions accept only lowercase names.
+    NamedKeyPairGenJob: (mode, name, ...rest) =>
+      onCurve("NamedKeyPairGenJob")(mode, `${name}`.toLowerCase(), ...rest),
     DsaKeyPairGenJob: () => refuse(guest, "dsa"),
     DhKeyPairGenJob: () => refuse(guest, "dh"),
     RsaKeyPairGenJob:
