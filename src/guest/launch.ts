@@ -9,6 +9,8 @@ export const nodeFlags: readonly string[] = [
   "--no-flush-bytecode",
   // Compiling and collecting on other threads costs more CPU time, which other seeds could use.
   "--single-threaded",
+  // The young generation would soon grow to this size, after many small collections.
+  "--min-semi-space-size=16",
 ];
 
 /** The engine reads the locale once per process, so guests cannot have their own. */

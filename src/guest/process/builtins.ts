@@ -33,6 +33,20 @@ const replacements: Readonly<Record<string, (guest: Guest) => unknown>> = {
   "internal/buffer": () => realModule("internal/buffer"),
 };
 
+/** The parser creates the list in the outer realm. It is copied by guest code, which the engine can inline. */
+const copyRawHeaders: FunctionSource = {
+  filename: import.meta.url,
+  parameters: ["IncomingMessage"],
+  body: `"use strict";
+    const { prototype } = IncomingMessage;
+    const add = prototype._addHeaderLines;
+    prototype._addHeaderLines = function (headers, count) {
+      const copy = new Array(headers?.length ?? 0);
+      for (let at = 0; at < copy.length; at++) copy[at] = headers[at];
+      add.call(this, copy, count);
+    };`,
+};
+
 /** Applied after a module has run. */
 const patches: Readonly<Record<string, (module: Module, guest: Guest) => void>> = {
   // Node asks for a second realm only to run regular expressions without side effects.
@@ -56,15 +70,7 @@ const patches: Readonly<Record<string, (module: Module, guest: Guest) => void>> 
     const realValue = exports["getOptionValue"] as (name: string) => unknown;
     exports["getOptionValue"] = (name: string) => guest.options.get(name) ?? realValue(name);
   },
-  // The parser creates the list of raw headers in the outer realm.
-  _http_incoming: ({ exports }, { realm }) => {
-    const { prototype } = exports["IncomingMessage"] as () => void;
-    const { _addHeaderLines: add } = prototype;
-    const { slice } = realm.Array.prototype;
-    prototype._addHeaderLines = function (this: unknown, headers: string[] | undefined, count: number) {
-      add.call(this, headers && slice.call(headers), count);
-    };
-  },
+  _http_incoming: ({ exports }, { realm }) => void realm.compile(copyRawHeaders)(exports["IncomingMessage"]),
   tls: ({ exports }, guest) => patchTls(exports, guest),
   "internal/dns/utils": ({ exports }) => (exports["initializeDns"] as () => void)(),
   "internal/js_stream_socket": (module) => {
