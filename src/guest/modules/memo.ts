@@ -7,6 +7,10 @@ export class Memo<Value> {
     this.#entriesMax = entriesMax;
   }
 
+  has(key: string): boolean {
+    return this.#entries.has(key);
+  }
+
   get(key: string, compute: () => Value): Value {
     let entry = this.#entries.get(key);
     if (entry === undefined) {

@@ -92,6 +92,10 @@ export class ModuleFile {
 const files = new Memo<ModuleFile>(50_000);
 const replacedFiles = new Memo<ModuleFile>(1_000);
 
+export function isModuleLoaded(path: string): boolean {
+  return files.has(path);
+}
+
 export function moduleFile(path: string, replacement?: Replacement): ModuleFile {
   if (replacement === undefined) return files.get(path, () => new ModuleFile(path));
   const { text, format } = replacement;

@@ -5,7 +5,7 @@ import { orUndefined } from "../or-undefined.ts";
 import { parseSourceMapUrl, sourceMapPayload } from "../typescript/source-map-url.ts";
 import { readModule } from "./changes.ts";
 import { Memo } from "./memo.ts";
-import { moduleFile } from "./module-file.ts";
+import { isModuleLoaded, moduleFile } from "./module-file.ts";
 import { isTypeScript, modulePath, moduleUrl } from "./resolve.ts";
 
 /** `base` locates the map's sources. */
@@ -38,9 +38,10 @@ export function mapFrame(
   const isSource = isTypeScript(name);
   if (!(isSource || mapsJavaScript) || !/^(file:)?\//.test(name)) return frame;
   if (replacedEntry !== undefined && name === moduleUrl(replacedEntry).href) return frame;
-  const found = maps.get(name, () =>
-    orUndefined(() => readSourceMap(name.startsWith("/") ? name : modulePath(name))),
-  );
+  const path = name.startsWith("/") ? name : orUndefined(() => modulePath(name));
+  // A script of `node:vm` may have any name.
+  if (path === undefined || !isModuleLoaded(path)) return frame;
+  const found = maps.get(path, () => orUndefined(() => readSourceMap(path)));
   const [line, column] = [frame.getLineNumber() ?? 1, frame.getColumnNumber() ?? 1];
   const entry = found?.map.findEntry(line - 1, column - 1) ?? {};
   if (!("originalSource" in entry) || entry.originalSource === undefined) return frame;
