@@ -51,7 +51,9 @@ describe("common backends in a simulation", () => {
     if (failure === undefined) it(`runs ${name}, twice alike`, run);
     else
       it(`explains why it cannot run ${name}`, async () => {
-        expect((await run().catch((error) => error)).message).to.match(failure);
+        const { message, page } = await run().catch((error) => error);
+        expect(message).to.match(failure);
+        fs.rmSync(page);
       });
   }
 });

@@ -136,5 +136,6 @@ describe("TypeScript in a simulated process", () => {
       watchdogSeconds: 2,
     }).catch((error) => error);
     expect(failure.message).to.match(/at spin .*main\.ts:2:/);
+    if (failure.page !== undefined) fs.rmSync(failure.page);
   });
 });
