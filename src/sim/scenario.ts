@@ -157,6 +157,8 @@ export interface WorkloadWorld {
   client(): ClientHost;
   /** Calls `act` at time `at`. */
   at(at: Micros, act: () => void): void;
+  /** The bytes left for client entries on a node that cannot extend its log. Undefined for any other. */
+  clientSpace?(node: NodeId, group: GroupId): number | undefined;
   /** Ends the run because a response to a client violates a property. */
   fail(violation: Violation): void;
 }

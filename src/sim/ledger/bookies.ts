@@ -323,7 +323,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     const { clock, disk, random, events } = ports;
     const { world } = this.cluster;
     const measure = measureVolume(world.diskOf(this.machine), world.draw("bookie.hasQuota", 0) % 2 === 0);
-    const watched = watchCopies(ports.wire, clock, this.monitor);
+    const watched = watchCopies(this.cluster, ports);
     const wire: WireNetwork = {
       listen: (...on) => this.listen(...on),
       // A bookie refills itself and repairs itself independently, so both may copy the same entry.

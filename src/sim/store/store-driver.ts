@@ -55,6 +55,7 @@ export class StoreDriver {
         yield* this.drain(store);
         if (run.between(0, 7) === 0) yield* this.readCorrupt(store);
         this.trim(store);
+        if (run.between(0, 15) === 0) yield* this.lendSpace(store);
         if (run.between(0, 3) === 0) yield* corruptOffsetTable(run, machine.disk);
         machine.completed();
       }
@@ -177,6 +178,14 @@ export class StoreDriver {
     store.replace(end);
     this.append(store);
     if (run.between(0, 1) === 0) this.machine.killSoon();
+  }
+
+  /** Gives up preallocated space, as for a snapshot on a full disk. */
+  private *lendSpace(store: LogStore): Task<void> {
+    const steps = this.run.between(1, 3);
+    this.run.note("releases space of", { steps });
+    for (let step = 0; step < steps; step++) yield* wait<boolean>((done) => store.releaseReservedSpace(done));
+    store.preallocator.reclaimSpace();
   }
 
   private trim(store: LogStore): void {

@@ -1,4 +1,5 @@
 import type { NodeId } from "../../core/base/brand.ts";
+import { recordOverheadBytes } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { kibibyte, type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { Client } from "../../core/client/client.ts";
@@ -7,6 +8,7 @@ import { between } from "../../core/io/random.ts";
 import { type Operation, resultKeys } from "../history/history.ts";
 import { decodePayload, encodePayload, payloadKeyOf } from "../history/payload.ts";
 import type { Recorder } from "../history/recorder.ts";
+import { simulatedLimits } from "../log/core-node.ts";
 import type { Burst } from "../nemesis/fault-controls.ts";
 import type { ClientHost, WorkloadOptions } from "../scenario.ts";
 import { type BurstClient, Bursts } from "./burst.ts";
@@ -70,6 +72,7 @@ export interface LoadWorld {
   connect(host: ClientHost, pendingAppendsMax: number | undefined, drained: () => void): Client;
   /** Picks a node to address explicitly. */
   nodeAt(draw: number): NodeId;
+  clientSpace(node: NodeId): number | undefined;
 }
 
 /** One workload client. It makes calls at random times, keeps several in flight, and records each result. */
@@ -210,6 +213,10 @@ export class LoadClient {
 
   private appends(): void {
     const burst = this.draw(slot.burst);
+    // With less space, a node counts as full. With more, it gets an entry that just fits or just does not.
+    const space = this.world.clientSpace(this.world.nodeAt(this.draw(slot.target))) ?? 0;
+    if (space >= simulatedLimits.messageBytesMax)
+      return this.appendAll([space - (burst % (recordOverheadBytes + 16))]);
     const calls = burst % burstOneIn === 0 ? between(Math.floor(burst / burstOneIn), 2, burstCallsMax) : 1;
     for (let i = 0; i < calls && this.onQueueDrained === undefined; i++) {
       this.append(slot.batch + i, slot.bytes + i * 64);

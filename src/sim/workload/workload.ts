@@ -161,6 +161,7 @@ export class Workload implements WorkloadPort {
       at: (at, act) => this.world.at(at, act),
       connect: (host, pendingAppendsMax, drained) =>
         connect(this.world, group, host, { pendingAppendsMax, drained }),
+      clientSpace: (node) => this.world.clientSpace?.(node, group),
       nodeAt: (draw) => this.addressable[draw % this.addressable.length] as NodeId,
     };
     const clients: LoadClient[] = [];

@@ -1,5 +1,6 @@
 import type { Report } from "../checker/checker.ts";
 import type { Cluster } from "../cluster.ts";
+import { DiskOracle } from "../log/disk-oracle.ts";
 import type { WorkloadWorld } from "../scenario.ts";
 import type { World } from "../world/world.ts";
 
@@ -14,6 +15,7 @@ export function workloadWorld(world: World, cluster: Cluster, report: Report): W
     at: (at, act) => {
       world.scheduler.call(at, act);
     },
+    clientSpace: (node, group) => new DiskOracle(cluster).clientSpace(node, group, 0),
     fail: (violation) => report.fail(violation),
   };
 }

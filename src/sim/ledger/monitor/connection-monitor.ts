@@ -153,6 +153,8 @@ export class BookieConnectionMonitor {
     }
     this.pending.delete(key);
     this.check(pending, response, v2?.entries ?? []);
+    if (response.type === "write-lac" && response.status === "EOK")
+      this.checkOrder(pending, response.ledgerId);
     const { cluster, files, monitor } = this.bookie;
     const unsynced = files.journal.checkResponse(pending.exchange, response);
     if (unsynced !== undefined)
@@ -200,6 +202,19 @@ export class BookieConnectionMonitor {
       const isFailedRead = status === "EIO" || status === "EUNKNOWNLEDGERSTATE";
       if (!isFailedRead || exchange.request.type !== "read") monitor.model.retract(exchange);
     }
+  }
+
+  /** The bookie keeps the explicit LAC that it executes last. */
+  private checkOrder(answered: Pending, ledgerId: bigint): void {
+    for (const {
+      exchange: { request, tick },
+    } of this.pending.values())
+      if (request.type === "write-lac" && request.ledgerId === ledgerId && tick < answered.exchange.tick)
+        this.fail(
+          answered,
+          "bookie-lac",
+          `out of order: expected the earlier LAC ${request.lac} first, but that still waits`,
+        );
   }
 
   /** Call regularly. @param calmFor how long nothing has slowed the bookie down. */

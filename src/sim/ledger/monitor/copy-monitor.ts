@@ -1,10 +1,11 @@
 import { concatBytes } from "../../../core/base/bytes.ts";
 import { type Micros, second } from "../../../core/base/units.ts";
-import type { Clock } from "../../../core/io/clock.ts";
 import type { WireNetwork } from "../../../core/io/wire.ts";
+import { ledgerName } from "../../../core/ledger/events.ts";
 import { decodeRequest, decodeResponse } from "../../../core/ledger/protocol/frames.ts";
+import { brokenPrecondition } from "../../checker/precondition.ts";
+import type { ClusterPorts, LedgerCluster } from "../ledger-cluster.ts";
 import { listedIn } from "../model/bookie-reads.ts";
-import type { BookieMonitor } from "./bookie-monitor.ts";
 
 /** Shorter than the timeout of the request, after which its response no longer counts. */
 const bindingFor: Micros = 1 * second;
@@ -17,11 +18,14 @@ interface Listing {
 }
 
 /**
- * Watches the connections from one bookie to the others.
+ * Watches the connections of a process that repairs ledgers.
  *
  * - `no-needless-copy`: repair does not send an entry to a bookie that has just listed it.
  */
-export function watchCopies(wire: WireNetwork, clock: Clock, monitor: BookieMonitor): WireNetwork["connect"] {
+export function watchCopies(
+  cluster: LedgerCluster,
+  { wire, clock, process }: ClusterPorts,
+): WireNetwork["connect"] {
   return (address, protocol, handlers) => {
     /** The latest of each ledger. */
     const listings = new Map<bigint, Listing>();
@@ -55,8 +59,10 @@ export function watchCopies(wire: WireNetwork, clock: Clock, monitor: BookieMoni
         listing?.entries?.has(request.entryId) &&
         now - listing.askedAt <= bindingFor
       ) {
-        const what = `copies entry ${request.entryId} of ledger ${request.ledgerId} to ${address}, which has it`;
-        monitor.fail("no-needless-copy", what, request.ledgerId);
+        const ledger = ledgerName(request.ledgerId);
+        const action = `${process.id} copies entry ${request.entryId} of ${ledger} to ${cluster.machineOf(address)}`;
+        const mismatch = { expected: "an entry that it lacks", actual: "it has just listed this one" };
+        cluster.world.fail(brokenPrecondition("no-needless-copy", action, mismatch, [ledger]));
       }
       return send(frame, parts);
     };

@@ -15,7 +15,7 @@ import { type MetadataRule, metadataRule } from "./metadata-rules.ts";
 export class AuditRules implements RequestObserver {
   private readonly cluster: LedgerCluster;
   private readonly registry: LedgerRegistry;
-  /** The machines that have been the auditor. */
+  /** The bookies that have been the auditor, as `bookie cookieZxid`. */
   private readonly auditors = new Set<string>();
   /** As `ledgerId bookie cookieZxid`. */
   private readonly listings = new Set<string>();
@@ -25,15 +25,22 @@ export class AuditRules implements RequestObserver {
     this.registry = registry;
     cluster.requestObservers.push(this);
     cluster.metadataRules.push(
+      metadataRule("set", /\/underreplication\/report$/, "audit-is-proved", ({ data }) =>
+        this.checkReport(new TextDecoder().decode(data)),
+      ),
       metadataRule("set", /\/underreplication\/audit$/, "audit-is-proved", ({ data }) =>
         this.checkRecord(Number(new TextDecoder().decode(data).split(" ")[2])),
       ),
     );
-    const election = `${cluster.root}/${auditorPath}`;
     cluster.ensemble.observe((path) => {
-      const znode = path === election ? cluster.ensemble.view(path) : undefined;
-      if (znode !== undefined) this.auditors.add(cluster.machineOf(new TextDecoder().decode(dataOf(znode))));
+      if (path.endsWith(auditorPath) || path.includes("/cookies/")) this.noteAuditor();
     });
+  }
+
+  private noteAuditor(): void {
+    const znode = this.cluster.ensemble.view(`${this.cluster.root}/${auditorPath}`);
+    const bookie = znode && new TextDecoder().decode(dataOf(znode));
+    if (bookie !== undefined) this.auditors.add(`${bookie} ${this.cookieZxid(bookie)}`);
   }
 
   private cookieZxid(bookie: BookieId): number {
@@ -44,11 +51,27 @@ export class AuditRules implements RequestObserver {
   answered(client: string, bookie: BookieId, request: BookieRequest): void {
     if (request.type !== "list-entries") return;
     // An operator's command lists the bookie to which it moves entries. A bookie's own refill does not count.
-    if (this.auditors.has(client) || client !== this.cluster.machineOf(bookie))
+    if (
+      this.auditors.has(`${bookie} ${this.cookieZxid(bookie)}`) ||
+      client !== this.cluster.machineOf(bookie)
+    )
       this.listings.add(`${request.ledgerId} ${bookie} ${this.cookieZxid(bookie)}`);
   }
 
-  private checkRecord(zxid: number): ReturnType<MetadataRule["check"]> {
+  /** A report counts every ledger that is not verified since the latest change of the cookies that it has seen. */
+  private checkReport(report: string): ReturnType<MetadataRule["check"]> {
+    const { ensemble, root } = this.cluster;
+    const [, epoch = "", count] = report.split(" ");
+    const { czxid = 0, pzxid = 0, created = 0 } = ensemble.view(`${root}/cookies`)?.znode ?? {};
+    const childrenVersion = 2 * created - [...ensemble.tree.childrenOf(`${root}/cookies`)].length;
+    return epoch.split("/").includes(`${czxid}.${childrenVersion}`)
+      ? this.checkRecord(pzxid, Number(count))
+      : undefined;
+  }
+
+  /** @param admitted how many ledgers the auditor reports as under-replicated. */
+  private checkRecord(zxid: number, admitted = 0): ReturnType<MetadataRule["check"]> {
+    const unverified = new Set<bigint>();
     const { cluster, registry } = this;
     if (cluster.hadWrongMetadata) return undefined;
     const cookies = new Map(cluster.bookieIds.map((bookie) => [bookie, this.cookieZxid(bookie)]));
@@ -62,6 +85,7 @@ export class AuditRules implements RequestObserver {
           const cookie = cookies.get(bookie) ?? Number.POSITIVE_INFINITY;
           const isListed = this.listings.has(`${ledgerId} ${bookie} ${cookie}`);
           if (cookie > zxid || (isListed && cluster.watch(bookie).has(ledgerId, entryId))) continue;
+          if (unverified.add(ledgerId).size <= admitted) continue;
           return {
             expected: `a verified copy of entry ${entryId} of ledger ${ledgerId} on ${cluster.machineOf(bookie)}`,
             actual: isListed

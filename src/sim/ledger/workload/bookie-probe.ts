@@ -76,6 +76,9 @@ export class BookieProbe {
     const burst = (left: number): void => {
       if (!isOpen) return;
       if (left === 0 || cluster.areFaultsOver) return this.leave(wire);
+      if (usedKeys === undefined && dice.oneIn(4))
+        for (const request of this.lateRecovery(bookie))
+          wire.send(encodeOutgoingRequest(request, BigInt(++this.count)));
       const size = dice.oneIn(25) ? 40 : 1 + dice.below(6);
       for (let n = 0; n < size; n++) {
         const frame = this.frameOf(bookie, usedKeys);
@@ -152,7 +155,7 @@ export class BookieProbe {
   }
 
   /** An add to a ledger that the bookie has fenced and collected, if there is one. */
-  private addOfPausedWriter(bookie: BookieId): OutgoingRequest | undefined {
+  private addOfPausedWriter(bookie: BookieId): Extract<OutgoingRequest, { type: "add" }> | undefined {
     const collected = [...this.cluster.watch(bookie).model.ledgers].filter(
       ([ledgerId, { isCollected, durable }]) =>
         ledgerId < scratchIdMin && isCollected && durable.fencedAt < never,
@@ -162,6 +165,15 @@ export class BookieProbe {
     const { key: masterKey = wrongKey, lastEntryId } = durable;
     const entryId = lastEntryId + 1;
     return { type: "add", ledgerId, entryId, masterKey, body: int64s(ledgerId, entryId, -1, 0) };
+  }
+
+  /** A fence of such a ledger, between two explicit LACs of its writer. */
+  private lateRecovery(bookie: BookieId): readonly OutgoingRequest[] {
+    const add = this.addOfPausedWriter(bookie);
+    if (add === undefined) return [];
+    const { ledgerId, masterKey } = add;
+    const lac = { type: "write-lac", ledgerId, masterKey, lac: -1, body: int64s(ledgerId, -1) } as const;
+    return [lac, { type: "read", ledgerId, masterKey, entryId: -1, flag: "FENCE_LEDGER" }, lac];
   }
 
   private readOfAnyLedger(bookie: BookieId): OutgoingRequest {

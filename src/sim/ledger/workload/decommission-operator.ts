@@ -11,6 +11,7 @@ import { LedgerStore } from "../../../core/ledger/metadata/ledger-store.ts";
 import { decommissioningPath, setSwitch } from "../../../core/ledger/metadata/switches.ts";
 import { sleep } from "../../../core/ledger/repair/copies.ts";
 import { type BookieObserver, type BookieProcess, repair } from "../bookies.ts";
+import { watchCopies } from "../monitor/copy-monitor.ts";
 import type { ReplacementMonitor } from "../monitor/replacement-monitor.ts";
 import type { Workload } from "./ledger-client.ts";
 
@@ -65,7 +66,8 @@ export class DecommissionOperator implements BookieObserver {
   start(): void {
     const { cluster, limits } = this.workload;
     const host = cluster.world.client();
-    const { clock, random, wire } = host;
+    const { clock, random } = host;
+    const wire = { listen: host.wire.listen.bind(host.wire), connect: watchCopies(cluster, host) };
     const events = {
       emit: (event: ObjectEvent): void => {
         host.events.emit(event);

@@ -12,6 +12,7 @@ import type { JournalCrashes } from "../faults/journal-crashes.ts";
 import type { ClusterPorts, LedgerCluster } from "../ledger-cluster.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
 import type { LedgerRegistry } from "../model/ledger-registry.ts";
+import { BusyMonitor } from "../monitor/busy-monitor.ts";
 import { WakeMonitor } from "../monitor/wake-monitor.ts";
 
 const watchdogInterval: Micros = 500 * millisecond;
@@ -63,6 +64,7 @@ export class SimLedgerClient {
   readonly metadata: Metadata;
   readonly ledgers: Ledgers;
   readonly wakes: WakeMonitor;
+  private readonly busy: BusyMonitor;
   private readonly life: number;
   private readonly pending = new Set<Pending>();
   /** When a metadata server last answered a read of each ledger's znode. */
@@ -83,6 +85,7 @@ export class SimLedgerClient {
       { root: cluster.root, limits },
     );
     this.wakes = new WakeMonitor(this);
+    this.busy = new BusyMonitor(this);
     clientFaults.follow(this.name, metadata);
     this.watchMetadataReads();
     this.watchProgress();
@@ -257,8 +260,10 @@ export class SimLedgerClient {
 
   private watchProgress(): void {
     const { clock } = this.ports;
-    clock.at(clock.monotonic() + watchdogInterval, () => {
+    const deadline = clock.monotonic() + watchdogInterval;
+    clock.at(deadline, () => {
       if (this.isClosed) return;
+      this.busy.check(deadline);
       const limit = this.now - this.completesWithin;
       for (const { what, model, startedAt, calmSince } of this.pending)
         if (startedAt < limit && calmSince() < limit)

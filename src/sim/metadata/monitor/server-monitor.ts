@@ -94,6 +94,11 @@ export class ServerMonitor implements ServerView {
   private leaderlessAt = Number.POSITIVE_INFINITY;
   private isStopping = false;
   private timerSteps = 0;
+  /** By the server's clock: when it last found that it did not lead. */
+  private followedAt = Number.NEGATIVE_INFINITY;
+  private followedState = initialState;
+  /** By the server's clock: when it last had a connection of each session. */
+  private readonly servedAt = new Map<bigint, Micros>();
 
   constructor(options: ServerMonitorOptions) {
     this.options = options;
@@ -252,6 +257,7 @@ export class ServerMonitor implements ServerView {
         for (const connection of this.connections)
           connection.mayClose ||=
             entry?.kind === "expire" && entry.sessions.includes(connection.model.session);
+        if (entry?.kind === "expire") for (const session of entry.sessions) this.checkFullTimeout(session);
         log.propose(body);
       },
       append: (body, failed) => {
@@ -262,6 +268,18 @@ export class ServerMonitor implements ServerView {
         });
       },
     };
+  }
+
+  /** A new leader restarts the timeout of every session that it inherits and does not serve itself. */
+  private checkFullTimeout(session: bigint): void {
+    const { timeoutMs = 0 } = this.followedState.sessions.get(session) ?? {};
+    const ledMs = Math.ceil((this.clock.monotonic() - this.followedAt) / millisecond);
+    if (ledMs >= timeoutMs || (this.servedAt.get(session) ?? 0) >= this.followedAt) return;
+    this.fail(
+      "sessions-last",
+      [sessionName(session)],
+      `${this.node} proposes its expiry: expected ${timeoutMs} ms as the leader first, but it has led for ${ledMs} ms`,
+    );
   }
 
   /** Samples the leader at the same moments as the server's timer does. */
@@ -275,6 +293,8 @@ export class ServerMonitor implements ServerView {
     if (!this.isServing) this.stableSince = Number.POSITIVE_INFINITY;
     else if (leader !== this.leader || this.stableSince > this.now()) this.stableSince = this.now();
     this.leader = leader;
+    if (leader !== this.node) [this.followedAt, this.followedState] = [this.clock.monotonic(), this.state];
+    for (const { model } of this.connections) this.servedAt.set(model.session, this.clock.monotonic());
     const { cues, serverId } = this.options;
     this.timerSteps += 1;
     if (leader === this.node && this.timerSteps % 4 === 3) cues.expiryCheckIn(this.limits.tick / 4);
