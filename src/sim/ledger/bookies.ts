@@ -204,7 +204,18 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
           this.lookupFailedAt = this.cluster.world.now();
         done(error, value);
       };
-    metadata.get = (path, done, watch) => get(path, noting(done), watch);
+    const exists = metadata.exists.bind(metadata);
+    metadata.exists = (path, done, watch) => {
+      const answered: typeof done = (error, stat) => {
+        if (error === undefined && stat === undefined) this.monitor.foundMissing(this.cluster.ledgerAt(path));
+        done(error, stat);
+      };
+      exists(path, answered, watch);
+    };
+    metadata.get = (path, done, watch) => {
+      if (path.endsWith("/INSTANCEID")) this.monitor.checksInstanceId();
+      get(path, noting(done), watch);
+    };
     metadata.sync = (path, done) => sync(path, noting(done));
   }
 

@@ -1,7 +1,7 @@
-import { getU64 } from "../../../core/base/bytes.ts";
 import type { Span } from "../../../core/broker/index/run.ts";
 import { spanOfName } from "../../../core/broker/index/run-format.ts";
 import type { Report } from "../../checker/checker.ts";
+import { stateEnd } from "../../checker/files/durable-log.ts";
 import { directoryAt, durableNames, rule, watchFiles } from "../../checker/files/file-rules.ts";
 import { brokenPrecondition, listOrNone, type Mismatch } from "../../checker/precondition.ts";
 import type { DiskWorld } from "../../world/disk.ts";
@@ -40,7 +40,7 @@ export function watchIndexFiles(report: Report, disk: DiskWorld, facts: IndexFac
   watchFiles(report, disk, directory, [removal], [aboutGroup]);
   disk.observers.push(({ kind, path, file }) => {
     if (kind !== "rename" || !/\/(snapshot|checkpoint)\.new$/.test(path)) return;
-    const offset = facts.base + getU64(file.read(10, 8), 0) - 1;
+    const offset = facts.base + stateEnd(file).index;
     const mismatch = checkCovered({ from: offset, to: offset });
     if (mismatch !== undefined)
       report.fail(

@@ -1,4 +1,4 @@
-import { getU32 } from "../../../core/base/bytes.ts";
+import { getU32, getU64 } from "../../../core/base/bytes.ts";
 import { LogError } from "../../../core/base/errors.ts";
 import {
   type BatchHeader,
@@ -135,6 +135,12 @@ export class DurableLog {
 /** The number in the name of a segment, a snapshot or an entry log. */
 export function numberInName(name: string): number {
   return Number.parseInt(name.slice(name.lastIndexOf("-") + 1), 10);
+}
+
+/** The last entry of a snapshot or a checkpoint. It follows the magic number, the checksum and the version. */
+export function stateEnd(file: SimFile): { readonly index: number; readonly term: number } {
+  const bytes = file.read(10, 16);
+  return { index: getU64(bytes, 0) - 1, term: getU64(bytes, 8) };
 }
 
 export function unlessCorrupt<T>(decode: () => T): T | undefined {

@@ -10,7 +10,7 @@ import type { SimFile } from "../../world/sim-file.ts";
 import type { Checker, Report } from "../checker.ts";
 import type { ClusterModel, GroupModel, Member } from "../model/cluster-model.ts";
 import { brokenPrecondition, listOrNone, type Mismatch } from "../precondition.ts";
-import { type DurableLog, numberInName } from "./durable-log.ts";
+import { type DurableLog, numberInName, stateEnd } from "./durable-log.ts";
 import { type Change, inheritedNames, rule, watchFiles } from "./file-rules.ts";
 import { type LogOwner, logFileRules } from "./log-file-rules.ts";
 
@@ -75,6 +75,8 @@ class MemberFiles implements LogOwner {
   private readonly log: DurableLog;
   private readonly group: GroupFacts;
   private hasFoundCorruption = false;
+  /** Whether the log had the last entry of the latest snapshot that was fetched. */
+  private hasFetchedEntry = false;
   /** The term of each record that a repair has written and not reported yet. */
   private readonly repaired = new Map<number, number>();
 
@@ -106,6 +108,11 @@ class MemberFiles implements LogOwner {
         this.group.startIndex = Math.max(this.group.startIndex, event.first - 1);
         return;
       case "restored":
+        if (event.replaced && this.hasFetchedEntry)
+          this.expect("valid-snapshot", "replaces its log", {
+            expected: `a log without the snapshot's last entry ${event.index}`,
+            actual: "it has that entry",
+          });
         return this.expect(
           "valid-snapshot",
           `installs the snapshot ${event.index}`,
@@ -201,8 +208,7 @@ class MemberFiles implements LogOwner {
 
   private checkTaken(file: SimFile, name: string): Mismatch | undefined {
     if (name === "snapshot.new") this.group.snapshots?.add(crc32c(file.read(0, file.length)));
-    // The last index follows the magic number, the checksum and the version.
-    const index = getU64(file.read(10, 8), 0) - 1;
+    const { index } = stateEnd(file);
     const { syncedIndex } = this.member;
     if (index <= syncedIndex || this.log.snapshots.some((later) => later >= index)) return undefined;
     return {
@@ -212,6 +218,8 @@ class MemberFiles implements LogOwner {
   }
 
   private checkFetched(file: SimFile): Mismatch | undefined {
+    const { index, term } = stateEnd(file);
+    this.hasFetchedEntry = this.member.holds(index, term);
     if (this.group.snapshots?.has(crc32c(file.read(0, file.length))) !== false) return undefined;
     return {
       expected: "an exact copy of a peer's snapshot",

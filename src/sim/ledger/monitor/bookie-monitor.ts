@@ -35,6 +35,10 @@ export class BookieMonitor {
   protectedLedger: bigint | undefined;
   /** Orphans that an operator has told it to keep. */
   kept: readonly bigint[] = [];
+  /** By ledger: how often this process has found its znode missing. */
+  private readonly absences = new Map<bigint, number>();
+  /** The ledgers that were missing twice before this process last read the cluster's instance id. */
+  private readonly provenDeleted = new Set<bigint>();
   private readonly world: ServiceWorld;
   readonly id: BookieId;
   private readonly znodeOf: (ledgerId: bigint) => ZnodeView | undefined;
@@ -129,6 +133,8 @@ export class BookieMonitor {
     this.isLost = false;
     this.hasLimbo = () => node.limbo.all.size > 0;
     this.model.restarted();
+    this.absences.clear();
+    this.provenDeleted.clear();
     this.checkEntries(entries, checkedEntriesMax);
     this.watchDeletions(node, bookie);
     this.watchResolutions(entries);
@@ -178,6 +184,14 @@ export class BookieMonitor {
     }
   }
 
+  foundMissing(ledgerId: bigint): void {
+    this.absences.set(ledgerId, (this.absences.get(ledgerId) ?? 0) + 1);
+  }
+
+  checksInstanceId(): void {
+    for (const [ledgerId, count] of this.absences) if (count >= 2) this.provenDeleted.add(ledgerId);
+  }
+
   private watchDeletions(node: BookieNode, bookie: Bookie): void {
     const forget = bookie.forget.bind(bookie);
     bookie.forget = (ledgerId) => {
@@ -185,6 +199,10 @@ export class BookieMonitor {
         this.fail("deletes-only-on-proof", `deletes ledger ${ledgerId}, although ${why}`, ledgerId);
       if (this.znodeOf(ledgerId) !== undefined) fail("its metadata exists");
       if (node.metadataProblem !== undefined) fail("the metadata is not verified");
+      const count = this.absences.get(ledgerId) ?? 0;
+      if (count < 2) fail(`it has found the znode missing ${count} times; expected 2`);
+      else if (!this.provenDeleted.has(ledgerId))
+        fail("it has not checked the metadata since it found the znode missing");
       if (this.kept.includes(ledgerId)) fail("an operator chose to keep it");
       this.model.boundsOf(ledgerId).isCollected = true;
       forget(ledgerId);
