@@ -14,7 +14,7 @@ const listedMax = 10_000;
 interface Listing {
   readonly txnId: bigint;
   readonly askedAt: Micros;
-  entries?: ReadonlySet<number>;
+  entries?: Set<number>;
 }
 
 /**
@@ -38,7 +38,7 @@ export function watchCopies(
           unanswered -= 1;
           const listing = listings.get(response.ledgerId);
           if (listing?.txnId === response.txnId && response.availability)
-            listing.entries = listedIn(response.availability, listedMax);
+            listing.entries = new Set(listedIn(response.availability, listedMax));
         }
         handlers.frame(frame);
       },
@@ -51,6 +51,8 @@ export function watchCopies(
         unanswered += 1;
         listings.set(request.ledgerId, { txnId: request.txnId, askedAt: now });
       }
+      // A copy that cannot be read back is sent again.
+      if (request.type === "read") listings.get(request.ledgerId)?.entries?.delete(request.entryId);
       // A recovery has priority, and rewrites entries on purpose.
       const listing =
         request.type === "add" && !request.priority ? listings.get(request.ledgerId) : undefined;
