@@ -81,6 +81,8 @@ export class AuditRecord {
   /** @returns the entry up to which the bookie with this cookie has its share: -1 for none, Infinity for all. */
   verifiedUpTo(ledgerId: bigint, { metadata, modifiedIn }: VersionedMetadata, cookieZxid: bigint): number {
     const verified = this.ledgers.get(ledgerId);
+    // A recovery may have moved entries that were verified while the ledger was open to another bookie.
+    if (verified !== undefined && isClosed(metadata) && !this.isSettled(ledgerId)) return -1;
     if (verified !== undefined) return cookieZxid <= verified.zxid ? verified.lastEntryId : -1;
     const isCovered =
       modifiedIn !== undefined && modifiedIn <= this.published && cookieZxid <= this.published;

@@ -49,7 +49,8 @@ export class AuditRules implements RequestObserver {
   }
 
   answered(client: string, bookie: BookieId, request: BookieRequest): void {
-    if (request.type !== "list-entries") return;
+    // Until the ledger is closed, a recovery can move its last entries.
+    if (request.type !== "list-entries" || this.registry.of(request.ledgerId)?.state !== "CLOSED") return;
     // An operator's command lists the bookie to which it moves entries. A bookie's own refill does not count.
     if (
       this.auditors.has(`${bookie} ${this.cookieZxid(bookie)}`) ||
@@ -90,7 +91,7 @@ export class AuditRules implements RequestObserver {
             expected: `a verified copy of entry ${entryId} of ledger ${ledgerId} on ${cluster.machineOf(bookie)}`,
             actual: isListed
               ? "it has never stored one"
-              : "no auditor has listed that ledger on its current disk",
+              : "no auditor has listed the closed ledger on its current disk",
             about: ledgerName(ledgerId),
           };
         }
