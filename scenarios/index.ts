@@ -3,6 +3,7 @@ import { bitRot } from "./bit-rot.ts";
 import { brokerBacklog } from "./broker-backlog.ts";
 import { brokerFailover } from "./broker-failover.ts";
 import { brokerPartition } from "./broker-partition.ts";
+import { brokerRestart } from "./broker-restart.ts";
 import { brokerUpgrade } from "./broker-upgrade.ts";
 import { checkpoint } from "./checkpoint.ts";
 import { clock } from "./clock.ts";
@@ -69,6 +70,7 @@ export const scenarios: readonly Scenario[] = [
   ledger,
   brokerFailover,
   brokerPartition,
+  brokerRestart,
   brokerUpgrade,
   brokerBacklog,
   ledgerFailover,

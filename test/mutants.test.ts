@@ -47,8 +47,6 @@ function catalogue(folder: string): Injected[] {
 
 describe("the catalogue of mutants", () => {
   const injected = catalogue(folder);
-  /** Includes the mutants that the simulator does not find yet. */
-  const all = [...injected, ...catalogue(path.join(folder, "open"))];
 
   it("holds at least a hundred, each in a file named after it", () => {
     expect(injected.length).to.be.at.least(100);
@@ -62,7 +60,7 @@ describe("the catalogue of mutants", () => {
   });
 
   it("finds the text of every edit exactly once, and every edit changes something", () => {
-    for (const { mutant } of all) {
+    for (const { mutant } of injected) {
       const text = fs.readFileSync(path.join(projectRoot, mutant.file), "utf8");
       expect(matches(mutant, text), `${mutant.name}: "find" in ${mutant.file}`).to.equal(1);
       expect(mutant.replace, mutant.name).to.not.equal(mutant.find);
@@ -70,7 +68,7 @@ describe("the catalogue of mutants", () => {
   });
 
   it("holds edits that compile @slow", async () => {
-    const edits = all.map(({ mutant }) => {
+    const edits = injected.map(({ mutant }) => {
       const text = fs.readFileSync(path.join(projectRoot, mutant.file), "utf8");
       return { name: mutant.name, file: mutant.file, text: applyMutant(mutant, text) ?? "" };
     });

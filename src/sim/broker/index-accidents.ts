@@ -63,7 +63,7 @@ export class IndexAccidents {
         isExcused: () => this.faulty.has(node),
       });
     replicas.set(node, replica);
-    const checkInherited = inheritedNames(world.diskOf(node), `${groupName}/index`, /(?<!\.new)$/);
+    const checkInherited = inheritedNames(world.diskOf(node), `${groupName}/index`);
     return () => {
       const unsynced = this.faulty.has(node) ? undefined : checkInherited();
       if (unsynced !== undefined)

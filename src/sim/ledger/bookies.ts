@@ -184,11 +184,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     this.monitor = cluster.watch(this.id);
     clientFaults.follow(node, this.metadata, this.id);
     this.watchLookups();
-    this.checkInherited = inheritedNames(
-      cluster.world.diskOf(node),
-      "ledgers",
-      /^(checkpoint|watermark|returning)$/,
-    );
+    this.checkInherited = inheritedNames(cluster.world.diskOf(node), "ledgers");
     this.node = this.create();
     for (const observer of observers) observer.booted?.(this);
     if (observers.length > 0) this.pollStatus();
@@ -223,6 +219,10 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     return this.ports.process.life === this.life && !this.isStopping;
   }
 
+  get isLookingUp(): boolean {
+    return (this.node.bookie?.lookupsInFlight ?? 0) > 0;
+  }
+
   get openConnections(): number {
     return this.connections.filter(({ isOpen }) => isOpen).length;
   }
@@ -233,8 +233,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     const { world } = this.cluster;
     const { clientFaults, observers } = this.options;
     const { isFull, isSmall } = clientFaults.diskOf(machine);
-    const awaitsMetadata = (node.bookie?.lookupsInFlight ?? 0) > 0;
-    const isSlowed = awaitsMetadata || this.isHanging() || this.hasFailed || isFull || isSmall;
+    const isSlowed = this.isLookingUp || this.isHanging() || this.hasFailed || isFull || isSmall;
     if (isSlowed) this.slowedAt = world.now();
     if (isSlowed || node.notReady.length > 0 || this.isReadOnly || node.isLeaving)
       clientFaults.disturb(machine);

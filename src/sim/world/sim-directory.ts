@@ -24,6 +24,7 @@ interface Change {
 export class SimDirectory {
   readonly entries: Map<string, DirectoryNode> = new Map();
   readonly durable: Map<string, SimFile> = new Map();
+  syncCount = 0;
 }
 
 /** One disk's directory tree, and the ordered list of changes that a crash may undo. */
@@ -136,6 +137,7 @@ export class DirectoryTree {
 
   /** A directory sync has completed. It was submitted when the disk's completion counter was `mark`. */
   synced(directory: SimDirectory, mark: number): void {
+    directory.syncCount += 1;
     const left: Change[] = [];
     for (const change of this.changes) {
       if (change.stamp <= mark) {

@@ -59,8 +59,8 @@ describe("the rules for files", () => {
     const stored = disk.tree.find("d/a");
     expect([...stored.readDurable(0, 4)]).to.deep.equal([1, 2, 3]);
     expect([stored.isSynced(0, 2), stored.isSynced(0, 3)]).to.deep.equal([true, false]);
-    const check = inheritedNames(disk, "d", /a/);
-    expect(check().actual).to.equal("a power loss can undo its file a");
+    const check = inheritedNames(disk, "d");
+    expect(check().actual).to.equal("there was none");
     run((done) => port.syncDirectory("d", done));
     expect(check()).to.equal(undefined);
   });

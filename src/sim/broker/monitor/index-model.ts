@@ -58,13 +58,15 @@ export class IndexModel {
     return "reads its index";
   }
 
-  /** @returns false if messages expired in the meantime. */
+  /** @returns false if messages expired or were deleted in the meantime. */
   private *compareAll(): Task<boolean> {
     const model = this.context.state();
     const { expiries } = model;
     for (const queue of [...model.queues.values()]) {
       const problem = yield* this.compare(queue);
       if (this.context.state() !== model || model.expiries !== expiries) return false;
+      // Its topic may have been deleted, and created again.
+      if (problem !== undefined && ![...model.queues.values()].includes(queue)) return false;
       if (problem !== undefined)
         this.context.fail("broker-index", [aboutQueue(queue.topic, queue.id)], problem);
     }

@@ -107,21 +107,21 @@ export function durableNames({ durable, entries }: SimDirectory): readonly strin
 }
 
 /**
- * A process relies on the files that it finds, so it must sync what a killed predecessor has renamed. Call this
- * before it renames any of these files itself. @returns the check for when it has started.
+ * A process relies on the files that it finds, and cannot know whether a killed predecessor has synced their names.
+ * Call this between the two processes. @returns the check for when the new one has started.
  */
-export function inheritedNames(disk: DiskWorld, path: string, names: RegExp): () => Mismatch | undefined {
-  const inherited = [...directoryAt(disk, path).entries].filter(([name]) => names.test(name));
+export function inheritedNames(disk: DiskWorld, path: string): () => Mismatch | undefined {
+  const directory = directoryAt(disk, path);
+  const {
+    syncCount,
+    entries: { size },
+  } = directory;
   return () => {
-    const { entries, durable } = directoryAt(disk, path);
-    const unsynced = inherited.find(
-      ([name, file]) => entries.get(name) === file && durable.get(name) !== file,
-    );
-    return (
-      unsynced && {
-        expected: `a sync of the directory ${path}`,
-        actual: `a power loss can undo its file ${unsynced[0]}`,
-      }
-    );
+    if (size === 0 || directory.syncCount > syncCount || directoryAt(disk, path) !== directory)
+      return undefined;
+    return {
+      expected: `a sync of the directory ${path}, in which it found ${size} files`,
+      actual: "there was none",
+    };
   };
 }

@@ -60,6 +60,8 @@ export class GroupFiles implements Checker {
       for (const facts of this.groups.values()) facts.snapshots = undefined;
     if (event.fault === "wipe" || event.fault === duplicateProcessFaults.begins)
       for (const facts of this.groups.values()) facts.firstDirectories.delete(event.node);
+    if (event.fault === "restart")
+      for (const [{ node }, files] of this.members) if (node === event.node) files.restarting();
     if (event.fault !== snapshotFault) return;
     const [group, , , index] = event.detail.split(" ");
     for (const [member, files] of this.members)
@@ -70,6 +72,7 @@ export class GroupFiles implements Checker {
 class MemberFiles implements LogOwner {
   /** The latest snapshot that a fault may have deleted without the node's knowledge. */
   lostSnapshot = -1;
+  private checkInherited: (() => Mismatch | undefined) | undefined;
   private readonly report: Report;
   private readonly member: Member;
   private readonly log: DurableLog;
@@ -121,17 +124,17 @@ class MemberFiles implements LogOwner {
       case "recovered":
         this.hasFoundCorruption = event.standing === "damaged";
         this.repaired.clear();
-        this.expect(
-          "honest-sync",
-          "starts",
-          inheritedNames(this.log.disk, this.log.path, /^(identity|meta|snapshot-\d+)$/)(),
-        );
+        this.expect("honest-sync", "starts", this.checkInherited?.());
         return this.checkSynced(event.lastIndex);
       case "damage":
         return this.onCorruption(event);
       default:
         return;
     }
+  }
+
+  restarting(): void {
+    this.checkInherited = inheritedNames(this.log.disk, this.log.path);
   }
 
   mayBeCorrupt(): boolean {

@@ -29,6 +29,8 @@ export interface MonitoredBookie {
   readonly files: BookieFiles;
   readonly limits: BookieLimits;
   readonly clock: Clock;
+  /** Whether requests wait for the metadata. */
+  readonly isLookingUp: boolean;
   conditions(request?: BookieRequest): Conditions;
   /** Sees each response before it is sent. @returns the frame to send, which may be corrupt. */
   sending(frame: Uint8Array, request: BookieRequest, response: BookieResponse): Uint8Array;
@@ -40,6 +42,8 @@ interface Pending {
   /** The status with which the connection refuses it, before the bookie sees it. */
   readonly refusal: Status | undefined;
   dueAt: Micros;
+  /** It may have waited for a lookup, and been executed under other conditions. */
+  mayHaveWaited?: boolean;
 }
 
 /**
@@ -85,6 +89,7 @@ export class BookieConnectionMonitor {
       frame: (frame) => {
         this.receive(frame);
         inner.frame(frame);
+        if (this.arriving !== undefined) this.arriving.mayHaveWaited = this.bookie.isLookingUp;
         this.arriving = undefined;
         if (this.isMalformed && this.isOpen)
           this.bookie.monitor.fail("bookie-response", "keeps a connection open after a malformed frame");
@@ -183,7 +188,9 @@ export class BookieConnectionMonitor {
         isV2: this.isV2,
       };
       const flaw = monitor.model.respond(
-        exchange,
+        pending.mayHaveWaited === true
+          ? { ...exchange, conditions: { ...exchange.conditions, isHanging: true } }
+          : exchange,
         batch ? { ...outcome, batch: { ...batch, entries } } : outcome,
       );
       // Conditions may have changed twice while the request or the response was waiting.
