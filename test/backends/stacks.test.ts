@@ -46,6 +46,7 @@ describe("common backends in a simulation", () => {
         seeds: 1,
         checkDeterminism: true,
         shrink: false,
+        regressions: false,
         watchdogSeconds: 30,
       });
     if (failure === undefined) it(`runs ${name}, twice alike`, run);

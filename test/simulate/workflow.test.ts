@@ -68,7 +68,7 @@ fetch("https://" + API).then(() => require("http").createServer((request, respon
   response.writeHead(request.url === "/orders" ? 200 : 404).end();
 }).listen(PORT, HOST));`,
     "hard.cjs": `// require("node:wasi")
-require("dgram").createSocket("udp4");
+require("dgram").createSocket("udp4").bind();
 exports.later = () => [require("./lib/jobs.js"), require("pg"), require("hasher")];`,
     "lib/jobs.ts": `import type { Session } from "node:repl";
 import { exec } from "node:child_process";
