@@ -1,5 +1,7 @@
 /** The process that runs one seed of a scenario per message. */
+
 import { tuneCompiler } from "../cli/sim/engine.ts";
+import { checkerName } from "../sim/released-names.ts";
 import { runSeed } from "../sim/run-seed.ts";
 import type { Scenario } from "../sim/scenario.ts";
 import type { Counts, ScenarioAction } from "./step.ts";
@@ -12,6 +14,6 @@ process.on("message", async ({ scenario: name, seed }: ScenarioAction) => {
   if (scenario === undefined) throw new Error(`scenarios/${name}.ts exports no scenario of that name`);
   const { verdict, violation } = runSeed(scenario, seed);
   const failed = verdict === "pass" ? 0 : 1;
-  if (failed > 0) console.log(`${verdict}: ${violation?.checker}: ${violation?.message}`);
+  if (violation) console.log(`${verdict}: ${checkerName(violation)}: ${violation.message}`);
   process.send?.({ passed: 1 - failed, failed, skipped: [] } satisfies Counts);
 });

@@ -1,6 +1,7 @@
 import { setMaxListeners } from "node:events";
 import { UsageError } from "../prod/base/usage-error.ts";
 import { inParallel } from "../prod/base/worker-pool.ts";
+import { checkerName } from "../sim/released-names.ts";
 import { editsOf } from "./edits.ts";
 import type { Mutant } from "./mutant.ts";
 import { type MutantResult, type ShrunkResult, shrunkText } from "./result.ts";
@@ -161,7 +162,7 @@ export class MutantPool {
       const { run, checker, verdict, message } = detection;
       const assertions = run.assertions ? ", with core's assertions on" : "";
       this.options.log(
-        `${name}: ${checker} in ${run.scenario} seed ${run.seed}, run ${runs}${assertions}\n  ${message}`,
+        `${name}: ${checkerName(detection)} in ${run.scenario} seed ${run.seed}, run ${runs}${assertions}\n  ${message}`,
       );
       const shrunk = this.options.shrink ? { shrunk: await this.shrunk(this.ownCopyOf(task), run) } : {};
       const { scenario } = run;

@@ -1,3 +1,5 @@
+import { checkerName } from "../sim/released-names.ts";
+
 /** The result for one mutant. */
 export interface MutantResult {
   readonly name: string;
@@ -49,7 +51,7 @@ export function rowOf(mutant: MutantResult): readonly string[] {
     mutant.name,
     mutant.scenario ?? "-",
     String(mutant.seeds),
-    mutant.checker ?? mutant.verdict,
+    mutant.checker === null ? mutant.verdict : checkerName({ checker: mutant.checker }),
     mutant.seconds.toFixed(1),
     ...(mutant.shrunk === undefined ? [] : shrunkCells(mutant.shrunk)),
   ];

@@ -32,7 +32,7 @@ export type { NemesisPlan, Pace } from "./nemesis/plan.ts";
 export { SettingError } from "./overrides.ts";
 export type { ProgramPlan } from "./program/simulate-program.ts";
 export { simulateProgram, simulateProgram as rehearseProgram } from "./program/simulate-program.ts";
-export type { Disturbance } from "./released-names.ts";
+export { checkerName, type Disturbance } from "./released-names.ts";
 export { SimRun } from "./run.ts";
 export { runSeed } from "./run-seed.ts";
 export type {

@@ -54,6 +54,11 @@ export const checkerAliases: ReadonlyMap<string, string> = new Map([
   ["service-quiesces", "service-rests"],
 ]);
 
+/** The standard name of the checker that found a violation. Results keep the alias, which programs compare. */
+export function checkerName({ checker }: { readonly checker: string }): string {
+  return [...checkerAliases].find(([, alias]) => alias === checker)?.[0] ?? checker;
+}
+
 /** Faults are keys of plans and counts, and with a prefix, of settings. */
 const standardKeys = new Map(
   Object.entries<NemesisFault>(faultAliases).flatMap(([alias, name]): [string, string][] => [

@@ -401,10 +401,8 @@ export class SimRun {
     { checker, message, explanation, about }: Omit<RunViolation, "atMicros">,
   ): void {
     if (this.over) return;
-    const checkerAlias = checkerAliases.get(checker);
     this.violation = {
-      checker,
-      ...(checkerAlias && { checkerAlias }),
+      checker: checkerAliases.get(checker) ?? checker,
       message,
       explanation,
       ...(about && { about }),

@@ -254,9 +254,9 @@ export interface RunOptions {
   readonly createWorkload?: CreateWorkload;
 }
 
-export interface RunViolation extends Pick<Violation, "checker" | "message" | "explanation" | "about"> {
-  /** The checker's name up to 0.3, if it was different. */
-  readonly checkerAlias?: string;
+export interface RunViolation extends Pick<Violation, "message" | "explanation" | "about"> {
+  /** The name under which the checker was first released. `checkerName` returns the one that reports use. */
+  readonly checker: string;
   readonly atMicros: Micros;
 }
 

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { formatDecisionFile, parseDecisionFile } from "#explain/decision-file";
 import { propertyOf } from "#explain/story/properties";
-import { knobs, noWorkload, runSeed, second } from "#sim/index";
+import { checkerName, knobs, noWorkload, runSeed, second } from "#sim/index";
 import { parseOverrides } from "#sim/overrides";
 import { checkerAliases, faultAliases } from "#sim/released-names";
 
@@ -42,6 +42,20 @@ describe("the names that faults and checkers had in 0.3", () => {
       saved.replace("nemesis.gracefulRestart", "nemesis.orderlyRestart"),
     );
     expect(settings["nemesis.gracefulRestart"]).to.equal(second);
+  });
+
+  it("stay in the violations that programs receive", () => {
+    const createService = () => ({
+      roles: {},
+      acked: 0,
+      start() {},
+      finish() {},
+      waitingFor: () => "a reply",
+    });
+    const { violation } = runSeed({ ...calm, nodes: [], createService }, 1);
+    expect(violation.checker).to.equal("service-rests");
+    expect(checkerName(violation)).to.equal("service-quiesces");
+    expect(propertyOf(violation)).to.equal(propertyOf({ checker: "service-quiesces", message: "" }));
   });
 
   it("belong to checkers that exist", () => {

@@ -1,4 +1,5 @@
 import type { History } from "../../sim/history/history.ts";
+import { checkerName } from "../../sim/released-names.ts";
 import type { RunViolation } from "../../sim/scenario.ts";
 import { spanText } from "./event-text.ts";
 import { type Focus, focusOf, momentsThatMatter, timesPattern } from "./focus.ts";
@@ -108,5 +109,5 @@ function whereText({ atMicros }: RunViolation, { objects, group, nodes, term, en
 
 function foundBy({ checker, message }: RunViolation): string {
   if (checker === "assertion") return `an assertion in the node's own code: "${message}"`;
-  return checker === "exception" ? "an uncaught error" : `the checker ${checker}`;
+  return checker === "exception" ? "an uncaught error" : `the checker ${checkerName({ checker })}`;
 }

@@ -1,3 +1,4 @@
+import { checkerName } from "../../sim/released-names.ts";
 import type { RunViolation } from "../../sim/scenario.ts";
 
 /** Which events explain a violation of the property. */
@@ -606,7 +607,7 @@ export function propertyOf({ checker, message }: Pick<RunViolation, "checker" | 
       properties[assertedProperties[message] ?? ""] ?? { subject: "entries", sentence: asSentence(message) }
     );
   // A custom service has its own checkers.
-  return properties[checker] ?? { subject: "service", sentence: checker };
+  return properties[checkerName({ checker })] ?? { subject: "service", sentence: checker };
 }
 
 function asSentence(invariant: string): string {

@@ -1,5 +1,6 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
+import { checkerName } from "#sim/released-names";
 import { runSeed } from "#sim/run-seed";
 import type { RunOptions, RunResult, Scenario } from "#sim/scenario";
 import { standardLoad } from "#sim/workload/loads";
@@ -55,6 +56,6 @@ describe("a majority that is healed first", () => {
     ];
     const { verdict, violation } = run(3, { decisions });
     expect(verdict).to.equal("liveness");
-    expect(violation?.checker).to.equal("majority-makes-progress");
+    expect(checkerName(violation)).to.equal("majority-makes-progress");
   });
 });
