@@ -6,6 +6,7 @@ import { isHost, joinAddress, splitAddress } from "../../prod/base/address.ts";
 import { defaultPeers } from "../../prod/base/defaults.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { checkedPeers, parsePeers, peerListAllowed } from "../../prod/base/peer-list.ts";
+import { exportCommand } from "../../prod/base/platform.ts";
 import {
   type ClientCredential,
   type Credential,
@@ -130,6 +131,14 @@ function fileTable(made: readonly Credential[]): string {
 function streamReport(made: readonly Credential[], login: LoginFiles): string {
   const ca = made[0]?.certificate;
   const client = made.findLast(({ role }) => role !== "node");
+  const variables = Object.entries({
+    CLIENT_CA: ca,
+    CLIENT_CERT: client?.certificate,
+    CLIENT_KEY: client?.key,
+    CLUSTER_TLS: "all",
+    CLIENT_LOGIN: login.client,
+    ZK_ENABLE_SECURITY: "true",
+  });
   return `${fileTable(made)}
 
 In each server's configuration, with its own certificate and key from the table:
@@ -144,8 +153,7 @@ For a bookie or a write proxy, add:
   zkLoginFile=${login.client}
   zkEnableSecurity=true
 For commands:
-  export QUORUMLOG_CLIENT_CA=${ca} QUORUMLOG_CLIENT_CERT=${client?.certificate} QUORUMLOG_CLIENT_KEY=${client?.key}
-  export QUORUMLOG_CLUSTER_TLS=all QUORUMLOG_CLIENT_LOGIN=${login.client} QUORUMLOG_ZK_ENABLE_SECURITY=true
+${variables.map(([name, value = ""]) => `  ${exportCommand(`QUORUMLOG_${name}`, value)}`).join("\n")}
 `;
 }
 
