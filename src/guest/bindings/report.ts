@@ -24,7 +24,7 @@ export function reportBinding(guest: Guest): Binding {
           componentVersions: process.versions,
         },
         ...{ glibcVersionRuntime: "2.36", glibcVersionCompiler: "2.28", wordSize: 64 },
-        ...{ arch: process.arch, platform: process.platform, osName: "Linux" },
+        ...{ arch: process.arch, platform: "linux", osName: "Linux" },
       },
       javascriptHeap: { totalMemory: memoryUsage.heapTotal, usedMemory: memoryUsage.heapUsed },
       libuv: [],
