@@ -162,7 +162,8 @@ function addresses(
   names: readonly string[] = [],
 ): readonly MachineAddress[] {
   return Array.from({ length: count }, (_, i) => ({
-    node: nodeId(names[i] ?? `${kind}${i}`),
+    // A DNS name may have hyphens and be longer than the id of a Raft member.
+    node: (names[i] as NodeId | undefined) ?? nodeId(`${kind}${i}`),
     address: `10.0.${subnet}.${i + 1}:40911`,
   }));
 }

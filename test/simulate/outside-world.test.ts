@@ -49,6 +49,23 @@ describe("the outside world of a simulation", () => {
     expect(runs[1].timeline.find(({ kind }) => kind === "http")).to.include({ to: api, path: "/a?b" });
   });
 
+  it("runs and disturbs hosts with any DNS name", async () => {
+    const names = ["order-service", `${"a".repeat(63)}.eu-west-1.test`, "constructor", "n0", "client0"];
+    const { runs } = await run({
+      hosts: Object.fromEntries(
+        names.map((name) => [name, { handler: () => process.env.HOSTNAME, faults: true }]),
+      ),
+      faults: { crashNode: { every: "200ms", hosts: ["order-service"] }, partition: "200ms" },
+      data: names,
+      async client(sim) {
+        await sim.sleep(1000);
+        return Promise.all(sim.data.map((name) => sim.retry(() => fetch(`https://${name}/`))));
+      },
+    });
+    expect(runs[0].value).to.deep.equal(names);
+    expect(runs[0].starts).to.be.above(names.length);
+  });
+
   it("resolves a name and its address, whatever the DNS servers", async () => {
     const { runs } = await run({
       hosts: { [api]: () => "ok" },
