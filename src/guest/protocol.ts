@@ -124,6 +124,8 @@ export interface Failure {
   readonly at: Micros;
   /** The name of what was refused. */
   readonly feature?: string;
+  /** The key of the operations that violate a check of a history. */
+  readonly key?: string;
 }
 
 /** An HTTP/1 request as it appeared on the wire. Bodies are truncated. */

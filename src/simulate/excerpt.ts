@@ -8,6 +8,8 @@ const linesMax = 26;
 /** The last lines are shown whatever else there is. */
 const lastLines = 6;
 const lineCharsMax = 140;
+/** A key that more steps mention does not single out any of them. */
+const mentionsMax = 8;
 
 interface Line {
   readonly step: Step;
@@ -15,9 +17,13 @@ interface Line {
   readonly repeats: Step[];
 }
 
-export function excerpt(steps: readonly Step[]): string[] {
-  const lines = collapsed(steps);
-  const shown = selected(lines);
+/** @param key the steps that mention it are always shown. */
+export function excerpt(steps: readonly Step[], key = ""): string[] {
+  const word = new RegExp(`(?<!\\w)${key.replace(/\W/g, "\\$&")}(?!\\w)`);
+  const mentions = key === "" ? [] : steps.filter(({ text }) => word.test(text));
+  const involved = new Set(mentions.length > mentionsMax ? [] : mentions);
+  const lines = collapsed(steps, involved);
+  const shown = selected(lines, involved);
   const text: string[] = [];
   let omitted = 0;
   lines.forEach(({ step, repeats }, i) => {
@@ -37,13 +43,14 @@ export function excerpt(steps: readonly Step[]): string[] {
 }
 
 /** Between two important steps, keeps the first and the last of the steps that repeat each other. */
-function collapsed(steps: readonly Step[]): Line[] {
+function collapsed(steps: readonly Step[], involved: ReadonlySet<Step>): Line[] {
   const lines: Line[] = [];
   const hidden = new Set<Line>();
   const series = new Map<string, { readonly first: Line; last?: Line }>();
   for (const step of steps) {
     const line = { step, repeats: [] };
     lines.push(line);
+    if (involved.has(step)) continue;
     const known = step.pattern === undefined ? undefined : series.get(step.pattern);
     if (step.pattern === undefined) series.clear();
     else if (known === undefined) series.set(step.pattern, { first: line });
@@ -58,8 +65,8 @@ function collapsed(steps: readonly Step[]): Line[] {
   return lines.filter((line) => !hidden.has(line));
 }
 
-/** The indexes of the last lines, then those of the faults and notes, then those nearest to either. */
-function selected(lines: readonly Line[]): Set<number> {
+/** The indexes of the involved and the last lines, then of the faults and notes, then of their neighbours. */
+function selected(lines: readonly Line[], involved: ReadonlySet<Step>): Set<number> {
   const isAnchor = ({ step }: Line, i: number): boolean =>
     step.kind === "fault" ||
     (step.kind === "note" && step.pattern === undefined) ||
@@ -71,7 +78,7 @@ function selected(lines: readonly Line[]): Set<number> {
   for (let i = 1; i < lines.length; i++) spread(i - 1, i);
   for (let i = lines.length - 1; i > 0; i--) spread(i, i - 1);
   const ranked = distances
-    .map((distance, i) => ({ distance, i }))
+    .map((distance, i) => ({ distance: involved.has((lines[i] as Line).step) ? -1 : distance, i }))
     .sort((a, b) => a.distance - b.distance || b.i - a.i);
   return new Set(ranked.slice(0, linesMax).map(({ i }) => i));
 }

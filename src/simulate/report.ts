@@ -13,7 +13,7 @@ import { projectFileHint } from "./project-files.ts";
 import { holdsOtherRegression, regressionFields } from "./saved-failures.ts";
 import type { Shrunk } from "./shrinking.ts";
 import { unknownNamesHint } from "./stand-in-hints.ts";
-import { stepsOf } from "./steps.ts";
+import { type Step, stepsOf } from "./steps.ts";
 import { isFrame, isUserFrame, printable, shortPath, truncated } from "./text.ts";
 import type { FailedTrial } from "./trial.ts";
 
@@ -73,7 +73,7 @@ export function report(
   const name = replayed === undefined ? `${origin.stem}-${seed}` : `${path.parse(replayed).name}-replay`;
   const stem = path.join(failuresDirectory, name.replace(/\W+/g, "-"));
   let replay = replayed;
-  const isShrunk = shrunk.trial !== failed;
+  const isShrunk = !isSaved && shrunk.trial !== failed;
   // A failure that needs no fault, such as a wrong port, is worth keeping only if the seeds would not find it again.
   const isRegression =
     keepsRegressions && problem.kind !== "idle" && (seed !== 1 || outcome?.decisions.length !== 0);
@@ -104,7 +104,7 @@ export function report(
   const missing = outcome?.missingPaths ?? [];
   const subject = replayed === undefined || isSaved ? `Seed ${seed}` : "The replayed run";
   // Hosts may run on after the client has returned.
-  const shown = steps.filter(({ at }) => at <= problem.at);
+  const shown = steps.filter(({ at }) => at <= problem.at).map(withShortPaths);
   // Without shrinking, it is not known whether the failure needs its faults.
   const isOfSetup = problem.kind === "idle" || shrunk.runs === 0 || outcome?.decisions.length === 0;
   const hints = [
@@ -114,7 +114,7 @@ export function report(
   ];
   const paragraphs = [
     [`${subject} failed: ${sentence.replace(/^(The|Two|Every|An?)\b/, (word) => word.toLowerCase())}`],
-    [...excerpt(shown), `${timeHead(problem.at)}! the run fails`],
+    [...excerpt(shown, problem.key), `${timeHead(problem.at)}! the run fails`],
     detail,
     ...hints.map((hint) => (hint === undefined ? [] : wrapped("", hint, 100))),
     missing.length === 0
@@ -143,6 +143,13 @@ export function report(
     page: written && path.resolve(written),
     replay: replay && path.resolve(replay),
   };
+}
+
+/** The project's path could fill the line before a file's name. */
+function withShortPaths(step: Step): Step {
+  return step.kind === "note"
+    ? { ...step, text: step.text.replaceAll(` ${posixPath(process.cwd())}/`, " ") }
+    : step;
 }
 
 function sizeText(failed: FailedTrial, { trial, runs, minimal }: Shrunk): string {

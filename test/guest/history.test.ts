@@ -77,6 +77,18 @@ describe("the checks of a client's history", () => {
     ]);
   });
 
+  it("reduces a stale read among 20,000 overlapping operations to two", () => {
+    const operations = [...Array(2_500).keys()].flatMap((round) => [
+      ...[0, 1, 2, 3, 4].map((n) => write(`${round}.${n}`, 20 * round + n, 20 * round + 5 + n)),
+      ...[10, 12, 14].map((n) =>
+        read(round === 2_000 ? "7.0" : `${round}.0`, 20 * round + n, 20 * round + n + 1),
+      ),
+    ]);
+    const lines = checkLinearizable(operations, {}).lines.slice(1, -1);
+    expect(lines).to.have.length(2);
+    expect(lines[1]).to.include("read('k') -> '7.0'");
+  });
+
   it("decides a history with many equal unknown operations", () => {
     const increments = [...Array(60).keys()].map((n) => operation("increment", n, n, { outcome: "unknown" }));
     const last = (result) => [...increments, operation("increment", 70, 71, { result })];

@@ -150,6 +150,45 @@ describe("a client's history", () => {
     expect(message).to.match(/write\(500, 'v'\) -> ok\nReading 500: .*status 500/);
   });
 
+  it("shows the request of a lost key among many similar ones", async () => {
+    const { message } = await failing({
+      hosts: { a: () => "ok" },
+      async client(sim) {
+        const history = sim.history();
+        await sim.clients(5, ({ id }) => history.add(id, () => fetch(`http://a/${id}`)));
+        await history.checkNoLostWrites((id) => id !== "id20");
+      },
+    });
+    expect(message).to.include("GET /id20 -> 200").and.not.include("GET /id21 ");
+  });
+
+  it("names an unsynced file of the project by its relative path", async () => {
+    fs.writeFileSync(
+      "unsynced.cjs",
+      'require("fs").writeFileSync("db.json", "{}"); setInterval(() => {}, 1e6);',
+    );
+    const { message } = await failing({
+      hosts: { a: { entry: "unsynced.cjs", cwd: "." } },
+      client: (sim) => sim.crash("a", "power").then(() => sim.always(false, "stop")),
+    });
+    expect(message).to.include("had not synced the contents of db.json");
+  });
+
+  it("does not take a long search over many keys for a hang", async () => {
+    const { message } = await failing({
+      watchdogSeconds: 1,
+      async client(sim) {
+        const history = sim.history();
+        for (let key = 0; key <= 60; key++) {
+          await Promise.all(Array.from({ length: 11 }, (_, n) => history.write(key, n, () => true)));
+          await history.read(key, () => (key < 60 ? 0 : "corrupt"));
+        }
+        history.checkLinearizable();
+      },
+    });
+    expect(message).to.include("read(60) -> 'corrupt'");
+  });
+
   const mistakes = {
     "no acknowledged write to check (last error: typo)": async (sim) => {
       const history = sim.history();
@@ -161,6 +200,13 @@ describe("a client's history", () => {
       await history.add(1, () => true);
       history.checkNoLostWrites(() => sim.sleep(10));
     },
+    "before sim.clients had completed a step": (sim) => void sim.clients(2, () => sim.sleep(10)),
+    "client cannot complete add: TypeError": (sim) => sim.history().add(1, () => sim.data.url),
+    "checkNoLostWrites was still reading": async (sim) => {
+      const history = sim.history();
+      for (let key = 0; key < 200; key++) await history.add(key, () => true);
+      await history.checkNoLostWrites(() => sim.sleep(900));
+    },
     "needs a function that makes the request": (sim) => sim.history().add(1, Promise.resolve()),
     "The options are timeoutMs": (sim) => sim.history({ timeout: 5 }),
     "kept failing for 30 s after the faults had ended: down": (sim) =>
@@ -168,6 +214,7 @@ describe("a client's history", () => {
   };
   for (const [text, client] of Object.entries(mistakes))
     it(`reports a mistake in the test: ${text}`, async () => {
-      expect((await failing({ client })).message).to.include(text);
+      // The commands repeat this test's title.
+      expect((await failing({ client })).message.split("Replay:")[0]).to.include(text);
     });
 });

@@ -12,7 +12,7 @@ import {
   writtenValue,
 } from "./verdict.ts";
 
-/** These keep a check within the watchdog's default. */
+/** These keep the check of one key within the watchdog's default. */
 const statesMax = 200_000;
 const reductionStepsMax = 1_000_000;
 
@@ -40,8 +40,15 @@ const isReadOnly = (operation: Operation): boolean => operation.type === "read" 
 const observedValue = ({ type, value, result }: Operation): unknown =>
   type === "compareAndSet" ? (value as unknown[])[0] : result;
 
-/** @param model its `step` must not change its argument. */
-export function checkLinearizable(operations: readonly Operation[], model: Model): Verdict | undefined {
+/**
+ * @param model its `step` must not change its argument.
+ * @param onProgress called before each bounded part of the work.
+ */
+export function checkLinearizable(
+  operations: readonly Operation[],
+  model: Model,
+  onProgress?: () => void,
+): Verdict | undefined {
   const effective = operations.filter(
     ({ type, outcome }) => outcome === "ok" || (outcome === "unknown" && type !== "read"),
   );
@@ -57,9 +64,11 @@ export function checkLinearizable(operations: readonly Operation[], model: Model
     ? inconclusive("checkLinearizable", "acknowledged write", operations)
     : undefined;
   for (const [key, group] of [...groupByKey(effective)].sort(([, a], [, b]) => a.length - b.length)) {
+    onProgress?.();
     const checker = new KeyChecker(model);
     const holds = checker.holds(group);
     if (holds === false) {
+      onProgress?.();
       const conclusion = `No order of these explains their results, starting from ${shownValue(model.initial)}.`;
       return violation("The history is not linearizable", checker.reduce(group), conclusion);
     }
@@ -75,6 +84,8 @@ class KeyChecker implements SequentialModel<State, Call> {
   readonly initial: State;
   private readonly model: Model;
   private steps = 0;
+  /** The start of the latest operation that a search has tried. */
+  private reached = 0;
 
   constructor(model: Model) {
     this.model = model;
@@ -91,6 +102,7 @@ class KeyChecker implements SequentialModel<State, Call> {
 
   step(state: State, { operation, observed, written, series }: Call): State[] {
     this.steps += 1;
+    this.reached = Math.max(this.reached, operation.start.order);
     if (isReadOnly(operation))
       return (state.print === observed) === (operation.type === "read") ? [state] : [];
     if (operation.type === "compareAndSet" && state.print !== observed) return [];
@@ -132,11 +144,12 @@ class KeyChecker implements SequentialModel<State, Call> {
     return linearizable(this, calls, { statesMax }).holds;
   }
 
-  /** A part of a failing history that proves the violation. */
-  reduce(operations: readonly Operation[]): readonly Operation[] {
+  /** A part that proves the violation, of the history that `holds` has just rejected. */
+  reduce(history: readonly Operation[]): readonly Operation[] {
     this.steps = 0;
     const fails = (part: readonly Operation[]): boolean =>
       this.steps < reductionStepsMax && this.holds(part) === false;
+    const operations = failingWindow(history, this.reached, fails);
     let kept = operations;
     const ends = operations
       .map(settledAt)
@@ -167,6 +180,23 @@ class KeyChecker implements SequentialModel<State, Call> {
     }
     return kept;
   }
+}
+
+/** A search stops near the violation. Starting there avoids searching a long history many times. */
+function failingWindow(
+  operations: readonly Operation[],
+  reached: number,
+  fails: (part: readonly Operation[]) => boolean,
+): readonly Operation[] {
+  const center = operations.findLastIndex(({ start }) => start.order <= reached);
+  for (let radius = 1; radius < operations.length; radius *= 2) {
+    const prefix = asOf(operations, operations[center + radius]?.start.order ?? Number.POSITIVE_INFINITY);
+    const from = operations[center - radius]?.start.order ?? -1;
+    const write = prefix.findLast((operation) => operation.type === "write" && settledAt(operation) < from);
+    const window = write === undefined ? prefix : since(prefix, write);
+    if (fails(window)) return window;
+  }
+  return operations;
 }
 
 /** The history as it was known at one moment. */

@@ -12,7 +12,14 @@ export interface Requests {
   retry(send: Send, options: HistoryOptions): Promise<unknown>;
 }
 
-export function createRequests(isFaulty: () => boolean): Requests {
+interface RequestPorts {
+  isFaulty(): boolean;
+  countPendingLoops(change: 1 | -1): void;
+  /** Records an attempt that may never have reached the network. */
+  noteUnsent(text: string): void;
+}
+
+export function createRequests({ isFaulty, countPendingLoops, noteUnsent }: RequestPorts): Requests {
   const retryPauseMs = 200;
   const recoveryMsMax = 30_000;
   let steps = 0;
@@ -72,6 +79,9 @@ export function createRequests(isFaulty: () => boolean): Requests {
       const { name, message = error, cause } = Object(error);
       // No fault causes these.
       if (name === "ReferenceError" || name === "AssertionError") throw error;
+      // Probably a mistake in the test: the network errors of fetch have a cause.
+      if (name === "TypeError" && cause === undefined)
+        noteUnsent(`cannot complete ${type}: ${name}: ${message}`);
       return {
         outcome: isRejected?.(error) ? "rejected" : "unknown",
         error: String(cause?.message || message),
@@ -114,9 +124,15 @@ export function createRequests(isFaulty: () => boolean): Requests {
     async clients(count, step, { pauseMs = 100 } = {}) {
       if (!Number.isInteger(count) || count < 1 || typeof step !== "function" || !(pauseMs >= 0))
         throw new TypeError("sim.clients takes a number of clients, a function, and optionally { pauseMs }.");
+      let completed = 0;
+      countPendingLoops(1);
       const loop = async (_: unknown, client: number): Promise<void> => {
         for (let n = 0; n === 0 || isFaulty(); n++) {
-          await step({ client, n, id: `id${++steps}` });
+          try {
+            await step({ client, n, id: `id${++steps}` });
+          } finally {
+            if (++completed === 1) countPendingLoops(-1);
+          }
           await sleep(2 * pauseMs * Math.random());
         }
       };

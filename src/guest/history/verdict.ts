@@ -3,7 +3,12 @@ import type { Operation } from "./types.ts";
 
 /** The result of a check that did not pass. */
 export type Verdict =
-  | { readonly type: "violation"; readonly message: string; readonly lines: readonly string[] }
+  | {
+      readonly type: "violation";
+      readonly message: string;
+      readonly lines: readonly string[];
+      readonly key: string;
+    }
   /** One sentence on why the check proves nothing. */
   | { readonly type: "inconclusive"; readonly message: string };
 
@@ -17,6 +22,7 @@ export function violation(message: string, involved: readonly Operation[], concl
   return {
     type: "violation",
     message,
+    key: String(involved[0]?.key ?? ""),
     lines: [...(lines.length > 0 ? ["The operations involved:"] : []), ...lines, conclusion],
   };
 }

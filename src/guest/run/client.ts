@@ -41,6 +41,8 @@ export function createClient(run: RunState, supervisors: ReadonlyMap<string, Sup
       fail("refers to a variable that it cannot reach", `ReferenceError: ${unknown} is not defined`);
     if (run.pendingChecks > 0)
       fail("returned before a check of its history had completed", "Is an `await` missing?");
+    if (run.pendingLoops > 0)
+      fail("returned before sim.clients had completed a step", "Is an `await` missing?");
     try {
       if (guest.alive) run.returned = { value: copyOf(value), at: run.now };
     } catch (error) {

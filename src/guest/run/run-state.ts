@@ -24,6 +24,8 @@ export class RunState {
   readonly peers: Map<string, { readonly ip: string; readonly process: SimProcess }> = new Map();
   failure: Failure | undefined;
   returned: RunOutcome["returned"];
+  /** Calls of `sim.clients` that have not completed a step. */
+  pendingLoops = 0;
   inconclusive: RunOutcome["inconclusive"];
   /** Checks of histories that have begun and not completed. */
   pendingChecks = 0;
@@ -35,7 +37,7 @@ export class RunState {
   /** These are set while the run is constructed, before its first event. */
   service: ServiceWorld | undefined;
   machines: Cluster | undefined;
-  private readonly onTurn: (host: string, at: Micros) => void;
+  readonly onTurn: (host: string, at: Micros) => void;
   private readonly running = new Set<GuestProcess>();
   private retired: GuestProcess[] = [];
 

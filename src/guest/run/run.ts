@@ -80,7 +80,11 @@ async function drive(run: SimRun, state: RunState): Promise<void> {
     state.disposeRetired();
     if (state.returned === undefined && run.now > run.duration + clientWithin) {
       const message = `The client had not returned ${clientWithin / second} s after the faults ended`;
-      state.fail("timeout", clientName, message, "");
+      const remedy =
+        state.pendingChecks > 0
+          ? "checkNoLostWrites was still reading, one key at a time. Pass it an array of keys"
+          : "Give each request a timeout";
+      state.fail("timeout", clientName, message, `${remedy}, or raise \`timeoutSeconds\`.`);
     }
   }
 }

@@ -12,12 +12,27 @@ import type { RunState } from "./run-state.ts";
 /** `sim.clients`, `sim.retry` and `sim.history`. */
 export function createWorkloads(run: RunState, client: Guest): Workloads {
   const { realm } = client;
-  const requests = inRealm(realm, createRequests)(() => run.now < run.duration);
+  const host = client.host.name;
+  const requests = inRealm(
+    realm,
+    createRequests,
+  )({
+    isFaulty: () => run.now < run.duration,
+    countPendingLoops(change) {
+      run.pendingLoops += change;
+    },
+    noteUnsent(text) {
+      run.timeline.dialled(host);
+      run.timeline.notConnected(host, text);
+    },
+  });
   let order = 0;
   const ports: RecorderPorts = {
     requests,
     effects,
-    checkLinearizable,
+    // The watchdog would take a search over many keys for a hang.
+    checkLinearizable: (operations, model) =>
+      checkLinearizable(operations, model, () => run.onTurn(host, run.now)),
     now: () => realm.adopt({ micros: run.now, order: order++ }),
     copy: (value) => (typeof value === "object" ? realm.adopt(deserialize(serialize(value))) : value),
     beginCheck: () => {
@@ -25,9 +40,11 @@ export function createWorkloads(run: RunState, client: Guest): Workloads {
       run.pendingChecks += 1;
       return (verdict) => {
         run.pendingChecks -= 1;
-        if (verdict?.type === "violation")
-          run.fail("history", client.host.name, verdict.message, [...verdict.lines, ...frames].join("\n"));
-        else run.inconclusive ??= verdict?.message;
+        if (verdict?.type === "violation") {
+          const { message, lines, key } = verdict;
+          const detail = [...lines, ...frames].join("\n");
+          run.failure ??= { kind: "history", host, message, detail, at: run.now, key };
+        } else run.inconclusive ??= verdict?.message;
       };
     },
   };
