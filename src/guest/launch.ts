@@ -1,4 +1,7 @@
 /** How to start a process that loads the rest of `src/guest`. This file itself uses nothing private. */
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import * as path from "node:path";
 
 export const nodeFlags: readonly string[] = [
   "--expose-internals",
@@ -15,3 +18,20 @@ export const nodeFlags: readonly string[] = [
 
 /** The engine reads the locale once per process, so guests cannot have their own. */
 export const nodeEnvironment: Readonly<Record<string, string>> = { TZ: "UTC", LC_ALL: "en_US.UTF-8" };
+
+const outputPrefix = (pid: number | undefined): string => `quorumlog-tsc-${pid}-`;
+
+export function createCompilerOutput(): string {
+  return fs.mkdtempSync(path.join(tmpdir(), outputPrefix(process.pid)));
+}
+
+/** A process that is killed while it compiles cannot remove its own directory. */
+export function removeCompilerOutput(pid: number | undefined): void {
+  try {
+    for (const name of fs.readdirSync(tmpdir()))
+      if (name.startsWith(outputPrefix(pid)))
+        fs.rmSync(path.join(tmpdir(), name), { recursive: true, force: true });
+  } catch {
+    // A leftover temporary directory must not hide why the process ended.
+  }
+}

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { nodeEnvironment, nodeFlags } from "../guest/launch.ts";
+import { nodeEnvironment, nodeFlags, removeCompilerOutput } from "../guest/launch.ts";
 import type { ChildHang, ChildMessage, ChildPosition, ChildRequest } from "../guest/protocol.ts";
 import { root } from "../prod/base/invocation.ts";
 import { WorkerExit, WorkerProcess } from "../prod/base/worker-pool.ts";
@@ -49,6 +49,7 @@ export class Child {
       this.stderr = (this.stderr + text).slice(-stderrCharsMax);
       if (isInspected) process.stderr.write(text);
     });
+    this.worker.process.on("exit", () => removeCompilerOutput(this.worker.process.pid));
     this.worker.process.on("close", () => this.closeStatus());
   }
 

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { workerData } from "node:worker_threads";
+import { removeCompilerOutput } from "../launch.ts";
 import { parseSourceMapUrl } from "../typescript/source-map-url.ts";
 import { writeHang } from "./status.ts";
 import type { WatchdogData } from "./watchdog.ts";
@@ -64,4 +65,5 @@ while (process.ppid === parent) {
   writeHang({ stack: stack.join("\n") });
   break;
 }
+removeCompilerOutput(process.pid);
 process.kill(process.pid, "SIGKILL");

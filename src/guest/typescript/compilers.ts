@@ -5,8 +5,8 @@
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import { createRequire } from "node:module";
-import { tmpdir } from "node:os";
 import * as path from "node:path";
+import { createCompilerOutput } from "../launch.ts";
 import { watchModule } from "../modules/changes.ts";
 import { orUndefined } from "../or-undefined.ts";
 import { type CompilerOptions, definesFields, emitsCommonJs, type Project } from "./project.ts";
@@ -120,7 +120,7 @@ function runTsc(manifest: string, compilation: Compilation): Emitted {
   const known = emitted.get(file);
   if (known !== undefined) return known;
 
-  const directory = fs.mkdtempSync(path.join(tmpdir(), "quorumlog-tsc-"));
+  const directory = createCompilerOutput();
   try {
     const singleFile = path.join(directory, "tsconfig.json");
     fs.writeFileSync(
