@@ -89,10 +89,14 @@ export function parseEnvironment(option: string, value: unknown): Record<string,
   return Object.fromEntries(variables);
 }
 
-function checkHostName(name: string): void {
+export function isHostName(name: string): boolean {
   const hasValidLabels = name.split(".").every((label) => /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(label));
   // A URL takes a name that ends in a number for an IP address.
-  if (!hasValidLabels || !/(^|\.)[a-z][^.]*$/.test(name) || name.length > hostNameCharsMax) {
+  return hasValidLabels && /(^|\.)[a-z][^.]*$/.test(name) && name.length <= hostNameCharsMax;
+}
+
+function checkHostName(name: string): void {
+  if (!isHostName(name)) {
     throw new OptionError(
       `The host name "${name}" is invalid: use a DNS name in lowercase, such as "app" or "api.example.com", without a scheme or a port.`,
     );

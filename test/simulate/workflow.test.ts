@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "chai";
 import { projectRoot } from "../support/sources.ts";
 import { inProject } from "./support/project.ts";
@@ -52,6 +53,7 @@ require("quorumlog/simulate").simulate({
     expect(node(["saved.cjs"]).output)
       .to.include("Seed 77 failed")
       .and.include("This is a saved failure");
+    expect(fs.readdirSync("failures").filter((name) => /-77\b.*\.json$/.test(name))).to.have.length(1);
     expect(node(["saved.cjs"], { OFF: "1" }).output).to.equal("0\n");
     const saved = fs.readdirSync("failures").find((name) => name.endsWith("-77.json"));
     // The shrunk run is too short for the check of the fixed version.
@@ -70,6 +72,13 @@ fetch("https://" + API).then(() => require("http").createServer((request, respon
     "hard.cjs": `// require("node:wasi")
 require("dgram").createSocket("udp4").bind();
 exports.later = () => [require("./lib/jobs.js"), require("pg"), require("hasher")];`,
+    "node_modules/broker/package.json": '{ "bin": { "brokerd": "cli.js" } }',
+    "node_modules/broker/cli.js": `const { GREETING, BIND } = process.env;
+require("net").createServer((socket) => socket.destroy()).listen(1883, BIND);
+if (GREETING) require("net").createServer((socket) => socket.on("error", () => {}).write(GREETING)).listen(25);`,
+    "site.cjs": `new URL(process.env.PAY);
+require("http").createServer(({ headers }, response) => response.writeHead(/html/.test(headers.accept) ? 200 : 404).end()).listen(process.env.PORT);`,
+    "site.env": "PAY=https://eu-1.pay.test\n# OLD=https://old.test\nBAD=https://under_score.test",
     "lib/jobs.ts": `import type { Session } from "node:repl";
 import { exec } from "node:child_process";
 import { Worker } from "node:worker_threads";
@@ -117,9 +126,62 @@ export const start = () => new Worker("job.js");`,
     expect(fs.readFileSync("old.js", "utf8")).to.include('execArgv: ["--require=./setup.cjs"]');
   });
 
+  it("takes a package's name, and reports a protocol that it cannot speak", () => {
+    const { status, output } = init("broker");
+    expect([status, output.includes("tcp://app:1883 answers neither")], output).to.deep.equal([1, true]);
+    expect(init("broker", "--env=GREETING=220 ready", "--force").output).to.include(
+      "is at tcp://app:25\nIt also listens on 1883.",
+    );
+    const test = node(["--test", "broker.sim.test.mjs"], { QUORUMLOG_SEED: "1" });
+    expect(test.status, test.output).to.equal(0);
+  });
+
+  it("says how to go on if the service is unreachable", () => {
+    const { output } = init("broker", "--env=BIND=127.0.0.1", "--out=local.js");
+    expect(output).to.include("localhost only").and.include("again with --force");
+  });
+
+  it("follows the start script, and finds the hosts in its environment", () => {
+    expect(init("site.cjs").output).to.include("Invalid URL (site.cjs:1)").and.include("--env-file");
+    const start =
+      "tsc && PORT=81 HOOK='https://hook.test/a b' X=$Y node --watch --env-file site.env ./site.cjs";
+    fs.writeFileSync("package.json", JSON.stringify({ scripts: { test: "node -r none site.cjs", start } }));
+    const { service, standIns, url, obstacles } = JSON.parse(
+      init("site.cjs", "--json", "--force", "--env=PORT=82").stdout,
+    );
+    expect(service).to.deep.include({
+      execArgv: ["--env-file=site.env"],
+      env: { PORT: "82", HOOK: "https://hook.test/a b" },
+    });
+    expect([standIns, url, obstacles]).to.deep.equal([["eu-1.pay.test", "hook.test"], "http://app:82/", []]);
+    const test = node(["--test", "site.sim.test.mjs"], { QUORUMLOG_SEED: "1" });
+    expect(test.status, test.output).to.equal(0);
+  });
+
   it("rejects an entry that is not a file", () => {
     expect(init("lib").status).to.equal(64);
   });
+});
+
+describe("a simulation that is killed while it compiles", () => {
+  inProject({
+    "main.ts": "namespace A { export const a = 1; }",
+    "node_modules/typescript/package.json": '{ "version": "5.9.0", "bin": { "tsc": "tsc.js" } }',
+    "node_modules/typescript/tsc.js": `const { argv, env, ppid } = process;
+require("fs").writeFileSync(env.RECORD, argv.at(-1));
+process.kill(env.VICTIM === "runner" ? Number(env.RUNNER) : ppid, "SIGKILL");
+setInterval(() => process.ppid === ppid || process.exit(), 20);`,
+    "run.cjs": `process.env.RUNNER = process.pid;
+require("quorumlog/simulate").simulate({ hosts: { a: "main.ts" }, client() {}, seeds: 1, shrink: false });`,
+  });
+
+  for (const VICTIM of ["runner", "child"])
+    it(`removes the compiler's output if the ${VICTIM} dies`, async () => {
+      node(["run.cjs"], { VICTIM, RECORD: path.resolve(VICTIM) });
+      const directory = fs.readFileSync(VICTIM, "utf8");
+      expect(directory).to.include("quorumlog-tsc-");
+      while (fs.existsSync(directory)) await sleep(50);
+    });
 });
 
 describe("simulate under Jest", () => {

@@ -5,8 +5,9 @@ import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { hostMessage } from "../../prod/base/host-error.ts";
 import { quoted } from "../../prod/base/platform.ts";
 import { type Survey, survey } from "../../simulate/first-test/probe.ts";
+import { findEntry, scriptSettings } from "../../simulate/first-test/start-up.ts";
 import { firstTest, projectRunner } from "../../simulate/first-test/template.ts";
-import { isDirectory, packageRoot } from "../../simulate/mounts.ts";
+import { packageRoot } from "../../simulate/mounts.ts";
 import { SelfTestError } from "../../simulate/pool.ts";
 import { printable, shortPath } from "../../simulate/text.ts";
 import { matching, runCommander } from "../command/commander.ts";
@@ -19,7 +20,7 @@ export function simInitProgram(): Command {
       "List what a Node.js service uses that is not simulated, with a remedy for each, and write a first test for it. " +
         "The service runs only in a simulation.",
     )
-    .argument("<entry>", "the service's main module")
+    .argument("<entry>", "the service's main module, or an installed package that has a command")
     .argument("[arguments...]", "its arguments, after --")
     .option(
       "--env <name=value>",
@@ -55,22 +56,27 @@ export async function simInitCommand(argv: readonly string[]): Promise<number> {
     out?: string;
     json?: boolean;
   }>();
-  if (!fs.existsSync(entry) || isDirectory(entry)) {
+  const main = findEntry(entry);
+  if (main === undefined) {
     process.stderr.write(
-      `quorumlog sim-init: ${entry} is not a file. Name the module that starts the service.\n`,
+      `quorumlog sim-init: ${entry} is not a file or an installed package with a command. Name the module that starts the service.\n`,
     );
     return exitCodes.usage;
   }
   const root = packageRoot(process.cwd()) ?? process.cwd();
   const runner = projectRunner(root);
   const file = path.resolve(options.out ?? `${path.parse(entry).name}.sim.test${runner.extension}`);
-  const env = Object.fromEntries(options.env?.map((text) => text.split(/=(.*)/s)) ?? []);
+  const script = scriptSettings(main, root);
+  const env = {
+    ...script.env,
+    ...Object.fromEntries(options.env?.map((text) => text.split(/=(.*)/s)) ?? []),
+  };
   const [interrupt, controller] = [new Interrupt(), new AbortController()];
   interrupt.onRequest(() => controller.abort());
   try {
     process.stderr.write(`Starting ${entry} in a simulation…\n`);
     const found = await survey(
-      { entry: fs.realpathSync(entry), cwd: ".", args, execArgv: options.execArgv ?? [], env },
+      { entry: main, cwd: ".", args, execArgv: options.execArgv ?? script.execArgv, env },
       { root, route: options.path, signal: controller.signal },
     );
     const isWritten = options.force === true || !fs.existsSync(file);
@@ -97,7 +103,7 @@ export async function simInitCommand(argv: readonly string[]): Promise<number> {
   }
 }
 
-function surveyText({ obstacles, standIns, url }: Survey): string {
+function surveyText({ obstacles, standIns, url, otherPorts }: Survey): string {
   const items = [...new Set(obstacles.map(({ feature }) => feature))].map((name) => {
     const uses = obstacles.filter(({ feature }) => feature === name);
     return `- ${name} (${uses.map(({ place }) => place).join(", ")})\n  ${uses[0]?.remedy}\n`;
@@ -107,7 +113,10 @@ function surveyText({ obstacles, standIns, url }: Survey): string {
       ? "Found nothing that is unsupported."
       : "Unsupported, or in the way of a test. Code that a test never runs does no harm.\n",
     ...items,
-    ...(url === undefined ? [] : [`The service is at ${url}`]),
+    url === undefined
+      ? "The service was not reached, so the test's address is a guess. Apply the remedies, and run this again with --force."
+      : `The service is at ${url}`,
+    ...(otherPorts.length === 0 ? [] : [`It also listens on ${otherPorts.join(", ")}.`]),
     ...(standIns.length === 0 ? [] : [`The test has stand-ins for ${standIns.join(", ")}.`]),
   ].join("\n");
 }

@@ -5,6 +5,7 @@ import { ancestors } from "../mounts.ts";
 
 export interface Manifest {
   readonly type?: string;
+  readonly bin?: string | Readonly<Record<string, string>>;
   readonly napi?: unknown;
   readonly scripts?: Readonly<Record<string, string>>;
   readonly dependencies?: Readonly<Record<string, string>>;

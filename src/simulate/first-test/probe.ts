@@ -1,10 +1,13 @@
 /** Starts a service in a simulation without faults, to learn what a first test needs. */
 import * as path from "node:path";
+import { fileURLToPath } from "node:url";
 import { parseOptions } from "../config.ts";
 import type { Client, HostOptions } from "../options.ts";
-import { userFrames } from "../text.ts";
+import { isHostName } from "../programs.ts";
+import { shortPath, userFrames } from "../text.ts";
 import { runTrial, type Trial } from "../trial.ts";
 import { type Obstacle, scanSources } from "./scan.ts";
+import { configuredHosts } from "./start-up.ts";
 
 export interface Service extends HostOptions {
   readonly entry: string;
@@ -17,22 +20,39 @@ export interface Survey {
   readonly standIns: readonly string[];
   /** Where other hosts can reach the service. Its scheme is `tcp` if no HTTP request was answered. */
   readonly url: string | undefined;
+  /** Whether that URL answers only requests that accept HTML. */
+  readonly needsHtml: boolean;
+  readonly otherPorts: readonly number[];
 }
 
-type Answer = readonly [url: string, status: number];
+/** The status of another protocol than HTTP is 0. */
+type Answer = readonly [url: string, status: number, accept?: string];
 
 const standInsMax = 20;
 const pathsMax = 20;
 
 const awaitStart: Client<void, unknown> = (sim) => sim.sleep(15_000);
 
-const tryUrls: Client<Answer[], readonly string[]> = async (sim) => {
+const tryUrls: Client<Answer[], { urls: string[]; ports: number[] }> = async (sim) => {
   await sim.sleep(15_000);
   const answers: Answer[] = [];
-  for (const url of sim.data) {
-    const response = await fetch(url, { signal: AbortSignal.timeout(1_000) }).catch(() => undefined);
-    if (response !== undefined) answers.push([url, response.status]);
-    if (response?.ok) break;
+  // A single-page application serves its page only to browsers.
+  for (const accept of ["*/*", "text/html"]) {
+    for (const url of sim.data.urls) {
+      const options = { headers: { accept }, signal: AbortSignal.timeout(1_000) };
+      const response = await fetch(url, options).catch(() => undefined);
+      if (response !== undefined) answers.push([url, response.status, accept]);
+      if (response?.ok) return answers;
+    }
+  }
+  if (answers.length > 0) return answers;
+  for (const port of sim.data.ports) {
+    const socket = process.getBuiltinModule("net").connect(port, "app");
+    socket
+      .on("error", () => undefined)
+      .once("data", () => answers.push([`tcp://app:${port}`, 0]))
+      .write("hello\r\n");
+    await sim.sleep(1_000);
   }
   return answers;
 };
@@ -43,14 +63,15 @@ export async function survey(
   { root, route, signal }: { root: string; route: string | undefined; signal: AbortSignal },
 ): Promise<Survey> {
   const { obstacles, hostNames, paths } = scanSources(given.entry, root);
-  const standIns = (): string[] => [...hostNames].slice(-standInsMax);
+  for (const name of configuredHosts(given, root)) hostNames.add(name);
+  const standIns = (): string[] =>
+    [...hostNames].filter((name) => name.includes(".") && isHostName(name)).slice(-standInsMax);
   const run = async (app: Service, client: unknown, data?: unknown): Promise<Trial> => {
     const hosts = { app, ...Object.fromEntries(standIns().map((name) => [name, () => ({})])) };
     const options = { hosts, client, data, root, signal, timeoutSeconds: 3_600, watchdogSeconds: 60 };
     const trial = await runTrial(await parseOptions(options, path.join(root, "probe.js")), { seed: 1 });
     const known = standIns().length;
-    for (const name of trial.outcome?.unknownNames ?? [])
-      if (/^([a-z\d-]+\.)+[a-z]+$/.test(name)) hostNames.add(name);
+    for (const name of trial.outcome?.unknownNames ?? []) hostNames.add(name);
     return standIns().length > known ? run(app, client, data) : trial;
   };
 
@@ -67,14 +88,16 @@ export async function survey(
   const urls = ["http", "https"].flatMap((scheme) =>
     ports.flatMap((port) => candidates.map((end) => `${scheme}://app:${port}${end}`)),
   );
-  if (trial.problem === undefined && urls.length > 0) trial = await run(service, tryUrls, urls);
+  if (trial.problem === undefined && urls.length > 0) trial = await run(service, tryUrls, { urls, ports });
   const answers = trial.outcome?.returned?.value as Answer[] | undefined;
   const answer = answers?.find(([, status]) => status < 300) ?? answers?.[0];
   const url = answer?.[0] ?? (answers === undefined ? urls[0] : `tcp://app:${ports[0]}`);
   const found = obstaclesInRun(trial, answer).filter(
     ({ feature }) => !obstacles.some((known) => isSameFeature(known.feature, feature)),
   );
-  return { service, obstacles: [...obstacles, ...found], standIns: standIns(), url };
+  const otherPorts = ports.filter((port) => !`${url}/`.includes(`//app:${port}/`));
+  const needsHtml = answer?.[2] === "text/html";
+  return { service, obstacles: [...obstacles, ...found], standIns: standIns(), url, needsHtml, otherPorts };
 }
 
 /** A scan names the package of an addon, and a run names its file. */
@@ -99,15 +122,16 @@ function obstaclesInRun(trial: Trial, answer: Answer | undefined): Obstacle[] {
   for (const note of new Set(texts("note").filter((text) => /^cannot (connect|resolve)/.test(text))))
     add(`app ${note}`, "Add that server to `hosts`, and give its name to the service in `env`.");
   if (problem !== undefined) {
-    const place = /([^\s(]+:\d+):\d+\)?$/.exec(userFrames(problem.detail)[0] ?? "")?.[1];
+    const place = /([^\s(]+:\d+):\d+\)?( \{)?$/.exec(userFrames(problem.detail)[0] ?? "")?.[1];
     const output = texts("log")
       .slice(-5)
       .map((line) => `\n  | ${line}`)
       .join("");
     add(
       problem.feature ?? problem.message,
-      problem.hint ?? `Pass the variables that it needs with --env, and its arguments after --.${output}`,
-      place,
+      problem.hint ??
+        `Pass the variables that it needs with --env or --exec-argv=--env-file=FILE, and its arguments after --.${output}`,
+      place && shortPath(place.startsWith("file:") ? fileURLToPath(place) : place),
     );
   } else if (reachablePorts(trial).length === 0) {
     const local = texts("note").find((text) => text.startsWith("listens on"));
@@ -115,7 +139,12 @@ function obstaclesInRun(trial: Trial, answer: Answer | undefined): Obstacle[] {
       `app ${local ?? "listens on no fixed port"}`,
       "Make it listen on 0.0.0.0, with --env or with arguments after --.",
     );
-  } else if (answer !== undefined && answer[1] >= 300)
+  } else if (answer === undefined)
+    add(
+      `tcp://app:${reachablePorts(trial)[0]} answers neither HTTP nor a line of text`,
+      "Replace `request` in the test with a call of the service's client library.",
+    );
+  else if (answer[1] >= 300)
     add(
       `GET ${answer[0]} returns status ${answer[1]}`,
       "Name a route with --path, or change the request in the test to one that the service accepts.",

@@ -36,7 +36,7 @@ export function projectRunner(root: string): Runner {
 
 /** @param file where the test will be written. */
 export function firstTest(
-  { service, standIns, url = "http://app:8080/" }: Survey,
+  { service, standIns, needsHtml, url = "http://app:8080/" }: Survey,
   { header }: Runner,
   file: string,
 ): string {
@@ -58,9 +58,10 @@ export function firstTest(
       const request = (signal) =>
         new Promise((resolve, reject) => {
           const socket = require("node:net").connect({ host: "app", port: ${new URL(url).port}, signal });
-          socket.on("error", reject).once("data", resolve).end("hello\\r\\n");
+          socket.on("error", reject).on("close", () => reject(new Error("closed without an answer")));
+          socket.once("data", resolve).once("data", () => socket.end()).write("hello\\r\\n");
         });`
-    : `const request = (signal) => fetch("${url}", { signal });`;
+    : `const request = (signal) => fetch("${url}", { ${needsHtml ? 'headers: { accept: "text/html" }, ' : ""}signal });`;
   return `${header}
 
 it("recovers from crashes, power losses and partitions", () =>
