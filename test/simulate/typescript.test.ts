@@ -117,11 +117,28 @@ describe("TypeScript in a simulated process", () => {
     expect(passed(await run({ client })).returned.value).to.deep.equal(["object", 1]);
   });
 
-  it("names a tsconfig.json that cannot be read", async () => {
-    const { failure } = await run({
-      client: write({ "main.ts": "", "tsconfig.json": { extends: "./none.json" } }),
+  for (const isolatedModules of [true, false])
+    it(`imports ES modules although tsconfig.json says CommonJS, with isolatedModules ${isolatedModules}`, async () => {
+      const entry = write({
+        "main.ts":
+          'import { a } from "./awaiting.ts"; import { b, c } from "./index.ts"; console.log(a, b, c);',
+        "awaiting.ts": "export const a = await 1;",
+        "index.ts": 'export * from "./b.ts"; export { default as c } from "modern";',
+        "b.ts": "export const b = 2;",
+        "node_modules/modern/package.json": { exports: { import: "./main.mjs" } },
+        "node_modules/modern/main.mjs": "export default 3;",
+        "tsconfig.json": { compilerOptions: { module: "nodenext", isolatedModules } },
+      });
+      expect(await output(entry)).to.equal("1 2 3");
     });
-    expect(failure.message).to.match(/Cannot read .*tsconfig\.json: .*none\.json/);
+
+  it("names a tsconfig.json that cannot be read, if a module needs it", async () => {
+    const broken = (main: string) => write({ "main.ts": main, "tsconfig.json": { extends: "./none.json" } });
+    expect(await output(broken("console.log(1 as number)"))).to.equal("1");
+    for (const main of ['import "@/alias";', "@Object class A {}"]) {
+      const { failure } = await run({ client: broken(main) });
+      expect(failure.message).to.match(/Cannot read .*tsconfig\.json: .*none\.json/);
+    }
   });
 
   it("has its own line in the stack of an endless loop", async () => {

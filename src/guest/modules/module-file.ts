@@ -5,14 +5,14 @@ import { nativePath } from "../../prod/base/platform.ts";
 import type { FunctionSource } from "../guest.ts";
 import { realModule } from "../internals.ts";
 import { orUndefined } from "../or-undefined.ts";
-import { stripTypes, transpile } from "../typescript/transpile.ts";
+import { stripTypes, transpile, withPlainReexports } from "../typescript/transpile.ts";
 import { readModule } from "./changes.ts";
 import { declaredFormat, type Format, hasModuleSyntax } from "./format.ts";
 import { Memo } from "./memo.ts";
 import { isTypeScript, moduleUrl, resolveRequire } from "./resolve.ts";
 import { analyzeModule, type ModuleShape, rewriteCommonJs } from "./rewrite.ts";
 
-/** Takes the place of a file's contents. */
+/** Replaces a file's contents. */
 export interface Replacement {
   readonly text: string;
   readonly format?: "module" | "commonjs";
@@ -77,7 +77,11 @@ export class ModuleFile {
   exportNames(): ReadonlySet<string> {
     if (this.#exportNames !== undefined) return this.#exportNames;
     // Errors are reported when the module runs.
-    const detected = orUndefined(() => realModule<typeof Lexer>("cjs-module-lexer").parse(this.text));
+    const detected = orUndefined(() =>
+      realModule<typeof Lexer>("cjs-module-lexer").parse(
+        this.mappings === undefined ? this.text : withPlainReexports(this.text),
+      ),
+    );
     // Set before the recursion, because re-exports can be circular.
     const names = new Set(detected?.exports);
     this.#exportNames = names;

@@ -72,15 +72,20 @@ function resolveFrom(
   toSpecifier: (file: string) => string,
 ): string {
   if (!isTypeScript(parent)) return resolve(specifier);
-  const aliases = /^[./]|^file:/.test(specifier)
-    ? []
-    : (findProject(nativePath(parent))?.aliases(specifier) ?? []);
+  const project = /^[./]|^file:/.test(specifier) ? undefined : findProject(nativePath(parent));
+  const aliases = project?.aliases(specifier) ?? [];
   for (const name of [...aliases.map(toSpecifier), specifier].flatMap(typeScriptNames)) {
     const found = orUndefined(() => resolve(name));
     if (found !== undefined && !found.endsWith(".d.ts")) return found;
   }
-  // The error to report is the one about the name that the user wrote.
-  return resolve(specifier);
+  try {
+    // The error to report is the one about the name that the user wrote.
+    return resolve(specifier);
+  } catch (error) {
+    if (project?.problem !== undefined)
+      (error as Error).message = `${project.problem} ${(error as Error).message}`;
+    throw error;
+  }
 }
 
 /** @returns a URL, whose scheme is `node:` for a built-in module. */
@@ -108,11 +113,17 @@ export function resolveRequire(specifier: string, parent: string, paths?: readon
     rejectUnknownBuiltin(specifier);
     if (internal.test(specifier)) throw failure("MODULE_NOT_FOUND", `Cannot find module '${specifier}'`);
     const { resolve } = createRequire(moduleUrl(parent));
-    return resolveFrom(
-      parent,
-      specifier,
-      (name) => posixPath(resolve(nativePath(name), paths && { paths: paths.map(nativePath) })),
-      posixPath,
-    );
+    try {
+      return resolveFrom(
+        parent,
+        specifier,
+        (name) => posixPath(resolve(nativePath(name), paths && { paths: paths.map(nativePath) })),
+        posixPath,
+      );
+    } catch (error) {
+      // The compiler may have turned the import of a package without a CommonJS form into this call.
+      if (!isTypeScript(parent) || Object(error).code !== "ERR_PACKAGE_PATH_NOT_EXPORTED") throw error;
+      return modulePath(resolveImport(specifier, moduleUrl(parent).href));
+    }
   });
 }

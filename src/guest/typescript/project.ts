@@ -11,6 +11,8 @@ export type CompilerOptions = Tsconfig.TsConfigJson.CompilerOptions;
 
 export interface Project {
   readonly configFile: string;
+  /** Why the file cannot be read. Modules that Node.js itself can run do not need it. */
+  readonly problem?: string;
   /** With those that it inherits or implies. */
   readonly options: CompilerOptions;
   readonly references: readonly string[];
@@ -44,7 +46,8 @@ function readProject(configFile: string): Project {
         aliases: createPathsMatcher(result) ?? (() => []),
       };
     } catch (error) {
-      throw new Error(`Cannot read ${configFile}: ${(error as Error).message}`);
+      const problem = `Cannot read ${configFile}: ${(error as Error).message}`;
+      return { configFile, problem, options: {}, references: [], includes: () => false, aliases: () => [] };
     }
   });
 }

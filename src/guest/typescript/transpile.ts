@@ -9,6 +9,7 @@ import { type Compilation, runCompiler } from "./compilers.ts";
 import { definesFields, emitsCommonJs, findProject, type Project } from "./project.ts";
 import { inlineSourceMap } from "./source-map-url.ts";
 import { findCompiledSyntax } from "./syntax.ts";
+import { reachesTopLevelAwait } from "./top-level-await.ts";
 
 type Format = Compilation["format"];
 
@@ -40,6 +41,14 @@ export function stripTypes(text: string, path: string, format: Format, project?:
   }
 }
 
+/** Rewrites the re-exports of `tsc` and Sucrase to forms in which Node's lexer finds their names. */
+export function withPlainReexports(code: string): string {
+  return code
+    .replace(/return __importDefault\(([\w$]+)\)/g, "return $1")
+    .replace(/_createNamedExportFrom\([\w$]+, ('[^']+')/g, "(exports[$1] = 0")
+    .replace(/var ([\w$]+) = (require\('[^']+'\));(?=.* _createStarExport\(\1\))/g, "__exportStar($2);");
+}
+
 /** Whether the project's output may depend on the types in other files, or on how `tsc` imports CommonJS. */
 function reliesOnCompiler({ options }: Project): boolean {
   const isIsolated = options.isolatedModules === true || options.verbatimModuleSyntax === true;
@@ -60,6 +69,7 @@ function compile(text: string, path: string, compilation: Compilation): Transpil
   const importsByRequire = format === "module" && /\bimport [\w$]+ = require\(/.test(text);
   const prefersCompiler = project?.includes(file) && reliesOnCompiler(project) && !importsByRequire;
   if (syntax === undefined && !prefersCompiler) return stripped;
+  if (project?.problem !== undefined) throw new Error(project.problem);
   const emitted = runCompiler(compilation, syntax === undefined);
   if (emitted !== undefined) {
     const { mappings } = JSON.parse(emitted.map);
@@ -87,7 +97,9 @@ export function transpile(text: string, path: string, declared: Format | undefin
   // Without a package type, code that is written for `tsc` may combine `import` with CommonJS's variables.
   const usesCommonJs =
     /\b(?:__dirname|__filename|require\.main|module\.exports)\b|\brequire\(|^export =/m.test(text);
-  if (usesCommonJs || emitsCommonJs(project?.options ?? {})) {
+  const isAsync = (): boolean =>
+    reachesTopLevelAwait(path, (...module) => stripTypes(...module, "module").code);
+  if (usesCommonJs || (emitsCommonJs(project?.options ?? {}) && !isAsync())) {
     const commonJs = compileAs("commonjs");
     // `import.meta` and top-level `await` remain.
     if (!hasModuleSyntax(commonJs.code, path)) return commonJs;
