@@ -24,3 +24,8 @@ const uv = realBinding<Record<string, number>>("uv");
 export function errno(code: string): number {
   return uv[`UV_${code}`] as number;
 }
+
+/** The source text of each of Node's own modules. */
+export const nodeSources: Readonly<Record<string, string>> = realBinding<{ natives: Record<string, string> }>(
+  "builtins",
+).natives;

@@ -14,6 +14,9 @@ export const nodeFlags: readonly string[] = [
   "--single-threaded",
   // The young generation would soon grow to this size, after many small collections.
   "--min-semi-space-size=16",
+  // A process that soon restarts is then collected before it has been copied to the old generation.
+  "--max-semi-space-size=64",
+  "--initial-old-space-size=256",
 ];
 
 /** The engine reads the locale once per process, so guests cannot have their own. */

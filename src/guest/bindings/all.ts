@@ -6,6 +6,7 @@
 import { constants, signals } from "../constants.ts";
 import type { GuestFiles } from "../files/binding.ts";
 import type { Binding } from "../internals.ts";
+import { Memo } from "../modules/memo.ts";
 import { dnsBinding } from "../net/dns.ts";
 import { socketBindings } from "../net/handles.ts";
 import { compileBuiltin } from "../process/builtins.ts";
@@ -38,6 +39,8 @@ const features: Readonly<Record<string, string>> = {
   inspector: "node:inspector",
   webstorage: "Web Storage",
 };
+
+const realMembers = new Memo<[key: string, value: unknown][]>(200);
 
 export interface BootState {
   readonly files: GuestFiles;
@@ -119,8 +122,7 @@ export function bindingsOf(guest: GuestProcess, state: BootState): (name: string
     }),
     zlib: () => zlibBinding(guest),
   };
-  return (name) =>
-    shared.has(name) ? copyOf(name) : Object.assign(closed(guest, name), simulated[name]?.());
+  return (name) => (shared.has(name) ? copyOf(name) : closed(guest, name, simulated[name]?.()));
 }
 
 /** Metrics clients create a UDP socket even if they have nothing to send, so only its use is refused. */
@@ -133,12 +135,13 @@ function unusedSocketClass(guest: GuestProcess): unknown {
   return UDP;
 }
 
-/** A binding with the real one's constants, its own copy of each array, and functions that refuse. */
-function closed(guest: GuestProcess, name: string): Binding {
+/** Completes a binding with the real one's constants, its own copy of each array, and functions that refuse. */
+function closed(guest: GuestProcess, name: string, simulated: Binding = {}): Binding {
   // Node loads this one from a snapshot only.
   if (name === "internal_only_v8") return { queryObjects: () => guest.refuse("v8.queryObjects") };
-  const binding: Binding = {};
-  for (const [key, value] of Object.entries(copyOf(name))) {
+  const binding: Binding = Object.assign(Object.create(null), simulated);
+  for (const [key, value] of realMembers.get(name, () => Object.entries(copyOf(name)))) {
+    if (key in binding) continue;
     if (typeof value === "function") binding[key] = refusal(guest, features[name] ?? `${name}.${key}`);
     else if (!ArrayBuffer.isView(value)) binding[key] = value;
     else binding[key] = Reflect.construct(value.constructor, [(value as Uint8Array).length]);

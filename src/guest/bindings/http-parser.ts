@@ -26,6 +26,7 @@ const real = realBinding<{
   ConnectionsList: new () => List;
   methods: string[];
 }>("http_parser");
+const { kOnMessageBegin } = real.HTTPParser;
 
 /** The real HTTP/1 parser. Its list of connections would time requests, and sort them, by the real clock. */
 export function httpParserBinding(guest: GuestProcess): Binding {
@@ -34,6 +35,9 @@ export function httpParserBinding(guest: GuestProcess): Binding {
   class HTTPParser extends real.HTTPParser implements TimedParser {
     readonly number = ++parsers;
     begunAt: Micros = 0;
+    readonly #begin = (): void => {
+      this.begunAt = guest.micros();
+    };
 
     constructor() {
       super();
@@ -41,11 +45,8 @@ export function httpParserBinding(guest: GuestProcess): Binding {
     }
 
     override initialize(...args: unknown[]): void {
-      const begin = (): void => {
-        this.begunAt = guest.micros();
-      };
-      begin();
-      Reflect.set(this, real.HTTPParser.kOnMessageBegin, begin);
+      this.#begin();
+      (this as Record<number, unknown>)[kOnMessageBegin] = this.#begin;
       // The parser would take its default limit from the real process.
       args[2] ||= guest.options.get("--max-http-header-size") ?? 0;
       super.initialize(...args);

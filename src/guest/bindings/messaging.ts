@@ -41,11 +41,9 @@ export function messagingBinding(guest: GuestProcess, exceptions: Binding): Bind
   return {
     ...exceptions,
     ...ports.binding(),
-    // Only Node.js 20 has it. Every `fetch` creates streams, so they do without the native object and cannot be transferred.
-    JSTransferable: function JSTransferable(this: object) {
-      return new.target.name.includes("Stream")
-        ? this
-        : Reflect.construct(real.JSTransferable ?? Object, [], new.target);
+    // Only Node.js 20 has it.
+    JSTransferable: function JSTransferable() {
+      return Reflect.construct(real.JSTransferable ?? Object, [], new.target);
     },
     structuredClone: realm.own(clone),
     setDeserializerCreateObjectFunction: (create: (name: string) => object) => {

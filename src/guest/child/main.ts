@@ -1,10 +1,14 @@
 /** The child process of `simulate`. It runs one `ChildRequest` at a time. */
+import { createRequire } from "node:module";
 import { inspect } from "node:util";
 import { haveModulesChanged } from "../modules/changes.ts";
 import type { ChildMessage, ChildRequest } from "../protocol.ts";
-import { runPlan } from "../run/run.ts";
-import { selfTest } from "./self-test.ts";
 import { Watchdog } from "./watchdog.ts";
+
+// `require` reads these hundreds of modules without the thread pool, which takes a fifth less time.
+const load = createRequire(import.meta.url);
+const { runPlan }: typeof import("../run/run.ts") = load("../run/run.js");
+const { selfTest }: typeof import("./self-test.ts") = load("./self-test.js");
 
 const selfTestMsMax = 30_000;
 const watchdog = new Watchdog();

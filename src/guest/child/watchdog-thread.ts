@@ -3,7 +3,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { workerData } from "node:worker_threads";
 import { removeCompilerOutput } from "../launch.ts";
-import { parseSourceMapUrl } from "../typescript/source-map-url.ts";
 import { writeHang } from "./status.ts";
 import type { WatchdogData } from "./watchdog.ts";
 
@@ -17,6 +16,7 @@ const ownFolders = ["../", "../../sim/"].map((folder) => fileURLToPath(new URL(f
 /** Pauses the main thread until it is in the user's code. A loop of ticks is mostly in Node's. */
 async function mainStack(): Promise<string[]> {
   const { Session } = await import("node:inspector");
+  const { parseSourceMapUrl } = await import("../typescript/source-map-url.ts");
   const session = new Session();
   session.connectToMainThread();
   const files = new Map<string, string>();

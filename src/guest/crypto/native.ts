@@ -1,6 +1,6 @@
 /** The conventions of Node's `crypto` binding. */
 import type { KeyObject } from "node:crypto";
-import { type Binding, realBinding, realModule } from "../internals.ts";
+import { type Binding, nodeSources, realBinding, realModule } from "../internals.ts";
 
 export type Outcome = readonly [error: unknown, result: unknown];
 
@@ -24,11 +24,7 @@ export const native: Binding & { readonly KeyObjectHandle: new () => KeyHandle }
 const keysModule = (): KeysModule => realModule("internal/crypto/keys");
 
 /** A key is passed as its data, format, type and passphrase. Newer versions of Node.js add its curve. */
-export const keyArgumentCount: number = realBinding<{ natives: Record<string, string> }>("builtins").natives[
-  "internal/crypto/sig"
-]?.includes("namedCurve")
-  ? 5
-  : 4;
+export const keyArgumentCount: number = nodeSources["internal/crypto/sig"]?.includes("namedCurve") ? 5 : 4;
 
 export function nativeJob(name: string): PrepareJob {
   return (_mode, ...args) => {

@@ -3,7 +3,7 @@
  * single calls, so a crash or an error can interrupt it.
  */
 import type * as NodeFs from "node:fs";
-import { type Binding, realBinding } from "../internals.ts";
+import { type Binding, nodeSources } from "../internals.ts";
 import type { Context } from "./descriptor-calls.ts";
 import { systemError } from "./errors.ts";
 import { bytesOf, type PathArgument } from "./values.ts";
@@ -12,9 +12,7 @@ import { sizeOf } from "./volume.ts";
 type Done = (error: Error | null, ...results: unknown[]) => void;
 
 /** At first the job read any kind of file itself, and its error named the path. Only Node's source shows which. */
-const readsDirectories = !realBinding<{ natives: { fs: string } }>("builtins").natives.fs.includes(
-  "non-regular files",
-);
+const readsDirectories = !nodeSources["fs"]?.includes("non-regular files");
 
 /** The class of a job whose constructor takes `args`. */
 function jobClass<Args extends unknown[]>(start: (done: Done, ...args: Args) => void): unknown {

@@ -3,20 +3,30 @@
 import type { KeyObject } from "node:crypto";
 import { exportEncrypted, type KeyEncryption } from "../crypto/encrypted-key.ts";
 import type { FunctionSource, Guest } from "../guest.ts";
-import { realBinding, realModule } from "../internals.ts";
+import { nodeSources, realModule } from "../internals.ts";
 import { forwardingWrapper } from "../net/wrapped-socket.ts";
 import { patchTls } from "../tls/binding.ts";
 import { bufferModule } from "./shared-buffers.ts";
 
-const { natives } = realBinding<{ natives: Record<string, string> }>("builtins");
+/** A process uses few of Node's hundreds of error classes, so each is created on first use. */
+const lazyErrorClasses = `"use strict";
+  const defineError = E;
+  E = (code, message, ...bases) => {
+    messages.set(code, message);
+    const get = () => (delete codes[code], defineError(code, message, ...bases), codes[code]);
+    primordials.ObjectDefineProperty(codes, code, { __proto__: null, get, configurable: true, enumerable: true });
+  };`.replaceAll("\n", "");
+const definesErrors = /^function E\(sym, val,.*?messages\.set\(sym, val\).*?codes\[sym\] =/ms;
+
 const sources = new Map<string, FunctionSource>();
 
 export function nodeSource(id: string, parameters: readonly string[]): FunctionSource {
   let source = sources.get(id);
   if (source === undefined) {
-    const body = natives[id];
+    const body = nodeSources[id];
     if (body === undefined) throw new Error(`Node.js ${process.version} has no module ${id}`);
-    source = { filename: `node:${id}`, parameters, body };
+    const prologue = id === "internal/errors" && definesErrors.test(body) ? lazyErrorClasses : "";
+    source = { filename: `node:${id}`, parameters, prologue, body };
     sources.set(id, source);
   }
   return source;
@@ -65,6 +75,12 @@ const patches: Readonly<Record<string, (module: Module, guest: Guest) => void>> 
       const exported = exportKey.call(this, options);
       return options.cipher && options.format !== "jwk" ? exportEncrypted(guest, this, options) : exported;
     };
+  },
+  // In Node.js 20, this would copy each stream of each `fetch` into a native object. They cannot be transferred.
+  "internal/worker/js_transferable": ({ exports }) => {
+    const copy = exports["makeTransferable"] as (object: object) => object;
+    const isStream = (object: object): boolean => /Stream$/.test(Reflect.get(object, Symbol.toStringTag));
+    exports["makeTransferable"] = (object: object) => (isStream(object) ? object : copy(object));
   },
   "internal/options": ({ exports }, guest) => {
     const realValue = exports["getOptionValue"] as (name: string) => unknown;

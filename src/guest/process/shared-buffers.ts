@@ -5,7 +5,7 @@
 import { types } from "node:util";
 import { compileFunction } from "node:vm";
 import type { Guest } from "../guest.ts";
-import { realBinding, realModule } from "../internals.ts";
+import { nodeSources, realBinding, realModule } from "../internals.ts";
 import { adoptByCurrent } from "./thread-hooks.ts";
 
 /**
@@ -24,8 +24,9 @@ function loadWithUnalignedPool(): { Buffer: BufferConstructor } {
     // The shared prototype already has its properties, and some cannot be redefined.
     primordials: Object.create(primordials, { ObjectDefineProperty: { value: Reflect.defineProperty } }),
   };
-  const { natives } = realBinding<{ natives: { buffer: string } }>("builtins");
-  compileFunction(natives.buffer, Object.keys(scope), { filename: "node:buffer" })(...Object.values(scope));
+  compileFunction(nodeSources["buffer"] ?? "", Object.keys(scope), { filename: "node:buffer" })(
+    ...Object.values(scope),
+  );
   return scope.module.exports;
 }
 
