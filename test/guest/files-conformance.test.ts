@@ -1,4 +1,6 @@
+import * as fs from "node:fs";
 import { expect } from "chai";
+import { skipLoudly } from "../support/skip.ts";
 import { bothOutputs } from "./support/run.ts";
 
 // The simulated file system is that of Linux.
@@ -6,6 +8,13 @@ import { bothOutputs } from "./support/run.ts";
   it("gives the results and errors of the real one for a random sequence of calls @slow", async () => {
     const { real, simulated } = await bothOutputs("files-random.cjs", { args: ["1", "1500"] });
     expect(real.split("\n")).to.have.length(1_501);
+    expect(simulated).to.equal(real);
+  });
+
+  it("creates temporary files as the real one does @slow", async function () {
+    if (!("mkstemp" in fs)) skipLoudly(this, "this Node.js has no fs.mkstemp");
+    const { real, simulated } = await bothOutputs("mkstemp.cjs");
+    expect(real).to.include("ENOENT");
     expect(simulated).to.equal(real);
   });
 

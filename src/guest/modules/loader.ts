@@ -2,6 +2,7 @@ import { dirname, join } from "node:path/posix";
 import { posixPath } from "../../prod/base/platform.ts";
 import { isWithin } from "../files/mounts.ts";
 import { type Guest, type Realm, terminated } from "../guest.ts";
+import { nodeSources } from "../internals.ts";
 import { orUndefined } from "../or-undefined.ts";
 import type { Preloads } from "../process/node-options.ts";
 import { completeModuleApi, loadBuiltin } from "./builtins.ts";
@@ -21,7 +22,16 @@ import { findSubstitute } from "./substitutions.ts";
 const commonJsNames =
   Number.parseInt(process.versions.node, 10) >= 23 ? ["default", "module.exports"] : ["default"];
 const importableExtension = /^(?:\.[cm]?[jt]s|\.tsx|\.json|\.node|)$/;
+/** Late versions of Node.js 26 evaluate the main module at once, so its ticks precede its microtasks. */
+const hasSynchronousMain = nodeSources["internal/modules/run_main"]?.includes("importForEntryPoint");
 const paths = new Memo<string>(50_000);
+
+/** A linked module and all that it imports. */
+function moduleGraph(root: ModuleRecord): ModuleRecord[] {
+  const graph = new Set([root]);
+  for (const member of graph) for (const requested of member.requested) graph.add(requested);
+  return [...graph];
+}
 
 export class Loader {
   readonly #guest: Guest;
@@ -129,7 +139,15 @@ export class Loader {
   ): void {
     SourceRecord.link(record);
     const fulfilled = (): void => resolve(record.namespace());
-    this.#realm.when(undefined, () => this.#evaluator.evaluate(record, { fulfilled, rejected }), rejected);
+    const evaluate = (): void => this.#evaluator.evaluate(record, { fulfilled, rejected });
+    if (
+      hasSynchronousMain &&
+      record === this.#main &&
+      record.status === "linked" &&
+      !moduleGraph(record).some(({ hasAwait }) => hasAwait)
+    )
+      evaluate();
+    else this.#realm.when(undefined, evaluate, rejected);
   }
 
   #import(request: () => ModuleRequest, parentURL: string): Promise<unknown> {
@@ -212,8 +230,7 @@ export class Loader {
   #requireModule(file: ModuleFile): unknown {
     const record = this.#record(file.url);
     SourceRecord.link(record);
-    const graph = new Set([record]);
-    for (const member of graph) {
+    for (const member of moduleGraph(record)) {
       if (member.hasAwait) {
         const message = `require() cannot be used on an ESM graph with top-level await. Use import() instead. The await is in ${member.url}`;
         throw guestError(this.#realm, "Error", message, "ERR_REQUIRE_ASYNC_MODULE");
@@ -222,7 +239,6 @@ export class Loader {
         const message = `Cannot require() ES Module ${file.path} in a cycle with ${member.url}`;
         throw guestError(this.#realm, "Error", message, "ERR_REQUIRE_CYCLE_MODULE");
       }
-      for (const requested of member.requested) graph.add(requested);
     }
     this.#evaluator.evaluate(record, {
       fulfilled() {},

@@ -155,18 +155,6 @@ const cases = {
       [fs.writeSync(1, "synchronous\n"), (await promisify(fs.write)(1, "asynchronous\n")).bytesWritten],
     ];
   },
-  async "temporary files"() {
-    // Added during Node.js 26.
-    if (fs.mkstemp === undefined) return [];
-    const created = [fs.mkstempSync("t-"), await promisify(fs.mkstemp)("t-"), await fsp.mkstemp("t-")];
-    const results = created.map(({ path, handle, fd = handle.fd }) => {
-      fs.writeSync(fd, "text");
-      return [/^t-\w{6}$/.test(path), fs.fstatSync(fd).mode, fs.readFileSync(path, "utf8")];
-    });
-    await created[2].handle.close();
-    const missing = await fsp.mkstemp("none/t-").catch(({ code, syscall }) => [code, syscall]);
-    return [...results, new Set(created.map(({ path }) => path)).size, missing];
-  },
   "async context"() {
     const storage = new AsyncLocalStorage();
     return new Promise((resolve) =>
