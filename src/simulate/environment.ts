@@ -25,7 +25,7 @@ export function withEnvironment(config: Config): Config {
   throw invalid("QUORUMLOG_SEEDS", `random, or up to ${seedsMax} seeds such as 500 or 501..1000`, seeds);
 }
 
-/** For a test runner. A simulation has limits of its own, so this one only needs to be out of the way. */
+/** For a test runner. A simulation has limits of its own, so this one should never expire first. */
 export function testTimeoutMs(): number {
   return process.env["QUORUMLOG_SEEDS"] || process.env["QUORUMLOG_BUDGET"] ? 7 * budgetMsMax : 600_000;
 }

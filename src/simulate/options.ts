@@ -32,7 +32,7 @@ export interface HostOptions extends ProgramOptions {
 // A method's parameters are bivariant, so a handler can declare the type of its state.
 export type Handler = { handle(request: Request, state: object): unknown }["handle"];
 
-/** A host that stands in for an outside HTTP service. */
+/** A host that simulates an external HTTP service. */
 export interface StandInOptions extends Pick<HostOptions, "env" | "restart" | "faults"> {
   readonly handler: Handler;
   /** Each run gets a copy, which the handler may change and the client reads with `sim.state`. Default: `{}`. */

@@ -49,7 +49,7 @@ describe("common backends in a simulation", () => {
         regressions: false,
         watchdogSeconds: 30,
       });
-    if (failure === undefined) it(`runs ${name}, twice alike`, run);
+    if (failure === undefined) it(`runs ${name} deterministically`, run);
     else
       it(`explains why it cannot run ${name}`, async () => {
         const { message, page } = await run().catch((error) => error);

@@ -113,6 +113,13 @@ describe("the checks of a client's history", () => {
     );
   });
 
+  it("compares every byte of a value", () => {
+    const verdict = (stored) =>
+      checkNoLostWrites([write(Buffer.alloc(600), 0, 1)], new Map([["k", stored]]))?.type;
+    expect(verdict(Buffer.alloc(600))).to.equal(undefined);
+    expect(verdict(Buffer.alloc(600).fill(1, 512))).to.equal("violation");
+  });
+
   it("allows one effect of an operation that was not rejected", () => {
     const message = (outcome, effects) => checkAtMostOnce([write(1, 0, 1, outcome)], effects)?.message;
     expect(message("unknown", ["k"])).to.equal(undefined);

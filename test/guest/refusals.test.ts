@@ -10,6 +10,7 @@ const key = generateKeyPairSync("ec", { namedCurve: "secp224r1" }).privateKey.ex
 const features = [
   ["node:child_process", 'load("child_process").execSync("true")'],
   ["node:child_process", 'load("child_process").spawn("true")'],
+  ["node:child_process", 'load("child_process").execSync("uname -m && ./migrate.sh")'],
   ["node:worker_threads", 'new (load("worker_threads").Worker)("", { eval: true })'],
   ["UDP", 'await new Promise((sent) => load("dgram").createSocket("udp4").send("x", 1, sent))'],
   ["TLS with pre-shared keys", 'load("tls").connect({ port: 1, pskCallback() {} })'],

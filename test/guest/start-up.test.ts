@@ -80,6 +80,12 @@ describe("the start of a simulated process @slow", () => {
     expect(outcome.returned.value).to.equal(19);
   });
 
+  it("takes only the name of a time zone from a path in TZ", async () => {
+    const main = `for (process.env.TZ of [":/etc/localtime", "/none/zoneinfo/Asia/Tokyo"])
+      console.log(new Intl.DateTimeFormat().resolvedOptions().timeZone);`;
+    expect(await output({ "main.js": main })).to.equal("UTC\nAsia/Tokyo\n");
+  });
+
   it("names a native addon only if the process dies", async () => {
     const loading = (handler) =>
       start({ "main.js": `try { require("./fast") } catch (cause) { ${handler} }`, "fast.node": "" });
@@ -108,7 +114,7 @@ describe("the start of a simulated process @slow", () => {
 
   it("finds no tools on its machine", async () => {
     const main = `const { execFile, spawnSync } = require("child_process");
-      console.log(spawnSync("git rev-parse HEAD", { shell: true }).error.code);
+      console.log(spawnSync("git rev-parse HEAD 2>&1 || true; uname", { shell: true }).error.code);
       execFile(process.execPath, ["/npm/cli.js", "-v"], (error) => console.log(error.code));`;
     expect(await output({ "main.js": main })).to.equal("ENOENT\nENOENT\n");
   });

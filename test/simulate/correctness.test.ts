@@ -11,6 +11,7 @@ try { always(process.env.BROKEN === undefined, "it is intact", { part: 7 }); } c
 sometimes(true, "reached");
 sometimes(false, "false");
 if (process.env.NEVER) sometimes(true, "not executed");
+if (process.env.NEVER) validator.sometimes("email", "unrelated");
 setTimeout(() => {}, process.env.STAY ?? 0);`;
 const services = {
   "asserting.mjs": `import { always, sometimes } from "quorumlog/assertions";${asserting}`,

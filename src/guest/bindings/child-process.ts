@@ -7,10 +7,13 @@ import { type Binding, errno } from "../internals.ts";
 
 const inquiry =
   /^\S+ (-v|-V|--version|version)( 2>.*)?$|^(\S*\/)?(getconf|ldd|uname|which|lsb_release|git (rev-parse|describe))( |$)/;
+const fallback = /^(true|echo[^>|]*|)$/;
 
 function spawn(guest: Guest, args: readonly string[]): number {
   const command = (args[1] === "-c" ? args.slice(2) : args).join(" ");
-  if (!inquiry.test(command.replace(`${process.execPath} /`, "/"))) guest.refuse("node:child_process");
+  const [first = "", ...rest] = command.replace(`${process.execPath} /`, "/").split(/\s*(?:;|&&|\|\||\n)\s*/);
+  if (!inquiry.test(first) || !rest.every((next) => inquiry.test(next) || fallback.test(next)))
+    guest.refuse("node:child_process");
   guest.host.timeline.note(
     guest.host.name,
     `cannot run \`${command}\` (ENOENT): a simulated host has no other programs`,

@@ -1,7 +1,7 @@
 /** `node:vm`. Its contexts are realms of the guest, with the same clock and randomness. */
 import * as vm from "node:vm";
 import type { AnyNode } from "acorn";
-import { type Binding, realBinding } from "../internals.ts";
+import type { Binding } from "../internals.ts";
 import { translating } from "../modules/errors.ts";
 import { Memo } from "../modules/memo.ts";
 import { applyEdits, type Edit, parse } from "../modules/source-text.ts";
@@ -9,9 +9,6 @@ import type { GuestProcess } from "../process/guest-process.ts";
 import { register } from "../process/thread-hooks.ts";
 import { ignoring } from "./parts.ts";
 
-const { privateSymbols } = realBinding<{ privateSymbols: { contextify_context_private_symbol: symbol } }>(
-  "util",
-);
 /** Computation takes no simulated time, so only a script that seems endless times out. */
 const realTimeoutMsMin = 2_000;
 /** A constant in each context, which is not a property of its global object. */
@@ -133,7 +130,8 @@ export function contextifyBinding(guest: GuestProcess): Binding {
       contexts.set(handle, context);
       if (typeof sandbox === "symbol") realm.runMicrotasksIn(context);
       if (hasOwnQueue) completesAtOnce.add(context);
-      if (handle !== context) Reflect.set(handle, privateSymbols.contextify_context_private_symbol, true);
+      // Only native code can mark a proxy for `vm.isContext`.
+      if (handle !== context) vm.createContext(handle);
       return handle;
     },
     compileFunction(

@@ -8,8 +8,8 @@ import type { ChildHang, ChildPosition } from "../protocol.ts";
 
 /** After the standard streams and the IPC channel. */
 const descriptor = 4;
-/** Enough for a DNS label and a time. */
-const positionBytes = 128;
+/** Enough for a DNS name and a time. */
+const positionBytes = 320;
 
 export function writePosition(position: ChildPosition | null): void {
   fs.writeSync(descriptor, `${JSON.stringify(position).padEnd(positionBytes - 1)}\n`, 0);

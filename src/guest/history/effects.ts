@@ -38,7 +38,7 @@ export function unreadable(operations: readonly Operation[], key: Key, reason: s
   );
 }
 
-/** Stands for the value of a key of which only the existence is known. */
+/** Represents the value of a key of which only the existence is known. */
 export const anyValue: unique symbol = Symbol("any value");
 
 /** @param stored the final value of each key. */

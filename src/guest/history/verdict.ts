@@ -46,7 +46,14 @@ export function shownValue(value: unknown): string {
 /** Equal for values that are deeply equal, whatever their realms. */
 export function fingerprint(value: unknown): string {
   if (typeof value !== "object" || value === null) return value == null ? "" : `${typeof value} ${value}`;
-  return inspect(value, { depth: null, sorted: true, maxArrayLength: null, maxStringLength: null });
+  // A Buffer's own form shows only its first bytes.
+  return inspect(value, {
+    customInspect: false,
+    depth: null,
+    sorted: true,
+    maxArrayLength: null,
+    maxStringLength: null,
+  });
 }
 
 export function groupByKey(operations: readonly Operation[]): Map<string, Operation[]> {

@@ -44,6 +44,11 @@ export function boot(guest: GuestProcess): void {
   prepareExecution(guest);
 }
 
+/** TZ may be a path such as `:/etc/localtime`, which the engine would read from the real disk. */
+function zoneName(variable = ""): string {
+  return variable.replace(/^:?(\/.*\/zoneinfo\/|[/.].*|localtime$)/, "") || "UTC";
+}
+
 /** The properties that native code gives `process`. */
 function describeProcess(guest: GuestProcess): void {
   const { realm, host } = guest;
@@ -56,7 +61,7 @@ function describeProcess(guest: GuestProcess): void {
     ...env,
   });
   const applyTimeZone = (): true => {
-    guest.callbacks.timeZone = variables["TZ"] || "UTC";
+    guest.callbacks.timeZone = zoneName(variables["TZ"]);
     enterThread(guest.callbacks);
     return true;
   };

@@ -1,3 +1,4 @@
+import { types } from "node:util";
 import * as vm from "node:vm";
 import type { FunctionSource, Realm } from "../guest.ts";
 import { orUndefined } from "../or-undefined.ts";
@@ -80,9 +81,23 @@ export class GuestRealm implements Realm {
     options: vm.CreateContextOptions,
   ): { context: vm.Context; objectPrototype: object } {
     const given: object = typeof sandbox === "symbol" ? {} : sandbox;
-    const prototype = Object.getPrototypeOf(given);
-    const properties = Object.getOwnPropertyDescriptors(given);
-    const isFixed = !Object.isExtensible(given);
+    const isProxy = types.isProxy(given);
+    const prototype = isProxy ? given : Object.getPrototypeOf(given);
+    const properties: PropertyDescriptorMap = Object.getOwnPropertyDescriptors(isProxy ? {} : given);
+    // Such a sandbox cannot be emptied, so the context gets another object that forwards to it.
+    const isFixed =
+      isProxy ||
+      !Object.isExtensible(given) ||
+      Object.entries(properties).some(
+        ([key, { configurable }]) => !configurable && /^[A-Z]/.test(key) && key in globalThis,
+      );
+    for (const [key, { writable, enumerable = false }] of Object.entries(isFixed ? properties : {}))
+      if (writable)
+        properties[key] = {
+          enumerable,
+          get: () => Reflect.get(given, key),
+          set: (value) => void Reflect.set(given, key, value),
+        };
     const context = vm.createContext((isFixed ? {} : sandbox) as vm.Context, {
       ...options,
       microtaskMode: "afterEvaluate",
@@ -101,7 +116,7 @@ export class GuestRealm implements Realm {
     vm.runInContext(`Error.stackTraceLimit = ${stackTraceLimit}`, context);
     empty();
     Reflect.setPrototypeOf(Object.defineProperties(hidden, properties), prototype);
-    if (isFixed) Object.preventExtensions(context);
+    if (!Object.isExtensible(given)) Object.preventExtensions(context);
     return { context, objectPrototype };
   }
 

@@ -2,6 +2,11 @@ import type * as Acorn from "acorn";
 import type { FunctionSource } from "../guest.ts";
 import { realModule } from "../internals.ts";
 
+/**
+ * Compilers write `(0, module.sometimes)(…)` or `module.sometimes.call(void 0, …)`. Other objects, such as
+ * validators, have unrelated methods of this name.
+ */
+const callee = /^((sim|assertions|0,.*)\.)?sometimes$|\.sometimes\.call$/;
 const cache = new WeakMap<FunctionSource, readonly string[]>();
 
 /** The literal names in a project module's calls of `sometimes`, so that a call that never runs is known too. */
@@ -29,8 +34,7 @@ function findNames(text: string): string[] {
       if (typeof child === "object" && child !== null) pending.push(child);
     const node = value as Acorn.AnyNode;
     if (node.type !== "CallExpression" || node.arguments.length < 2) continue;
-    // Compilers write `(0, module.sometimes)(…)` or `module.sometimes.call(void 0, …)`.
-    if (!/\bsometimes(\.call)?$/.test(text.slice(node.callee.start, node.callee.end))) continue;
+    if (!callee.test(text.slice(node.callee.start, node.callee.end))) continue;
     const name = node.arguments.at(-1);
     if (name?.type === "Literal" && typeof name.value === "string") names.push(name.value);
   }

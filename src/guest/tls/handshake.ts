@@ -1,6 +1,6 @@
 /**
  * The handshake of simulated TLS. It has the round trips of TLS 1.3, and its records start as real ones do, so
- * that a server can tell them from plain traffic. Application data follows as it is.
+ * that a server can distinguish them from plain traffic. Application data follows unchanged.
  */
 
 export type Alert = "TLSV1_ALERT_NO_APPLICATION_PROTOCOL" | "TLSV13_ALERT_CERTIFICATE_REQUIRED";

@@ -1,4 +1,4 @@
-// Stands for a third party or a collector: it accepts every request.
+// Simulates a third party or a collector: it accepts every request.
 import * as http from "node:http";
 import * as https from "node:https";
 

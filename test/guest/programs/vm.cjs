@@ -45,11 +45,16 @@ async function main() {
     {},
     Object.freeze({ a: 1 }),
     Object.create({ a: 2 }),
+    Object.defineProperty({ a: 3 }, "Date", { value: Date }),
     vm.constants.DONT_CONTEXTIFY,
   ]) {
     const [now, a] = vm.runInContext("[new Date().getTime(), this.a]", vm.createContext(globals));
     log(Math.abs(now - Date.now()) < 3_600_000, a);
   }
+  const sealed = Object.seal({ a: 1 });
+  log(vm.runInNewContext("a += 1", sealed), sealed);
+  const deny = () => log("the sandbox was changed");
+  log(vm.runInNewContext("a + 1", new Proxy({ a: 1 }, { set: deny, deleteProperty: deny })));
   const eager = { done: false };
   vm.runInNewContext("Promise.resolve().then(() => { done = true })", eager, {
     microtaskMode: "afterEvaluate",
