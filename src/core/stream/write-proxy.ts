@@ -313,7 +313,7 @@ export class WriteProxy {
       for (const write of owned.waiting.splice(0))
         this.refuse(write.done, new StreamFault("closed", "the proxy is stopping"));
       if (owned.onReleased !== undefined) owned.onReleased = onClosed;
-      else if (owned.writer === undefined) onClosed();
+      else if (owned.writer === undefined) this.options.ports.clock.soon(onClosed);
       else owned.writer.close(() => this.unlockInBackground(owned, onClosed));
     }
   }

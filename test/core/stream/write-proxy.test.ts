@@ -59,9 +59,7 @@ describe("write proxies", function () {
     const { proxy } = proxyOf(rig, "a:1");
     const faults: unknown[] = [];
     proxy.write("s", bytes("one"), undefined, (error) => faults.push(error));
-    const whenStopped = rig.ask<unknown[]>((done) =>
-      proxy.close(() => rig.ports().clock.soon(() => done(undefined, [...faults]))),
-    );
+    const whenStopped = rig.ask<unknown[]>((done) => proxy.close(() => done(undefined, [...faults])));
     expect(whenStopped).to.have.length(1);
     expect(whenStopped[0]).to.include({ code: "closed" });
     rig.pass(second);
