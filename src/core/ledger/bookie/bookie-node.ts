@@ -160,6 +160,11 @@ export class BookieNode {
     return this.failure !== undefined || this.reportedProblem !== undefined;
   }
 
+  /** False from each reconnection until the next check. */
+  get isMetadataVerified(): boolean {
+    return this.guard?.isVerified === true;
+  }
+
   /** Why the bookie deletes nothing and restricts writes, and what to do about it. */
   get metadataProblem(): string | undefined {
     return this.reportedProblem;
@@ -198,6 +203,7 @@ export class BookieNode {
       gate: new RequestGate(guard, store, this.limbo),
       collected: new CollectedLedgers({
         metadata: autoRecovery.ledgers,
+        guard,
         stored: store.ledgers,
         highestLedgerId: guard.highestStoredId,
       }),

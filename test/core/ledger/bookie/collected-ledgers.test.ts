@@ -60,6 +60,17 @@ describe("a bookie that has collected a ledger", () => {
     expect(collected.doubtful(request)).to.equal(undefined);
   });
 
+  it("does not fence a writer because unverified metadata lacks its ledger", () => {
+    const metadata = { find: () => wait((done) => done(undefined, undefined)) };
+    const request = { ledgerId: 1n, masterKey: new Uint8Array(1), body: new Uint8Array(1) };
+    const statuses = [];
+    for (const isVerified of [false, true])
+      new CollectedLedgers({ metadata, guard: { isVerified } }).lookUp(request, (_, { status }) =>
+        statuses.push(status),
+      );
+    expect(statuses).to.deep.equal(["EIO", "EFENCED"]);
+  });
+
   it("limits the bytes that wait for the metadata, and refuses them when it stops", () => {
     const metadata = { find: () => wait(() => undefined) };
     const collected = new CollectedLedgers({ metadata, stored: new Map(), highestLedgerId: 1n });

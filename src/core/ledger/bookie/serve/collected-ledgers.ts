@@ -5,6 +5,7 @@ import { counterIdMax } from "../../metadata/ledger-ids.ts";
 import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import type { AddRequest, BookieRequest, WriteLacRequest } from "../../protocol/request.ts";
 import type { Status } from "../../protocol/status.ts";
+import type { MetadataGuard } from "../identity/metadata-guard.ts";
 
 /** Older ids are folded into a bound. */
 const rememberedMax = 65_536;
@@ -19,6 +20,7 @@ export interface Refusal {
 
 export interface CollectedLedgersOptions {
   readonly metadata: Pick<LedgerStore, "find">;
+  readonly guard: Pick<MetadataGuard, "isVerified">;
   readonly stored: ReadonlyMap<bigint, unknown>;
   /** The highest counter id that the bookie had stored before this start. */
   readonly highestLedgerId: bigint;
@@ -98,6 +100,9 @@ export class CollectedLedgers {
   private *refusalOf(ledgerId: bigint): Task<Refusal | undefined> {
     try {
       const found = yield* this.options.metadata.find(ledgerId);
+      // A new connection may lead to other metadata. A fence is final, but after EIO the writer replaces the bookie.
+      if (found === undefined && !this.options.guard.isVerified)
+        return { status: "EIO", why: "cannot check that it exists: the metadata is not verified" };
       return found === undefined ? { status: "EFENCED", why: "it has been deleted" } : undefined;
     } catch (error) {
       const { code, message } = asFault(error);
