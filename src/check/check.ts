@@ -181,5 +181,6 @@ export function filtered<Named extends Pick<Step, "name">>(
     const hint = near === undefined ? "" : ` Did you mean ${near}?`;
     throw new UsageError(`no step matches "${filter}".${hint} The groups are ${[...groups].join(", ")}.`);
   });
-  return steps.filter((step) => filters.length === 0 || selected.includes(step));
+  const names = new Set(selected.map(({ name }) => name));
+  return steps.filter(({ name }) => filters.length === 0 || names.has(name));
 }

@@ -136,7 +136,7 @@ export class MutantPool {
     let outcome: TrialOutcome = await runner.run(run, switchNumber);
     if (outcome.kind === "detected" && !(await this.passesUnmutated(run, shared))) {
       this.options.log(
-        `${edit.name}: ${run.scenario} seed ${run.seed} fails without the mutant too, so ${outcome.checker} is not counted`,
+        `${edit.name}: ${run.scenario} seed ${run.seed} fails without the mutant too, so ${checkerName(outcome)} is not counted`,
       );
       outcome = { ...outcome, kind: "unnoticed" };
     }

@@ -60,11 +60,11 @@ export function rowOf(mutant: MutantResult): readonly string[] {
 function shrunkCells(shrunk: ShrunkResult | null): readonly string[] {
   if (shrunk === null) return ["-", "-", "-", "-"];
   const { faults, machines, checker, seconds } = shrunk;
-  return [String(faults), String(machines), checker, seconds.toFixed(1)];
+  return [String(faults), String(machines), checkerName({ checker }), seconds.toFixed(1)];
 }
 
 export function shrunkText({ faults, machines, checker, seconds }: ShrunkResult): string {
-  return `${faults} faults on ${machines} machines break ${checker}; it took ${seconds.toFixed(1)} s`;
+  return `${faults} faults on ${machines} machines break ${checkerName({ checker })}; it took ${seconds.toFixed(1)} s`;
 }
 
 export const columns: readonly string[] = ["mutant", "scenario", "runs", "checker", "seconds"];
