@@ -1,4 +1,5 @@
 import { millisecond, second } from "#core/base/units";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 
@@ -42,7 +43,9 @@ export const bitRot: Scenario = {
     "torn-tail-cut",
     "two-leaders",
   ],
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 3 * second },
     corruptLog: { first: 2 * second, min: 800 * millisecond, max: 4 * second },
     crashNode: { first: 3 * second, min: 2 * second, max: 8 * second },
     aimedCrash: {

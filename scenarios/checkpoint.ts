@@ -1,4 +1,5 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 
@@ -38,7 +39,9 @@ export const checkpoint: Scenario = {
     "torn-tail-cut",
     "crash-in-snapshot",
   ],
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 3 * second },
     crashNode: { first: 2 * second, min: 1 * second, max: 5 * second },
     crashLeader: { first: 2 * second, min: 4 * second, max: 14 * second },
     gracefulRestart: { first: 3 * second, min: 3 * second, max: 12 * second },

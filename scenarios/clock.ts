@@ -1,4 +1,5 @@
 import { millisecond, second } from "#core/base/units";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 
@@ -30,7 +31,9 @@ export const clock: Scenario = {
     "operator.majorityFirst": 1,
   },
   reaches: ["paused-leader-deposed", "two-leaders", "reads-aborted", "retry-deduplicated"],
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 3 * second },
     clockJump: { first: 1 * second, min: 200 * millisecond, max: 4 * second },
     pause: { first: 2 * second, min: 500 * millisecond, max: 5 * second },
     freezeLeader: { first: 3 * second, min: 4 * second, max: 12 * second },

@@ -1,6 +1,7 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import { finalOutage } from "#sim/nemesis/final-outage";
 import { swapDisks } from "#sim/nemesis/swap-disks";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 
@@ -27,7 +28,9 @@ export const corruptSnapshot: Scenario = {
     "log.checkpointBytes": { oneIn: 3, low: 8 * kibibyte, high: 256 * kibibyte },
   },
   reaches: ["start-moved", "started-from-snapshot", "start-outran-log"],
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 3 * second },
     corruptSnapshots: { first: 1 * second, min: 1 * second, max: 6 * second },
     secondFault: { first: 1 * second, about: 5 * second },
     snapshotCrash: { first: 1 * second, about: 8 * second },

@@ -1,4 +1,5 @@
 import { millisecond, second } from "#core/base/units";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 
@@ -42,7 +43,9 @@ export const diskError: Scenario = {
     "acknowledgement-lost",
     "reads-aborted",
   ],
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 3 * second },
     diskError: { first: 1 * second, min: 1 * second, max: 5 * second },
     crashNode: { first: 3 * second, min: 2 * second, max: 10 * second },
     partition: {

@@ -1,4 +1,5 @@
 import { millisecond, second } from "#core/base/units";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad, standardLoad } from "#sim/workload/loads";
 
@@ -37,7 +38,9 @@ export const diskFull: Scenario = {
     "full-yielded",
     "crash-before-first-commit",
   ],
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 3 * second },
     fullDisk: {
       first: 1 * second,
       min: 2 * second,

@@ -13,6 +13,7 @@ import { diskFull } from "./disk-full.ts";
 import { failover } from "./failover.ts";
 import { idle } from "./idle.ts";
 import { killLeader } from "./kill-leader.ts";
+import { latency } from "./latency.ts";
 import { ledger } from "./ledger.ts";
 import { ledgerCorruption } from "./ledger-corruption.ts";
 import { ledgerDecommission } from "./ledger-decommission.ts";
@@ -63,6 +64,7 @@ export const scenarios: readonly Scenario[] = [
   idle,
   minority,
   limits,
+  latency,
   store,
   program,
   metadata,

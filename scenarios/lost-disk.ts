@@ -1,5 +1,6 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import { faultDuringMembershipChange, lostDisk } from "#sim/nemesis/lost-disk";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 import { membershipFaults } from "./support/changing-members.ts";
@@ -22,7 +23,9 @@ export const lostDisks: Scenario = {
     "log.keepBytes": { oneIn: 2, low: 8 * kibibyte, high: 128 * kibibyte },
   },
   reaches: ["wiped-voter-back", "vote-replaced", "old-disk-back", "changed-by-two-leaders"],
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 3 * second },
     crashLeader: { first: 5 * second, min: 8 * second, max: 20 * second },
     crashNode: { first: 6 * second, min: 8 * second, max: 24 * second },
     partition: {

@@ -1,6 +1,7 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import { changeMembers } from "#sim/nemesis/change-members";
 import { faultDuringMembershipChange } from "#sim/nemesis/lost-disk";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 import { membershipFaults } from "./support/changing-members.ts";
@@ -25,7 +26,9 @@ export const members: Scenario = {
     "log.keepBytes": { oneIn: 1, low: 8 * kibibyte, high: 128 * kibibyte },
   },
   reaches: ["member-added", "member-removed", "start-outran-log"],
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 3 * second },
     crashLeader: { first: 5 * second, min: 8 * second, max: 20 * second },
     crashNode: { first: 4 * second, min: 6 * second, max: 18 * second },
     partition: {

@@ -1,4 +1,5 @@
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 
@@ -43,7 +44,9 @@ export const partitions: Scenario = {
     "paused-leader-deposed",
     "transfer-failed",
   ],
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 3 * second },
     partition: {
       first: 2 * second,
       min: 1 * second,

@@ -1,4 +1,5 @@
 import { millisecond, second } from "#core/base/units";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 
@@ -36,7 +37,9 @@ export const powerLoss: Scenario = {
     "acknowledgement-lost",
     "split-vote",
   ],
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 3 * second },
     powerLoss: { first: 3 * second, min: 2 * second, max: 8 * second },
     crashLeader: { first: 2 * second, min: 3 * second, max: 12 * second },
     aimedCrash: {

@@ -2,6 +2,7 @@ import { kibibyte, millisecond, second } from "#core/base/units";
 import { Documents, drawCommand } from "#sim/program/documents";
 import { DocumentsModel } from "#sim/program/documents-model";
 import { simulateProgram } from "#sim/program/simulate-program";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 
 const base = simulateProgram(
@@ -25,6 +26,8 @@ const base = simulateProgram(
  */
 export const program: Scenario = {
   ...base,
+  regimes: regimeNames,
+  disturbances: { ...base.disturbances, interleave: { about: 2 * second } },
   faults: {
     ...base.faults,
     // Frequent and slow enough for commands, checkpoints and snapshots to overlap.

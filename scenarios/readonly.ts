@@ -1,4 +1,5 @@
 import { millisecond, second } from "#core/base/units";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 
@@ -31,7 +32,9 @@ export const readonly: Scenario = {
     "crash-before-first-commit",
     "paused-leader-deposed",
   ],
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 3 * second },
     readOnly: {
       first: 1 * second,
       min: 1 * second,

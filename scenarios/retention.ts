@@ -1,4 +1,5 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 
@@ -25,7 +26,7 @@ export const retention: Scenario = {
     "process.downMax": [500 * millisecond, 12 * second],
     "process.pauseMax": [500 * millisecond, 5 * second],
     "operator.majorityFirst": 1,
-    "log.keepBytes": { oneIn: 1, low: 8 * kibibyte, high: 256 * kibibyte },
+    "log.keepBytes": { oneIn: 1, low: 2 * kibibyte, high: 256 * kibibyte },
   },
   reaches: [
     "start-moved",
@@ -35,7 +36,9 @@ export const retention: Scenario = {
     "tail-truncated",
     "torn-tail-cut",
   ],
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 3 * second },
     snapshotCrash: { first: 1 * second, min: 500 * millisecond, max: 6 * second },
     removalCrash: { first: 2 * second, min: 2 * second, max: 10 * second },
     rollCrash: { first: 2 * second, min: 3 * second, max: 12 * second },

@@ -1,6 +1,7 @@
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
 import { situationNames } from "#sim/log/situations";
 import type { Sometimes } from "#sim/nemesis/plan";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 import { brokerFailover } from "./broker-failover.ts";
@@ -93,7 +94,10 @@ export const swarm: Scenario = {
   },
   reaches: situationNames,
   floor: { simulated: 60 * second, acked: 1_000, faults: 15 },
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 2 * second },
+    reelectLeader: sometimes(8),
     crashLeader: sometimes(5),
     crashNode: sometimes(8),
     gracefulRestart: sometimes(20),

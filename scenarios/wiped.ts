@@ -1,4 +1,5 @@
 import { millisecond, second } from "#core/base/units";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
 
@@ -30,7 +31,9 @@ export const wiped: Scenario = {
     "operator.majorityFirst": 1,
   },
   reaches: ["wiped-voter-back", "crash-before-first-commit", "acknowledgement-lost", "retry-deduplicated"],
+  regimes: regimeNames,
   disturbances: {
+    interleave: { about: 3 * second },
     wipe: { first: 3 * second, min: 4 * second, max: 15 * second },
     crashLeader: { first: 3 * second, min: 4 * second, max: 12 * second },
     crashNode: { first: 5 * second, min: 6 * second, max: 20 * second },

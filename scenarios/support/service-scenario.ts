@@ -1,5 +1,6 @@
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
 import type { NemesisPlan, Sometimes } from "#sim/nemesis/plan";
+import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import type { FaultRanges } from "#sim/settings";
 import { noWorkload } from "#sim/workload/loads";
@@ -14,6 +15,7 @@ export function serviceScenario(specifics: Specifics): Scenario {
     duration: 60 * second,
     budget: "recoverable",
     workload: noWorkload,
+    regimes: regimeNames,
     ...specifics,
     faults: {
       "network.bytesPerSecond": { oneIn: 4, low: 512 * kibibyte, high: 8 * mebibyte },
@@ -29,6 +31,7 @@ export function serviceScenario(specifics: Specifics): Scenario {
  */
 export function bookieScenario({ roles, rolesMin, ...specifics }: Specifics): Scenario {
   return serviceScenario({
+    clientRoles: ["writer", "reader"],
     ...specifics,
     roles: { ...roles, metadata: roles?.["metadata"] ?? [0, 0, 3] },
     rolesMin: { ...rolesMin, metadata: 0 },
@@ -40,9 +43,11 @@ const sometimes = (seconds: number): Sometimes => ({ first: 1 * second, about: s
 /** Faults for every service. Those from `crashLeader` on apply if the run has a Raft group. */
 const commonFaults: NemesisPlan = {
   interruptHandOver: { first: 1 * second, min: 1 * second, max: 8 * second },
+  interleave: { about: 1 * second },
   secondFault: sometimes(10),
   laneLag: sometimes(2),
   crashLeader: sometimes(25),
+  reelectLeader: sometimes(2),
   aimedCrash: sometimes(25),
   freezeLeader: sometimes(25),
   firstEntriesLag: sometimes(10),

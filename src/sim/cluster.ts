@@ -4,11 +4,11 @@ import type { FaultBudget } from "./fault-budget.ts";
 import { DiskCorruption } from "./log/disk-corruption.ts";
 import { DuplicateProcesses } from "./log/duplicate-processes.ts";
 import { Operator } from "./log/operator.ts";
-import { sessionLimitOffset } from "./log/session-limit-offset.ts";
 import { Machines, type Program } from "./machines.ts";
 import { ReusedAddresses, type StartForeign } from "./reused-addresses.ts";
 import type { CreateNode, MachineAddress } from "./scenario.ts";
 import type { FaultSettings } from "./settings.ts";
+import { limitsVariation, sessionLimitOffset } from "./unequal-limits.ts";
 import type { World } from "./world/world.ts";
 
 export interface ClusterOptions {
@@ -107,6 +107,7 @@ export class Cluster extends Machines {
         const configured = {
           readOnly,
           sessionsAside: voters === undefined ? 0 : sessionLimitOffset(this.world, process),
+          varyLimits: limitsVariation(this.world, process),
           keepBytes: this.world.settings["log.keepBytes"],
           checkpointBytes: this.world.settings["log.checkpointBytes"],
         };
@@ -121,6 +122,13 @@ export class Cluster extends Machines {
   /** The log's nodes. */
   get nodes(): readonly NodeId[] {
     return this.addresses.map(({ node }) => node);
+  }
+
+  /** The machines that run a group, whether it is the log's or a service's. */
+  addressesIn(group: GroupId): readonly MachineAddress[] {
+    return this.machines
+      .filter((node) => this.groupsOf(node).includes(group))
+      .map((node) => ({ node, address: this.of(node).address }));
   }
 
   /** The Raft groups of a machine. */

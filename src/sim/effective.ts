@@ -1,4 +1,5 @@
 import { drawIntervals, type NemesisPlan } from "./nemesis/plan.ts";
+import { drawRegimes } from "./regimes.ts";
 import { withStandardKeys } from "./released-names.ts";
 import type { Scenario, WorkloadOptions } from "./scenario.ts";
 import { drawSettings, type FaultSettings } from "./settings.ts";
@@ -39,7 +40,12 @@ export function settingsOf(scenario: Scenario, random: SeededRandom): FaultSetti
     "load.transferEvery": workload.transferEvery ?? 0,
   };
   return drawSettings(
-    { ...withStandardKeys(faults), ...load, ...drawIntervals(withStandardKeys(disturbances), random) },
+    {
+      ...withStandardKeys(faults),
+      ...load,
+      ...drawIntervals(withStandardKeys(disturbances), random),
+      ...drawRegimes(scenario, random),
+    },
     random,
     {},
   );

@@ -32,6 +32,7 @@ export type { NemesisPlan, Pace } from "./nemesis/plan.ts";
 export { SettingError } from "./overrides.ts";
 export type { ProgramPlan } from "./program/simulate-program.ts";
 export { simulateProgram, simulateProgram as rehearseProgram } from "./program/simulate-program.ts";
+export type { Regime } from "./regimes.ts";
 export { checkerName, type Disturbance } from "./released-names.ts";
 export { SimRun } from "./run.ts";
 export { runSeed } from "./run-seed.ts";
@@ -56,6 +57,7 @@ export type {
   WorkloadWorld,
 } from "./scenario.ts";
 export type {
+  Competitor,
   CreateService,
   FinalChecks,
   FinalChecks as Examination,
@@ -67,4 +69,5 @@ export type { FaultRanges, FaultSettings, KnobPath } from "./settings.ts";
 export { knobs } from "./settings.ts";
 export { noWorkload, noWorkload as nothingAsked } from "./workload/loads.ts";
 export type { Decision } from "./world/decisions.ts";
+export type { CallSite, Step } from "./world/steps.ts";
 export type { TimedTraceEvent } from "./world/trace-sink.ts";

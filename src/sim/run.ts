@@ -65,6 +65,8 @@ export class SimRun {
   readonly settings: Readonly<FaultSettings>;
   readonly world: World<FaultSettings>;
   readonly cluster: Cluster;
+  /** Called inside the turn that violates a property. */
+  onViolation: (() => void) | undefined;
   private readonly options: RunOptions;
   private readonly groups: readonly GroupId[];
   private readonly nemesis: Nemesis;
@@ -139,6 +141,7 @@ export class SimRun {
       duration: this.duration,
       crashWithin: scenario.crashWithin,
       budgetOf: (node) => this.service.budgetOf(node) ?? budget,
+      competitor: (objects) => this.service.competitor(objects),
       serviceVoters: this.service.voters,
     });
     this.world.trace.add({
@@ -249,6 +252,7 @@ export class SimRun {
     if (this.scenario.budget === "unrestricted") return;
     planQuiet(this.world, this.duration, () => {
       this.quiet = true;
+      this.service.isQuiet = true;
       this.nemesis.pauseClientsIndefinitely();
     });
   }
@@ -401,11 +405,13 @@ export class SimRun {
     { checker, message, explanation, about }: Omit<RunViolation, "atMicros">,
   ): void {
     if (this.over) return;
+    this.onViolation?.();
+    const { network } = this.world;
     this.violation = {
       checker: checkerAliases.get(checker) ?? checker,
-      message,
-      explanation,
-      ...(about && { about }),
+      message: network.withNames(message),
+      explanation: network.withNames(explanation),
+      ...(about && { about: about.map((object) => network.withNames(object)) }),
       atMicros: this.now,
     };
     this.close(verdict);

@@ -16,9 +16,11 @@ import type { Situation } from "./log/situations.ts";
 import type { NemesisFault } from "./nemesis/catalogue.ts";
 import type { Burst, FaultControls } from "./nemesis/fault-controls.ts";
 import type { NemesisPlan } from "./nemesis/plan.ts";
+import type { Regime } from "./regimes.ts";
 import type { Disturbance } from "./released-names.ts";
 import type { CreateService } from "./service.ts";
 import type { FaultRanges, FaultSettings } from "./settings.ts";
+import type { VaryLimits } from "./unequal-limits.ts";
 import type { Decision } from "./world/decisions.ts";
 import type { SimProcess } from "./world/process.ts";
 import type { TimedTraceEvent } from "./world/trace-sink.ts";
@@ -82,6 +84,8 @@ export interface Scenario {
   readonly groups?: number | readonly number[];
   /** Machines of each of the service's kinds: a number, or a list that the seed picks from. */
   readonly roles?: { readonly [kind: string]: number | readonly number[] };
+  /** The kinds whose machines are clients. The setting `load.clients` limits their number. */
+  readonly clientRoles?: readonly string[];
   /** A crash waits for a few turns of its process. Set this limit if processes may be idle for long. */
   readonly crashWithin?: Micros;
   /** The names of a kind's machines, instead of `bookie0`, `bookie1` and so on. */
@@ -103,6 +107,8 @@ export interface Scenario {
   readonly budget: FaultBudgetKind;
   readonly workload: WorkloadOptions;
   readonly faults: FaultRanges;
+  /** Lasting conditions, of which some seeds pick one or more. They take precedence over `faults`. */
+  readonly regimes?: readonly Regime[];
   /** Rare situations that a batch of runs must cover. */
   readonly reaches?: readonly Situation[];
   /** Lower bounds for the median of many runs. */
@@ -220,6 +226,8 @@ export interface NodeSpec extends MachineAddress {
   readonly compatibleWith?: Release | undefined;
   /** The offset from the usual session limit, until the next restart. May be negative. */
   readonly sessionsAside: number;
+  /** Lowers some limits until the next restart, in runs whose servers are configured differently. */
+  readonly varyLimits?: VaryLimits;
   /** Retain at least this many bytes of each log. 0 retains everything. */
   readonly keepBytes: number;
   /** Replaces the retention that `keepBytes` implies. */

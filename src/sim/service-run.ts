@@ -5,7 +5,14 @@ import { ActiveFaults } from "./checker/model/active-faults.ts";
 import type { Cluster } from "./cluster.ts";
 import { type DiskBudget, FaultBudget } from "./fault-budget.ts";
 import type { MachineAddress, MachineCounts, Scenario } from "./scenario.ts";
-import { type FinalChecks, quiesceWithin, type Role, type ServiceWorld, type SimService } from "./service.ts";
+import {
+  type Competitor,
+  type FinalChecks,
+  quiesceWithin,
+  type Role,
+  type ServiceWorld,
+  type SimService,
+} from "./service.ts";
 import type { FaultSettings } from "./settings.ts";
 import { drawRoles } from "./topology.ts";
 import { workloadWorld } from "./workload/world.ts";
@@ -48,6 +55,9 @@ export class ServiceRun {
   private readonly parts: readonly FinalChecks[];
   /** How many machines of each kind there are. */
   readonly counts: MachineCounts;
+  /** Keeps the clients idle until the final checks. */
+  isQuiet = false;
+  private isFinished = false;
 
   /** @throws RangeError when the scenario names a kind that the service does not know. */
   constructor(
@@ -68,8 +78,10 @@ export class ServiceRun {
   ) {
     const machines: Record<string, readonly MachineAddress[]> = {};
     const clients = world.settings["load.clients"];
-    for (const [at, [kind, count]] of drawRoles(scenario, random, roles).entries())
-      machines[kind] = addresses(kind, at + 1, count, scenario.machineNames?.[kind]);
+    for (const [at, [kind, count]] of drawRoles(scenario, random, roles).entries()) {
+      const limit = clients > 0 && scenario.clientRoles?.includes(kind) ? clients : count;
+      machines[kind] = addresses(kind, at + 1, Math.min(count, limit), scenario.machineNames?.[kind]);
+    }
     const base = workloadWorld(world, cluster, report);
     const draw: ServiceWorld["draw"] = (stream, key) => world.random.draw(`service(${stream})`, key);
     const faults = new ActiveFaults();
@@ -88,6 +100,8 @@ export class ServiceRun {
       machines,
       world,
       clients,
+      hasLargeState: world.settings["load.largeState"] > 0,
+      isIdle: () => !this.isFinished && (this.isQuiet || world.scheduler.now < faults.idleUntil),
       undisturbedSince,
     });
     this.counts = Object.fromEntries(Object.entries(machines).map(([kind, { length }]) => [kind, length]));
@@ -133,7 +147,12 @@ export class ServiceRun {
   }
 
   finish(): void {
+    this.isFinished = true;
     this.service?.finish();
+  }
+
+  competitor(objects: readonly string[]): Competitor | undefined {
+    return this.service?.competitor?.(objects);
   }
 
   get restWithin(): Micros {

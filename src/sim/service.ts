@@ -29,7 +29,15 @@ export interface SimService extends FinalChecks {
   start(): void;
   /** All faults have ended. Clients start no new operations, but may read back what was acknowledged. */
   finish(): void;
+  /**
+   * Returns an operation that conflicts with work on one of these objects, without starting it. The fault
+   * `interleave` runs it while a step of that work is held.
+   */
+  competitor?(objects: readonly string[]): Competitor | undefined;
 }
+
+/** Starts an operation, and calls `done` when it has succeeded or failed. */
+export type Competitor = (done: () => void) => void;
 
 /** One kind of machine. A machine is named after its kind and number: `bookie0`. */
 export interface Role extends FinalChecks {
@@ -74,6 +82,10 @@ export interface ServiceWorld extends WorkloadWorld {
   readonly machines: { readonly [kind: string]: readonly MachineAddress[] };
   /** The requested number of clients. 0 means the service's default. */
   readonly clients: number;
+  /** Whether clients should build up more state than usual. */
+  readonly hasLargeState: boolean;
+  /** Whether clients should start no operation now. Servers must finish their work without further requests. */
+  isIdle(): boolean;
   /**
    * The underlying clocks, network and randomness, for components simulated without machines, such as a
    * `SimEnsemble`.

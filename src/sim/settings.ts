@@ -21,6 +21,8 @@ export type KnobPath =
   | "log.keepBytes"
   | "log.checkpointBytes"
   | "load.clients"
+  | "load.largeState"
+  | "process.limitsSpread"
   | NemesisKnob;
 
 /** The mean interval between two injections of a fault. 0 disables it. */
@@ -148,7 +150,7 @@ export const knobs: { readonly [path in KnobPath]: Knob } = addAliasKeys({
     unit: "count",
     calm: 0,
     max: 1_024,
-    about: "clients of the log; 0 for the scenario's default",
+    about: "clients of each kind; 0 for the scenario's default",
   },
   "log.checkpointBytes": {
     unit: "bytes",
@@ -161,6 +163,23 @@ export const knobs: { readonly [path in KnobPath]: Knob } = addAliasKeys({
     calm: 0,
     max: 2 ** 50,
     about: "bandwidth of a connection, in each direction; 0 for no limit",
+  },
+  "disk.errorBurst": time(0, "after a random I/O error, operations of the same kind fail for this long"),
+  "network.resetBurst": time(
+    0,
+    "after a frame resets its connection, frames on that link do so for this long",
+  ),
+  "load.largeState": {
+    unit: "count",
+    calm: 0,
+    max: 1,
+    about: "1: clients of services store more, and delete less",
+  },
+  "process.limitsSpread": {
+    unit: "count",
+    calm: 0,
+    max: 4,
+    about: "at each start, a server halves each of its buffer and batch limits up to this many times",
   },
   // These come last: their intervals are picked elsewhere.
   ...nemesisKnobs,
@@ -264,6 +283,8 @@ export function healSettings(settings: FaultSettings): void {
     if (knobs[path].unit === "probability" && path !== "disk.survive") settings[path] = 0;
   }
   settings["disk.capacityBytes"] = 0;
+  settings["disk.errorBurst"] = 0;
+  settings["network.resetBurst"] = 0;
 }
 
 /** Formats a value for display, in the syntax that `parseKnob` reads. */

@@ -7,6 +7,7 @@ import { quoted } from "../../prod/base/platform.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import { faultNames } from "../../sim/nemesis/catalogue.ts";
+import { regimeNames } from "../../sim/regimes.ts";
 import { withStandardKeys } from "../../sim/released-names.ts";
 import { type CreateWorkload, nodeCounts, type RunOptions, type Scenario } from "../../sim/scenario.ts";
 import { knobPaths } from "../../sim/settings.ts";
@@ -148,6 +149,11 @@ function flawOf(value: unknown): string | undefined {
     return "its scenario has no `workload`; use `noWorkload` for an empty one";
   return (
     unknownIn("faults", withStandardKeys(faults ?? {}), knobPaths) ??
+    unknownIn(
+      "regimes",
+      Object.fromEntries([scenario.regimes ?? []].flat().map((name) => [name, true])),
+      regimeNames,
+    ) ??
     unknownIn("disturbances", withStandardKeys(disturbances ?? {}), faultNames)
   );
 }

@@ -14,7 +14,7 @@ import type {
  * A message starts with its kind; numbers are never reused. The enclosing frame carries the version and
  * group.
  */
-const kinds: { readonly [type in Message["type"]]: number } = {
+export const messageKinds: { readonly [type in Message["type"]]: number } = {
   "pre-vote": 1,
   "pre-vote-result": 2,
   "request-vote": 3,
@@ -41,7 +41,7 @@ export function encodeMessage(w: ByteWriter, m: Message): void {
  * @returns the records that follow it, as immutable parts that the transport need not copy.
  */
 export function encodeHead(w: ByteWriter, m: Message): readonly Uint8Array[] {
-  w.u8(kinds[m.type]).u64(m.term);
+  w.u8(messageKinds[m.type]).u64(m.term);
   switch (m.type) {
     case "append-entries":
       return encodeAppendEntries(w, m);
@@ -116,31 +116,31 @@ export function decodeMessage(r: ByteReader): Message {
   const kind = r.u8();
   const term = r.u64();
   switch (kind) {
-    case kinds["append-entries"]:
+    case messageKinds["append-entries"]:
       return decodeAppendEntries(r, term);
-    case kinds["append-entries-result"]:
+    case messageKinds["append-entries-result"]:
       return decodeAppendResult(r, term);
-    case kinds.heartbeat:
+    case messageKinds.heartbeat:
       return { type: "heartbeat", term, commitIndex: r.index(), round: r.u64() };
-    case kinds["heartbeat-result"]:
+    case messageKinds["heartbeat-result"]:
       return decodeHeartbeatResult(r, term);
-    case kinds["pre-vote"]: {
+    case messageKinds["pre-vote"]: {
       const request: PreVote = { type: "pre-vote", term, lastIndex: r.index(), lastTerm: r.u64() };
       return r.flag() ? { ...request, lowPriority: true } : request;
     }
-    case kinds["request-vote"]:
+    case messageKinds["request-vote"]:
       return { type: "request-vote", term, lastIndex: r.index(), lastTerm: r.u64(), transfer: r.flag() };
-    case kinds["pre-vote-result"]: {
+    case messageKinds["pre-vote-result"]: {
       const response: PreVoteResult = { type: "pre-vote-result", term, granted: r.flag() };
       return r.flag() ? { ...response, veto: true } : response;
     }
-    case kinds["request-vote-result"]:
+    case messageKinds["request-vote-result"]:
       return { type: "request-vote-result", term, granted: r.flag() };
-    case kinds["timeout-now"]:
+    case messageKinds["timeout-now"]:
       return { type: "timeout-now", term };
-    case kinds["read-index"]:
+    case messageKinds["read-index"]:
       return { type: "read-index", term, request: r.u64() };
-    case kinds["read-index-result"]:
+    case messageKinds["read-index-result"]:
       return { type: "read-index-result", term, request: r.u64(), index: r.index() };
     default:
       throw malformed(`unknown Raft message kind ${kind}`);

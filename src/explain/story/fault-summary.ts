@@ -13,6 +13,7 @@ function nounOf({ fault, detail }: FaultEvent): string | undefined {
 
 const nouns: { readonly [fault: string]: string } = {
   pause: "pause",
+  hold: "held step",
   cut: "partition",
   clog: "slow link",
   "clog-bulk": "slow link",

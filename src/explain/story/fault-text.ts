@@ -20,6 +20,8 @@ const nodeFaults: { readonly [fault: string]: (detail: string) => VerbPhrase } =
   "failed-start": (why) => [`cannot start: ${why}`, `cannot start: ${why}`],
   pause: () => ["is paused", "are paused"],
   resume: () => ["resumes", "resume"],
+  hold: (step) => [`has one step held: ${step}`, `have one step held: ${step}`],
+  release: (step) => [`has its step released: ${step}`, `have their steps released: ${step}`],
   "slow-disk": (factor) =>
     factor === "1"
       ? ["has normal disk speed again", "have normal disk speed again"]

@@ -12,6 +12,10 @@ export interface Property {
 
 /** The property of each checker. Source: each checker's doc comment in `src/sim/checker`. */
 export const properties: { readonly [checker: string]: Property } = {
+  "latency-budget": {
+    subject: "service",
+    sentence: "Without faults, an operation takes no more round trips and syncs than its budget.",
+  },
   "metadata-responses": {
     subject: "service",
     sentence: "A metadata server sends exactly the responses and watch events that ZooKeeper would.",
@@ -192,7 +196,7 @@ export const properties: { readonly [checker: string]: Property } = {
   },
   "conditional-update": {
     subject: "service",
-    sentence: "Every update of a ledger's metadata is conditional on its version.",
+    sentence: "Every update of the metadata of a ledger or stream is conditional on its version.",
   },
   "recovery-is-proved": {
     subject: "service",

@@ -29,22 +29,23 @@ import { TransactionalProducer } from "./workload/transactional-producer.ts";
 
 /** The default number of producers, of pop consumers, and of pull consumers in the larger group. */
 const clientsDefault = 2;
+const backlog: Partial<Setup> = { backlogBytes: 320 * kibibyte, delayMsMax: 7_200_000 };
 
 /**
  * A broker group with its name servers and clients. The clients only generate requests: a monitor at each
  * server's ports compares its responses, entries and state with the reference model.
  */
-class BrokerGroups implements SimService {
+export class BrokerGroups implements SimService {
   readonly roles: SimService["roles"];
   private readonly run: BrokerRun;
-  private readonly clients: Clients;
+  readonly clients: Clients;
   private readonly dice: Dice;
   private readonly audit: TransactionAudit;
   private readonly probe: BrokerClient;
 
   constructor(world: ServiceWorld, fixed: Partial<Setup> = {}, upgrade?: RollingUpgrade) {
     this.dice = worldDice(world, "setup");
-    const setup = { ...drawSetup(this.dice), ...fixed };
+    const setup = { ...drawSetup(this.dice), ...(world.hasLargeState && backlog), ...fixed };
     const { capacity, legacy } = setup;
     this.clients = { world, setup, seen: [], acked: 0, isFinished: false };
     this.probe = new BrokerClient(this.clients);
@@ -146,9 +147,8 @@ export const upgradedBrokerGroups: CreateService = (world) =>
 /** Brokers that owe more delayed messages than retention keeps, from before an upgrade, with a clock that jumps. */
 export const brokersWithBacklog: CreateService = (world) =>
   new BrokerGroups(world, {
-    backlogBytes: 320 * kibibyte,
+    ...backlog,
     speed: 4,
-    delayMsMax: 7_200_000,
     upgradeAt: 5 * second,
     hasReadErrors: true,
     clockError: 300 * second,

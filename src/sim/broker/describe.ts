@@ -7,7 +7,8 @@ import {
   aboutSubscription,
   aboutTopic,
 } from "../../core/broker/objects.ts";
-import { requests } from "../../core/broker/protocol/codes.ts";
+import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
+import { codeNames } from "../code-names.ts";
 import type { Command } from "./model/commands.ts";
 import { type Frame, parse } from "./model/frames.ts";
 
@@ -22,6 +23,7 @@ export interface LockRequest {
 
 const names = new Map<number, string>(Object.entries(requests).map(([name, code]) => [code, name]));
 export const requestName = (code: number): string => names.get(code) ?? `request ${code}`;
+export const codeName: (code: number) => string = codeNames(responseCodes);
 
 export const lockKeys = ({ consumerGroup, mqSet }: LockRequest): readonly string[] =>
   mqSet.map(({ topic, queueId }) => `${consumerGroup}@${topic}@${queueId}`);

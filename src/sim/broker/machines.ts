@@ -105,7 +105,9 @@ export function brokerRole({
         clock,
         wires: monitor.wrap(ports.wire),
         events: ports.events,
-        capacity: setup.capacity,
+        capacity:
+          spec.varyLimits?.(setup.capacity, ["indexCachePages", "indexFlushBytes", "chunkMessages"]) ??
+          setup.capacity,
         access: setup.hasAcl ? accessControl() : undefined,
         consumerSettings: {
           createsGroups: setup.createsGroups,

@@ -17,7 +17,7 @@ import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
 import type { StoreLimits } from "../../core/storage/options.ts";
 import { inheritedNames } from "../checker/files/file-rules.ts";
 import { brokenPrecondition, type Mismatch } from "../checker/precondition.ts";
-import type { MachineAddress, MachinePorts, SimNode } from "../scenario.ts";
+import type { MachinePorts, NodeSpec, SimNode } from "../scenario.ts";
 import type { Role } from "../service.ts";
 import { ClientFaults } from "./faults/client-faults.ts";
 import { foreignBookie } from "./faults/foreign-bookie.ts";
@@ -164,7 +164,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
 
   constructor(
     cluster: LedgerCluster,
-    { address, node }: MachineAddress,
+    { address, node, varyLimits }: NodeSpec,
     ports: MachinePorts,
     options: Required<BookieRoleOptions>,
   ) {
@@ -178,7 +178,8 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     this.clock = ports.clock;
     this.life = ports.process.life;
     this.options = options;
-    this.limits = limits;
+    this.limits =
+      varyLimits?.(limits, ["memtableBytesMax", "readCacheBytesMax", "connectionReadsMax"]) ?? limits;
     this.metadata = cluster.metadata(ports);
     this.files = cluster.assignNode(this.id, node, options.extraDirectories);
     this.monitor = cluster.watch(this.id);
@@ -196,7 +197,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     const noting =
       <T>(done: Done<T>): Done<T> =>
       (error, value) => {
-        if (error !== undefined && !isMetadataFault(error, "no-node"))
+        if (error !== undefined && !(isMetadataFault(error, "no-node") && this.node.isMetadataVerified))
           this.lookupFailedAt = this.cluster.world.now();
         done(error, value);
       };

@@ -108,6 +108,7 @@ export class LedgerCluster {
       },
     });
     const { clock, process } = client();
+    world.steps.exempt(process);
     // Format a single tree in any case: faults may interrupt a format on servers, and it is not repeatable.
     const metadata = new SimMetadata(this.singleTree, process, clock);
     runTask(format(metadata, prepare), (error) => {

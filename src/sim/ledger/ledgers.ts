@@ -2,13 +2,13 @@ import type { Task } from "../../core/base/task.ts";
 import { kibibyte, type Micros, millisecond, second } from "../../core/base/units.ts";
 import { ledgerName } from "../../core/ledger/events.ts";
 import { ensureNode } from "../../core/ledger/metadata/ledger-ids.ts";
-import { processDice } from "../dice.ts";
+import { ledgerPath } from "../../core/ledger/metadata/ledger-path.ts";
+import { type Dice, processDice } from "../dice.ts";
 import type { MachinePorts, SimNode } from "../scenario.ts";
-import type { CreateService, ServiceWorld, SimService } from "../service.ts";
+import type { Competitor, CreateService, ServiceWorld, SimService } from "../service.ts";
 import { bookies, journal } from "./bookies.ts";
 import { AnonymousBookies } from "./faults/anonymous-bookies.ts";
 import { BackgroundBugs } from "./faults/background-bugs.ts";
-import { CheckpointCrashes } from "./faults/checkpoint-crashes.ts";
 import { ClientFaults } from "./faults/client-faults.ts";
 import { CorruptResponses } from "./faults/corrupt-responses.ts";
 import { DiskAccidents } from "./faults/disk-accidents.ts";
@@ -22,7 +22,7 @@ import { ProtectedLedgers } from "./faults/protected-ledgers.ts";
 import { ReadErrors } from "./faults/read-errors.ts";
 import { SmallVolumes } from "./faults/small-volumes.ts";
 import { StartupMetadata } from "./faults/startup-metadata.ts";
-import { LedgerCluster } from "./ledger-cluster.ts";
+import { type ClusterPorts, LedgerCluster } from "./ledger-cluster.ts";
 import { drawBookieLimits, drawClientLimits } from "./limits.ts";
 import { FinalState } from "./model/final-state.ts";
 import type { LedgerModel } from "./model/ledger-model.ts";
@@ -83,6 +83,7 @@ class LedgerService implements SimService {
   private readonly clients = new Map<string, SimLedgerClient>();
   private readonly unread = new Set<LedgerModel>();
   private readonly anonymous: AnonymousBookies | undefined;
+  private rival: { readonly client: SimLedgerClient; readonly dice: Dice } | undefined;
   private readonly startProbe: () => void;
 
   constructor(world: ServiceWorld, faults: LedgerFaults) {
@@ -155,7 +156,6 @@ class LedgerService implements SimService {
       new BackgroundBugs(cluster),
       new FailedCopies(this.workload),
       new LateAcknowledgements(this.workload),
-      ...(hasDiskAccidents ? [new CheckpointCrashes(cluster)] : []),
       this.finalState,
       this.replacements,
       this.protectedLedgers,
@@ -197,8 +197,7 @@ class LedgerService implements SimService {
     return {
       start: (done) =>
         this.workload.cluster.whenFormatted(ports.clock, () => {
-          client = new SimLedgerClient(this.workload, ports);
-          this.clients.set(client.name, client);
+          client = this.addClient(ports);
           start(client);
           done();
         }),
@@ -213,12 +212,38 @@ class LedgerService implements SimService {
     if (this.accidents !== undefined) new RestoreOperator(this.workload.cluster, this.workload.registry);
   }
 
+  /** Recovers the ledger, or deletes it. */
+  competitor(objects: readonly string[]): Competitor | undefined {
+    const { cluster, models } = this.workload;
+    const model = models.find(
+      ({ ledgerId }) =>
+        objects.includes(ledgerName(ledgerId)) ||
+        objects.includes(`${cluster.root}/${ledgerPath("hierarchical", ledgerId)}`),
+    );
+    if (model === undefined || model.isDeleted) return undefined;
+    return (done) => {
+      if (this.rival === undefined) {
+        const client = this.addClient(this.world.client());
+        this.rival = { client, dice: processDice(client.ports, "rival") };
+      }
+      const { client, dice } = this.rival;
+      const deletes = model.metadata?.state === "CLOSED" || dice.oneIn(4);
+      if (deletes) client.spawn(new AdminWorkload(client, dice).remove(model), done);
+      else client.spawn(new ReaderWorkload(client, dice).open(model, true), done);
+    };
+  }
+
+  private addClient(ports: ClusterPorts): SimLedgerClient {
+    const client = new SimLedgerClient(this.workload, ports);
+    this.clients.set(client.name, client);
+    return client;
+  }
+
   /** Recovers every ledger and reads it back. */
   finish(): void {
     const { cluster, models } = this.workload;
     cluster.heal();
-    const client = new SimLedgerClient(this.workload, this.world.client());
-    this.clients.set(client.name, client);
+    const client = this.addClient(this.world.client());
     const reader = new ReaderWorkload(client, processDice(client.ports, "read-back"));
     const { unread } = this;
     function* readBack(model: LedgerModel): Task<void> {

@@ -8,7 +8,7 @@ import type { Cluster } from "../cluster.ts";
 
 const timeout: Micros = 10 * second;
 
-/** Changes the membership of groups through an ordinary client. */
+/** Changes the members and leaders of groups through an ordinary client. */
 export class Administrators {
   private readonly cluster: Cluster;
   private readonly clients = new Map<GroupId, Client>();
@@ -32,6 +32,13 @@ export class Administrators {
     });
   }
 
+  /** A transfer may be rejected or time out. */
+  transfer(group: GroupId, to: NodeId): void {
+    this.clientOf(group).transfer(to, { timeout: second }, (error) => {
+      if (error !== undefined && !(error instanceof LogError)) throw error;
+    });
+  }
+
   /** Closes the clients. Requested changes may still take effect. */
   end(): void {
     for (const client of this.clients.values()) client.close(() => undefined);
@@ -41,7 +48,7 @@ export class Administrators {
     const known = this.clients.get(group);
     if (known !== undefined) return known;
     const { clock, name, network, random } = this.cluster.client();
-    const config = clientConfig({ group, peers: this.cluster.addresses, name });
+    const config = clientConfig({ group, peers: this.cluster.addressesIn(group), name });
     const client = new Client(config, { clock, network, random });
     this.clients.set(group, client);
     return client;

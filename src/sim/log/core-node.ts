@@ -47,6 +47,16 @@ export const simulatedLimits: NodeLimits = {
   sessionInFlightMax: 64,
 };
 
+/** Limits that the members of a group need not agree on. */
+const localLimits = [
+  "windowBytesMax",
+  "windowEntriesMax",
+  "messageEntriesMax",
+  "loadBytesMax",
+  "inFlightMessagesMax",
+  "checkpointBytes",
+] as const;
+
 /** Less than a few batches, so that larger corrupt ranges are repaired in pieces. */
 const simulatedRepairBytesMax = 1 * kibibyte;
 
@@ -65,6 +75,12 @@ export function coreNode(
   createProgram?: (group: GroupId) => Application,
   limits: NodeLimits = simulatedLimits,
 ): Node {
+  const configured = {
+    ...limits,
+    sessionsMax: limits.sessionsMax + spec.sessionsAside,
+    checkpointBytes: spec.checkpointBytes,
+  };
+  const { keepBytes } = spec.varyLimits?.(spec, ["keepBytes"]) ?? spec;
   return new Node(
     {
       self: spec.node,
@@ -80,16 +96,12 @@ export function coreNode(
         ...spec.writers,
         ...(spec.joins && { join: true }),
         ...(createProgram !== undefined && { application: createProgram(group) }),
-        ...(spec.keepBytes > 0 && { keeping: simulatedRetention(spec.keepBytes) }),
+        ...(keepBytes > 0 && { keeping: simulatedRetention(keepBytes) }),
         ...(spec.retention !== undefined && { keeping: spec.retention }),
       })),
       readOnly: spec.readOnly,
       compatibleWith: spec.compatibleWith,
-      limits: {
-        ...limits,
-        sessionsMax: limits.sessionsMax + spec.sessionsAside,
-        checkpointBytes: spec.checkpointBytes,
-      },
+      limits: spec.varyLimits?.(configured, localLimits) ?? configured,
       repairBytesMax: simulatedRepairBytesMax,
     },
     ports,

@@ -48,7 +48,7 @@ const foreignEntries = [
 export const metadataClients: CreateService = (world): SimService => {
   const dice = new Dice((key) => world.draw("metadata/settings", key));
   const limits = drawLimits(dice);
-  const hasLargeZnodes = dice.oneIn(6);
+  const hasLargeZnodes = dice.oneIn(6) || world.hasLargeState;
   const disabledWord = dice.pick([...statusWords, "", "", "", ""]);
   const words = new Set(statusWords.filter((word) => word !== disabledWord));
   const serverWithoutTtl = dice.below(8);
@@ -82,7 +82,13 @@ export const metadataClients: CreateService = (world): SimService => {
     const subject = at % 3 === 0 ? undefined : dice.pick(subjects);
     const host = client({ access: at === 7 ? "read" : at === 3 ? "append" : "admin", subject });
     const needsLogin = required.length > 0 && subject === undefined;
-    return new Participant(shared, host, { temperament, hasLargeZnodes, tick: limits.tick, needsLogin });
+    return new Participant(shared, host, {
+      temperament,
+      hasLargeZnodes,
+      tick: limits.tick,
+      isIdle: world.isIdle,
+      needsLogin,
+    });
   });
   const prober = new MetadataProber(
     shared,

@@ -18,7 +18,7 @@ const responseTimeout: Micros = 3 * second;
 const reconnectDelay: Micros = 100 * millisecond;
 const fresh = { sessionId: 0n, passwd: new Uint8Array(16) };
 
-export type SessionHost = Pick<ClientHost, "clock" | "random" | "wire">;
+export type SessionHost = Pick<ClientHost, "clock" | "random" | "wire" | "process">;
 
 /** A server's response. */
 export interface SessionResponse {

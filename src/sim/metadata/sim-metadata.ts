@@ -18,7 +18,7 @@ import type { Watcher, WatchKind } from "../../core/metadata/watches.ts";
 import type { SimProcess } from "../world/process.ts";
 import { isRefused, type SimEnsemble } from "./ensemble.ts";
 import { bytesOf, dataOf, faultOf, refusalOf, resultOf, statOf, writeOf } from "./outcomes.ts";
-import { SimMetadataConnection } from "./sim-connection.ts";
+import { type MetadataCall, SimMetadataConnection } from "./sim-connection.ts";
 
 const defaultTimeout: Micros = 6 * second;
 
@@ -210,7 +210,7 @@ export class SimMetadata implements Metadata {
   // ---- Calls
 
   private call<T>(
-    path: string,
+    { verb, path }: MetadataCall,
     bytes: number,
     execute: (session: bigint) => CallResult<T>,
     done: Done<T>,
@@ -230,7 +230,7 @@ export class SimMetadata implements Metadata {
       path,
       startedAt,
       timer: this.clock.at(startedAt + this.timeout, () => call.fail("connection-lost")),
-      send: () => this.send(startedAt, execute, settle),
+      send: () => this.send({ verb, path }, startedAt, execute, settle),
       // Fail asynchronously, because this may run inside one of the caller's own calls.
       fail: (code) => this.clock.soon(() => settle({ fault: new MetadataFault(code, path) })),
     };
@@ -239,6 +239,7 @@ export class SimMetadata implements Metadata {
   }
 
   private send<T>(
+    call: MetadataCall,
     startedAt: Micros,
     execute: (session: bigint) => CallResult<T>,
     settle: (result: CallResult<T>) => void,
@@ -255,8 +256,8 @@ export class SimMetadata implements Metadata {
       connection.toClient(() => {
         this.heardAt = Math.max(this.heardAt, startedAt);
         settle(result);
-      });
-    });
+      }, call);
+    }, call);
   }
 
   /** Whether the connection breaks at this request: before it takes effect, or after. */
@@ -301,7 +302,7 @@ export class SimMetadata implements Metadata {
       this.watch("data", path, watch);
       return { value: { data: dataOf(seen), stat: statOf(seen) } };
     };
-    this.call(path, 0, execute, done);
+    this.call({ verb: "get", path }, 0, execute, done);
   }
 
   exists(path: string, done: Done<ZnodeStat | undefined>, watch?: Watch): void {
@@ -310,7 +311,7 @@ export class SimMetadata implements Metadata {
       this.watch("data", path, watch);
       return { value: seen === undefined ? undefined : statOf(seen) };
     };
-    this.call(path, 0, execute, done);
+    this.call({ verb: "exists", path }, 0, execute, done);
   }
 
   children(path: string, done: Done<readonly string[]>, watch?: Watch): void {
@@ -319,7 +320,7 @@ export class SimMetadata implements Metadata {
       this.watch("children", path, watch);
       return { value: [...this.ensemble.tree.childrenOf(path)].sort() };
     };
-    this.call(path, 0, execute, done);
+    this.call({ verb: "children", path }, 0, execute, done);
   }
 
   private write<T>(
@@ -333,7 +334,7 @@ export class SimMetadata implements Metadata {
       if (isRefused(outcome)) return { fault: faultOf(operation.path, outcome.err) };
       return { value: valueFrom(resultOf(operation, outcome)) };
     };
-    this.call(operation.path, bytes, execute, done);
+    this.call({ verb: operation.type, path: operation.path }, bytes, execute, done);
   }
 
   create(path: string, data: Uint8Array, kind: NodeKind, done: Done<string>): void {
@@ -361,10 +362,10 @@ export class SimMetadata implements Metadata {
       if (part !== undefined) return { fault: faultOf(operations[refused]?.path ?? "", part.err, refused) };
       return { value: operations.map((one, at) => resultOf(one, parts[at] ?? outcome)) };
     };
-    this.call(first.path, bytesOf(operations), execute, done);
+    this.call({ verb: "multi", path: first.path }, bytesOf(operations), execute, done);
   }
 
   sync(path: string, done: Done<void>): void {
-    this.call(path, 0, () => ({ value: undefined }), done);
+    this.call({ verb: "sync", path }, 0, () => ({ value: undefined }), done);
   }
 }

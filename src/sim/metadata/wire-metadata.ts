@@ -40,9 +40,12 @@ interface Call {
   fail(code: MetadataFaultCode): void;
 }
 
+const verbs = new Map<number, string>(Object.entries(operations).map(([verb, type]) => [type, verb]));
+
 /** The metadata port of one simulated process, as a client of simulated metadata servers. */
 export class WireMetadata implements Metadata {
   private readonly clock: Clock;
+  private readonly process: SessionHost["process"];
   private readonly timeout: Micros;
   private readonly client: SessionClient;
   private readonly watches = new ClientWatches();
@@ -57,6 +60,7 @@ export class WireMetadata implements Metadata {
   constructor(host: SessionHost, servers: readonly Address[], timeout: Micros) {
     const { clock } = host;
     this.clock = clock;
+    this.process = host.process;
     this.timeout = timeout;
     this.heardAt = clock.monotonic() - timeout;
     this.client = new SessionClient({
@@ -139,6 +143,7 @@ export class WireMetadata implements Metadata {
       fail: (code) => finish() && reject(code),
     };
     this.calls.add(call);
+    this.process.steps?.noteOperation(verbs.get(type) ?? "call", path, [path]);
     if (this.isConnected) call.send();
   }
 

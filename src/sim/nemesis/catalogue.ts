@@ -27,8 +27,7 @@ export const faultDescriptions = {
   delayVoteRequests: "a candidate's vote requests are delayed, so that a rival wins its term",
   repairError: "a sync fails just after corruption was repaired",
   crashDuringTruncation: "the power fails while an old leader truncates its unreplicated entries",
-  rollCrash:
-    "a process is killed while creating a segment, then loses power when the log rolls into that segment",
+  rollCrash: "a process is killed while creating a segment, and loses power soon after its restart",
   corruptSuffix: "an old leader's unreplicated entries are corrupted as it crashes",
   laneLag: "entries between two nodes are delayed while heartbeats and responses pass, or vice versa",
   firstEntriesLag: "a new leader's entries to all followers are delayed",
@@ -58,8 +57,10 @@ export const faultDescriptions = {
     "after a step of a hand-over, a request is delayed or lost, or the process pauses or crashes",
   secondFault: "a machine fails again while it recovers from a crash or a pause",
   corruptSnapshots: "snapshots and checkpoints are corrupted or deleted, on one node or on all but one",
-  interruptDownload: "the leader crashes while a follower fetches its snapshot",
+  interruptDownload: "the leader crashes or changes while a follower fetches its snapshot",
   reuseAddresses: "servers restart at each other's addresses, or a server of another cluster gets one",
+  interleave: "a single disk operation or message is held while something else happens, or is interrupted",
+  reelectLeader: "the leader is deposed during a step of its work, and then leads again",
 } as const;
 
 export type NemesisFault = keyof typeof faultDescriptions;
@@ -83,6 +84,7 @@ const sizes: { readonly [name in NemesisFault]?: { readonly min: number; readonl
   staleTermResponses: { min: 5 },
   duplicateProcess: { min: 3 },
   interruptDownload: { min: 3 },
+  reelectLeader: { min: 3 },
   corruptSnapshots: { min: 2 },
   reuseAddresses: { min: 3 },
 };
@@ -106,6 +108,8 @@ const appliesToAnyMachine: ReadonlySet<NemesisFault> = new Set([
   "interruptHandOver",
   "secondFault",
   "reuseAddresses",
+  "interleave",
+  "idleClients",
 ] as const);
 
 /** Whether a fault can have any effect with this many nodes and machines. */

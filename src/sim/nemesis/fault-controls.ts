@@ -5,9 +5,11 @@ import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { MembersChange } from "../../core/raft/members.ts";
 import type { CorruptionKind } from "../log/corruption.ts";
 import type { AddressTaker } from "../reused-addresses.ts";
+import type { Competitor } from "../service.ts";
 import type { FaultSettings } from "../settings.ts";
 import type { DiskOperation } from "../world/disk-operation.ts";
 import type { RequestFault } from "../world/process.ts";
+import type { StepWatcher } from "../world/steps.ts";
 
 /**
  * The actions that a nemesis can take on the cluster, and what it can observe to time them. Random values are
@@ -19,6 +21,7 @@ export interface FaultControls {
   /** The log's nodes and the service's machines. Every `node` parameter below accepts any of them. */
   readonly machines: readonly NodeId[];
   readonly groups: readonly GroupId[];
+  readonly seed: number;
   readonly duration: Micros;
   readonly settings: Readonly<FaultSettings>;
   now(): Micros;
@@ -38,6 +41,8 @@ export interface FaultControls {
    * the event, so use `afterTurns` to crash the node.
    */
   watch(kinds: readonly TraceKind[], act: (event: TraceEvent) => void): void;
+  /** Calls `act` before every disk operation and message, until the faults end. That also releases held steps. */
+  watchSteps(act: StepWatcher): void;
   /** Calls `act` before a node creates a file, until the faults end. */
   watchNewFiles(act: (node: NodeId, path: string) => void): void;
   /** Calls `act` whenever a node overwrites earlier data, until the faults end. */
@@ -57,6 +62,8 @@ export interface FaultControls {
     fault: { readonly kind: string; readonly key: string; readonly prepares?: boolean },
     draw: () => string | undefined,
   ): string | undefined;
+  /** In a replay, the value that `decide` will return, or "" for none. Undefined otherwise. */
+  recorded(fault: { readonly kind: string; readonly key: string }): string | undefined;
   /** Counts an injection that an earlier decision only prepared. */
   struck(): void;
   /**
@@ -158,6 +165,10 @@ export interface FaultControls {
     change: MembersChange,
     done: (members: readonly NodeId[] | undefined) => void,
   ): void;
+  /** Asks the group's leader to transfer its leadership, as an operator would. */
+  transferLeadership(group: GroupId, to: NodeId): void;
+  /** An operation of the service that conflicts with work on these objects, if it has one. */
+  competitor(objects: readonly string[]): Competitor | undefined;
   /** Connects more new clients to a group than the nodes retain sessions for. */
   sessionStorm(group: GroupId): void;
   /** An alias of `sessionStorm`. */
@@ -168,7 +179,7 @@ export interface FaultControls {
   failDisk(node: NodeId, work: DiskOperation): void;
   /** Makes all of the node's reads fail, or succeed again. */
   failReads(node: NodeId, fail: boolean): void;
-  /** The log's clients make no new calls for this long. */
+  /** Clients make no new calls for this long. */
   pauseClients(lasting: Micros): void;
   /** An alias of `pauseClients`. */
   hush(lasting: Micros): void;

@@ -13,6 +13,7 @@ import type { WorkloadPort } from "../scenario.ts";
 import type { FaultSettings } from "../settings.ts";
 import type { DiskOperation } from "../world/disk-operation.ts";
 import type { RequestFault } from "../world/process.ts";
+import type { StepWatcher } from "../world/steps.ts";
 import type { TraceReader } from "../world/trace-sink.ts";
 import type { World } from "../world/world.ts";
 import type { Burst, Cut, FaultControls, PeerLane } from "./fault-controls.ts";
@@ -51,6 +52,8 @@ class LeaderWatch implements TraceReader {
 
 /** Implements the fault controls, which work until `end` is called. */
 export class Nemesis implements FaultControls {
+  readonly seed: number;
+  readonly competitor: FaultControls["competitor"];
   readonly duration: Micros;
   readonly nodes: readonly NodeId[];
   readonly machines: readonly NodeId[];
@@ -63,8 +66,7 @@ export class Nemesis implements FaultControls {
   private readonly budgetOf: (node: NodeId) => DiskBudget;
   private readonly crashWithin: Micros | undefined;
   private ended = false;
-  /** Created at the first membership change. */
-  private administrators: Administrators | undefined;
+  private readonly administrators: Administrators;
   /**
    * When clients resume, or Infinity if the run resumes them itself. It is an object so that the per-fault
    * views, which use this instance as their prototype, share it.
@@ -80,12 +82,16 @@ export class Nemesis implements FaultControls {
       readonly duration: Micros;
       readonly crashWithin?: Micros | undefined;
       readonly budgetOf: (node: NodeId) => DiskBudget;
+      readonly competitor?: FaultControls["competitor"];
       /** The Raft groups of a service, and their voters. */
       readonly serviceVoters?: ReadonlyMap<GroupId, readonly NodeId[]>;
     },
   ) {
     this.world = world;
     this.cluster = cluster;
+    this.seed = world.seed;
+    this.competitor = options.competitor ?? (() => undefined);
+    this.administrators = new Administrators(cluster);
     this.duration = options.duration;
     this.crashWithin = options.crashWithin;
     this.budgetOf = options.budgetOf;
@@ -103,7 +109,8 @@ export class Nemesis implements FaultControls {
     const { until } = this.clientsPaused;
     if (this.now() < until && until < Number.POSITIVE_INFINITY) this.clients?.pause?.(false);
     this.ended = true;
-    this.administrators?.end();
+    this.administrators.end();
+    this.world.steps.end();
   }
 
   now(): Micros {
@@ -139,6 +146,10 @@ export class Nemesis implements FaultControls {
         if (!this.ended) act(event);
       },
     });
+  }
+
+  watchSteps(act: StepWatcher): void {
+    if (!this.ended) this.world.steps.watch(act);
   }
 
   watchNewFiles(act: (node: NodeId, path: string) => void): void {
@@ -180,6 +191,10 @@ export class Nemesis implements FaultControls {
     draw: () => string | undefined,
   ): string | undefined {
     return this.world.decisions.decide({ kind: fault.kind, key: fault.key }, draw);
+  }
+
+  recorded(fault: { readonly kind: string; readonly key: string }): string | undefined {
+    return this.world.decisions.recorded(fault);
   }
 
   /** Overridden in `plan.ts`, which counts injections for each fault. */
@@ -366,8 +381,11 @@ export class Nemesis implements FaultControls {
   ): void {
     if (this.ended) return;
     this.world.trace.fault("", "members", `${change.kind} ${change.node}`);
-    this.administrators ??= new Administrators(this.cluster);
     this.administrators.change(group, change, (members) => !this.ended && done(members));
+  }
+
+  transferLeadership(group: GroupId, to: NodeId): void {
+    if (!this.ended) this.administrators.transfer(group, to);
   }
 
   crowd(group: GroupId): void {

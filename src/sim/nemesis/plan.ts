@@ -28,8 +28,7 @@ import { gracefulRestart } from "./graceful-restart.ts";
 import type { DurationOption, Every } from "./helpers.ts";
 import { hungDisk } from "./hung-disk.ts";
 import { idleClients } from "./idle-clients.ts";
-import { interruptDownload } from "./interrupt-download.ts";
-import { interruptHandOver } from "./interrupt-hand-over.ts";
+import { interleave } from "./interleave.ts";
 import { isolateTransferee } from "./isolate-transferee.ts";
 import { laneLag } from "./lane-lag.ts";
 import { lateTransfer } from "./late-transfer.ts";
@@ -43,15 +42,20 @@ import { pause } from "./pause.ts";
 import { powerLoss } from "./power-loss.ts";
 import { readOnly } from "./read-only.ts";
 import { readOutage } from "./read-outage.ts";
-import { removalCrash } from "./removal-crash.ts";
 import { repairError } from "./repair-error.ts";
 import { reuseAddresses } from "./reuse-addresses.ts";
-import { rollCrash } from "./roll-crash.ts";
 import { secondFault } from "./second-fault.ts";
 import { sessionStorm } from "./session-storm.ts";
 import { slowDisk } from "./slow-disk.ts";
-import { snapshotCrash } from "./snapshot-crash.ts";
 import { staleTermResponses } from "./stale-term-responses.ts";
+import {
+  interruptDownload,
+  interruptHandOver,
+  reelectLeader,
+  removalCrash,
+  rollCrash,
+  snapshotCrash,
+} from "./step-faults.ts";
 import { wipe } from "./wipe.ts";
 
 /** Enabled in about half of the runs, with a mean interval between half and twice `about`. */
@@ -134,6 +138,8 @@ const starts: { readonly [name in NemesisFault]: Start<name> } = {
   corruptSnapshots,
   interruptDownload,
   reuseAddresses,
+  interleave,
+  reelectLeader,
 };
 
 /** Picks the knobs `nemesis.NAME` of a run: the mean interval of each enabled fault, and 0 for the others. */

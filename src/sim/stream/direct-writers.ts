@@ -103,7 +103,9 @@ export class DirectWriters {
       writer.append(payload, txid, (error, dlsn) => {
         const code = (error as StreamFault | undefined)?.code;
         endWrite(process, target, text, error, dlsn);
-        const isLost = refusal === undefined && lostCodes.includes(code ?? "");
+        // `closed` invites a retry, but later records may have reached the successor of a writer that is closing.
+        const isLost =
+          refusal === undefined && lostCodes.includes(code ?? "") && (end !== "close" || code !== "closed");
         if (code !== refusal && !isLost && !(isUnsure && code === "txid-too-low"))
           model.fail(
             "stream-refusals",

@@ -2,7 +2,7 @@ import { LogError } from "../../core/base/errors.ts";
 import { type Task, wait } from "../../core/base/task.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
-import type { Metadata } from "../../core/io/metadata.ts";
+import type { Metadata, Znode } from "../../core/io/metadata.ts";
 import { type Binding, createNamespace, findBinding } from "../../core/stream/binding.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
@@ -256,9 +256,10 @@ export class StreamAdmin {
       wait((done) => metadata.create(path, bytesOf(""), "persistent", done)),
     );
     for (const text of [process.pick(["5;x", "9;1;0;1", "5;1;0"]), stale]) {
-      yield* this.retried(scratch, "restores", () =>
-        wait((done) => metadata.set(path, bytesOf(text), -1, done)),
-      );
+      yield* this.retried(scratch, "restores", function* () {
+        const { stat } = yield* wait<Znode>((done) => metadata.get(path, done));
+        yield* wait((done) => metadata.set(path, bytesOf(text), stat.version, done));
+      });
       const open = (): Task<unknown> =>
         wait((done) => StreamWriter.open(process, scratch, run.settings.config, done));
       const [result] = yield* this.retried(scratch, "opens", open);

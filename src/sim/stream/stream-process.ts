@@ -221,9 +221,10 @@ export class StreamProcess implements StreamPorts {
   }
 
   /** Runs a task in the background. An exception fails the run. */
-  spawn(task: Task<unknown>): void {
+  spawn(task: Task<unknown>, then?: () => void): void {
     runTask(task, (error) => {
       if (error !== undefined) throw error;
+      then?.();
     });
   }
 
@@ -234,7 +235,7 @@ export class StreamProcess implements StreamPorts {
 
   private *loop(pauseMax: Micros, task: () => Task<unknown>): Task<void> {
     for (yield* this.sleep(this.draw(pauseMax)); !this.run.isFinished; yield* this.sleep(this.draw(pauseMax)))
-      yield* task();
+      if (!this.run.world.isIdle()) yield* task();
   }
 }
 

@@ -36,7 +36,7 @@ export interface StreamSettings {
 }
 
 /** The production limits, scaled down by the seed so that a run reaches them. */
-export function drawSettings({ draw }: ServiceWorld): StreamSettings {
+export function drawSettings({ draw, hasLargeState }: ServiceWorld): StreamSettings {
   const pick = <T>(name: string, values: readonly T[]): T =>
     values[draw(`stream.${name}`, 0) % values.length] as T;
   const responseTimeout = pick("responseTimeout", [2, 5]) * second;
@@ -49,7 +49,7 @@ export function drawSettings({ draw }: ServiceWorld): StreamSettings {
       entryBytesTarget: pick("entryBytes", [80, 200, 64 * kibibyte]),
       pendingBytesMax: pick("pendingBytes", [600, 4 * kibibyte, 4 * kibibyte]),
       retention: {
-        span: pick("retention", [undefined, 2 * second, 6 * second]),
+        span: hasLargeState ? undefined : pick("retention", [undefined, 2 * second, 6 * second]),
         truncatedOnly: pick("truncatedOnly", [false, false, true]),
       },
     },

@@ -5,8 +5,8 @@ import { LedgerCluster } from "../ledger/ledger-cluster.ts";
 import { LedgerRegistry } from "../ledger/model/ledger-registry.ts";
 import { ClientRules } from "../ledger/rules/client-rules.ts";
 import type { MachinePorts, SimNode } from "../scenario.ts";
-import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { deletionRules } from "./deletion-rules.ts";
+import type { Competitor, CreateService, ServiceWorld, SimService } from "../service.ts";
 import { DirectWriters } from "./direct-writers.ts";
 import { addRetiredBookie, EnsembleMonitor } from "./ensemble-monitor.ts";
 import { FinalChecks } from "./final-checks.ts";
@@ -16,7 +16,7 @@ import { prepareNamespace, StreamAdmin } from "./stream-admin.ts";
 import { StreamProcess, type StreamRun } from "./stream-process.ts";
 import { query, truncate } from "./stream-queries.ts";
 import { pickStart, readBriefly, StreamFollower } from "./stream-readers.ts";
-import { drawSettings } from "./stream-settings.ts";
+import { drawSettings, namespace, plans, type StreamSettings } from "./stream-settings.ts";
 import { StreamWriterClient } from "./stream-writers.ts";
 
 /** Streams fence so often that their bookies would hang for most of a run. */
@@ -35,23 +35,23 @@ interface Waiting {
   readonly waitingFor: string | undefined;
 }
 
-class Streams implements SimService {
+export class Streams implements SimService {
   readonly roles: SimService["roles"];
   readonly restWithin: Micros = 40 * second;
-  private readonly run: StreamRun;
+  readonly run: StreamRun;
   private readonly registry: LedgerRegistry;
   /** The clients of each machine since its last restart. */
   private readonly clients = new Map<string, Waiting[]>();
   private admin: StreamAdmin | undefined;
+  private rival: { readonly process: StreamProcess; readonly writers: DirectWriters } | undefined;
   private final: FinalChecks | undefined;
 
-  constructor(world: ServiceWorld, checksProgress: boolean) {
+  constructor(world: ServiceWorld, checksProgress: boolean, settings: StreamSettings = drawSettings(world)) {
     const cluster = new SimStreamCluster(world, function* (metadata) {
       yield* prepareNamespace(metadata);
       yield* addRetiredBookie(metadata, "/ledgers");
     });
     cluster.hangsOneIn = checksProgress ? 0 : 11;
-    const settings = drawSettings(world);
     const models = new NamespaceModel(world, cluster, settings.config.retention);
     this.run = {
       world,
@@ -111,6 +111,25 @@ class Streams implements SimService {
       }
       process.spawn(main());
     });
+  }
+
+  /** Takes the stream over, or truncates it. */
+  competitor(objects: readonly string[]): Competitor | undefined {
+    const { run } = this;
+    const plan = plans.find(({ name }) =>
+      objects.some((object) => object === `stream ${name}` || object.startsWith(`${namespace}/${name}/<`)),
+    );
+    const model = plan && run.models.streams.get(plan.name);
+    if (plan === undefined || model === undefined || !run.created.has(model)) return undefined;
+    return (done) => {
+      const process = this.rival?.process ?? new StreamProcess(run, run.world.client());
+      this.rival ??= { process, writers: new DirectWriters(process) };
+      const takesOver = plan.hasDirectWriters === true && process.draw(4) !== 0;
+      process.spawn(
+        takesOver ? this.rival.writers.write({ plan, model }, "close") : truncate(process, model),
+        done,
+      );
+    };
   }
 
   finish(): void {

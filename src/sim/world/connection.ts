@@ -11,6 +11,7 @@ import type { Link, LinkService } from "./link.ts";
 import type { NetworkWorld } from "./network.ts";
 import type { SimProcess } from "./process.ts";
 import { type EventKind, type EventTarget, eventKinds, type SimEvent, turnInput } from "./scheduler.ts";
+import { SendQueue } from "./send-queue.ts";
 import { frameDigest, hashText } from "./trace-hash.ts";
 
 /** Frames in the order in which they were sent. */
@@ -69,6 +70,7 @@ export class SimConnection implements Connection, EventTarget {
    * order.
    */
   private readonly wire = new FrameQueue();
+  private readonly departures = new SendQueue(() => this.breakInTransit());
   /** Stream arrivals that a partition holds back. */
   private held = 0;
   /**
@@ -280,9 +282,27 @@ export class SimConnection implements Connection, EventTarget {
     const { peerLoss, settings } = this.world;
     const loss = Math.max(settings["network.loss"], this.datagram ? peerLoss : 0);
     const lost = this.randomness.loss.occurs(n, loss);
-    if (!lost && this.randomness.reset.occurs(n, settings["network.reset"])) this.breakBoth("reset");
-    else if (this.datagram) this.transmitDatagram(frame, n, lost, delay);
-    else this.transmitStream(frame, n, lost, delay);
+    if (!lost && this.isReset(n)) this.breakBoth("reset");
+    else if (!this.datagram) this.transmitStream(frame, n, lost, delay);
+    else {
+      const hold = this.host.steps?.begin(
+        "message",
+        "send",
+        this.world.peerObserver?.nameOf(frame) ?? this.service,
+        this.link.to.id,
+      );
+      if (hold === undefined) this.transmitDatagram(frame, n, lost, delay);
+      else hold.resume = (isLost) => this.transmitDatagram(frame, n, lost || isLost, delay);
+    }
+  }
+
+  private isReset(n: number): boolean {
+    const { link, world } = this;
+    const { now } = world.scheduler;
+    if (this.randomness.reset.occurs(n, world.settings["network.reset"])) link.resetAt = now;
+    else if (now < link.resetAt + world.settings["network.resetBurst"]) world.resetAgain(link);
+    else return false;
+    return true;
   }
 
   private transmitDatagram(frame: Uint8Array, n: number, lost: boolean, delay: Micros): void {
@@ -315,7 +335,8 @@ export class SimConnection implements Connection, EventTarget {
     if (lost || held === "lost") return this.breakBoth("reset");
     const stall = randomness.stall.value(n, settings["network.stall"], settings["network.stallMax"]);
     this.wire.push(frame);
-    this.departStream(frameDigest(frame), delay + stall + held);
+    const hold = this.host.steps?.begin("message", "send", this.service, this.link.to.id);
+    this.departures.add(hold, () => this.departStream(frameDigest(frame), delay + stall + held));
   }
 
   /** The arrival time of a frame sent now: after any clog ends, and not before earlier in-order frames. */
@@ -364,6 +385,7 @@ export class SimConnection implements Connection, EventTarget {
       this.world.wiretap?.taken(frame);
       const observer = this.datagram ? this.world.peerObserver : undefined;
       observer?.receiving(this, frame);
+      this.host.steps?.noteOperation("receive", observer?.nameOf(frame) ?? this.service);
       this.events?.frame(frame);
       observer?.received();
       return;

@@ -67,6 +67,11 @@ export class Decisions {
     return value;
   }
 
+  /** The value that `decide` will take from the list, or "" for none. Undefined if it will pick one. */
+  recorded({ kind, key }: { readonly kind: string; readonly key: string }): string | undefined {
+    return this.isReplayed(kind) ? (this.replayed?.get(kind)?.get(key)?.toString() ?? "") : undefined;
+  }
+
   record(kind: string, key: string, value: number, node: string): void {
     const at = this.now();
     const decision: Decision = value === 1 ? { kind, key, at } : { kind, key, value, at };

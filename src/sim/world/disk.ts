@@ -93,6 +93,8 @@ export class DiskWorld {
   /** All reads fail until this is cleared or the process restarts. */
   readsFail = false;
   private stalledUntil: Micros = 0;
+  /** The latest random error of each kind. */
+  private readonly failedAt = { read: -Infinity, write: -Infinity, sync: -Infinity };
   private reads = 0;
   private writes = 0;
   private operations = 0;
@@ -147,14 +149,21 @@ export class DiskWorld {
    */
   submit<T>(
     work: DiskOperation,
-    on: { readonly path: string; readonly bytes: number; readonly neverFails?: boolean },
+    on: {
+      readonly path: string;
+      readonly bytes: number;
+      readonly neverFails?: boolean;
+      readonly verb?: string;
+    },
     done: Done<T>,
     execute: (failed: DiskFault | undefined) => T,
   ): void {
     // A pending promise of a process that was killed in its last turn may still submit operations.
     if (!this.host.up) return;
     const n = this.operations++;
-    const { path } = on;
+    const { host, scheduler } = this;
+    const { path, verb = work } = on;
+    const hold = host.steps?.begin(work, verb, path);
     const failed =
       on.neverFails !== true && this.fails(work, n, path)
         ? new DiskFault("io", `${work} of ${path} failed on ${this.host.id}`)
@@ -162,24 +171,23 @@ export class DiskWorld {
     const stall = this.stall.value(n, this.settings["disk.stall"], this.settings["disk.stallMax"]);
     if (stall > 0) this.stallFor(stall);
     const at = Math.max(this.scheduler.now, this.stalledUntil) + this.latencyOf(work, n, on.bytes);
-    const { host } = this;
-    this.scheduler.schedule(
-      at,
-      callEvent(eventKinds.disk, turnInput, host, n, () => {
-        if (failed !== undefined) this.trace.fault(host.id, "io-failed", `${work} ${path}`);
-        let value: T;
-        try {
-          value = execute(failed);
-          if (failed !== undefined) throw failed;
-        } catch (error) {
-          if (!(error instanceof DiskFault)) throw error;
-          // The process must receive the error that the trace shows, even on a full disk.
-          done(failed ?? error, undefined as T);
-          return;
-        }
-        done(undefined, value);
-      }),
-    );
+    const completion = callEvent(eventKinds.disk, turnInput, host, n, () => {
+      host.steps?.noteOperation(verb, path);
+      if (failed !== undefined) this.trace.fault(host.id, "io-failed", `${work} ${path}`);
+      let value: T;
+      try {
+        value = execute(failed);
+        if (failed !== undefined) throw failed;
+      } catch (error) {
+        if (!(error instanceof DiskFault)) throw error;
+        // The process must receive the error that the trace shows, even on a full disk.
+        done(failed ?? error, undefined as T);
+        return;
+      }
+      done(undefined, value);
+    });
+    if (hold === undefined) scheduler.schedule(at, completion);
+    else hold.resume = () => scheduler.schedule(Math.max(at, scheduler.now), completion);
   }
 
   /** Whether an operation that takes no time fails with an injected error. The caller performs it. */
@@ -196,7 +204,11 @@ export class DiskWorld {
     if (named) this.failSyncOf = undefined;
     else if (this.failNext === work) this.failNext = undefined;
     const any = this.errors.occurs(n, settings["disk.ioError"]);
-    return this.errorsOf[work].occurs(n, settings[errorKnobs[work]]) || any || forced;
+    const { now } = this.scheduler;
+    if (!this.errorsOf[work].occurs(n, settings[errorKnobs[work]]) && !any)
+      return forced || now < this.failedAt[work] + settings["disk.errorBurst"];
+    this.failedAt[work] = now;
+    return true;
   }
 
   /** No new operation completes within `span`. */
@@ -360,13 +372,13 @@ export class SimDisk implements Disk {
   }
 
   makeDirectory(path: string, done: Done<void>): void {
-    this.world.submit("sync", { path, bytes: 0 }, done, (failed) => {
+    this.world.submit("sync", { path, bytes: 0, verb: "create" }, done, (failed) => {
       if (failed === undefined) this.world.tree.make(path);
     });
   }
 
   list(path: string, done: Done<readonly string[]>): void {
-    this.world.submit("read", { path, bytes: 0 }, done, () => this.world.tree.list(path));
+    this.world.submit("read", { path, bytes: 0, verb: "list" }, done, () => this.world.tree.list(path));
   }
 
   open(path: string, mode: "existing" | "new", done: Done<DiskFile>): void {
@@ -377,7 +389,7 @@ export class SimDisk implements Disk {
     const isRead = mode === "existing" && (this.known.has(path) || path.includes("/offsets-"));
     const work = isRead ? "read" : "write";
     this.known.add(path);
-    world.submit(work, { path, bytes: 0 }, done, (failed) => {
+    world.submit(work, { path, bytes: 0, verb: mode === "new" ? "create" : "open" }, done, (failed) => {
       let file = world.tree.find(path);
       if (mode === "existing") {
         if (file === undefined) throw new DiskFault("missing", `no file ${path}`);
@@ -396,7 +408,7 @@ export class SimDisk implements Disk {
     const source = world.tree.lookUp(from);
     if (source instanceof SimFile) world.requested({ kind: "rename", path: from, file: source, to });
     world.onRename?.(to);
-    world.submit("write", { path: to, bytes: 0 }, done, (failed) => {
+    world.submit("write", { path: to, bytes: 0, verb: "rename" }, done, (failed) => {
       if (failed !== undefined) return;
       const file = world.tree.find(from);
       if (this.known.has(from) || [...world.open.values()].some((one) => one === file)) this.known.add(to);
@@ -409,7 +421,7 @@ export class SimDisk implements Disk {
     const file = world.tree.lookUp(path);
     if (file instanceof SimFile) world.requested({ kind: "remove", path, file });
     world.onRemoval?.(path);
-    world.submit("write", { path, bytes: 0 }, done, (failed) => {
+    world.submit("write", { path, bytes: 0, verb: "remove" }, done, (failed) => {
       if (failed !== undefined) return;
       world.tree.remove(path).stamp = ++world.completionCount;
       world.refused.removed(path);

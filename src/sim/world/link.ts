@@ -28,6 +28,8 @@ export class Link {
   clogUntil: Micros = 0;
   /** Frames of one service wait until this moment. */
   private readonly clogs = new Map<string, Micros>();
+  /** The latest random reset. */
+  resetAt: Micros = Number.NEGATIVE_INFINITY;
   readonly refuse: Site;
   readonly halfOpen: Site;
   /** Dials, and closes or resets, so far. Gives each a stable number. */

@@ -87,6 +87,8 @@ export interface Wiretap {
 
 /** Sees what Raft nodes send to each other and receive, for checkers. It has no effect on the run. */
 export interface PeerObserver {
+  /** The type of a frame, for the name of a call site. */
+  nameOf(frame: Uint8Array): string;
   /** @param head the frame without its records. The send buffer may still reject it. */
   sending(end: SimConnection, head: Uint8Array): void;
   /** Called before the process handles a frame. */
@@ -120,6 +122,8 @@ export class NetworkWorld implements EventTarget {
   >();
   /** Called when a connection's send buffer fills, and not again until it has drained. */
   queueFull: (host: SimProcess, service: string) => void = () => {};
+  /** Called for the resets of a burst that follow the first. */
+  resetAgain: (link: Link) => void = () => {};
 
   constructor(scheduler: Scheduler, settings: WorldSettings, random: SeededRandom, decisions: Decisions) {
     this.scheduler = scheduler;
@@ -331,6 +335,14 @@ export class NetworkWorld implements EventTarget {
     for (const [address, host] of this.machines)
       if (host === process) return address.slice(0, address.lastIndexOf(":"));
     return `10.255.${process.index >> 8}.${process.index & 255}`;
+  }
+
+  /** Replaces the addresses of machines in a text by their names. */
+  withNames(text: string): string {
+    return text.replace(
+      /\b(?:bookie )?(10(?:\.\d+){3}:\d+)\b/g,
+      (found, address) => this.machines.get(address)?.id ?? found,
+    );
   }
 
   /** How long a break takes to reach the other end; undefined when it never does. */

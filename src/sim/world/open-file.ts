@@ -73,7 +73,7 @@ export class SimOpenFile implements DiskFile {
     const { world, file } = this;
     world.requested({ kind: "truncate", path: this.path, file, length });
     const full = this.diskFullError(length);
-    world.submit("write", this.on(0), done, (failed) => {
+    world.submit("write", { ...this.on(0), verb: "truncate" }, done, (failed) => {
       if (full !== undefined) throw full;
       if (failed !== undefined) return;
       world.completionCount += 2;
@@ -88,7 +88,7 @@ export class SimOpenFile implements DiskFile {
   close(done: Done<void>): void {
     this.world.open.delete(this);
     // Important data was synced earlier, so a failed close would mean nothing. Closes never fail here.
-    this.world.submit("write", { ...this.on(0), neverFails: true }, done, () => undefined);
+    this.world.submit("write", { ...this.on(0), neverFails: true, verb: "close" }, done, () => undefined);
   }
 
   private diskFullError(end: number): DiskFault | undefined {

@@ -1,5 +1,6 @@
 import type { Micros } from "../../core/base/units.ts";
 import type { SimEvent } from "./scheduler.ts";
+import type { ProcessSteps } from "./steps.ts";
 
 /** A fault that waits for one of a process's next requests. */
 export interface RequestFault {
@@ -37,6 +38,8 @@ export class SimProcess {
   turnsLeft = 0;
   onTurnsDone: (() => void) | undefined;
   requestFault: (RequestFault & { struck(to: string): void }) | undefined;
+  /** Set while a fault watches the steps of processes. */
+  steps: ProcessSteps | undefined;
 
   constructor(index: number, id: string) {
     this.index = index;

@@ -90,6 +90,8 @@ export class Scheduler {
   private readonly hash: TraceHash;
   /** The event that is being executed. */
   current: SimEvent | undefined;
+  /** For reports. It must have no effect on the run. */
+  onScheduled: ((event: SimEvent, at: Micros) => void) | undefined;
 
   constructor(hash: TraceHash) {
     this.hash = hash;
@@ -101,6 +103,7 @@ export class Scheduler {
 
   schedule(at: Micros, event: SimEvent): HeapHandle {
     assert(at >= this.now, "nothing is scheduled in the past");
+    this.onScheduled?.(event, at);
     this.sequence += 1;
     return this.heap.push(at, event.turn * turnStride + this.sequence, event);
   }
@@ -130,6 +133,7 @@ export class Scheduler {
       if (left <= 0) return "slice";
       const next = heap.nextTime();
       if (next > until) {
+        this.current = undefined;
         if (until < Number.POSITIVE_INFINITY) this.now = until;
         return next === Number.POSITIVE_INFINITY ? "idle" : "until";
       }

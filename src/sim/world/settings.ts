@@ -41,7 +41,9 @@ export type WorldKnob =
   | "clock.skewMax"
   | "network.duplicateMax"
   | "disk.misdirectedRead"
-  | "network.bytesPerSecond";
+  | "network.bytesPerSecond"
+  | "disk.errorBurst"
+  | "network.resetBurst";
 
 /** Probabilities lie in [0, 1], times are microseconds. */
 export type WorldSettings = { [path in WorldKnob]: number };

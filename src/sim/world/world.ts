@@ -8,6 +8,7 @@ import { SimProcess } from "./process.ts";
 import { ProcessRandom, SeededRandom } from "./random.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { WorldSettings } from "./settings.ts";
+import { Steps } from "./steps.ts";
 import { TraceHash } from "./trace-hash.ts";
 import { TraceSink } from "./trace-sink.ts";
 import { SimWireNetwork } from "./wire.ts";
@@ -38,6 +39,7 @@ export class World<Settings extends WorldSettings = WorldSettings> {
   readonly scheduler: Scheduler;
   readonly trace: TraceSink;
   readonly decisions: Decisions;
+  readonly steps: Steps;
   readonly network: NetworkWorld;
   /** What the disks hold. */
   readonly contents: Contents = new Contents();
@@ -51,6 +53,7 @@ export class World<Settings extends WorldSettings = WorldSettings> {
     this.random = new SeededRandom(options.seed);
     this.scheduler = new Scheduler(this.hash);
     this.trace = new TraceSink(this.scheduler, this.hash);
+    this.steps = new Steps(this.scheduler, this.trace);
     this.decisions = new Decisions({
       now: () => this.scheduler.now,
       recording: options.recording === true,
@@ -59,6 +62,8 @@ export class World<Settings extends WorldSettings = WorldSettings> {
       listener: (decision, node) => this.onRandomFault(decision, node),
     });
     this.network = new NetworkWorld(this.scheduler, this.settings, this.random, this.decisions);
+    this.network.resetAgain = ({ from, to }): void =>
+      this.trace.fault(from.id, "reset", `${from.id}>${to.id}`);
     this.network.queueFull = (host, service): void => {
       this.count("queue-full");
       this.trace.fault(host.id, "queue-full", service);
@@ -69,6 +74,7 @@ export class World<Settings extends WorldSettings = WorldSettings> {
     const process = new SimProcess(this.processes.length, id);
     this.processes.push(process);
     this.trace.name(id, process.index);
+    this.steps.add(process);
     return process;
   }
 

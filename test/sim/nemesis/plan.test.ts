@@ -4,6 +4,7 @@ import { second } from "#core/base/units";
 import { faultNames } from "#sim/nemesis/catalogue";
 import type { FaultControls } from "#sim/nemesis/fault-controls";
 import { drawIntervals, type NemesisPlan } from "#sim/nemesis/plan";
+import * as stepFaults from "#sim/nemesis/step-faults";
 import { runSeed } from "#sim/run-seed";
 import type { RunResult, Scenario } from "#sim/scenario";
 import { churningLoad, noWorkload } from "#sim/workload/loads";
@@ -35,7 +36,8 @@ describe("a nemesis plan", () => {
   it("has a function and a file for each fault, named after its alias or its knob @slow", async () => {
     for (const name of faultNames) {
       const file = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-      const module: Record<string, unknown> = await import(`#sim/nemesis/${file}`);
+      const module: Record<string, unknown> =
+        name in stepFaults ? stepFaults : await import(`#sim/nemesis/${file}`);
       expect(module[name], name).to.be.a("function");
     }
   });

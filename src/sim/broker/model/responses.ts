@@ -1,4 +1,5 @@
 import { looseJson } from "../../../core/broker/protocol/loose-json.ts";
+import { codeName } from "../describe.ts";
 import { difference } from "./difference.ts";
 import { decodeText, type Fields, type Frame } from "./frames.ts";
 import { type Message, readMessages } from "./messages.ts";
@@ -30,7 +31,9 @@ export function mismatch(
   response: Frame,
   { code, fields = {}, json, messages }: Expected,
 ): string | undefined {
-  const inHeader = difference("code", response.code, code) ?? difference("fields", response.fields, fields);
+  const inHeader =
+    difference("code", codeName(response.code), codeName(code)) ??
+    difference("fields", response.fields, fields);
   if (inHeader !== undefined) return inHeader;
   if (json !== undefined)
     return difference("body", withSortedNames(looseJson(decodeText(response.body))), withSortedNames(json));
@@ -41,5 +44,7 @@ export function mismatch(
 /** As `mismatch`, for several acceptable responses. Describes the difference from the first. */
 export function mismatchAll(response: Frame, accepted: readonly Expected[]): string | undefined {
   if (accepted.some((one) => mismatch(response, one) === undefined)) return undefined;
-  return accepted[0] === undefined ? `code ${response.code} came too early` : mismatch(response, accepted[0]);
+  return accepted[0] === undefined
+    ? `code ${codeName(response.code)} came too early`
+    : mismatch(response, accepted[0]);
 }

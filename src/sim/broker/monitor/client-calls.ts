@@ -1,7 +1,7 @@
 import { second } from "../../../core/base/units.ts";
 import { aboutConsumerGroup } from "../../../core/broker/objects.ts";
 import { requests } from "../../../core/broker/protocol/codes.ts";
-import { groupName, requestName } from "../describe.ts";
+import { codeName, groupName, requestName } from "../describe.ts";
 import { difference } from "../model/difference.ts";
 import type { Frame } from "../model/frames.ts";
 import { forRemoting, readMessages } from "../model/messages.ts";
@@ -53,7 +53,7 @@ export class ClientCallModel {
         if (sentAt !== undefined)
           return context.isStopped()
             ? undefined
-            : `code ${response.code} was sent before the consumer responded`;
+            : `code ${codeName(response.code)} was sent before the consumer responded`;
         const isMissing = isRead && (!history.messages.has(offset) || log.hasFailedSince(failures, offset));
         return isMissing || isLate || this.target(request) === undefined
           ? mismatch(response, { code: 1 })

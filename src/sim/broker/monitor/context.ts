@@ -1,5 +1,6 @@
 import type { Micros } from "../../../core/base/units.ts";
 import type { MessagingSettings } from "../../../core/broker/messaging-settings.ts";
+import { codeName } from "../describe.ts";
 import { type Expected, mismatch, outcomeUnknown, staleReceipt, success } from "../model/responses.ts";
 import type { StateModel } from "../model/state.ts";
 import type { ClientModel } from "./clients.ts";
@@ -55,7 +56,7 @@ export function afterWrite(
     check: (response) => {
       const { result } = write;
       if (result === undefined)
-        return `code ${response.code} was sent before the request's entry was committed`;
+        return `code ${codeName(response.code)} was sent before the request's entry was committed`;
       return mismatch(response, "failure" in result ? result.failure : respond(result.stored));
     },
     mayWait: () => write.result === undefined,
@@ -86,7 +87,7 @@ export function afterConfirmation(
     check: (response, isLate) => {
       if (response.code === 14 && context.failedReadIndexes() > failed) return undefined;
       if (context.applied() < latest || context.confirmations() === confirmed)
-        return `code ${response.code} was sent without a confirmation of leadership`;
+        return `code ${codeName(response.code)} was sent without a confirmation of leadership`;
       return isLate && [codes].flat().includes(response.code) ? undefined : mismatch(response, respond());
     },
     mayWait: () => context.isConfirming(),

@@ -1,4 +1,5 @@
 import { mebibyte, millisecond } from "../../../core/base/units.ts";
+import { codeName } from "../describe.ts";
 import { difference } from "../model/difference.ts";
 import type { Fields, Frame } from "../model/frames.ts";
 import {
@@ -103,7 +104,7 @@ export function expectPull(context: MonitorContext, fields: Fields, link: Monito
     const hasArrived = queue.all.length > offset;
     if (waits && response.code === 19 && context.monotonic() >= deadline && (isLate || !hasArrived))
       return mismatch(response, { code: 19, fields: fieldsOf(offset) });
-    if (!hasArrived) return `code ${response.code} came too early`;
+    if (!hasArrived) return `code ${codeName(response.code)} came too early`;
     if (wouldDiscard(selected.filter, filter))
       return mismatch(response, { code: 20, fields: fieldsOf(offset) });
     // The index may have the first messages, and lack later ones.

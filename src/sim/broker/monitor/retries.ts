@@ -1,5 +1,6 @@
 import type { Receipt } from "../../../core/broker/state/deliveries.ts";
 import type { MessageNote } from "../../../core/broker/state/entries.ts";
+import { codeName } from "../describe.ts";
 import { type Command, messageCommand, plainTopic } from "../model/commands.ts";
 import { levelMs } from "../model/delays.ts";
 import type { Fields } from "../model/frames.ts";
@@ -92,7 +93,7 @@ export function expectSendBack(context: MonitorContext, fields: Fields): Pending
       if (isLate && [notServing.code, forbidden.code].includes(response.code)) return undefined;
       const planned = plan();
       return "kind" in planned
-        ? `code ${response.code} was sent, but the message was not copied`
+        ? `code ${codeName(response.code)} was sent, but the message was not copied`
         : mismatch(response, planned);
     },
     mayWait: () => (write.isProposed === true ? written.mayWait() : log.reads > 0),

@@ -8,7 +8,7 @@ import type { OutboundWire } from "../../../core/io/wire.ts";
 import { type Dice, worldDice } from "../../dice.ts";
 import type { ClientHost } from "../../scenario.ts";
 import type { ServiceWorld } from "../../service.ts";
-import { groupName, objectsOfRequest, requestName } from "../describe.ts";
+import { codeName, groupName, objectsOfRequest, requestName } from "../describe.ts";
 import { brokerPort, namePort, servicePort } from "../machines.ts";
 import {
   decodeText,
@@ -136,6 +136,7 @@ export class BrokerClient {
   private *loop(pauseMsMax: number, operation: () => Task<unknown>): Task<void> {
     for (;;) {
       yield* this.pause(1 + this.dice.below(pauseMsMax * millisecond));
+      if (this.clients.world.isIdle()) continue;
       if (this.clients.isFinished) return;
       yield* operation();
     }
@@ -209,7 +210,7 @@ export class BrokerClient {
       events.emit({
         action: `gets the response to ${requestName(code)} for`,
         about,
-        values: shown(response.fields, { code: response.code }),
+        values: shown(response.fields, { code: codeName(response.code) }),
       });
     return response;
   }

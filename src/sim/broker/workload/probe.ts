@@ -18,12 +18,16 @@ export function probeAvailability(client: BrokerClient): void {
     code: requests.queryConsumerOffset,
     fields: { consumerGroup: "probe", topic: mainTopic, queueId: 0 },
   };
-  let servedAt = 0;
+  let failingSince = 0;
+  let endedAt = 0;
   client.repeat(600, function* () {
+    // An idle period does not count.
+    if (world.now() - endedAt > second) failingSince = world.now();
     const { code } = yield* client.sendToLeader(request);
     // Once retention has trimmed the queue, a new group has no offset.
-    if (code === responseCodes.success || code === responseCodes.notFound) servedAt = world.now();
-    if (world.now() - Math.max(servedAt, world.undisturbedSince(processes)) > servedWithin)
+    if (code === responseCodes.success || code === responseCodes.notFound) failingSince = world.now();
+    endedAt = world.now();
+    if (world.now() - Math.max(failingSince, world.undisturbedSince(processes)) > servedWithin)
       world.fail({
         checker: "broker-availability",
         kind: "liveness",

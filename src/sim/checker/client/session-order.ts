@@ -1,5 +1,6 @@
 import type { GroupId } from "../../../core/base/brand.ts";
-import { type Entry, sequenceOf, sessionOf } from "../../../core/base/entry.ts";
+import { bodyOf, type Entry, sequenceOf, sessionOf } from "../../../core/base/entry.ts";
+import { SessionKey } from "../../../core/commitlog/session-key.ts";
 import type { SessionEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import { simulatedLimits } from "../../log/core-node.ts";
 import type { Checker, Report } from "../checker.ts";
@@ -26,6 +27,8 @@ class Sessions {
   /** The last sequence number of each session, least recently used first. */
   private readonly live = new Map<number, number>();
   private applied = -1;
+  /** The entry with the key from which the tokens of all sessions are derived. */
+  private keyIndex: number | undefined;
   /** The sessions evicted by each entry that opens a session, by index. */
   private readonly evictions = new Map<number, readonly number[]>();
 
@@ -33,6 +36,10 @@ class Sessions {
   take(entry: Entry): string {
     if (entry.index !== this.applied + 1) return "";
     this.applied = entry.index;
+    if (entry.kind === "session" && SessionKey.isKey(bodyOf(entry))) {
+      this.keyIndex ??= entry.index;
+      if (this.keyIndex !== entry.index) return `replaces the session key of index ${this.keyIndex}`;
+    }
     if (entry.kind === "session") this.open(entry.index, limitOf(entry));
     const session = entry.kind === "data" ? sessionOf(entry) : 0;
     if (session === 0) return "";

@@ -3,6 +3,7 @@ import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import type { FaultEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import { duplicateProcessFaults } from "../../log/duplicate-processes.ts";
 import { addressFaults } from "../../reused-addresses.ts";
+import { holdFaults } from "../../world/steps.ts";
 import type { Checker } from "../checker.ts";
 
 /**
@@ -39,6 +40,8 @@ const linkFaults: ReadonlyMap<string, Micros> = new Map([
 export class ActiveFaults implements Checker {
   readonly name = "troubles";
   readonly kinds: readonly TraceKind[] = ["fault"];
+  /** The end of the clients' latest idle period. */
+  idleUntil: Micros = 0;
   /**
    * Until when the last fault of a node, or of a pair (`n0 n1`), may have an effect. Infinity while it lasts.
    */
@@ -50,6 +53,8 @@ export class ActiveFaults implements Checker {
   private readonly duplicated = new Set<string>();
   /** Nodes whose address leads to another server. */
   private readonly displaced = new Set<string>();
+  /** By process: when each of its held steps began. */
+  private readonly holds = new Map<string, Micros[]>();
   /** Active partitions, by pair. */
   private readonly cuts = new Map<string, number>();
   /** When a frame was last lost, by pair. */
@@ -84,6 +89,7 @@ export class ActiveFaults implements Checker {
   }
 
   private quietAt(node: string): Micros {
+    if (this.holds.get(node)?.[0] !== undefined) return Number.POSITIVE_INFINITY;
     if ([this.down, this.paused, this.slow, this.duplicated, this.displaced].some((those) => those.has(node)))
       return Number.POSITIVE_INFINITY;
     return this.until.get(node) ?? Number.NEGATIVE_INFINITY;
@@ -118,6 +124,14 @@ export class ActiveFaults implements Checker {
         if (Number(detail) > 1) this.slow.add(node);
         else if (this.slow.delete(node)) this.extendUntil(node, at + second);
         return;
+      case holdFaults.begins:
+        this.holds.set(node, [...(this.holds.get(node) ?? []), at]);
+        return;
+      case holdFaults.ends: {
+        // Timeouts and backoff grow with the length of the hold.
+        const heldFor = at - (this.holds.get(node)?.pop() ?? at);
+        return this.extendUntil(node, at + Math.min(2 * heldFor, redialAfterSilence));
+      }
       case "request-lost":
       case "request-delayed":
         return this.extendUntil(
@@ -126,6 +140,9 @@ export class ActiveFaults implements Checker {
         );
       case "hung-disk":
         return this.extendUntil(node, Number(detail.replace("until ", "")) + second);
+      case "lull":
+        this.idleUntil = Math.max(this.idleUntil, Number(detail.replace("until ", "")));
+        return;
       case "stalled-disk":
         return this.extendUntil(node, at + second);
       case duplicateProcessFaults.begins:

@@ -3,12 +3,13 @@ import { LogError } from "../../../core/base/errors.ts";
 import type { TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import { decodeHello, type Hello, readFrameHeader } from "../../../core/node/peers/peer-frame.ts";
 import { type ChunkRequest, decodeChunkRequest } from "../../../core/node/snapshot/snapshot-frame.ts";
-import { decodeMessage } from "../../../core/raft/codec.ts";
+import { decodeMessage, messageKinds } from "../../../core/raft/codec.ts";
 import type { AppendEntries, Message } from "../../../core/raft/message.ts";
 import type { SimConnection } from "../../world/connection.ts";
 import type { PeerObserver } from "../../world/network.ts";
 import type { Checker } from "../checker.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
+import { peerFrameName } from "./frame-names.ts";
 
 /** An AppendEntries without its records, which are expensive to decode. */
 export type AppendHead = Pick<AppendEntries, "type" | "term" | "prevIndex" | "prevTerm" | "commitIndex"> & {
@@ -33,12 +34,11 @@ export interface MessageRule {
   onEvent?(event: TraceEvent): void;
 }
 
-const appendEntriesKind = 5;
-
 /** Decodes the frames between Raft nodes, and passes them to the rules of their sender and their receiver. */
 export class PeerWire implements PeerObserver, Checker {
   readonly name = "peer-wire";
   readonly kinds: readonly TraceKind[] = ["recovered", "append", "truncate", "commit", "read"];
+  readonly nameOf: PeerObserver["nameOf"] = peerFrameName;
   private readonly model: ClusterModel;
   private readonly createRules: (member: Member) => readonly MessageRule[];
   /** By node and group. */
@@ -106,7 +106,8 @@ export class PeerWire implements PeerObserver, Checker {
 }
 
 function decodeRaft(reader: ByteReader): PeerMessage {
-  if (reader.buffer[reader.position] !== appendEntriesKind) return decodeMessage(reader) as PeerMessage;
+  if (reader.buffer[reader.position] !== messageKinds["append-entries"])
+    return decodeMessage(reader) as PeerMessage;
   reader.skip(1);
   const term = reader.u64();
   const prevIndex = reader.index();

@@ -54,6 +54,7 @@ export class AnonymousBookies {
     this.dice = processDice(this.host, "anonymous-bookies");
     this.metadata = new SimMetadata(ensemble, this.host.process, this.host.clock);
     const { clock, random, wire, process } = world.client();
+    for (const spared of [this.host.process, process]) world.world.steps.exempt(spared);
     this.clientMetadata = new SimMetadata(ensemble, process, clock);
     const limits = { ...defaultLedgerClientLimits, linkIdleMax: 2 * settleTime };
     this.client = new Bookies({ clock, random, network: wire, metadata: this.clientMetadata }, root, limits);

@@ -74,6 +74,8 @@ export class LedgerBounds {
   readonly corrupt: Map<number, number> = new Map();
   /** Entries that the bookie has reported as corrupt, and so may omit from its list. */
   readonly reported: Set<number> = new Set();
+  /** Those of them for which its disk kept returning errors. It cannot distinguish them from corrupt ones. */
+  readonly unreadable: Set<number> = new Set();
   /** Corrupt entries that repair did not need. The bookie may deny them, or serve an older copy. */
   readonly dropped: Set<number> = new Set();
   /** The adds that it has received, and their size. Each may be in another entry log. */

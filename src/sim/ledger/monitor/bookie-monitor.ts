@@ -92,20 +92,37 @@ export class BookieMonitor {
         `reports a corrupt ${data.part} in ${data.path}, which is intact`,
       );
     if (data.part === "footer") return;
-    const { entries, reported } = this.model.boundsOf(data.ledgerId);
-    for (const entryId of entries.keys())
-      if (entryId >= data.firstEntryId && entryId <= data.lastEntryId) reported.add(entryId);
+    const { entries, reported, unreadable } = this.model.boundsOf(data.ledgerId);
+    for (const entryId of entries.keys()) {
+      if (entryId < data.firstEntryId || entryId > data.lastEntryId) continue;
+      reported.add(entryId);
+      if (data.isUnreadable) unreadable.add(entryId);
+    }
   }
 
   /** Once a ledger is resolved, the bookie may drop the corrupt entries that repair has not replaced. */
-  private watchResolutions({ corrupt }: EntryStore): void {
+  private watchResolutions(store: EntryStore): void {
+    const { corrupt } = store;
     const resolve = corrupt.resolve.bind(corrupt);
     corrupt.resolve = (ledgerId, repaired) => {
       const bounds = this.model.boundsOf(ledgerId);
-      if (corrupt.all.get(ledgerId) === repaired)
-        for (const entryId of bounds.reported) if (bounds.corrupt.has(entryId)) bounds.dropped.add(entryId);
+      const isResolved = corrupt.all.get(ledgerId) === repaired;
       resolve(ledgerId, repaired);
+      if (!isResolved) return;
+      for (const entryId of bounds.reported)
+        if (bounds.corrupt.has(entryId)) bounds.dropped.add(entryId);
+        else if (bounds.unreadable.delete(entryId)) this.checkIfDropped(store, ledgerId, entryId);
     };
+  }
+
+  /** A dropped copy counts as corrupt, so the run still fails if the ledger needs it. */
+  private checkIfDropped(store: EntryStore, ledgerId: bigint, entryId: number): void {
+    const { dropped } = this.model.boundsOf(ledgerId);
+    dropped.add(entryId);
+    store.read(ledgerId, entryId, (error, body) => {
+      if (body !== undefined) dropped.delete(entryId);
+      else if (error === undefined) this.corrupted(ledgerId, [entryId]);
+    });
   }
 
   /** The disk was wiped, so the bookie's earlier responses no longer bind it. */

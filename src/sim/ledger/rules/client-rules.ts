@@ -23,6 +23,8 @@ interface Update {
 }
 
 export const ledgerPaths: RegExp = /\/L\d+$/;
+/** These are rewritten whole, or in a transaction that checks another znode. Any other update must be conditional. */
+const unversionedPaths = /\/(cookies|underreplication)\/|\/allocation$/;
 
 /**
  * What a ledger client must have established before it sends a request to a bookie, or updates a ledger's metadata.
@@ -42,12 +44,12 @@ export class ClientRules implements RequestObserver {
     this.registry = registry;
     cluster.requestObservers.push(this);
     cluster.metadataRules.push(
-      metadataRule("set", ledgerPaths, "conditional-update", ({ path, version }) => {
-        if (version >= 0) return undefined;
+      metadataRule("set", /./, "conditional-update", ({ path, version }) => {
+        if (version >= 0 || unversionedPaths.test(path)) return undefined;
         return {
           expected: "the version that it has read",
           actual: "it overwrites any version",
-          about: ledgerName(cluster.ledgerAt(path)),
+          about: ledgerPaths.test(path) ? ledgerName(cluster.ledgerAt(path)) : `znode ${path}`,
         };
       }),
       this.updateRule("recovery-is-proved", (update) => this.checkClose(update)),

@@ -12,6 +12,7 @@ import type { JournalCrashes } from "../faults/journal-crashes.ts";
 import type { ClusterPorts, LedgerCluster } from "../ledger-cluster.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
 import type { LedgerRegistry } from "../model/ledger-registry.ts";
+import { AcknowledgementMonitor } from "../monitor/acknowledgement-monitor.ts";
 import { BusyMonitor } from "../monitor/busy-monitor.ts";
 import { WakeMonitor } from "../monitor/wake-monitor.ts";
 
@@ -64,6 +65,7 @@ export class SimLedgerClient {
   readonly metadata: Metadata;
   readonly ledgers: Ledgers;
   readonly wakes: WakeMonitor;
+  readonly acknowledgements: AcknowledgementMonitor;
   private readonly busy: BusyMonitor;
   private readonly life: number;
   private readonly pending = new Set<Pending>();
@@ -85,6 +87,7 @@ export class SimLedgerClient {
       { root: cluster.root, limits },
     );
     this.wakes = new WakeMonitor(this);
+    this.acknowledgements = new AcknowledgementMonitor(this);
     this.busy = new BusyMonitor(this);
     clientFaults.follow(this.name, metadata);
     this.watchMetadataReads();
@@ -135,7 +138,8 @@ export class SimLedgerClient {
   repeat(activity: () => Task<void>, pause: () => Micros): void {
     const { clock } = this.ports;
     clock.at(clock.monotonic() + pause(), () => {
-      if (this.isActive) this.spawn(activity(), () => this.repeat(activity, pause));
+      if (this.workload.cluster.world.isIdle()) this.repeat(activity, pause);
+      else if (this.isActive) this.spawn(activity(), () => this.repeat(activity, pause));
     });
   }
 

@@ -37,6 +37,7 @@ export class WriterWorkload {
     this.writer = writer;
     this.model = model;
     client.wakes.watch(writer, model);
+    client.acknowledgements.watch(writer, model);
   }
 
   /** Some ledgers are left open, and their writer resumes after a silence in which they may have been recovered. */
@@ -44,7 +45,7 @@ export class WriterWorkload {
     const { client, dice } = this;
     const isAbandoned = dice.oneIn(3);
     this.model.isLeftOpen = isAbandoned && dice.oneIn(2);
-    yield* this.appendBursts(dice.below(10));
+    yield* this.appendBursts(dice.below(client.workload.cluster.world.hasLargeState ? 60 : 10));
     if (!isAbandoned) return yield* this.close();
     client.spawn(this.resume());
   }

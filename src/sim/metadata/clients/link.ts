@@ -2,12 +2,15 @@ import { ByteReader, sameBytes } from "../../../core/base/bytes.ts";
 import type { Micros } from "../../../core/base/units.ts";
 import type { Address } from "../../../core/io/network.ts";
 import type { OutboundWire, WireProtocol } from "../../../core/io/wire.ts";
-import { zookeeperProtocol } from "../../../core/metadata/codes.ts";
+import { eventTypes, zookeeperProtocol } from "../../../core/metadata/codes.ts";
+import { codeNames } from "../../code-names.ts";
 import type { ClientHost } from "../../scenario.ts";
-import { encode, readBytes, readInt, readLong } from "../model/fields.ts";
+import { encode, errorName, readBytes, readInt, readLong } from "../model/fields.ts";
 import { eventXid, pingXid, type Request, requestFrame, sessionName, znodesOf } from "../model/requests.ts";
 import { drift, type MetadataHistory } from "../monitor/history.ts";
 import type { Fail } from "../monitor/violations.ts";
+
+const eventName = codeNames(eventTypes);
 
 /** The server enforces the limit, so the client's side of the wire must not. */
 export const clientProtocol: WireProtocol = {
@@ -136,7 +139,11 @@ export class SessionLink {
     const [xid, zxid, error] = [readInt(r), Number(readLong(r)), readInt(r)];
     if (xid === eventXid) {
       const about = [`znode ${new TextDecoder().decode(frame.subarray(28))}`];
-      return host.events.emit({ action: "receives a watch event for", about, values: { type: readInt(r) } });
+      return host.events.emit({
+        action: "receives a watch event for",
+        about,
+        values: { type: eventName(readInt(r)) },
+      });
     }
     const call = this.pending.shift();
     const sent = xid === pingXid ? frame : world.history.exchanges.get(xid)?.response;
@@ -152,7 +159,11 @@ export class SessionLink {
     this.waitingSince = this.pending.length === 0 ? undefined : world.now();
     const about = znodesOf(request);
     if (about.length > 0)
-      host.events.emit({ action: `completes ${request.op} of`, about, values: { xid, zxid, error } });
+      host.events.emit({
+        action: `completes ${request.op} of`,
+        about,
+        values: { xid, zxid, result: errorName(error) },
+      });
     if (request.op !== "closeSession") world.history.promised(session, sentAt + this.lease);
     this.events.responded(request, zxid, error === 0 ? r : undefined);
   }

@@ -21,6 +21,7 @@ export interface ParticipantOptions {
   readonly temperament: Temperament;
   readonly hasLargeZnodes: boolean;
   readonly tick: Micros;
+  readonly isIdle: () => boolean;
   /** Servers disconnect it unless it logs in first. */
   readonly needsLogin: boolean;
 }
@@ -111,7 +112,7 @@ export class Participant {
       link.send(link.inFlight === 0 ? { op: "closeSession" } : { op: "ping" });
       return 200 * millisecond;
     }
-    if (now < this.pingsUntil || link.inFlight >= inFlightMax) {
+    if (now < this.pingsUntil || this.options.isIdle() || link.inFlight >= inFlightMax) {
       link.send({ op: "ping" });
       return this.timeout / 3;
     }

@@ -1,5 +1,7 @@
 import { ByteReader, ByteWriter, sameBytes } from "../../../core/base/bytes.ts";
 import { utf8 } from "../../../core/base/utf8.ts";
+import { errors } from "../../../core/metadata/codes.ts";
+import { codeNames } from "../../code-names.ts";
 
 /** A labelled value of a frame. The model has its own encoding, so that it also checks the server's. */
 export type Field =
@@ -80,12 +82,16 @@ export function difference(frame: Uint8Array, fields: readonly Field[]): string 
   return r.remaining === 0 ? undefined : `the frame has ${r.remaining} extra bytes`;
 }
 
-function differenceIn(r: ByteReader, [, kind, value]: Field): string | undefined {
+export const errorName: (code: number) => string = codeNames(errors);
+
+function differenceIn(r: ByteReader, [name, kind, value]: Field): string | undefined {
   const unless = (actual: unknown, expected: unknown): string | undefined =>
     actual === expected ? undefined : `${actual}, expected ${expected}`;
   switch (kind) {
     case "int":
-      return unless(readInt(r), value);
+      return name.includes("error")
+        ? unless(errorName(readInt(r)), errorName(value))
+        : unless(readInt(r), value);
     case "byte":
       return unless(r.u8(), value);
     case "long":

@@ -99,7 +99,7 @@ export class ModelTransaction {
           n < at ? codes.ok : n === at ? result : codes.runtimeInconsistency,
         );
         return [
-          ...errors.flatMap((err): Field[] => [...multiHeader(-1, err), ["part result", "int", err]]),
+          ...errors.flatMap((err): Field[] => [...multiHeader(-1, err), ["part error code", "int", err]]),
           ...multiEnd,
         ];
       }

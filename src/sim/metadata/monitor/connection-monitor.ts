@@ -1,15 +1,15 @@
 import { getU32, sameBytes } from "../../../core/base/bytes.ts";
-import type { Micros } from "../../../core/base/units.ts";
+import { type Micros, millisecond } from "../../../core/base/units.ts";
 import type { AcceptedEvents, WireConnection } from "../../../core/io/wire.ts";
 import { type Access, ModelConnection } from "../model/connection.ts";
 import { difference } from "../model/fields.ts";
 import { pingXid, sessionName } from "../model/requests.ts";
 import type { ModelCommand } from "../model/state.ts";
+import { drift } from "./history.ts";
 import type { ServerMonitor } from "./server-monitor.ts";
 import { resetStatistics, statusDifference } from "./status.ts";
 import type { Fail } from "./violations.ts";
 
-/** ZooKeeper's limit for a frame, and ours for the first one. */
 /** The reasons to close a connection that an operator must find in the log. */
 const reportedReasons: readonly (string | undefined)[] = [
   "the session limit is reached",
@@ -224,6 +224,23 @@ export class MetadataConnectionMonitor {
       this.fail("metadata-responses", expected.about, `should send ${expected.what}, but ${found}`);
     const exchange = server.history.exchanges.get(xid);
     if (exchange !== undefined) exchange.response = frame.slice();
+    if (exchange !== undefined || xid === pingXid) this.checkLease();
+  }
+
+  /** A follower responds only while the leader's allowance for the session's last heartbeat lasts. */
+  private checkLease(): void {
+    const { server } = this;
+    const session = server.state.sessions.get(this.model.session);
+    // A response that has waited for the socket was released earlier.
+    if (session === undefined || server.leads() || this.readyAt === server.now()) return;
+    const age = server.now() - (server.history.appliedAt.get(session.heardIndex) ?? 0);
+    const ageMax = Math.ceil(((session.timeoutMs * millisecond) / 3 + server.limits.tick) * drift);
+    if (age > ageMax)
+      this.fail(
+        "sessions-last",
+        [],
+        `responds without a lease: expected a heartbeat in the log within ${ageMax} us, but entry ${session.heardIndex} is ${age} us old`,
+      );
   }
 
   get isHandshakeOverdue(): boolean {

@@ -39,6 +39,8 @@ export class MetadataHistory {
   readonly lifetimes: Map<bigint, Lifetime> = new Map();
   /** The latest time that any server's wall clock has shown. */
   wallMsMax = 0;
+  /** When the first server applied each entry. */
+  readonly appliedAt: Map<number, Micros> = new Map();
   private readonly steps = new Map<number, Step>();
   private readonly proposals = new Map<string, ModelCommand>();
   /** By server process: the numbers of its proposals that are neither committed nor reported as failed, oldest first. */
@@ -78,6 +80,7 @@ export class MetadataHistory {
     if (known !== undefined) return known;
     const step = new Step(this.latest, command.index, this.meaningOf(command));
     this.steps.set(command.index, step);
+    this.appliedAt.set(command.index, this.now());
     this.latest = step.after;
     this.trackSessions(step);
     this.trackHeartbeats(step, decodeEntry(command.body));

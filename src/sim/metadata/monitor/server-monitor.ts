@@ -77,6 +77,7 @@ export class ServerMonitor implements ServerView {
   state: ModelState = initialState;
   /** The node's Raft group, once it has started. */
   group: () => Group | undefined = () => undefined;
+  leads: () => boolean = () => false;
   /** The leader that this node knows, and since when it has also been a healthy member. */
   leader = "";
   stableSince: Micros = Number.POSITIVE_INFINITY;
@@ -239,6 +240,7 @@ export class ServerMonitor implements ServerView {
 
   wrapLog(log: MetadataLog): MetadataLog {
     this.leaderlessAt = this.clock.monotonic() + this.limits.firstLeaderMax;
+    this.leads = () => log.leads;
     const observeLeader = (): void => this.observeLeader();
     return {
       get leads() {

@@ -1,0 +1,56 @@
+import { groupId } from "../../core/base/brand.ts";
+import { second } from "../../core/base/units.ts";
+import { defaultCapacity } from "../../core/broker/capacity.ts";
+import { defaultProxyClientLimits } from "../../core/stream/proxy-client.ts";
+import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
+import { BrokerGroups } from "../broker/brokers.ts";
+import { coreNode } from "../log/core-node.ts";
+import type { CreateService, Role } from "../service.ts";
+import { drawSettings } from "../stream/stream-settings.ts";
+import { Streams } from "../stream/streams.ts";
+import { useBrokers, useLog, useMetadataLedgersAndStreams } from "./clients.ts";
+import { LatencyMeter } from "./meter.ts";
+
+const group = groupId("log");
+
+/** The servers of all five services, without their own accidents, under clients that measure each call. */
+export const measuredServices: CreateService = (world) => {
+  const meter = new LatencyMeter(world);
+  const drawn = drawSettings(world);
+  const streams = new Streams(world, false, {
+    ...drawn,
+    config: { ...drawn.config, ...defaultStreamConfig },
+    client: defaultProxyClientLimits,
+    proxy: { ...drawn.proxy, idleTimeout: undefined },
+  });
+  streams.run.cluster.heal();
+  const brokers = new BrokerGroups(world, {
+    speed: 1,
+    capacity: defaultCapacity,
+    createsGroups: true,
+    legacy: undefined,
+    hasReadErrors: false,
+    hasSlowReaders: false,
+    hasAcl: false,
+    upgradeAt: 0,
+    carriesFrom: 0,
+    clockError: 0,
+    diskLimitAt: undefined,
+  });
+  const log: Role = { createNode: (spec, ports) => coreNode(spec, ports), groups: [group] };
+  return {
+    roles: { ...streams.roles, ...brokers.roles, log },
+    restWithin: 60 * second,
+    get acked() {
+      return meter.acked;
+    },
+    start: () => {
+      meter.start(useLog(meter, world, { group, peers: world.machines["log"] ?? [] }));
+      meter.start(useMetadataLedgersAndStreams(meter, streams.run));
+      meter.start(useBrokers(meter, brokers.clients));
+    },
+    finish: () => undefined,
+    waitingFor: () => meter.waitingFor(),
+    checkEnd: () => meter.checkQuartiles(),
+  };
+};

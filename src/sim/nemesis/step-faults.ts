@@ -1,0 +1,53 @@
+// Faults that concentrate `interleave` on some call sites.
+import type { FaultControls } from "./fault-controls.ts";
+import type { Every } from "./helpers.ts";
+import { interfereWithSteps, type StepTarget } from "./interleave.ts";
+
+type StartFault = (world: FaultControls, every: Every) => void;
+
+/** @param oneIn each occurrence takes this share of the sites, so that it also reaches late steps of a sequence. */
+function at(pattern: RegExp, oneIn: number, target: Omit<StepTarget, "sitesOf">): StartFault {
+  return (world, every) =>
+    interfereWithSteps(world, every, {
+      ...target,
+      sitesOf:
+        (n) =>
+        ({ name, hash }) =>
+          (hash + world.seed + n) % oneIn === 0 && pattern.test(name),
+    });
+}
+
+export const snapshotCrash: StartFault = at(/snapshot|after (restored|start)$/, 7, {
+  kind: "snapshot-crash",
+  interferences: ["crash"],
+});
+
+export const removalCrash: StartFault = at(/^remove \S*segment-#( |$)/, 1, {
+  kind: "removal-crash",
+  interferences: ["crash"],
+});
+
+export const interruptDownload: StartFault = at(/snapshot\.part/, 3, {
+  kind: "interrupt-download",
+  interferences: ["crash-peer", "change-leader"],
+});
+
+export const interruptHandOver: StartFault = at(/./, 3, {
+  kind: "hand-over",
+  ignores: ({ isHandOver }) => !isHandOver,
+  interferences: ["delay", "lose", "pause", "crash", "compete", "compete-and-lose"],
+});
+
+export const rollCrash: StartFault = at(/^(create|rename) \S*segment-/, 2, {
+  kind: "roll-crash",
+  interferences: ["kill-then-lose-power"],
+});
+
+/** What a leader's interrupted work leaves in memory matters only if the same process leads again. */
+export const reelectLeader: StartFault = (world, every) =>
+  at(/ after it (?!becomes)|^read /, 3, {
+    kind: "reelect-leader",
+    ignores: ({ process }) => process !== world.leader(),
+    isOncePerSite: true,
+    interferences: ["change-leader-and-back"],
+  })(world, every);
