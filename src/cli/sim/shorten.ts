@@ -1,6 +1,7 @@
 import type { Micros } from "../../core/base/units.ts";
 import { Messages } from "../../explain/page/messages.ts";
 import type { ShortRun } from "../../explain/page/page.ts";
+import { CausalChain } from "../../explain/story/causal-chain.ts";
 import { count, wrapped } from "../../explain/story/lines.ts";
 import { Story } from "../../explain/story/story.ts";
 import { simulatorFrom } from "../../prod/base/invocation.ts";
@@ -41,6 +42,7 @@ export async function shorten(
   const story = new Story(true);
   let run: SimRun | undefined;
   let messages: Messages | undefined;
+  let chain: CausalChain | undefined;
   const again = await simulateSeed(args.simulation, smallest.seed, {
     run: {
       ...optionsOf(smallest),
@@ -50,7 +52,9 @@ export async function shorten(
     checkDeterminism: false,
     onStart: (begun) => {
       run = begun;
+      story.withNames = (text) => begun.world.network.withNames(text);
       messages = new Messages(begun);
+      chain = new CausalChain(begun);
     },
   });
   if (again?.violation === undefined) return undefined;
@@ -62,6 +66,7 @@ export async function shorten(
   return {
     lines: [
       ...report,
+      ...(chain?.lines() ?? []),
       "",
       ...wrapped("", sizeText(smallest, found.decisions.length)),
       ...commands(args, files),

@@ -26,13 +26,14 @@ export interface Smallest extends Candidate {
 
 /** Shrinks a failed run until it is minimal, its budget is spent or the user interrupts. */
 export async function shrinkRun(
-  { simulation, plan, shrinkRuns }: SimArguments,
+  { simulation, plan, shrinkRuns, shrinkSecondsMax }: SimArguments,
   failed: RunResult & { readonly violation: RunViolation },
   { found, interrupt }: { readonly found: Candidate; readonly interrupt: Interrupt },
 ): Promise<Smallest> {
   const property = nameOf(failed.violation);
   const begun = process.cpuUsage();
   const seconds = (): number => processorSeconds(begun);
+  const isStopped = (): boolean => interrupt.requested || seconds() > shrinkSecondsMax;
   // If the failure occurred during the faults, an attempt need not run long after they end.
   const isEarly = failed.violation.atMicros <= found.duration;
   let runs = 0;
@@ -42,14 +43,14 @@ export async function shrinkRun(
     nodes: found.nodes === 0 ? [] : simulation.scenario.nodes,
     rolesMin: scenarioOf(simulation.scenario, found.seed, found.nodes).rolesMin ?? {},
     runsMax: shrinkRuns,
-    isStopped: () => interrupt.requested,
+    isStopped,
     async run({ seed, ...run }, best) {
       let current: SimRun | undefined;
       const isPast = (): boolean => isEarly && (current?.now ?? 0) > run.duration + laterMax;
       const result = await simulateSeed(simulation, seed, {
         run: { ...run, ...(run.faultKinds && { decisions: "record" }), assertions: plan.assertions },
         checkDeterminism: false,
-        stopped: () => isPast() || interrupt.requested,
+        stopped: () => isPast() || isStopped(),
         onStart: (begun) => {
           current = begun;
         },

@@ -65,12 +65,16 @@ export interface SimArguments {
   readonly shrink: boolean;
   /** The budget for shrinking, in runs of the original length. */
   readonly shrinkRuns: number;
+  /** CPU time. An explicit budget of runs lifts this limit. */
+  readonly shrinkSecondsMax: number;
   /** Where to write the HTML report. */
   readonly page: string | undefined;
 }
 
 export const defaultScenario = "failover";
 export const defaultShrinkRuns = 50;
+/** Leaves time for the report within a minute. */
+const shrinkSecondsMax = 45;
 const jobsMax = 256;
 const durationMax: Micros = 24 * 3_600 * 1_000_000;
 
@@ -122,6 +126,7 @@ export function parseRunArguments(raw: RawSimOptions): Omit<SimArguments, "simul
     replayFile: raw.replay,
     shrink: raw.shrink ?? ((raw.report ?? raw.shrinkRuns) !== undefined || shrinksByDefault(raw)),
     shrinkRuns: raw.shrinkRuns === undefined ? defaultShrinkRuns : parseShrinkRuns(raw.shrinkRuns),
+    shrinkSecondsMax: raw.shrinkRuns === undefined ? shrinkSecondsMax : Number.POSITIVE_INFINITY,
     page: raw.report,
   };
 }

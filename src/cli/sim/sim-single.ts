@@ -161,6 +161,7 @@ async function runOne(args: SimArguments, interrupt: Interrupt): Promise<Ended |
     },
     onStart: (run) => {
       current = run;
+      story.withNames = (text) => run.world.network.withNames(text);
       header = () => {
         header = () => undefined;
         trace?.line(headerOf(run, plan.scenario));

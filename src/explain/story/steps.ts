@@ -3,6 +3,7 @@ import { type Focus, momentsThatMatter } from "./focus.ts";
 import { count, timeHead, wrapped } from "./lines.ts";
 import { byRelevance } from "./object-events.ts";
 import { type Moment, type Sentence, sentencesOf } from "./sentences.ts";
+import { isSmall } from "./small-faults.ts";
 
 /** More steps than this are hard to follow. */
 const stepsMax = 15;
@@ -10,11 +11,13 @@ const stepsMax = 15;
 const serviceStepsMax = 24;
 /** However many faults are left, they never crowd out all other events. */
 const otherStepsMin = 8;
+/** A run that could not be shrunk has hundreds of faults. */
+const faultsMax = 12;
 
 /** Fault events that result from another fault, or end it. */
 const consequences: ReadonlySet<string> = new Set([
   ...["restart", "resume", "heal", "free-disk", "writable", "readable", "healed"],
-  ...["failed-start", "left-alone", "queue-full", "io-failed"],
+  ...["failed-start", "left-alone", "queue-full", "io-failed", "release"],
 ]);
 
 /** Whether the event is an injected fault, and not a consequence of one. */
@@ -29,7 +32,7 @@ export interface Steps {
   readonly omitted: number;
 }
 
-/** Every fault of a shrunk run, and as many of the events that are relevant to its failure as fit. */
+/** The faults of a shrunk run, and as many of the events that are relevant to its failure as fit. */
 export function stepsOf(moments: readonly Moment[], focus: Focus): Steps {
   const matters = new Set(momentsThatMatter(moments, focus));
   const shown = moments.filter(
@@ -37,10 +40,21 @@ export function stepsOf(moments: readonly Moment[], focus: Focus): Steps {
   );
   const all = sentencesOf(shown, false);
   const others = all.filter(({ event }) => !isCause(event));
+  const actors = new Set([
+    ...focus.nodes,
+    ...others.flatMap(({ event, nodes }) => (event.kind === "fault" ? [] : nodes)),
+  ]);
+  const remoteness = ({ event, nodes }: Sentence): number =>
+    (event.kind === "fault" && isSmall(event) ? 2 : 0) +
+    (nodes.some((node) => node === "" || actors.has(node)) ? 0 : 1);
+  const faults = all
+    .filter(({ event }) => isCause(event))
+    .reverse()
+    .sort((a, b) => remoteness(a) - remoteness(b));
   const isOfService = focus.objects.length > 0;
-  const room = (isOfService ? serviceStepsMax : stepsMax) - (all.length - others.length);
+  const room = (isOfService ? serviceStepsMax : stepsMax) - Math.min(faults.length, faultsMax);
   const ranked = isOfService ? byRelevance(others) : others.toReversed();
-  const omitted = new Set(ranked.slice(Math.max(room, otherStepsMin)));
+  const omitted = new Set([...ranked.slice(Math.max(room, otherStepsMin)), ...faults.slice(faultsMax)]);
   return { steps: all.filter((sentence) => !omitted.has(sentence)), omitted: omitted.size };
 }
 
@@ -53,7 +67,7 @@ export function stepLines(moments: readonly Moment[], focus: Focus, needed: numb
   const lines = steps.flatMap(({ at, event, text }) =>
     wrapped(isCause(event) && needed > 0 ? `*${timeHead(at).slice(1)}` : timeHead(at), text),
   );
-  if (omitted > 0 && focus.objects.length > 0) lines.push(omittedText(omitted));
+  if (omitted > 0 && (focus.objects.length > 0 || steps.length > stepsMax)) lines.push(omittedText(omitted));
   return needed === 0 ? lines : [...lines, `* ${withoutText(needed)}`];
 }
 

@@ -1,5 +1,5 @@
 import { type Micros, millisecond } from "../../core/base/units.ts";
-import type { TraceEvent } from "../../core/io/trace.ts";
+import type { ServiceEvent, TraceEvent } from "../../core/io/trace.ts";
 import type { History } from "../../sim/history/history.ts";
 import type { RunResult, RunViolation } from "../../sim/scenario.ts";
 import type { TimedTraceEvent } from "../../sim/world/trace-sink.ts";
@@ -33,6 +33,8 @@ export class Story {
   private readonly moments: Moment[] = [];
   readonly course: RunTimeline = new RunTimeline();
   private readonly recent: RecentEvents;
+  /** Replaces addresses by the names of their machines. */
+  withNames: (text: string) => string = (text) => text;
 
   /**
    * @param small whether to also report the faults of single frames and disk operations, for a run that has
@@ -48,7 +50,7 @@ export class Story {
   }
 
   listen({ at, event }: TimedTraceEvent): void {
-    this.recent.listen(at, event);
+    this.recent.listen(at, event.kind === "service" ? this.named(event) : event);
     this.course.listen(at, event);
     if (event.kind !== "fault" && event.kind !== "role" && event.kind !== "transfer" && !isRare(event))
       return;
@@ -57,6 +59,14 @@ export class Story {
     if (event.kind === "role" && event.role !== "leader" && event.reason !== "check-quorum") return;
     if (event.kind === "transfer" && (event.change === "sent" || event.change === "done")) return;
     this.moments.push({ at, event });
+  }
+
+  private named(event: ServiceEvent): ServiceEvent {
+    const values = Object.entries(event.values ?? {}).map(([name, value]) => [
+      name,
+      typeof value === "string" ? this.withNames(value) : value,
+    ]);
+    return { ...event, about: event.about.map(this.withNames), values: Object.fromEntries(values) };
   }
 
   /** The report of a run that ended with a violation. */
