@@ -406,12 +406,13 @@ export class SimRun {
   ): void {
     if (this.over) return;
     this.onViolation?.();
-    const { network } = this.world;
+    // Services identify their servers by address. Any other text may be a user's own.
+    const named = (text: string): string => (about && text ? this.world.network.withNames(text) : text);
     this.violation = {
       checker: checkerAliases.get(checker) ?? checker,
-      message: network.withNames(message),
-      explanation: network.withNames(explanation),
-      ...(about && { about: about.map((object) => network.withNames(object)) }),
+      message: named(message),
+      explanation: named(explanation),
+      ...(about && { about: about.map(named) }),
       atMicros: this.now,
     };
     this.close(verdict);
