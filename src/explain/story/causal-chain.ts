@@ -77,18 +77,22 @@ export class CausalChain {
   /** Empty if no turn of a server or client library led to the violation, as with a check at the end of a run. */
   lines(): string[] {
     const turns: string[][] = [];
+    const shown = new Set<string>();
     for (
       let cause = this.violation;
       cause !== undefined && turns.length < turnsShownMax;
       cause = cause.turn.cause
     ) {
       const lines = turnLines(cause, (text) => this.network.withNames(text));
-      if (lines.length > 0) turns.unshift(lines);
+      // A loop is shown once, so that the chain reaches its caller.
+      const details = lines.slice(1).join();
+      if (lines.length > 0 && !shown.has(details)) turns.unshift(lines);
+      shown.add(details);
     }
     if (turns.length === 0) return [];
     const concurrent = this.concurrent.slice(-concurrentShownMax).flatMap(originLines);
     return [
-      ...["", "Each of these turns caused the next, up to the violation:", ...turns.flat()],
+      ...["", "These turns led to the violation:", ...turns.flat()],
       ...(concurrent.length === 0
         ? []
         : ["", "Disk operations of that process were in flight:", ...concurrent]),

@@ -33,7 +33,7 @@ export function updateSegment(model: StreamModel, node: SegmentNode, isExpired: 
   if (node.summary !== expected || node.firstTxid !== before.firstTxid)
     model.fail(
       "segments-are-right",
-      `its metadata is ${node.summary}, and its records give ${expected}`,
+      `its metadata has ${node.summary} as records/last txid/last entry/last slot/earlier records; expected ${expected}`,
       sequence,
     );
   const [was, now] = [activeFrom(before), activeFrom(node)];
