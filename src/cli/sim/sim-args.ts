@@ -74,7 +74,7 @@ export interface SimArguments {
 export const defaultScenario = "failover";
 export const defaultShrinkRuns = 50;
 /** Leaves time for the report within a minute. */
-const shrinkSecondsMax = 45;
+const shrinkSecondsMax = 40;
 const jobsMax = 256;
 const durationMax: Micros = 24 * 3_600 * 1_000_000;
 

@@ -45,7 +45,7 @@ export class BrokerGroups implements SimService {
 
   constructor(world: ServiceWorld, fixed: Partial<Setup> = {}, upgrade?: RollingUpgrade) {
     this.dice = worldDice(world, "setup");
-    const setup = { ...drawSetup(this.dice), ...(world.hasLargeState && backlog), ...fixed };
+    const setup = { ...drawSetup(this.dice, fixed.speed), ...(world.hasLargeState && backlog), ...fixed };
     const { capacity, legacy } = setup;
     this.clients = { world, setup, seen: [], acked: 0, isFinished: false };
     this.probe = new BrokerClient(this.clients);

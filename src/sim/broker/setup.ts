@@ -37,10 +37,11 @@ export interface Setup {
   readonly diskLimitAt: Micros | undefined;
 }
 
-export function drawSetup(dice: Dice): Setup {
+/** @param fixedSpeed several intervals are scaled by the speed, so it cannot be replaced afterwards. */
+export function drawSetup(dice: Dice, fixedSpeed?: number): Setup {
   const scaled = (name: keyof Capacity, oneIn: number, low: number, span: number): number =>
     dice.oneIn(oneIn) ? low + dice.below(span) : defaultCapacity[name];
-  const speed = dice.pick([1, 4, 10, 30, 30]);
+  const speed = dice.pick(fixedSpeed === undefined ? [1, 4, 10, 30, 30] : [fixedSpeed]);
   return {
     speed,
     delayLevels: dice.pick([defaultDelayLevels, defaultDelayLevels, shortDelayLevels]),

@@ -56,7 +56,9 @@ export class TransactionAudit {
 
   waitingFor(): string | undefined {
     const one = this.unsettled();
-    return one && `the transaction ${one.key} is ${isCommitted(one) ? "delivered" : "checked back"}`;
+    return (
+      one && `the transaction ${one.key} has not been ${isCommitted(one) ? "delivered" : "checked back"}`
+    );
   }
 
   /** Whether the producers and the consumer are still needed. */
