@@ -161,6 +161,8 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   private lookupFailedAt: Micros = -1;
   private hasFailed = false;
   private isStopping = false;
+  /** A start has failed, and the node is being stopped for the next attempt. */
+  private isRetrying = false;
 
   constructor(
     cluster: LedgerCluster,
@@ -446,7 +448,9 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
           return this.exitAfter(300 * millisecond);
         const isRefused = error instanceof LogError && error.code === "wrong-cluster";
         if (!(error instanceof MetadataFault) && !(isRefused && cluster.hadWrongMetadata)) return done(error);
+        this.isRetrying = true;
         this.node.stop(() => {
+          this.isRetrying = false;
           this.node = this.create();
           clock.at(clock.monotonic() + 100 * millisecond, () => this.startNode(done));
         });
@@ -457,7 +461,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   stop(done: () => void): void {
     this.isStopping = true;
     // A failed disk completes no further operation in order, so the supervisor does not wait for it.
-    if (this.hasFailed) return this.clock.soon(done);
+    if (this.hasFailed || this.isRetrying) return this.clock.soon(done);
     this.node.stop(() => this.metadata.close(() => done()));
   }
 }

@@ -10,7 +10,7 @@ import type { SimFile } from "../../world/sim-file.ts";
 import type { Checker, Report } from "../checker.ts";
 import type { ClusterModel, GroupModel, Member } from "../model/cluster-model.ts";
 import { brokenPrecondition, listOrNone, type Mismatch } from "../precondition.ts";
-import { type DurableLog, numberInName, stateEnd } from "./durable-log.ts";
+import { type DurableLog, numberInName, stateEnd, unlessCorrupt } from "./durable-log.ts";
 import { type Change, inheritedNames, rule, watchFiles } from "./file-rules.ts";
 import { type LogOwner, logFileRules } from "./log-file-rules.ts";
 
@@ -231,7 +231,9 @@ class MemberFiles implements LogOwner {
   }
 
   private checkStage(file: SimFile): Mismatch | undefined {
-    const { stage, voters } = decodeIdentity(file.read(0, file.length));
+    const identity = unlessCorrupt(() => decodeIdentity(file.read(0, file.length)));
+    if (identity === undefined) return { expected: "a valid identity", actual: "it cannot be decoded" };
+    const { stage, voters } = identity;
     const lacking = voters.filter(
       (voter) => this.group.firstDirectories.get(voter)?.identity?.stage === "empty",
     );
