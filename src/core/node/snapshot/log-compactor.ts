@@ -43,6 +43,8 @@ export interface LogCompactorOptions {
 
 /** How often an operator's trim request checks its progress. */
 const trimPollInterval: Micros = 20 * millisecond;
+/** How often a deletion is retried while a peer fetches an older snapshot. */
+const pinnedRetryInterval: Micros = 1_000 * millisecond;
 /** Trim requests that may wait at one time. */
 const trimRequestsMax = 1_024;
 
@@ -60,6 +62,7 @@ export class LogCompactor {
   private readonly options: LogCompactorOptions;
   private readonly policy: RetentionPolicy;
   private timer: Timer | undefined;
+  private pinnedRetry: Timer | undefined;
   private writing = false;
   private proposing = false;
   /** The last write, of a snapshot or the format version, failed because the disk was full. */
@@ -316,7 +319,7 @@ export class LogCompactor {
   }
 
   private trim(): void {
-    const { commitLog, store, pinnedSnapshot } = this.options;
+    const { clock, commitLog, store, pinnedSnapshot } = this.options;
     // These records will never be read again, so their corruption does not matter.
     this.options.ignoreCorruptionUpTo(commitLog.start);
     const pinned = pinnedSnapshot();
@@ -328,12 +331,17 @@ export class LogCompactor {
         runTask(store.snapshots.remove(one), (error) => error && this.options.failed(error));
     runTask(store.snapshots.removeCorruptBefore(base), (error) => error && this.options.failed(error));
     store.trim(base.end.index);
+    // The start of an idle log may never move again.
+    this.pinnedRetry?.cancel();
+    if (base !== this.base && !this.stopped)
+      this.pinnedRetry = clock.at(clock.monotonic() + pinnedRetryInterval, () => this.trim());
   }
 
   /** @param done is called once no write is in progress. */
   stop(done: () => void): void {
     this.stopped = true;
     this.timer?.cancel();
+    this.pinnedRetry?.cancel();
     if (!this.writing) return done();
     this.idle = done;
     this.synced();
