@@ -37,7 +37,7 @@ export async function execute(
     const skipsSaved = file !== undefined || config.isPinned || !config.keepsRegressions;
     const { replayed, warnings, recurred } = skipsSaved
       ? { replayed: [], warnings: [] }
-      : await replaySaved(config, origin.stem);
+      : await replaySaved(config, origin);
     if (recurred !== undefined) {
       const trial = await withTimeline(config, recurred.trial);
       const failed = { ...trial, parameters: { seed: recurred.foundBy } };

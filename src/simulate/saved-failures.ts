@@ -1,4 +1,5 @@
 /** Replays the decision files of earlier failures, as regression tests. */
+
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
 import * as path from "node:path";
@@ -6,6 +7,7 @@ import { type DecisionFile, failuresDirectory, parseDecisionFile } from "../expl
 import type { Plan, RunOutcome } from "../guest/protocol.ts";
 import type { Config } from "./config.ts";
 import { isDirectory } from "./mounts.ts";
+import type { Origin } from "./report.ts";
 import { signatureOf } from "./shrinking.ts";
 import { isFrame } from "./text.ts";
 import { type FailedTrial, isFailed, type Parameters, type Problem, runTrial } from "./trial.ts";
@@ -41,8 +43,10 @@ export function holdsOtherRegression(name: string, { seed, decisions }: RunOutco
   );
 }
 
-/** @param stem the start of the names of the simulation's files. */
-export async function replaySaved(config: Config, stem: string): Promise<Regressions> {
+export async function replaySaved(
+  config: Config,
+  { stem, call }: Pick<Origin, "stem" | "call">,
+): Promise<Regressions> {
   const result: Regressions = { replayed: [], warnings: [] };
   const pattern = new RegExp(`^${`${stem}-`.replace(/\W+/g, "-")}\\d+(-[\\da-f]+)?\\.json$`);
   const names = isDirectory(failuresDirectory) ? fs.readdirSync(failuresDirectory) : [];
@@ -50,6 +54,8 @@ export async function replaySaved(config: Config, stem: string): Promise<Regress
     const saved = path.join(failuresDirectory, name);
     const file = parseDecisionFile(fs.readFileSync(saved, "utf8"));
     if (typeof file === "object" && file.regression === undefined) continue;
+    // The hash in the name of a test's file may look like a seed of the module with the same name.
+    if (typeof file === "object" && call === undefined && file.call !== undefined) continue;
     // The file would inject faults that the test no longer asks for.
     if (typeof file === "string" || file.regression?.setup !== setupHash(config.plan)) {
       const why = typeof file === "string" ? file : "the hosts or the faults have changed";

@@ -70,6 +70,9 @@ describe("the commands that run and replay simulate @slow", function () {
   });
 
   it("runs a module on the command line, and replays its failure", () => {
+    // A test's saved failure, whose hash happens to have only digits.
+    const ofTest = /failures\S+json/.exec(replayOf(shell("mocha kv.test.mjs").text))[0];
+    fs.renameSync(path.join(root, ofTest), path.join(root, "failures/kv-123456-1.json"));
     const { status, text } = sim("--report page.html");
     expect(status, text).to.equal(1);
     expect(fs.readFileSync(path.join(root, "page.html"), "utf8")).to.include("lost an addition");
