@@ -13,6 +13,8 @@ export class DiskSpace {
   private readonly store: Pick<LogStore, "space">;
   /** The last entry that was dropped for lack of space, and its leader's term. */
   private rejected = { index: -1, term: 0 };
+  /** The size of the last client append that this node refused as the leader, until it would fit. */
+  private refusedBytes = 0;
 
   constructor(raft: Pick<Raft, "view" | "termAt">, store: Pick<LogStore, "space">) {
     this.raft = raft;
@@ -24,6 +26,13 @@ export class DiskSpace {
     const { clientBytes } = this.store.space();
     if (clientBytes === Number.MAX_SAFE_INTEGER) return clientBytes;
     return Math.max(0, clientBytes - this.raft.view.unsyncedBytes);
+  }
+
+  /** Whether the leader has space for a client's records. If not, its disk counts as full, so that it hands over. */
+  admitsAppend(bytes: number): boolean {
+    if (bytes <= this.clientBytes()) return true;
+    this.refusedBytes = bytes;
+    return false;
   }
 
   /** Whether there is space for a message's entries. If not, the message is dropped. */
@@ -57,10 +66,12 @@ export class DiskSpace {
   }
 
   /**
-   * Whether the leader has entries that do not fit on the full disk. Heartbeats cannot show this: they never
-   * go beyond our match index.
+   * Whether a client or the leader has entries that do not fit on the full disk. Heartbeats cannot show this:
+   * they never go beyond our match index.
    */
-  get isShort(): boolean {
+  isShort(): boolean {
+    if (this.refusedBytes > this.clientBytes()) return true;
+    this.refusedBytes = 0;
     const { lastIndex, term } = this.raft.view;
     // A new leader may have fewer entries for this node.
     const missing = this.rejected.index > lastIndex && this.rejected.term >= term;

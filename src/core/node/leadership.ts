@@ -22,8 +22,8 @@ export interface LeadershipOptions {
   readonly view: RaftView;
   /** Whether every member can take over sessions that clients know by tokens. */
   allSupportTokens(): boolean;
-  /** Bytes that clients may still append on this disk. */
-  clientBytes(): number;
+  /** Whether this disk has space for so many bytes of client records. */
+  admitsAppend(bytes: number): boolean;
   propose(request: number, contents: readonly EntryContent[]): void;
   sendProposed(): void;
   termAt(index: number): number | undefined;
@@ -140,7 +140,7 @@ export class Leadership implements Proposer {
     }
     if (view.intake === "read-only")
       return new LogError("read-only", `the leader, node ${node}, is read-only`);
-    if (view.intake === "full" || bytes > this.options.clientBytes()) {
+    if (view.intake === "full" || !this.options.admitsAppend(bytes)) {
       return new LogError("disk-full", `the disk of node ${node} is full; only its reserve is left`);
     }
     if (view.majorityHasSpace) return undefined;

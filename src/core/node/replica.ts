@@ -209,7 +209,7 @@ export class Replica {
       proposalLimits: config.limits,
       view: opened.raft.view,
       allSupportTokens: () => this.identities.allSupport(sessionTokenVersion),
-      clientBytes: () => this.diskSpace.clientBytes(),
+      admitsAppend: (bytes) => this.diskSpace.admitsAppend(bytes),
       propose: (request, contents) => {
         opened.store.beginBatch();
         runner.step({ type: "propose", now: this.now, request, contents, more: true });

@@ -17,7 +17,7 @@ export interface WriteGateOptions {
   store(): Pick<LogStore, "lookForRoom"> | undefined;
   /** Bytes available for client entries; Number.MAX_SAFE_INTEGER if unlimited. */
   freeBytes(): number;
-  /** Whether an entry from the leader, which may be larger than that, was dropped for lack of space. */
+  /** Whether an entry, which may be larger than that, was dropped or refused for lack of space. */
   droppedEntries(): boolean;
   /** The write mode that Raft currently has. */
   currentMode(): Intake;
