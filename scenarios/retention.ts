@@ -39,6 +39,7 @@ export const retention: Scenario = {
   regimes: regimeNames,
   disturbances: {
     interleave: { about: 3 * second },
+    reelectLeader: { about: 6 * second },
     snapshotCrash: { first: 1 * second, min: 500 * millisecond, max: 6 * second },
     removalCrash: { first: 2 * second, min: 2 * second, max: 10 * second },
     rollCrash: { first: 2 * second, min: 3 * second, max: 12 * second },

@@ -35,6 +35,7 @@ export function bookieScenario({ roles, rolesMin, ...specifics }: Specifics): Sc
     ...specifics,
     roles: { ...roles, metadata: roles?.["metadata"] ?? [0, 0, 3] },
     rolesMin: { ...rolesMin, metadata: 0 },
+    disturbances: { metadataOutage: sometimes(2), ...specifics.disturbances },
   });
 }
 

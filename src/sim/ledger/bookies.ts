@@ -11,6 +11,7 @@ import type { BookieDirectories } from "../../core/ledger/bookie/identity/direct
 import { type BookieLimits, defaultBookieLimits } from "../../core/ledger/bookie/limits.ts";
 import type { SalvageOptions, SalvagePorts } from "../../core/ledger/bookie/salvage/salvage.ts";
 import type { CorruptData } from "../../core/ledger/bookie/store/findings.ts";
+import type { Journal } from "../../core/ledger/bookie/store/journal.ts";
 import type { BookieId } from "../../core/ledger/metadata/ledger-metadata.ts";
 import type { BookieRequest } from "../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../core/ledger/protocol/response.ts";
@@ -291,6 +292,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     const { cluster, node, id } = this;
     for (const observer of this.options.observers) observer.serving?.(this);
     this.monitor.started(node);
+    if (node.entries !== undefined) this.checkTrims(node.entries.journal);
     const unsynced = this.checkInherited();
     if (unsynced !== undefined)
       cluster.world.fail(
@@ -316,6 +318,20 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
       return handlers && monitor.around(handlers);
     };
     return this.ports.wire.listen(options, monitored, done);
+  }
+
+  /** Few trims reach the end of a segment, so the rules for files see few of them. */
+  private checkTrims(journal: Journal): void {
+    const trim = journal.trim.bind(journal);
+    journal.trim = (index) => {
+      const mismatch = this.files.checkMark(index);
+      const action = `${this.machine} trims its journal`;
+      if (mismatch !== undefined)
+        this.cluster.world.fail(
+          brokenPrecondition("removes-only-obsolete", action, mismatch, [`bookie ${this.id}`]),
+        );
+      trim(index);
+    };
   }
 
   private get directories(): BookieDirectories {

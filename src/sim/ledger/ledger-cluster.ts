@@ -26,6 +26,9 @@ export const sessionTimeout: Micros = 2 * second;
 /** The production limits, except that minutes become seconds. */
 export const limits: Partial<LedgerClientLimits> = { suspicionTime: 2_000 * millisecond };
 
+/** In half of the runs with a single tree, reads without a sync are this stale. */
+const metadataLag: Micros = 400 * millisecond;
+
 /** Longer than the clients' read timeout. */
 const hangMin: Micros = 5_500 * millisecond;
 
@@ -65,11 +68,6 @@ export class LedgerCluster {
   private readonly bookies = new Map<NodeId, BookieId>();
   /** The ensemble that the bookies reach instead of `ensemble`. */
   private wrongMetadata: SimEnsemble | undefined;
-  /** Whether writes of ledger znodes lose their responses. Set it before the machines start. */
-  losesResponses = false;
-  /** The partitions that begin when a znode changes. */
-  private readonly dueCuts = new Map<string, () => void>();
-  private ledgerWrites = 0;
   private fences = 0;
   private isFormatted = false;
   private isHealed = false;
@@ -92,10 +90,6 @@ export class LedgerCluster {
       },
     });
     this.ensemble = this.servers ?? this.singleTree;
-    this.singleTree.observe((path) => {
-      if (!this.isHealed) this.dueCuts.get(path)?.();
-      this.dueCuts.delete(path);
-    });
     world.trace.add({
       kinds: ["fault"],
       onEvent: (event) => {
@@ -119,8 +113,20 @@ export class LedgerCluster {
       };
       if (this.servers !== undefined) return this.servers.load(client(), this.singleTree, formatted);
       formatted();
+      this.pickMetadataLag();
       this.scheduleMetadataPartition(0);
     });
+  }
+
+  private pickMetadataLag(): void {
+    const { world, draw } = this.world;
+    const kind = "metadata-lag";
+    const lag = world.decisions.decide({ kind, key: `${kind}#0` }, () =>
+      draw(kind, 0) % 2 === 0 ? `${metadataLag}` : undefined,
+    );
+    if (lag === undefined) return;
+    world.count(kind);
+    this.singleTree.lagBy(Number(lag));
   }
 
   /**
@@ -257,31 +263,8 @@ export class LedgerCluster {
     const wrong = this.bookies.has(process.id as NodeId) ? this.wrongMetadata : undefined;
     const session = new SimMetadata(wrong ?? this.singleTree, process, clock, sessionTimeout);
     this.sessions.set(process.id, session);
-    if (this.losesResponses) this.aimAtWrites(session, process.id);
+    process.cutOffMetadata = () => this.cut(process.id, session, 2 * sessionTimeout);
     return session;
-  }
-
-  /** Sometimes partitions a client just as its creation or deletion of a ledger takes effect. */
-  private aimAtWrites(session: SimMetadata, name: string): void {
-    const { world, draw } = this.world;
-    const kind = "metadata-cut";
-    const aim = (path: string): void => {
-      if (this.isHealed || !/\/L\d+$/.test(path)) return;
-      const n = this.ledgerWrites++;
-      const isCut = world.decisions.decide({ kind, key: `${kind}.write#${n}` }, () =>
-        draw("metadata.cut.write", n) % 25 === 0 ? name : undefined,
-      );
-      if (isCut !== undefined) this.dueCuts.set(path, () => this.cut(name, session, 2 * sessionTimeout));
-    };
-    const [create, remove] = [session.create.bind(session), session.remove.bind(session)];
-    session.create = (path, ...rest) => {
-      aim(path);
-      create(path, ...rest);
-    };
-    session.remove = (path, ...rest) => {
-      aim(path);
-      remove(path, ...rest);
-    };
   }
 
   private cut(name: string, session: SimMetadata, span: Micros): void {

@@ -95,7 +95,6 @@ class LedgerService implements SimService {
       world,
       hasLongIds ? (metadata) => ensureNode(metadata, "/ledgers", "idgen-long") : undefined,
     );
-    cluster.losesResponses = true;
     const registry = new LedgerRegistry(world, cluster);
     new ClientRules(cluster, registry);
     new AuditRules(cluster, registry);

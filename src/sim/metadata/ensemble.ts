@@ -7,6 +7,7 @@ import { type Watcher, Watches, type WatchKind } from "../../core/metadata/watch
 import type { Outcome, Write } from "../../core/metadata/write.ts";
 import type { ZnodeView } from "../../core/metadata/znode.ts";
 import type { World } from "../world/world.ts";
+import { RecentChanges, type ServerView } from "./recent-changes.ts";
 
 /** The delays and faults that the ensemble's clients experience. */
 export interface EnsembleFaults {
@@ -58,6 +59,7 @@ export class SimEnsemble implements EnsembleView {
   private readonly watches = new Watches();
   private readonly observers: ((path: string) => void)[] = [];
   private readonly sessions = new Map<bigint, Session>();
+  private recent: RecentChanges | undefined;
   private zxid = 0;
   private opened = 0n;
 
@@ -127,6 +129,20 @@ export class SimEnsemble implements EnsembleView {
     return this.tree.view(path);
   }
 
+  get lastZxid(): number {
+    return this.zxid;
+  }
+
+  /** From now on, `viewAfter` lacks the transactions of this span. */
+  lagBy(lag: Micros): void {
+    this.recent = new RecentChanges(this.tree, lag);
+  }
+
+  /** What a server shows to a client that has seen the transaction `seenZxid`. */
+  viewAfter(seenZxid: number): ServerView {
+    return this.recent?.oldestView(seenZxid, this.world.scheduler.now) ?? this.tree;
+  }
+
   watch(kind: WatchKind, path: string, onEvent: (event: WatchEvent["type"]) => void): Watcher {
     const watcher: Watcher = {
       identities: anonymous,
@@ -152,6 +168,7 @@ export class SimEnsemble implements EnsembleView {
   }
 
   private notifyChanges({ changes }: Transaction): void {
+    for (const { path } of changes) this.recent?.add(path, this.zxid, this.world.scheduler.now);
     for (const change of changes) this.watches.changed(change, this.zxid);
     for (const changed of this.observers) for (const { path } of changes) changed(path);
   }

@@ -18,9 +18,11 @@ import type { Watcher, WatchKind } from "../../core/metadata/watches.ts";
 import type { SimProcess } from "../world/process.ts";
 import { isRefused, type SimEnsemble } from "./ensemble.ts";
 import { bytesOf, dataOf, faultOf, refusalOf, resultOf, statOf, writeOf } from "./outcomes.ts";
+import type { ServerView } from "./recent-changes.ts";
 import { type MetadataCall, SimMetadataConnection } from "./sim-connection.ts";
 
 const defaultTimeout: Micros = 6 * second;
+const readVerbs: readonly string[] = ["get", "exists", "children"];
 
 /** The ensemble's response: a value or a fault. */
 type CallResult<T> = { readonly value: T } | { readonly fault: MetadataFault };
@@ -63,6 +65,8 @@ export class SimMetadata implements Metadata {
   private connected = false;
   private closed = false;
   private heardAt: Micros;
+  /** Reads reflect at least this transaction. */
+  private seenZxid = 0;
   private requests = 0;
   private dials = 0;
   private isPartitioned = false;
@@ -111,6 +115,7 @@ export class SimMetadata implements Metadata {
       const isAlive = this.session !== undefined && this.ensemble.touch(this.session);
       if (this.session !== undefined && !isAlive) return connection.toClient(() => this.expired());
       const id = isAlive ? this.session : this.ensemble.open(this.timeout, () => undefined);
+      this.catchUp();
       connection.toClient(() => this.sessionEstablished(id, startedAt));
     });
     return connection;
@@ -252,12 +257,23 @@ export class SimMetadata implements Metadata {
         return connection.toClient(() => this.expired());
       if (breakPoint === "before") return connection.toClient(() => this.breakConnection());
       const result = execute(session);
+      if (!readVerbs.includes(call.verb)) this.catchUp();
       if (breakPoint === "after") return connection.toClient(() => this.breakConnection());
       connection.toClient(() => {
         this.heardAt = Math.max(this.heardAt, startedAt);
         settle(result);
       }, call);
     }, call);
+  }
+
+  private catchUp(): void {
+    this.seenZxid = this.ensemble.lastZxid;
+  }
+
+  /** A server may lag until the client writes, syncs or is notified. Watches are set in the latest state. */
+  private serverView(watch: Watch | undefined): ServerView {
+    if (watch !== undefined) this.catchUp();
+    return this.ensemble.viewAfter(this.seenZxid);
   }
 
   /** Whether the connection breaks at this request: before it takes effect, or after. */
@@ -281,6 +297,7 @@ export class SimMetadata implements Metadata {
     if (watch === undefined) return;
     const watcher = this.ensemble.watch(kind, path, (type) => {
       watching.event = type;
+      this.catchUp();
       this.deliverEvent(watching);
     });
     const watching: Watching = { path, watch, watcher, event: undefined };
@@ -297,7 +314,7 @@ export class SimMetadata implements Metadata {
 
   get(path: string, done: Done<Znode>, watch?: Watch): void {
     const execute = (): CallResult<Znode> => {
-      const seen = this.ensemble.view(path);
+      const seen = this.serverView(watch).view(path);
       if (seen === undefined) return { fault: new MetadataFault("no-node", path) };
       this.watch("data", path, watch);
       return { value: { data: dataOf(seen), stat: statOf(seen) } };
@@ -307,7 +324,7 @@ export class SimMetadata implements Metadata {
 
   exists(path: string, done: Done<ZnodeStat | undefined>, watch?: Watch): void {
     const execute = (): CallResult<ZnodeStat | undefined> => {
-      const seen = this.ensemble.view(path);
+      const seen = this.serverView(watch).view(path);
       this.watch("data", path, watch);
       return { value: seen === undefined ? undefined : statOf(seen) };
     };
@@ -316,9 +333,10 @@ export class SimMetadata implements Metadata {
 
   children(path: string, done: Done<readonly string[]>, watch?: Watch): void {
     const execute = (): CallResult<readonly string[]> => {
-      if (this.ensemble.view(path) === undefined) return { fault: new MetadataFault("no-node", path) };
+      const server = this.serverView(watch);
+      if (server.view(path) === undefined) return { fault: new MetadataFault("no-node", path) };
       this.watch("children", path, watch);
-      return { value: [...this.ensemble.tree.childrenOf(path)].sort() };
+      return { value: [...server.childrenOf(path)].sort() };
     };
     this.call({ verb: "children", path }, 0, execute, done);
   }

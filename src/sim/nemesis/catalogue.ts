@@ -61,6 +61,7 @@ export const faultDescriptions = {
   reuseAddresses: "servers restart at each other's addresses, or a server of another cluster gets one",
   interleave: "a single disk operation or message is held while something else happens, or is interrupted",
   reelectLeader: "the leader is deposed during a step of its work, and then leads again",
+  metadataOutage: "a process loses the metadata during one of its calls, for longer than its session",
 } as const;
 
 export type NemesisFault = keyof typeof faultDescriptions;
@@ -109,6 +110,7 @@ const appliesToAnyMachine: ReadonlySet<NemesisFault> = new Set([
   "secondFault",
   "reuseAddresses",
   "interleave",
+  "metadataOutage",
   "idleClients",
 ] as const);
 

@@ -173,7 +173,7 @@ export interface FaultControls {
   sessionStorm(group: GroupId): void;
   /** An alias of `sessionStorm`. */
   crowd(group: GroupId): void;
-  /** Every client issues a burst of reads or large appends. */
+  /** Every client issues a burst of requests. */
   burst(what: Burst): void;
   /** The next operation of this kind on the node's disk fails with an I/O error. */
   failDisk(node: NodeId, work: DiskOperation): void;
@@ -197,8 +197,8 @@ export interface Cut {
   heal(): void;
 }
 
-/** The kind of request that all clients send together, in numbers that overflow the nodes' queues. */
-export type Burst = "reads" | "appends";
+/** The kind of request that all clients send together, in numbers that overflow the nodes' queues. Abandoned appends are small, and are not retried. */
+export type Burst = "reads" | "appends" | "abandoned-appends";
 
 /** The trace's `detail` for a process that exited without being killed. */
 export const gracefulStop = "stopped in good order";

@@ -11,6 +11,7 @@ export const interferenceNames = [
   "delay",
   "lose",
   "fail",
+  "cut-off",
   "compete",
   "compete-and-lose",
   "change-leader",
@@ -50,6 +51,15 @@ const interferences: Readonly<Record<InterferenceName, Interference>> = {
     const hasNemesis = world.settings["nemesis.diskError"] > 0 && world.nodes.includes(machine);
     if (!hasNemesis && world.settings[errorKnobs[medium]] === 0) return undefined;
     return () => world.failDisk(machine, medium);
+  },
+  /** Retries fail too, so the error reaches the caller. */
+  "cut-off": (context) => {
+    const { cutOff } = context.step;
+    function* meanwhile(): Task<void> {
+      cutOff?.();
+      yield* sleep(context.world, 0);
+    }
+    return cutOff && holding(context, meanwhile(), true);
   },
   compete: (context) => competing(context, false),
   /** The retry then finds the competitor's result. */
@@ -113,7 +123,11 @@ function* changeLeader(
   // A transfer is faster than most timeouts. Isolation leaves entries that the successor overwrites.
   const heal = draw("isolates", 0, 1) === 0 ? undefined : isolate(world, leader);
   if (heal === undefined) world.transferLeadership(group, others[draw("to", 0, others.length - 1)] ?? leader);
+  // The old leader's log then has more entries, and the successor's has more bytes, which retention may delete.
+  const diverges = heal !== undefined && draw("diverges", 0, 1) === 0;
+  if (diverges) world.burst("abandoned-appends");
   yield* until(world, () => (world.leaderOf(group) ?? leader) !== leader);
+  if (diverges) world.burst("appends");
   // Only the calls in flight then reach the successor, and no later one repairs what the change has left.
   if (draw("idles", 0, 1) === 0) {
     world.pauseClients(waitMax);

@@ -51,6 +51,7 @@ import { staleTermResponses } from "./stale-term-responses.ts";
 import {
   interruptDownload,
   interruptHandOver,
+  metadataOutage,
   reelectLeader,
   removalCrash,
   rollCrash,
@@ -140,6 +141,7 @@ const starts: { readonly [name in NemesisFault]: Start<name> } = {
   reuseAddresses,
   interleave,
   reelectLeader,
+  metadataOutage,
 };
 
 /** Picks the knobs `nemesis.NAME` of a run: the mean interval of each enabled fault, and 0 for the others. */

@@ -51,3 +51,11 @@ export const reelectLeader: StartFault = (world, every) =>
     isOncePerSite: true,
     interferences: ["change-leader-and-back"],
   })(world, every);
+
+export const metadataOutage: StartFault = at(/./, 11, {
+  kind: "metadata-outage",
+  ignores: ({ cutOff }) => cutOff === undefined,
+  isOncePerSite: true,
+  waitingMax: 4,
+  interferences: ["cut-off"],
+});

@@ -64,7 +64,7 @@ export class Bursts {
   }
 
   /** Sends a burst now, regardless of the schedule. */
-  now(what: Burst): void {
+  now(what: Exclude<Burst, "abandoned-appends">): void {
     this.send(what === "reads" ? 0 : 2);
   }
 

@@ -23,6 +23,9 @@ const shortTimeoutOneIn = 32;
 /** One turn in `burstOneIn` makes up to `burstCallsMax` append calls together. */
 const burstOneIn = 4;
 const burstCallsMax = 8;
+/** Three clients nearly reach a leader's limit on uncommitted entries, and exit before it is deposed. */
+const abandonedEntries = 22;
+const abandonedAfter: Micros = 50 * millisecond;
 /**
  * The most calls that one client has in flight. At the limit it skips its turn, like a caller with
  * backpressure.
@@ -369,7 +372,13 @@ export class LoadClient {
   }
 
   burst(what: Burst): void {
-    if (!this.stopped) this.bursts?.now(what);
+    if (this.stopped || this.bursts === undefined) return;
+    if (what !== "abandoned-appends") return this.bursts.now(what);
+    if (this.room !== undefined) return;
+    this.appendAll(Array.from({ length: abandonedEntries }, () => this.options.payloadBytesMin));
+    this.world.at(this.world.now() + abandonedAfter, () => {
+      if (!this.stopped) this.churn();
+    });
   }
 
   private burstClient(): BurstClient {

@@ -40,6 +40,8 @@ export class SimProcess {
   requestFault: (RequestFault & { struck(to: string): void }) | undefined;
   /** Set while a fault watches the steps of processes. */
   steps: ProcessSteps | undefined;
+  /** Partitions it from the metadata for longer than its session. Set by its service. */
+  cutOffMetadata: (() => void) | undefined;
 
   constructor(index: number, id: string) {
     this.index = index;

@@ -30,6 +30,8 @@ export interface Step {
   readonly objects: readonly string[];
   /** Whether it follows an event that is marked as a step of a hand-over. */
   readonly isHandOver: boolean;
+  /** For a metadata call or its response: starts an outage that outlasts the session. */
+  readonly cutOff: (() => void) | undefined;
   /** Keeps it from taking effect until it is released. On an ordered connection, later messages wait too. */
   hold(): Pick<Hold, "release">;
 }
@@ -95,7 +97,7 @@ export class Steps {
 
   add(process: SimProcess): void {
     this.processes.set(process.id, process);
-    if (this.watchers.length > 0) process.steps = new ProcessSteps(this, process.id);
+    if (this.watchers.length > 0) process.steps = new ProcessSteps(this, process);
   }
 
   /** Hides a process that only sets up or observes the run. */
@@ -154,13 +156,13 @@ export class Steps {
 /** What the simulated ports of one process report. A cause applies to the steps of the same instant. */
 export class ProcessSteps {
   private readonly steps: Steps;
-  private readonly process: string;
+  private readonly process: SimProcess;
   private causeAt: Micros = -1;
   private cause = "";
   private objects = noObjects;
   private isHandOver = false;
 
-  constructor(steps: Steps, process: string) {
+  constructor(steps: Steps, process: SimProcess) {
     this.steps = steps;
     this.process = process;
   }
@@ -190,12 +192,13 @@ export class ProcessSteps {
     if (this.causeAt !== steps.scheduler.now) this.noteCause("");
     let hold: Hold | undefined;
     const step: Step = {
-      process,
+      process: process.id,
       site: steps.reach(steps.operationName(verb, path), this.cause),
       medium,
       peer,
       objects: objects ?? this.objects,
       isHandOver: this.isHandOver,
+      cutOff: peer === "metadata" ? process.cutOffMetadata : undefined,
       hold: () => (hold ??= steps.hold(step)),
     };
     steps.offer(step);

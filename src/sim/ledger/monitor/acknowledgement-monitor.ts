@@ -1,8 +1,10 @@
 import type { LedgerWriter } from "../../../core/ledger/client/ledger-writer.ts";
 import type { BookieId } from "../../../core/ledger/metadata/ledger-metadata.ts";
+import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
 import { bookiesOf } from "../model/ledger-registry.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
+import type { ClientRequestObserver, SentRequest } from "./client-requests.ts";
 
 interface Watched {
   readonly writer: LedgerWriter;
@@ -14,27 +16,13 @@ interface Watched {
 }
 
 /** Checks that a writer resumes its acknowledgements after an ensemble change, without waiting for a further response. */
-export class AcknowledgementMonitor {
+export class AcknowledgementMonitor implements ClientRequestObserver {
   private readonly client: SimLedgerClient;
   private readonly watched = new Map<bigint, Watched>();
 
   constructor(client: SimLedgerClient) {
     this.client = client;
-    const {
-      metadata,
-      ledgers: { bookies },
-    } = client;
-    const sendRequest = bookies.sendRequest.bind(bookies);
-    bookies.sendRequest = (bookie, request, timeout, onResponse) => {
-      if (request.type !== "add" || request.flag !== undefined)
-        return sendRequest(bookie, request, timeout, onResponse);
-      sendRequest(bookie, request, timeout, (response) => {
-        const watched = this.watched.get(request.ledgerId);
-        if (response?.status === "EOK") watched?.stored.add(`${request.entryId} ${bookie}`);
-        else watched?.failed.add(bookie);
-        onResponse(response);
-      });
-    };
+    const { metadata } = client;
     const set = metadata.set.bind(metadata);
     metadata.set = (path, data, version, done) =>
       set(path, data, version, (error, stat) => {
@@ -43,6 +31,13 @@ export class AcknowledgementMonitor {
         done(error, stat);
         if (watched !== undefined && watched.writer.metadata !== before) this.check(watched);
       });
+  }
+
+  receiving({ bookie, request }: SentRequest, response: BookieResponse | undefined): void {
+    if (request.type !== "add" || request.flag !== undefined) return;
+    const watched = this.watched.get(request.ledgerId);
+    if (response?.status === "EOK") watched?.stored.add(`${request.entryId} ${bookie}`);
+    else watched?.failed.add(bookie);
   }
 
   watch(writer: LedgerWriter, model: LedgerModel): void {

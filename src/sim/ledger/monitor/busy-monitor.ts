@@ -1,5 +1,7 @@
 import type { Micros } from "../../../core/base/units.ts";
+import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
+import type { ClientRequestObserver, SentRequest } from "./client-requests.ts";
 
 /** A recovery's reads of one entry. */
 interface EntryReads {
@@ -11,38 +13,37 @@ interface EntryReads {
 }
 
 /** Checks that a recovery repeats a read that has had no result because a bookie was busy. */
-export class BusyMonitor {
+export class BusyMonitor implements ClientRequestObserver {
   private readonly client: SimLedgerClient;
+  private readonly all = new Map<string, EntryReads>();
   /** By the client's clock: when a refused read should have been repeated. */
   private readonly due = new Map<EntryReads, Micros>();
 
   constructor(client: SimLedgerClient) {
     this.client = client;
-    const { bookies } = client.ledgers;
-    const { clock } = client.ports;
-    const all = new Map<string, EntryReads>();
-    const sendRequest = bookies.sendRequest.bind(bookies);
-    bookies.sendRequest = (bookie, request, timeout, onResponse) => {
-      if (request.type !== "read" || request.flag !== "FENCE_LEDGER" || request.entryId < 0)
-        return sendRequest(bookie, request, timeout, onResponse);
-      const { ledgerId, entryId } = request;
-      const key = `${ledgerId} ${entryId}`;
-      const reads = all.get(key) ?? {
-        ledgerId,
-        entryId,
-        firstSentAt: clock.monotonic(),
-        mayBeDecided: false,
-      };
-      all.set(key, reads);
-      this.due.delete(reads);
-      sendRequest(bookie, request, timeout, (response) => {
-        const now = clock.monotonic();
-        reads.mayBeDecided ||=
-          response?.status !== "ETOOMANYREQUESTS" || now - reads.firstSentAt >= timeout / 2;
-        if (!reads.mayBeDecided) this.due.set(reads, now + timeout / 2);
-        onResponse(response);
-      });
-    };
+  }
+
+  private readsOf({ request }: SentRequest): EntryReads | undefined {
+    if (request.type !== "read" || request.flag !== "FENCE_LEDGER" || request.entryId < 0) return undefined;
+    const { ledgerId, entryId } = request;
+    const key = `${ledgerId} ${entryId}`;
+    const firstSentAt = this.client.ports.clock.monotonic();
+    if (!this.all.has(key)) this.all.set(key, { ledgerId, entryId, firstSentAt, mayBeDecided: false });
+    return this.all.get(key);
+  }
+
+  sending(sent: SentRequest): void {
+    const reads = this.readsOf(sent);
+    if (reads !== undefined) this.due.delete(reads);
+  }
+
+  receiving(sent: SentRequest, response: BookieResponse | undefined): void {
+    const reads = this.readsOf(sent);
+    if (reads === undefined) return;
+    const now = this.client.ports.clock.monotonic();
+    reads.mayBeDecided ||=
+      response?.status !== "ETOOMANYREQUESTS" || now - reads.firstSentAt >= sent.timeout / 2;
+    if (!reads.mayBeDecided) this.due.set(reads, now + sent.timeout / 2);
   }
 
   /** @param deadline that of the timer which calls it. The client's earlier timers have fired, even after a pause. */

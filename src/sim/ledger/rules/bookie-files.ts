@@ -120,7 +120,7 @@ export class BookieFiles {
     };
   }
 
-  private checkMark(index: number): Mismatch | undefined {
+  checkMark(index: number): Mismatch | undefined {
     const { mark = -1 } = this.synced ?? {};
     if (index <= mark) return undefined;
     return {

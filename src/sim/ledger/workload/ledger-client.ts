@@ -14,7 +14,9 @@ import type { LedgerModel } from "../model/ledger-model.ts";
 import type { LedgerRegistry } from "../model/ledger-registry.ts";
 import { AcknowledgementMonitor } from "../monitor/acknowledgement-monitor.ts";
 import { BusyMonitor } from "../monitor/busy-monitor.ts";
+import { observeRequests } from "../monitor/client-requests.ts";
 import { WakeMonitor } from "../monitor/wake-monitor.ts";
+import { WatchMonitor } from "../monitor/watch-monitor.ts";
 
 const watchdogInterval: Micros = 500 * millisecond;
 /** A connection may be dead without the client knowing, so the first attempts may fail even when all is calm. */
@@ -89,6 +91,7 @@ export class SimLedgerClient {
     this.wakes = new WakeMonitor(this);
     this.acknowledgements = new AcknowledgementMonitor(this);
     this.busy = new BusyMonitor(this);
+    observeRequests(this.ledgers, [this.wakes, this.acknowledgements, this.busy, new WatchMonitor(this)]);
     clientFaults.follow(this.name, metadata);
     this.watchMetadataReads();
     this.watchProgress();
