@@ -37,6 +37,7 @@ import { program } from "./program.ts";
 import { readonly } from "./readonly.ts";
 import { retention } from "./retention.ts";
 import { rivalTails } from "./rival-tails.ts";
+import { slowHardware } from "./slow-hardware.ts";
 import { store } from "./store.ts";
 import { streamFailover } from "./stream-failover.ts";
 import { streamOperations } from "./stream-operations.ts";
@@ -44,6 +45,7 @@ import { streamOutage } from "./stream-outage.ts";
 import { streamPartition } from "./stream-partition.ts";
 import { swarm } from "./swarm.ts";
 import { trim } from "./trim.ts";
+import { unequalMembers } from "./unequal-members.ts";
 import { wiped } from "./wiped.ts";
 
 /** Every scenario, smallest first. Add a new one here and in README.md. */
@@ -65,6 +67,8 @@ export const scenarios: readonly Scenario[] = [
   minority,
   limits,
   latency,
+  slowHardware,
+  unequalMembers,
   store,
   program,
   metadata,

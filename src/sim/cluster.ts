@@ -8,7 +8,7 @@ import { Machines, type Program } from "./machines.ts";
 import { ReusedAddresses, type StartForeign } from "./reused-addresses.ts";
 import type { CreateNode, MachineAddress } from "./scenario.ts";
 import type { FaultSettings } from "./settings.ts";
-import { limitsVariation, sessionLimitOffset } from "./unequal-limits.ts";
+import { limitsVariation, sessionLimitOffset, timeoutOffset } from "./unequal-limits.ts";
 import type { World } from "./world/world.ts";
 
 export interface ClusterOptions {
@@ -107,6 +107,7 @@ export class Cluster extends Machines {
         const configured = {
           readOnly,
           sessionsAside: voters === undefined ? 0 : sessionLimitOffset(this.world, process),
+          timeoutOffset: timeoutOffset(this.world, process),
           varyLimits: limitsVariation(this.world, process),
           keepBytes: this.world.settings["log.keepBytes"],
           checkpointBytes: this.world.settings["log.checkpointBytes"],

@@ -237,7 +237,7 @@ export class SimRun {
   private begin(): void {
     for (const node of this.cluster.machines) this.cluster.start(node);
     this.workload.start();
-    this.service.start();
+    this.service.start(this.nemesis);
     startFaults(
       this.nemesis,
       withStandardKeys(this.scenario.disturbances ?? {}),

@@ -228,6 +228,8 @@ export interface NodeSpec extends MachineAddress {
   readonly sessionsAside: number;
   /** Lowers some limits until the next restart, in runs whose servers are configured differently. */
   readonly varyLimits?: VaryLimits;
+  /** What this start adds to the election timeouts. */
+  readonly timeoutOffset?: Micros;
   /** Retain at least this many bytes of each log. 0 retains everything. */
   readonly keepBytes: number;
   /** Replaces the retention that `keepBytes` implies. */

@@ -4,6 +4,7 @@ import type { EndOfRun, Report } from "./checker/checker.ts";
 import { ActiveFaults } from "./checker/model/active-faults.ts";
 import type { Cluster } from "./cluster.ts";
 import { type DiskBudget, FaultBudget } from "./fault-budget.ts";
+import type { FaultControls } from "./nemesis/fault-controls.ts";
 import type { MachineAddress, MachineCounts, Scenario } from "./scenario.ts";
 import {
   type Competitor,
@@ -142,8 +143,9 @@ export class ServiceRun {
     return this.service?.acked ?? 0;
   }
 
-  start(): void {
+  start(faults: FaultControls): void {
     this.service?.start();
+    this.service?.injectFaults?.(faults);
   }
 
   finish(): void {

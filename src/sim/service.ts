@@ -1,6 +1,7 @@
 import type { GroupId, NodeId } from "../core/base/brand.ts";
 import { type Micros, second } from "../core/base/units.ts";
 import type { Checker } from "./checker/checker.ts";
+import type { FaultControls } from "./nemesis/fault-controls.ts";
 import type { StartForeign } from "./reused-addresses.ts";
 import type { CreateNode, MachineAddress, WorkloadWorld } from "./scenario.ts";
 import type { DiskWorld } from "./world/disk.ts";
@@ -27,6 +28,8 @@ export interface SimService extends FinalChecks {
   readonly acked: number;
   /** Starts the clients. All machines have been started. */
   start(): void;
+  /** For a service whose checks depend on exactly which faults occur, and when. Called after `start`. */
+  injectFaults?(faults: FaultControls): void;
   /** All faults have ended. Clients start no new operations, but may read back what was acknowledged. */
   finish(): void;
   /**

@@ -1,3 +1,4 @@
+import { type Micros, millisecond } from "../core/base/units.ts";
 import type { FaultSettings } from "./settings.ts";
 import type { SimProcess } from "./world/process.ts";
 import type { World } from "./world/world.ts";
@@ -12,6 +13,19 @@ export function sessionLimitOffset(world: World<FaultSettings>, process: SimProc
   const stream = world.random.stream(`sessions(${process.id})`);
   const offset = stream.between(process.life, 0, 2 * spread) - spread;
   if (offset !== 0) world.trace.fault(process.id, "sessions-aside", String(offset));
+  return offset;
+}
+
+/** The fault of a node whose configuration adds to the usual election timeouts. Its detail is the amount. */
+export const longerTimeouts = "longer-timeouts";
+
+/** For this start of a node, what its configuration adds to the usual election timeouts. */
+export function timeoutOffset(world: World<FaultSettings>, process: SimProcess): Micros {
+  const spread = world.settings["process.limitsSpread"];
+  if (spread === 0) return 0;
+  const offset =
+    world.random.stream(`timeouts(${process.id})`).between(process.life, 0, spread) * 150 * millisecond;
+  world.trace.fault(process.id, longerTimeouts, String(offset));
   return offset;
 }
 

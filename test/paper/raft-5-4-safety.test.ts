@@ -56,6 +56,7 @@ describe("Raft §5.4, safety", () => {
     m.now += 10_000_000;
     m.receive(2, requestVote(5, 1, 3));
     expect(m.sent("request-vote-result")[0]).to.include({ granted: true });
+    m.saved();
     m.becomeCandidate();
     expect(m.sent("request-vote")[0]).to.include({ lastIndex: 1, lastTerm: 3 });
   });

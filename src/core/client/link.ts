@@ -29,6 +29,8 @@ interface Outstanding {
   readonly bytes: number;
   /** Whether the response may be large. */
   readonly large: boolean;
+  /** Whether the response waits for a sync. */
+  readonly isWrite: boolean;
   readonly sentAt: Micros;
   /** Its sequence number on the link. */
   readonly order: number;
@@ -53,6 +55,8 @@ export interface SharedLinkState {
    * over from another cluster.
    */
   cluster: string;
+  /** How long the latest write took, or had waited when it timed out. */
+  writeTime: Micros;
 }
 
 /** Responses that refer to positions in a log. */
@@ -81,6 +85,10 @@ const slowLinkWindow: Micros = 20 * second;
 const handshakeTimeoutsMax = 3;
 /** For each such period that a connection lasts, one doubling of the timeouts is undone. */
 const steadyAfter: Micros = 60 * second;
+
+/** A write may take this many times as long as the previous one, up to `writeTimeoutsMax` request timeouts. */
+const writeTimeFactor = 3;
+const writeTimeoutsMax = 5;
 
 function largeBytesOf(request: Unnumbered<ClientRequest>): number {
   if (request.type !== "append") return 0;
@@ -175,6 +183,7 @@ export class NodeLink {
     const id = this.sendRequest(request, turn);
     if (this.outstanding.size === 0) this.busySince = turn.now;
     const large = request.type === "tail" || request.type === "get";
+    const isWrite = request.type === "append" || request.type === "open-session";
     this.sent += 1;
     const sentAt = turn.now;
     this.outstanding.set(id, {
@@ -183,9 +192,18 @@ export class NodeLink {
       large,
       sentAt,
       order: this.sent,
-      extra,
+      isWrite,
+      extra: isWrite ? Math.max(extra, this.slowWriteAllowance()) : extra,
     });
     this.dueAt = Math.min(this.dueAt, sentAt + this.config.requestTimeout + extra);
+  }
+
+  /** What slow disks add to the request timeout. A dead node is still detected by pings, which need no sync. */
+  private slowWriteAllowance(): Micros {
+    const { requestTimeout } = this.config;
+    return (
+      Math.min(writeTimeFactor * this.shared.writeTime, writeTimeoutsMax * requestTimeout) - requestTimeout
+    );
   }
 
   private sendRequest(request: Unnumbered<ClientRequest>, turn: Turn): number {
@@ -209,6 +227,7 @@ export class NodeLink {
     if (found === undefined) return undefined;
     this.outstanding.delete(response.requestId);
     this.recordResponse(found.order, turn.now);
+    if (found.isWrite && response.type !== "fault") this.shared.writeTime = turn.now - found.sentAt;
     if (this.outstanding.size === 0) {
       this.dueAt = Number.POSITIVE_INFINITY;
       this.busySince = Number.POSITIVE_INFINITY;
@@ -359,6 +378,9 @@ export class NodeLink {
     const hasLargeTransfer = [...this.outstanding.values()].some(({ large, bytes }) => large || bytes > 0);
     if (hasLargeTransfer && this.isQuiet(now) && now - this.readyAt < slowLinkWindow)
       this.timeoutDoublings = Math.min(this.timeoutDoublings + 1, timeoutDoublingsMax);
+    // The node answers pings, so the retry of a write may just need more time.
+    const write = [...this.outstanding.values()].find(({ isWrite }) => isWrite);
+    if (write !== undefined && !this.isQuiet(now)) this.shared.writeTime = now - write.sentAt;
     return why;
   }
 

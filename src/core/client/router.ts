@@ -27,7 +27,7 @@ export class Router {
   constructor(config: ClientConfig, random: () => number) {
     this.config = config;
     this.random = random;
-    this.shared = { connection: 0, request: 1, cluster: config.cluster };
+    this.shared = { connection: 0, request: 1, cluster: config.cluster, writeTime: 0 };
     for (const peer of config.peers) this.add(peer);
     this.probe = random() % this.links.length;
   }

@@ -1,6 +1,7 @@
 import type { GroupId, NodeId } from "../base/brand.ts";
 import type { Entry } from "../base/entry.ts";
 import type { FaultCode } from "../base/errors.ts";
+import type { Micros } from "../base/units.ts";
 import type { ObjectEvent } from "./events.ts";
 
 /** The version of the event schema. Incremented when an event changes its meaning. */
@@ -192,6 +193,15 @@ export interface TransferEvent extends At {
   readonly term: number;
   readonly to: NodeId;
   readonly change: "begun" | "sent" | "done" | "failed";
+  /** With `begun`: the transfer is aborted after this long. */
+  readonly timeout?: Micros;
+}
+
+/** A node has adapted its election timeouts to the delays that it measures. */
+export interface TimeoutsEvent extends At {
+  readonly kind: "timeouts";
+  /** What it adds to the configured ones. */
+  readonly extension: Micros;
 }
 
 /**
@@ -307,6 +317,7 @@ export type TraceEvent =
   | DuplicateEvent
   | RefuseEvent
   | TransferEvent
+  | TimeoutsEvent
   | DamageEvent
   | StandingEvent
   | IntakeEvent

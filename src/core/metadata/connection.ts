@@ -360,6 +360,11 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
   /** Called when the log has committed the heartbeat that this server proposed at time `at`. */
   confirmLease(at: Micros): void {
     this.extendLease(at);
+    this.releaseResponses();
+  }
+
+  /** Sends the responses that were held, if the session has a lease again. */
+  releaseResponses(): void {
     if (!this.isClosed) this.sendResponses();
     this.applyBackpressure();
   }

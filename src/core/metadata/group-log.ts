@@ -13,6 +13,8 @@ import type { MetadataLog } from "./server.ts";
 /** What a server needs from the Raft group on its own node. */
 export interface LocalGroup {
   readonly leader: NodeId | "";
+  readonly term: number;
+  readonly confirmedAt: Micros;
   status(): { readonly standing: Standing };
   roster(): Roster | undefined;
   append(batch: AppendBatch, done: Done<unknown>): void;
@@ -65,6 +67,14 @@ export class EnsembleLog implements MetadataLog {
 
   get leads(): boolean {
     return this.group()?.leader === this.self;
+  }
+
+  get term(): number {
+    return this.group()?.term ?? 0;
+  }
+
+  get confirmedAt(): Micros {
+    return this.group()?.confirmedAt ?? Number.NEGATIVE_INFINITY;
   }
 
   get hasLeader(): boolean {

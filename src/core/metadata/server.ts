@@ -24,6 +24,9 @@ import type { Outcome, Write } from "./write.ts";
 export interface MetadataLog {
   /** Whether this node is the group's leader. */
   readonly leads: boolean;
+  readonly term: number;
+  /** If this node leads, no other has replaced it before this time. Otherwise -Infinity. */
+  readonly confirmedAt: Micros;
   /** Whether this node knows the leader. */
   readonly hasLeader: boolean;
   /** False while this node has lost its disk and not caught up, is repairing corrupt records, or has failed. */

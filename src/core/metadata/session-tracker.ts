@@ -49,7 +49,8 @@ interface LastContact {
  *
  * A client relies on its session for one timeout after the last response that it received. So the leader
  * gives clients of other servers an extra `reportDelayMax`, and their server responds only while their last
- * heartbeat in the log is no older than that.
+ * heartbeat in the log is no older than that. A new leader gives every session the same extra time, so a leader
+ * responds only while its last confirmation by a majority is no older than that either.
  */
 export class SessionTracker {
   private readonly options: SessionTrackerOptions;
@@ -58,6 +59,7 @@ export class SessionTracker {
   /** Sessions whose connection to this server has closed, with the time of their last activity. */
   private readonly disconnected = new Map<bigint, Micros>();
   private leading = false;
+  private term = 0;
   private steps = 0;
   /** The server's start time, until it has seen a leader. */
   private leaderSeenAt: Micros;
@@ -85,8 +87,9 @@ export class SessionTracker {
    * silent.
    */
   hasLease({ attachment, leaseConfirmedAt }: ZooKeeperConnection): boolean {
-    if (this.options.log.leads || attachment === undefined) return true;
-    return this.now <= leaseConfirmedAt + this.reportDelayMax(attachment.timeoutMs);
+    if (attachment === undefined) return true;
+    const confirmedAt = Math.max(leaseConfirmedAt, this.options.log.confirmedAt);
+    return this.now <= confirmedAt + this.reportDelayMax(attachment.timeoutMs);
   }
 
   /** Idle clients ping after a third of their timeout. */
@@ -108,7 +111,12 @@ export class SessionTracker {
       this.reportToLeader();
       return;
     }
+    // Another server may have led since the last step.
+    if (log.term !== this.term) this.leading = false;
+    this.term = log.term;
     if (!this.leading) this.becomeLeader();
+    for (const connection of this.options.connections.values())
+      if (connection.responses.heldFrames > 0) connection.releaseResponses();
     if (this.steps % 4 === 0) this.expire();
     if (this.now - this.sweptAt >= limits.sweepInterval) this.sweep();
   }

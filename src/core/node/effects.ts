@@ -318,9 +318,13 @@ export class EffectRunner {
     if (deadline >= this.timerAt) return;
     this.timer?.cancel();
     this.timerAt = deadline;
+    const dueAt = Math.max(deadline, this.options.ports.clock.monotonic());
     this.timer = this.options.ports.clock.at(deadline, () => {
+      const now = this.options.ports.clock.monotonic();
+      const span = now - dueAt;
+      if (span > this.options.limits.heartbeatInterval) this.step({ type: "stalled", now, span });
       this.timerAt = Number.POSITIVE_INFINITY;
-      this.step({ type: "tick", now: this.options.ports.clock.monotonic() });
+      this.step({ type: "tick", now });
     });
   }
 

@@ -4,6 +4,7 @@ import type { ByteReader } from "../base/bytes.ts";
 import type { Entry, LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
+import type { Micros } from "../base/units.ts";
 import type { AppendBatch } from "../commitlog/admission.ts";
 import { CommitLog } from "../commitlog/commit-log.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
@@ -391,6 +392,11 @@ export class Group implements LinkGroup {
     return this.replica?.runner.raft.view.leader ?? "";
   }
 
+  /** See `RaftView.confirmedAt`. */
+  get confirmedAt(): Micros {
+    return this.replica?.runner.raft.view.confirmedAt ?? Number.NEGATIVE_INFINITY;
+  }
+
   /** The cluster that this directory belongs to; "" while it is not known. */
   get cluster(): string {
     return this.replica?.identities.cluster ?? "";
@@ -450,6 +456,10 @@ export class Group implements LinkGroup {
 
   peerUp(peer: NodeId): void {
     this.live.runner.step({ type: "peer-up", now: this.now, peer });
+  }
+
+  roundTrip(peer: NodeId, span: Micros): void {
+    this.live.runner.step({ type: "round-trip", now: this.now, peer, span });
   }
 
   peerLost(peer: NodeId): void {

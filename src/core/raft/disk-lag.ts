@@ -1,9 +1,12 @@
+import { type Micros, millisecond, second } from "../base/units.ts";
 import type { RaftState } from "./state.ts";
+import { silenceMax } from "./timeouts.ts";
 
 /**
  * Detects a leader whose disk cannot keep up. A majority commits without that disk (dissertation §10.2.1),
  * which hides short stalls. But unsynced entries stay in the leader's memory, which is bounded. Before that
- * limit blocks appends for long, the leader transfers leadership to a node with a working disk.
+ * limit blocks appends for long, the leader transfers leadership to a node with a working disk. It also
+ * does so under light load if its disk stays far slower than theirs, because reads and snapshots need it too.
  */
 
 /**
@@ -11,6 +14,11 @@ import type { RaftState } from "./state.ts";
  * `uncommittedEntriesMax`.
  */
 const unsyncedEntriesFactor = 4;
+
+/** A sync is slow if it takes this long, and this many times as long as the followers take to commit without it. */
+const slowSyncMin: Micros = 100 * millisecond;
+const slowSyncFactor = 10;
+const slowSyncsTimeMax: Micros = 3 * second;
 
 /** Whether too many entries would be waiting for the local disk. */
 export function hasTooManyUnsynced({ log, config }: RaftState, added: number): boolean {
@@ -39,6 +47,7 @@ export function noteDiskLag(s: RaftState): void {
  * behind.
  */
 export function updateDiskLag(s: RaftState): void {
+  compareSyncs(s);
   if (s.diskBehindSince !== Number.POSITIVE_INFINITY && !isDiskFarBehind(s)) clearDiskLag(s);
 }
 
@@ -52,5 +61,43 @@ export function clearDiskLag(s: RaftState): void {
  */
 export function hasDiskLagged(s: RaftState): boolean {
   if (s.commitIndex <= s.log.durableIndex || isDiskFarBehind(s)) noteDiskLag(s);
-  return s.now - s.diskBehindSince >= s.config.electionTimeoutMax;
+  const lag = s.now - s.diskBehindSince;
+  return lag >= silenceMax(s) && isAnyFollowerFaster(s, lag);
+}
+
+/** Equally slow disks take turns at being behind, by up to two syncs. */
+function isAnyFollowerFaster(s: RaftState, lag: Micros): boolean {
+  for (const { matchIndex, ackTime } of s.progress.values())
+    if (matchIndex > s.log.durableIndex && 3 * ackTime.latest <= lag) return true;
+  return false;
+}
+
+/** Starts timing the newest entry, unless an older one is being timed. */
+export function timeSync(s: RaftState): void {
+  if (s.ownSync.target !== Number.POSITIVE_INFINITY) return;
+  s.ownSync.start(s.log.lastIndex, s.now);
+  s.followersSyncTime = Number.POSITIVE_INFINITY;
+}
+
+function compareSyncs(s: RaftState): void {
+  const { ownSync } = s;
+  if (s.commitIndex >= ownSync.target)
+    s.followersSyncTime = Math.min(s.followersSyncTime, s.now - ownSync.startedAt);
+  const elapsed = ownSync.stop(s.log.durableIndex, s.now);
+  if (elapsed !== undefined) s.slowSyncsTime = isSlowSync(s, elapsed) ? s.slowSyncsTime + elapsed : 0;
+}
+
+function isSlowSync(s: RaftState, elapsed: Micros): boolean {
+  return elapsed >= Math.max(slowSyncMin, slowSyncFactor * s.followersSyncTime);
+}
+
+/** Whether the local disk has long been far slower than those of a majority. The sync in progress counts too. */
+export function isDiskSlow(s: RaftState): boolean {
+  const pending = s.commitIndex >= s.ownSync.target ? s.now - s.ownSync.startedAt : 0;
+  return s.slowSyncsTime + (isSlowSync(s, pending) ? pending : 0) >= slowSyncsTimeMax;
+}
+
+export function forgetSlowSyncs(s: RaftState): void {
+  s.ownSync.cancel();
+  s.slowSyncsTime = 0;
 }

@@ -14,6 +14,7 @@ import {
   traceOwnVote,
   voterValues,
 } from "./state.ts";
+import { areElectionsSlow, electionResultTimeout, noteDelay, silenceMax } from "./timeouts.ts";
 import { leaveTransfer, settleTransfer } from "./transfer.ts";
 import { counts, mayAskForVote, mayLead, mayVoteFor } from "./voters.ts";
 
@@ -28,7 +29,9 @@ function randomBetween(s: RaftState, low: number, high: number): number {
 /** Raft §5.2: a new random timeout each time, so that split votes are rare and soon resolved. */
 export function resetElectionTimer(s: RaftState): void {
   s.hinted = false;
-  s.electionDeadline = s.now + randomBetween(s, s.config.electionTimeoutMin, s.config.electionTimeoutMax);
+  const timeout = randomBetween(s, s.config.electionTimeoutMin, s.config.electionTimeoutMax);
+  s.electionDeadline =
+    s.now + (s.awaitsResult ? electionResultTimeout(s, timeout) : timeout + s.timeoutExtension);
 }
 
 /** The connection to the leader broke. Forget the last contact and start a pre-vote soon. */
@@ -38,8 +41,22 @@ export function leaderLost(s: RaftState): void {
   s.electionDeadline = Math.min(s.electionDeadline, s.now + randomBetween(s, 0, s.config.hintDelayMax));
 }
 
+/** `peer` has failed or abandoned its campaign. If it has our vote, there is no result to wait for. */
+export function candidateLost(s: RaftState, peer: NodeId): void {
+  if (s.awaitsResult && s.votedFor === peer) leaderLost(s);
+}
+
+function electionSucceeded(s: RaftState): void {
+  s.awaitsResult = false;
+  s.failedElections = 0;
+  s.isStallExcused = false;
+}
+
 /** A message from the leader of the current term arrived. */
 export function leaderHeard(s: RaftState): void {
+  if (s.leaderHeardAt !== Number.NEGATIVE_INFINITY)
+    noteDelay(s, s.now - s.leaderHeardAt - s.config.heartbeatInterval);
+  electionSucceeded(s);
   s.leaderHeardAt = s.now;
   s.vetoCount = 0;
   resetElectionTimer(s);
@@ -48,7 +65,7 @@ export function leaderHeard(s: RaftState): void {
 /** Whether there is a live leader, in which case we support no other campaign (dissertation §4.2.3). */
 function hasLiveLeader(s: RaftState): boolean {
   if (s.role === "leader") return true;
-  return s.leader !== "" && s.now - s.leaderHeardAt < s.config.electionTimeoutMin;
+  return s.leader !== "" && s.now - s.leaderHeardAt < s.config.electionTimeoutMin + s.timeoutExtension;
 }
 
 /**
@@ -84,8 +101,19 @@ function stopLeading(s: RaftState, termIncreased: boolean): void {
   resetElectionTimer(s);
 }
 
+function isSavingVote(s: RaftState): boolean {
+  return s.awaitsResult && s.savingSince !== undefined;
+}
+
 /** The election timer fired. */
 export function electionTimeout(s: RaftState): void {
+  // Our vote has not been sent yet. `hardStateSaved` restarts the timer.
+  if (isSavingVote(s)) {
+    s.electionDeadline = Number.POSITIVE_INFINITY;
+    return;
+  }
+  if (s.awaitsResult && !s.hinted) s.failedElections += 1;
+  s.awaitsResult = false;
   const reason = s.hinted ? "hint" : "timeout";
   resetElectionTimer(s);
   if (!mayLead(s)) becomeFollower(s, s.term, "", "timeout");
@@ -96,6 +124,7 @@ export function electionTimeout(s: RaftState): void {
 
 /** Dissertation §9.6: asks whether a campaign could be won before raising the term. */
 function preCampaign(s: RaftState, reason: string): void {
+  if (s.role !== "pre-candidate") s.earlierVotes = s.role === "candidate" ? [...s.votes] : [];
   s.role = "pre-candidate";
   s.leader = "";
   failReads(s);
@@ -123,6 +152,8 @@ export function campaign(s: RaftState, transfer: boolean, reason: string): void 
   resetVerification(s);
   s.role = "candidate";
   s.leader = "";
+  s.awaitsResult = true;
+  s.confirmedAt = s.now;
   failReads(s);
   // `ownVoteSaved` counts our own vote once it is durable; until then a crash could undo it.
   s.votes.clear();
@@ -133,8 +164,17 @@ export function campaign(s: RaftState, transfer: boolean, reason: string): void 
   sendToVoters(s, { type: "request-vote", term, lastIndex, lastTerm, transfer });
 }
 
-/** Term and vote are durable: a candidate's own vote counts from now on. */
-export function ownVoteSaved(s: RaftState): void {
+/** Term and vote are durable, and the messages that waited for them have been sent. */
+export function hardStateSaved(s: RaftState): void {
+  s.saveTime = s.now - (s.savingSince ?? s.now);
+  s.savingSince = undefined;
+  if (s.awaitsResult && s.hinted) leaderLost(s);
+  else if (s.awaitsResult) resetElectionTimer(s);
+  ownVoteSaved(s);
+}
+
+/** A candidate's own vote counts once it is durable. */
+function ownVoteSaved(s: RaftState): void {
   if (s.role !== "candidate" || s.votes.has(s.self)) return;
   s.votes.add(s.self);
   traceOwnVote(s);
@@ -148,6 +188,7 @@ function hasMajority(s: RaftState): boolean {
 }
 
 function becomeLeader(s: RaftState): void {
+  electionSucceeded(s);
   s.role = "leader";
   s.leader = s.self;
   s.votes.clear();
@@ -164,7 +205,10 @@ function canVoteFor(s: RaftState, candidate: NodeId): boolean {
 
 export function onPreVote(s: RaftState, from: NodeId, m: PreVote): void {
   const veto = !hasLiveLeader(s) && shouldVeto(s, m);
+  // The response follows our vote. Granting it would disrupt the leader that this vote elects.
+  const isVoting = isSavingVote(s);
   const granted =
+    !isVoting &&
     mayVoteFor(s, from) &&
     mayAskForVote(s, from) &&
     (m.term > s.term || (m.term === s.term && canVoteFor(s, from))) &&
@@ -175,6 +219,15 @@ export function onPreVote(s: RaftState, from: NodeId, m: PreVote): void {
   send(s, from, veto ? { ...response, veto: true } : response);
   // We vetoed a low-priority candidate, so we must campaign ourselves. Shorten the election timer.
   if (veto && s.role === "follower") leaderLost(s);
+  // The candidate has timed out. One of release 0.3 or earlier then ignores our vote, and can never win.
+  if (isVoting && m.term > s.term) candidateLost(s, from);
+  if (granted && yieldsTo(s, from, m)) becomeFollower(s, s.term, "", "rival");
+}
+
+/** Two nodes whose pre-votes cross would split the vote. The shorter log withdraws, or else the higher id. */
+function yieldsTo(s: RaftState, rival: NodeId, m: PreVote): boolean {
+  if (s.role !== "pre-candidate" || !areElectionsSlow(s) || m.lowPriority === true) return false;
+  return rival < s.self || !isUpToDate(s.log, m);
 }
 
 export function onPreVoteResult(s: RaftState, from: NodeId, m: PreVoteResult): void {
@@ -215,6 +268,7 @@ export function onRequestVote(s: RaftState, from: NodeId, m: RequestVote): void 
 
 function vote(s: RaftState, candidate: NodeId): void {
   if (s.votedFor !== candidate) {
+    s.awaitsResult = true;
     s.votedFor = candidate;
     s.hardStateChanged = true;
   }
@@ -228,9 +282,22 @@ export function onRequestVoteResult(s: RaftState, from: NodeId, m: RequestVoteRe
     becomeFollower(s, m.term, "", "higher-term");
     return;
   }
+  if (m.term === s.term && m.granted) resumeCampaign(s, from);
   if (s.role !== "candidate" || m.term !== s.term || !m.granted) return;
   s.votes.add(from);
   if (hasMajority(s)) becomeLeader(s);
+}
+
+/** A vote stays valid for its whole term. Without late ones, a fast node could not win with a slow voter. */
+function resumeCampaign(s: RaftState, voter: NodeId): void {
+  if (s.role !== "pre-candidate" || !s.earlierVotes.includes(s.self) || s.earlierVotes.includes(voter))
+    return;
+  s.role = "candidate";
+  s.awaitsResult = true;
+  s.votes.clear();
+  for (const earlier of s.earlierVotes) s.votes.add(earlier);
+  resetElectionTimer(s);
+  emitRoleChange(s, "late-vote");
 }
 
 /** Dissertation §3.10: the leader asks this node to campaign immediately. The normal voting rules apply. */
@@ -252,7 +319,7 @@ function heardAt(progress: Progress): number {
  */
 export function checkQuorum(s: RaftState): void {
   const lastHeard = quorumValue(voterValues(s, s.now, Number.NEGATIVE_INFINITY, heardAt));
-  s.quorumDeadline = lastHeard + s.config.electionTimeoutMax;
+  s.quorumDeadline = lastHeard + silenceMax(s);
   if (s.now >= s.quorumDeadline) becomeFollower(s, s.term, "", "check-quorum");
 }
 

@@ -40,6 +40,10 @@ export type Participation = "full" | "learning" | "none";
 export type RaftEvent =
   | { readonly type: "start"; readonly now: Micros }
   | { readonly type: "tick"; readonly now: Micros }
+  /** The timer for the next `tick` fired `span` late, because the process did not run. */
+  | { readonly type: "stalled"; readonly now: Micros; readonly span: Micros }
+  /** A peer took `span` to answer a probe. */
+  | { readonly type: "round-trip"; readonly now: Micros; readonly peer: NodeId; readonly span: Micros }
   | { readonly type: "receive"; readonly now: Micros; readonly from: NodeId; readonly message: Message }
   /**
    * Client entries, in order, appended or rejected as a whole. Effects refer to them by `request`. `more`

@@ -3,6 +3,7 @@ import { HighWaterMark } from "../base/high-water.ts";
 import type { Micros } from "../base/units.ts";
 import type { Intake } from "../io/trace.ts";
 import { CommitNotice } from "./commit-notice.ts";
+import { AckTime } from "./delays.ts";
 
 /**
  * - `probe`: the match point is unknown; one AppendEntries is in flight at a time.
@@ -39,6 +40,7 @@ export class Progress {
   readonly commitNotice: CommitNotice = new CommitNotice();
   /** When the wait for an AppendEntries response started; Infinity if none is in flight. */
   waitingSince: Micros = Number.POSITIVE_INFINITY;
+  readonly ackTime: AckTime = new AckTime();
   inFlightBytes = 0;
   readonly peakInFlightBytes: HighWaterMark = new HighWaterMark();
   inFlightCount = 0;
@@ -87,6 +89,7 @@ export class Progress {
    * be sent.
    */
   seen(index: number, now: Micros): void {
+    this.ackTime.acknowledged(index, now);
     this.free(index, now);
     if (this.state === "probe" && this.probeSent && index >= this.nextIndex - 1) this.beginReplicating(index);
   }
@@ -110,6 +113,7 @@ export class Progress {
 
   /** Like `toProbe`, but waits for the retransmit timeout, because the last attempt just failed. */
   pause(nextIndex: number, now: Micros): void {
+    this.ackTime.stopwatch.cancel();
     this.toProbe(nextIndex);
     this.probeSent = true;
     this.waitingSince = now;
@@ -123,6 +127,7 @@ export class Progress {
 
   /** Handles an acknowledgement. @returns whether matchIndex advanced. */
   accepted(matchIndex: number, now: Micros): boolean {
+    this.ackTime.acknowledged(matchIndex, now);
     this.free(matchIndex, now);
     if (this.state === "probe" && matchIndex >= this.nextIndex - 1) this.beginReplicating(matchIndex);
     if (this.state === "replicate") this.nextIndex = Math.max(this.nextIndex, matchIndex + 1);

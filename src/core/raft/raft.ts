@@ -6,15 +6,16 @@ import type { Trace } from "../io/trace.ts";
 import { commitAtStart } from "./commit.ts";
 import type { RaftConfig, RaftRandom } from "./config.ts";
 import {
+  candidateLost,
   checkQuorum,
   electionTimeout,
+  hardStateSaved,
   leaderLost,
   onPreVote,
   onPreVoteResult,
   onRequestVote,
   onRequestVoteResult,
   onTimeoutNow,
-  ownVoteSaved,
   resetElectionTimer,
   stopParticipating,
 } from "./election.ts";
@@ -37,6 +38,7 @@ import {
 } from "./replication.ts";
 import { onAppendEntriesResult, onHeartbeatResult, onMatchAdvanced, stepDownIfStale } from "./responses.ts";
 import { emitRoleChange, RaftState, saveHardState } from "./state.ts";
+import { noteDelay, onStalled, retransmitTimeout, updateExtension } from "./timeouts.ts";
 import { beginTransfer, settleTransfer, transferTick } from "./transfer.ts";
 import { RaftView } from "./view.ts";
 import { acceptsMessagesFrom, newProgress, onHandshake, traceMembers } from "./voters.ts";
@@ -89,10 +91,17 @@ export class Raft {
         this.synced(event.index);
         return;
       case "saved":
-        ownVoteSaved(s);
+        hardStateSaved(s);
         return;
       case "tick":
         this.tick();
+        return;
+      case "stalled":
+        onStalled(s, event.span);
+        return;
+      case "round-trip":
+        // A leader times its majority instead, so that one distant follower does not count.
+        if (s.leader === "" || s.leader === event.peer) noteDelay(s, event.span);
         return;
       case "start":
         this.start();
@@ -210,6 +219,7 @@ export class Raft {
 
   private tick(): void {
     const s = this.state;
+    updateExtension(s);
     if (s.role !== "leader") {
       forwardTick(s);
       settleTransfer(s);
@@ -229,6 +239,7 @@ export class Raft {
   private peerLost(peer: NodeId): void {
     const s = this.state;
     if (s.role === "follower" && peer === s.leader) leaderLost(s);
+    candidateLost(s, peer);
     const progress = s.progress.get(peer);
     if (progress !== undefined) progress.pause(probeStartIndex(s, progress), s.now);
   }
@@ -276,7 +287,7 @@ export class Raft {
     }
     let earliest = Math.min(s.heartbeatDeadline, s.quorumDeadline);
     for (const progress of s.progress.values()) {
-      const retransmitAt = progress.waitingSince + s.config.retransmitTimeout;
+      const retransmitAt = progress.waitingSince + retransmitTimeout(s, progress);
       earliest = Math.min(earliest, retransmitAt, progress.commitNotice.deadline);
     }
     if (s.transfer !== undefined) earliest = Math.min(earliest, s.transfer.deadline, s.transfer.sendAt);

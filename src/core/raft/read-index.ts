@@ -5,6 +5,7 @@ import type { ReadIndexResult } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { beginRound } from "./replication.ts";
 import { type RaftState, send, traceBacklog, voterValues } from "./state.ts";
+import { silenceMax } from "./timeouts.ts";
 
 /** The spacing between the randomly chosen initial ids of forwarded reads. */
 const forwardIdSpacing = 2 ** 20;
@@ -70,13 +71,18 @@ function roundOf(progress: Progress): number {
   return progress.roundAcked;
 }
 
+/** The latest round that a majority has acknowledged. */
+export function confirmedRound(s: RaftState): number {
+  return quorumValue(voterValues(s, s.round, 0, roundOf));
+}
+
 /**
  * Completes the reads whose round a majority has acknowledged, and starts a round for those that arrived
  * since.
  */
 export function confirmReads(s: RaftState): void {
   while (s.reads.length > 0) {
-    const confirmed = quorumValue(voterValues(s, s.round, 0, roundOf));
+    const confirmed = confirmedRound(s);
     const before = s.reads.length;
     const waiting = s.reads.findIndex((pending) => pending.round > confirmed);
     const ready = s.reads.splice(0, waiting === -1 ? before : waiting);
@@ -101,8 +107,8 @@ function ready(s: RaftState, request: number, index: number): void {
 function forward(s: RaftState): void {
   if (s.readsToForward.length === 0 || s.leader === "") return;
   s.lastForward = s.lastForward === 0 ? firstForwardId(s) : s.lastForward + 1;
-  const deadline = s.now + s.config.electionTimeoutMax;
-  const resendAt = s.now + s.config.heartbeatInterval;
+  const deadline = s.now + silenceMax(s);
+  const resendAt = s.now + s.config.heartbeatInterval + s.timeoutExtension;
   s.forwarded = { id: s.lastForward, requests: s.readsToForward, deadline, resendAt };
   s.readsToForward = [];
   send(s, s.leader, { type: "read-index", term: s.term, request: s.lastForward });

@@ -1,6 +1,6 @@
 import type { NodeId } from "../base/brand.ts";
 import type { Intake } from "../io/trace.ts";
-import { hasDiskLagged } from "./disk-lag.ts";
+import { forgetSlowSyncs, hasDiskLagged, isDiskSlow } from "./disk-lag.ts";
 import { isUpToDate } from "./log.ts";
 import type { PreVote } from "./message.ts";
 import type { RaftState } from "./state.ts";
@@ -64,11 +64,13 @@ export function noteWriteMode(s: RaftState, from: NodeId, intake: Intake): void 
  */
 export function transferIfUnfit(s: RaftState): void {
   if (s.role !== "leader" || s.transfer !== undefined) return;
-  const lags = hasDiskLagged(s);
+  const lags = hasDiskLagged(s) || isDiskSlow(s);
   if (s.intake === "open" && !lags) return;
   // Commit the no-op first, or readers on followers would not learn which entries are committed. The
   // exception is a hung disk, which may prevent that commit.
   if (s.commitIndex < s.termStart && !lags) return;
   const transferee = bestTransferee(s);
+  // A transfer blocks appends, so a failed one is repeated only on new evidence.
+  forgetSlowSyncs(s);
   if (transferee !== "") beginTransfer(s, automaticTransferId, transferee);
 }

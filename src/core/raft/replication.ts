@@ -9,10 +9,18 @@ import {
 } from "../base/entry.ts";
 import type { FaultCode } from "../base/errors.ts";
 import { trimWindow } from "./commit.ts";
-import { clearDiskLag, hasTooManyUnsynced, noteDiskLag, updateDiskLag } from "./disk-lag.ts";
+import {
+  clearDiskLag,
+  forgetSlowSyncs,
+  hasTooManyUnsynced,
+  noteDiskLag,
+  timeSync,
+  updateDiskLag,
+} from "./disk-lag.ts";
 import { majorityHasSpace } from "./disk-space.ts";
 import type { Progress } from "./progress.ts";
 import { type RaftState, saveHardState, send, traceBacklog, traceMatch } from "./state.ts";
+import { retransmitTimeout, silenceMax } from "./timeouts.ts";
 import { mayPropose, newProgress, noteMembers } from "./voters.ts";
 
 /** The leader's side of Raft §5.3; the follower's is in `follower.ts`. */
@@ -28,7 +36,9 @@ export function startLeading(s: RaftState): void {
   }
   s.termStart = s.log.lastIndex + 1;
   clearDiskLag(s);
-  s.quorumDeadline = s.now + s.config.electionTimeoutMax;
+  forgetSlowSyncs(s);
+  s.roundTime.cancel();
+  s.quorumDeadline = s.now + silenceMax(s);
   // Raft §8: a blank no-op at the start of the term, so that the leader finds out which entries are committed.
   appendContents(s, [{ kind: "no-op", body: new Uint8Array(0), session: 0, sequence: 0 }]);
   beginRound(s);
@@ -40,6 +50,7 @@ function appendContents(s: RaftState, contents: readonly EntryContent[]): readon
   const end = { index: log.lastIndex, term: log.lastTerm, chainCrc: log.chainCrc, pos: log.endPos };
   const entries = encodeEntries(end, s.term, contents, s.allocator);
   log.append(entries);
+  timeSync(s);
   noteMembers(s, entries);
   saveHardState(s);
   s.out.push({ type: "append", entries });
@@ -155,7 +166,7 @@ function sendNext(s: RaftState, p: Progress): boolean {
 
 /** A probe carries no entries if the previous one was rejected, or if the follower is unresponsive. */
 function sendsEmptyProbe(s: RaftState, p: Progress): boolean {
-  return p.state === "probe" && (p.probeRejected || s.now - p.heardAt >= s.config.electionTimeoutMax);
+  return p.state === "probe" && (p.probeRejected || s.now - p.heardAt >= silenceMax(s));
 }
 
 function sendAppend(
@@ -169,6 +180,7 @@ function sendAppend(
 ): void {
   p.commitSent = s.commitIndex;
   p.commitNotice.carriedByAppend();
+  if (entries.length > 0) p.ackTime.stopwatch.start(prevIndex + entries.length, s.now);
   if (p.state === "probe") {
     p.probeSent = true;
     p.waitingSince = s.now;
@@ -236,6 +248,7 @@ function sendLoaded(s: RaftState, p: Progress, before: LogEnd, entries: readonly
 /** Starts a heartbeat round, which asks every follower to confirm this leader. */
 export function beginRound(s: RaftState): void {
   s.round += 1;
+  s.roundTime.start(s.round, s.now);
   s.heartbeatDeadline = s.now + s.config.heartbeatInterval;
   // With no followers, heartbeats can be rare. A node that joins later gets the next round.
   if (s.progress.size === 0) s.heartbeatDeadline = s.now + s.config.electionTimeoutMax;
@@ -271,7 +284,7 @@ export function broadcastCommitIndex(s: RaftState): void {
 /** Retransmits to followers that have not responded in time. */
 export function retransmit(s: RaftState): void {
   for (const p of s.progress.values()) {
-    if (s.now - p.waitingSince < s.config.retransmitTimeout) continue;
+    if (s.now - p.waitingSince < retransmitTimeout(s, p)) continue;
     if (p.state === "replicate") {
       p.toProbe(p.matchIndex + 1);
     } else {

@@ -4,10 +4,11 @@ import { updateDiskLag } from "./disk-lag.ts";
 import { becomeFollower } from "./election.ts";
 import type { AppendEntriesResult, AppendRejected, HeartbeatResult } from "./message.ts";
 import type { Progress } from "./progress.ts";
-import { admitEarlyReads, confirmReads } from "./read-index.ts";
+import { admitEarlyReads, confirmedRound, confirmReads } from "./read-index.ts";
 import { noteWriteMode, transferIfUnfit } from "./read-only.ts";
 import { broadcastCommitIndex, pump, pumpAll, sendCommitIndex } from "./replication.ts";
-import type { RaftState } from "./state.ts";
+import { isActive, type RaftState } from "./state.ts";
+import { noteDelay } from "./timeouts.ts";
 import { continueTransfer } from "./transfer.ts";
 import { releaseRemoved } from "./voters.ts";
 
@@ -24,6 +25,8 @@ function progressOfResponder(s: RaftState, from: NodeId, term: number): Progress
   stepDownIfStale(s, term);
   if (s.role !== "leader" || term !== s.term) return undefined;
   const progress = s.progress.get(from);
+  // An outage says nothing about the speed of its disk.
+  if (progress !== undefined && !isActive(s, progress)) progress.ackTime.stopwatch.cancel();
   if (progress !== undefined) progress.heardAt = s.now;
   return progress;
 }
@@ -47,6 +50,7 @@ export function onHeartbeatResult(s: RaftState, from: NodeId, m: HeartbeatResult
   if (progress === undefined) return;
   if (m.round > progress.roundAcked && m.round <= s.round) {
     progress.roundAcked = m.round;
+    if (m.round >= s.roundTime.target) timeRound(s);
     if (s.reads.length > 0) confirmReads(s);
   }
   if (m.matchIndex >= 0) acknowledge(s, progress, m.matchIndex);
@@ -55,6 +59,14 @@ export function onHeartbeatResult(s: RaftState, from: NodeId, m: HeartbeatResult
   progress.lastAckedIndex = m.matchIndex;
   noteWriteMode(s, from, m.intake ?? "open");
   transferIfUnfit(s);
+}
+
+function timeRound(s: RaftState): void {
+  const elapsed = s.roundTime.stop(confirmedRound(s), s.now);
+  if (elapsed === undefined) return;
+  s.confirmedAt = s.now - elapsed;
+  s.isStallExcused = false;
+  noteDelay(s, elapsed);
 }
 
 /** The follower has durably stored this leader's log up to `matchIndex`. */
@@ -82,6 +94,7 @@ export function onMatchAdvanced(s: RaftState): void {
 /** Raft §5.3, last paragraphs: the logs differ, so backtrack by whole terms to where they may agree. */
 function backtrack(s: RaftState, p: Progress, m: AppendRejected): void {
   if (!p.isCurrentRejection(m.rejectedIndex)) return;
+  p.ackTime.stopwatch.cancel();
   const { start } = s.log;
   if (m.rejectedIndex <= start.index) {
     // Probe again periodically until a snapshot has caught the follower up.

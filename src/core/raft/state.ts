@@ -4,11 +4,13 @@ import { HighWaterMark } from "../base/high-water.ts";
 import { kibibyte, type Micros } from "../base/units.ts";
 import type { BacklogEvent, Intake, Role, Trace } from "../io/trace.ts";
 import type { RaftConfig, RaftRandom } from "./config.ts";
+import { RecurringDelay, Stopwatch } from "./delays.ts";
 import type { Effect, Participation, RaftStart } from "./event.ts";
 import { RaftLog } from "./log.ts";
 import type { Member } from "./members.ts";
 import type { Message } from "./message.ts";
 import type { Progress } from "./progress.ts";
+import { silenceMax } from "./timeouts.ts";
 import {
   type Configuration,
   type PeerHandshake,
@@ -81,6 +83,10 @@ export class RaftState {
   votedFor: NodeId | "";
   /** Term or vote differ from the last `save`. */
   hardStateChanged = false;
+  /** When the latest `save` was emitted; undefined once it is durable. */
+  savingSince: Micros | undefined = undefined;
+  /** How long the last one took. */
+  saveTime: Micros = 0;
 
   role: Role = "follower";
   leader: NodeId | "" = "";
@@ -110,10 +116,21 @@ export class RaftState {
   electionDeadline: Micros = Number.POSITIVE_INFINITY;
   /** The election timer was shortened by a hint that the leader is gone. */
   hinted = false;
+  readonly delays: RecurringDelay = new RecurringDelay();
+  /** What those delays add to the election timeouts. */
+  timeoutExtension: Micros = 0;
+  /** A deadline was postponed because this process stalled, and no leader or quorum has been heard since. */
+  isStallExcused = false;
+  /** This node has voted, and its election timer is waiting for the result. */
+  awaitsResult = false;
+  /** Consecutive elections in which this node voted and no leader appeared in time. */
+  failedElections = 0;
   /** The key for the next random value. */
   randomCounter = 0;
   /** Voters that granted the vote or pre-vote in the current campaign. */
   readonly votes: Set<NodeId> = new Set();
+  /** As a pre-candidate: the votes of its campaign in the current term, which has timed out. */
+  earlierVotes: readonly NodeId[] = [];
 
   /** As a leader: the allocator for new records. */
   readonly allocator: SlabAllocator = new SlabAllocator(recordBlockBytes);
@@ -126,6 +143,16 @@ export class RaftState {
   quorumDeadline: Micros = Number.POSITIVE_INFINITY;
   /** As a leader: when the local disk started to lag; Infinity if it is not lagging. */
   diskBehindSince: Micros = Number.POSITIVE_INFINITY;
+  /** As a leader: times the local disk. */
+  readonly ownSync: Stopwatch = new Stopwatch();
+  /** How long the followers took to commit the entry that it times; Infinity until they have. */
+  followersSyncTime: Micros = Number.POSITIVE_INFINITY;
+  /** The total duration of consecutive local syncs that were far slower than that. */
+  slowSyncsTime: Micros = 0;
+  /** As a leader: times heartbeat rounds until a majority has responded. */
+  readonly roundTime: Stopwatch = new Stopwatch();
+  /** As a leader: a majority has responded in this term to a request that was sent at this time. */
+  confirmedAt: Micros = Number.NEGATIVE_INFINITY;
   /** Heartbeat rounds begun in this term. */
   round = 0;
   transfer: Transfer | undefined = undefined;
@@ -181,7 +208,7 @@ export class RaftState {
 
 /** Leader only: whether the follower has responded recently. */
 export function isActive(s: RaftState, progress: Progress): boolean {
-  return s.now - progress.heardAt < s.config.electionTimeoutMax;
+  return s.now - progress.heardAt < silenceMax(s);
 }
 
 /**
@@ -191,6 +218,7 @@ export function isActive(s: RaftState, progress: Progress): boolean {
 export function saveHardState(s: RaftState): void {
   if (!s.hardStateChanged) return;
   s.hardStateChanged = false;
+  s.savingSince = s.now;
   s.out.push({ type: "save", hardState: { term: s.term, votedFor: s.votedFor } });
 }
 
@@ -227,6 +255,7 @@ export function resetVerification(s: RaftState): void {
   s.sentMatchIndex = -1;
   s.seenIndex = -1;
   s.sentSeenIndex = -1;
+  s.leaderHeardAt = Number.NEGATIVE_INFINITY;
 }
 
 /** Traces that this node acknowledges the current leader's log up to `index`. */

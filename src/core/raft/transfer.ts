@@ -3,6 +3,7 @@ import type { FaultCode } from "../base/errors.ts";
 import type { Progress } from "./progress.ts";
 import { pump } from "./replication.ts";
 import { isActive, type RaftState, send, type Transfer } from "./state.ts";
+import { transferTimeout } from "./timeouts.ts";
 import { counts, isVoter } from "./voters.ts";
 
 /** Leadership transfer. Source: dissertation §3.10. */
@@ -13,9 +14,18 @@ export function beginTransfer(s: RaftState, request: number, to: NodeId): void {
     s.out.push({ type: "transferred", request, code });
     return;
   }
-  s.transfer = { request, to, deadline: s.now + s.config.transferTimeout, sendAt: Number.POSITIVE_INFINITY };
-  traceTransfer(s, to, "begun");
   const progress = s.progress.get(to);
+  const timeout = transferTimeout(s, progress);
+  s.transfer = { request, to, deadline: s.now + timeout, sendAt: Number.POSITIVE_INFINITY };
+  s.trace.emit({
+    kind: "transfer",
+    node: s.self,
+    group: s.group,
+    term: s.term,
+    to,
+    change: "begun",
+    timeout,
+  });
   if (progress === undefined) return;
   pump(s, progress);
   continueTransfer(s, progress);
@@ -110,6 +120,6 @@ function reportEnd(s: RaftState, { request, to }: Transfer, code: FaultCode | "o
   traceTransfer(s, to, code === "ok" ? "done" : "failed");
 }
 
-function traceTransfer(s: RaftState, to: NodeId, change: "begun" | "sent" | "done" | "failed"): void {
+function traceTransfer(s: RaftState, to: NodeId, change: "sent" | "done" | "failed"): void {
   s.trace.emit({ kind: "transfer", node: s.self, group: s.group, term: s.term, to, change });
 }

@@ -1,5 +1,6 @@
 import type { NodeId } from "../base/brand.ts";
 import type { TermRun } from "../base/entry.ts";
+import type { Micros } from "../base/units.ts";
 import type { Intake, Role } from "../io/trace.ts";
 import { majorityHasSpace } from "./disk-space.ts";
 import type { Participation } from "./event.ts";
@@ -119,6 +120,16 @@ export class RaftView {
   /** Index of the no-op with which this leader's term began; -1 unless it leads. */
   get termStart(): number {
     return this.state.termStart;
+  }
+
+  /**
+   * No later leader was elected before this time, whatever the members' timeouts are: a majority was still in
+   * this leader's term afterwards. Infinity for the only voter, and -Infinity unless this node leads.
+   */
+  get confirmedAt(): Micros {
+    const { role, self, voters, confirmedAt } = this.state;
+    if (role !== "leader") return Number.NEGATIVE_INFINITY;
+    return voters.length === 1 && voters[0] === self ? Number.POSITIVE_INFINITY : confirmedAt;
   }
 
   /** The target of the current leadership transfer; "" if there is none. */

@@ -48,6 +48,8 @@ function rareText(event: TraceEvent): string {
   switch (event.kind) {
     case "damage":
       return `${event.node} ${corruptionVerbs[event.change]} corrupt ${spanText(event.from, event.to)}`;
+    case "timeouts":
+      return `${event.node} extends its election timeouts by ${event.extension / 1_000} ms`;
     case "intake":
       return event.intake === "open"
         ? `${event.node} accepts appends`

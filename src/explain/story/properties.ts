@@ -12,6 +12,14 @@ export interface Property {
 
 /** The property of each checker. Source: each checker's doc comment in `src/sim/checker`. */
 export const properties: { readonly [checker: string]: Property } = {
+  availability: {
+    subject: "service",
+    sentence: "After a single fault, or on slow hardware, every client operation succeeds within its bound.",
+  },
+  "stable-leader": {
+    subject: "service",
+    sentence: "A group on slow hardware keeps its leader, and replaces a failed one within a few terms.",
+  },
   "latency-budget": {
     subject: "service",
     sentence: "Without faults, an operation takes no more round trips and syncs than its budget.",

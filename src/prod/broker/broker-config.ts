@@ -28,6 +28,7 @@ import {
   type ServiceSettings,
   serviceSettingsOf,
 } from "../config/service-keys.ts";
+import { readTiming, type Timing, timingRules } from "../config/timing-keys.ts";
 import { readServerTls, servingOn, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 import { type AclSettings, aclRules, readAclSettings } from "./access/acl-settings.ts";
@@ -61,6 +62,7 @@ export interface BrokerSettings extends ServiceSettings {
   readonly vipPort: number | undefined;
   /** `diskSpaceWarningLevelRatio`, if it is set. */
   readonly diskPercentMax: number | undefined;
+  readonly timing?: Timing;
   readonly compatibleWith?: Release | undefined;
   readonly warnings: readonly string[];
 }
@@ -105,6 +107,7 @@ const rules = {
   ...messagingRules,
   ...tlsRules,
   ...consumerRules,
+  ...timingRules,
   ...logRules,
   ...holdRules,
   ...httpRules,
@@ -147,6 +150,7 @@ export function loadBrokerSettings(
   const tls = readServerTls(config, servingOn(listeners, self, true));
   const settings = {
     ...serviceSettingsOf(config),
+    timing: readTiming(config),
     compatibleWith: config.get("compatibleWith") || undefined,
     cluster: config.get("brokerClusterName"),
     name,

@@ -189,7 +189,7 @@ export class BrokerServer {
       groups,
       readOnly: false,
       compatibleWith: settings.compatibleWith,
-      limits: { ...defaultLimits, checkpointBytes },
+      limits: { ...defaultLimits, ...settings.timing, checkpointBytes },
     });
     defineBrokerMetrics(metrics.registry, this.service);
   }

@@ -15,6 +15,7 @@ import {
   wholeNumber,
 } from "../config/rules.ts";
 import { holdRule, logRules } from "../config/service-keys.ts";
+import { timingSettings } from "../config/timing-keys.ts";
 
 type LimitName = Exclude<keyof NodeLimits, "snapshotReadBytes"> & string;
 
@@ -90,9 +91,8 @@ function limit(
   doc: string,
 ): ConfigKey {
   const scale = unit === "Ms" ? 1_000 : 1;
-  const named: { readonly [limit: string]: string } = { heartbeatInterval: "heartBeatTimeIntervalMs" };
   const timed = /^(.*?)(Min|Max)?$/.exec(name);
-  const key = named[name] ?? (unit === "Ms" ? `${timed?.[1]}Ms${timed?.[2] ?? ""}` : name);
+  const key = unit === "Ms" ? `${timed?.[1]}Ms${timed?.[2] ?? ""}` : name;
   return define(key, {
     rule: wholeNumber(min, max, defaultLimits[name] / scale, multipleOf),
     doc,
@@ -218,39 +218,8 @@ const nodeKeys: { readonly [Key in keyof NodeValues]: KeyOptions<NodeValues[Key]
 };
 
 const limitKeys: readonly ConfigKey[] = [
-  limit("heartbeatInterval", "Ms", [1, 60_000], "Interval between a leader's heartbeats."),
-  limit(
-    "electionTimeoutMin",
-    "Ms",
-    [2, 600_000],
-    "Shortest time without a leader before a follower campaigns.",
-  ),
-  limit(
-    "electionTimeoutMax",
-    "Ms",
-    [2, 600_000],
-    "Longest time without a leader before a follower campaigns.",
-  ),
-  limit(
-    "hintDelayMax",
-    "Ms",
-    [0, 60_000],
-    "Longest delay before a pre-vote after the connection to the leader breaks.",
-  ),
-  limit("transferTimeout", "Ms", [10, 600_000], "A leadership transfer is aborted after this long."),
-  limit(
-    "retransmitTimeout",
-    "Ms",
-    [10, 600_000],
-    "Entries that a follower has not acknowledged are resent after this long.",
-  ),
-  limit("reconnectDelayMin", "Ms", [1, 600_000], "Initial delay before reconnecting to a peer."),
-  limit("reconnectDelayMax", "Ms", [1, 600_000], "Longest delay before reconnecting to a peer."),
-  limit(
-    "helloInterval",
-    "Ms",
-    [10, 600_000],
-    "Interval between handshake attempts with a peer that has not responded.",
+  ...timingSettings.map(({ key, limit: name, rule, doc }) =>
+    define(key, { rule, doc, limit: { name, scale: 1_000 } }),
   ),
   limit(
     "repairInterval",

@@ -19,6 +19,7 @@ import { type Environment, variablesOf } from "../config/environment.ts";
 import { misspeltVariables } from "../config/key-table.ts";
 import { ConfigReader, type Setting } from "../config/reader.ts";
 import { holdVariable } from "../config/service-keys.ts";
+import { checkRatios, type KeyRatio, timingRatios } from "../config/timing-keys.ts";
 import { readServerTls } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 import { brokerKeys, type ConfigKey, configKeys, type NodeConfigValues, nodeRules } from "./config-keys.ts";
@@ -221,11 +222,8 @@ function checkPeers(config: Config, peers: readonly PeerAddress[], self: string 
     config.wrong("dLegerSelfId", `one of the ids in dLegerPeers (${ids.join(", ")})`);
 }
 
-/** Pairs of limits that must satisfy `low * ratio <= high`. */
-const limitRatios: readonly (readonly [low: string, high: string, ratio: number])[] = [
-  ["heartBeatTimeIntervalMs", "electionTimeoutMsMin", 2],
-  ["electionTimeoutMsMin", "electionTimeoutMsMax", 1],
-  ["reconnectDelayMsMin", "reconnectDelayMsMax", 1],
+const limitRatios: readonly KeyRatio<string>[] = [
+  ...timingRatios,
   ["reserveBytes", "segmentBytes", 2],
   // When a leader's unsynced backlog is full, at least half of it is committed, and the leader then transfers
   // leadership.
@@ -241,11 +239,6 @@ function checkedLimits(config: Config): NodeLimits {
     const value = limit === undefined ? undefined : numberOf(key);
     if (limit !== undefined && value !== undefined) limits[limit.name] = value * limit.scale;
   }
-  for (const [low, high, ratio] of limitRatios) {
-    const [below, above] = [numberOf(low), numberOf(high)];
-    if (below === undefined || above === undefined || below * ratio <= above) continue;
-    const share = ratio === 1 ? "at most" : "at most half of";
-    config.wrong(low, `${share} ${high}, which is ${above}`);
-  }
+  checkRatios(config, limitRatios);
   return limits;
 }

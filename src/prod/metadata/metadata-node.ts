@@ -121,7 +121,7 @@ export class MetadataNode {
       groups,
       readOnly: false,
       compatibleWith: config.compatibleWith,
-      limits: { ...defaultLimits, ...startupReads },
+      limits: { ...defaultLimits, ...config.timing, ...startupReads },
     };
     this.raft.create(nodeConfig, network);
     defineMetadataMetrics(metrics.registry, this.service, refusalLog.counts);

@@ -20,6 +20,7 @@ import {
   type ServiceSettings,
   serviceSettingsOf,
 } from "../config/service-keys.ts";
+import { readTiming, type Timing, timingRules } from "../config/timing-keys.ts";
 import { readServerTls, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 import { authenticationRules, readAuthentication } from "./authentication-config.ts";
@@ -52,6 +53,7 @@ export interface ZookeeperConfig extends ServiceSettings {
   readonly serverId: number;
   /** All servers in id order, including this one; empty for a standalone server. */
   readonly servers: readonly ZookeeperServer[];
+  readonly timing?: Timing;
   readonly compatibleWith?: Release | undefined;
   readonly warnings: readonly string[];
 }
@@ -95,6 +97,7 @@ const rules = {
   "DigestAuthenticationProvider.superDigest": anyText(),
   ...authenticationRules,
   ...tlsRules,
+  ...timingRules,
   ...logRules,
   ...holdRules,
   ...httpRules,
@@ -134,6 +137,7 @@ export function loadZookeeperConfig(file: string, environment: Environment = pro
     .map((word) => word.trim());
   const loaded: ZookeeperConfig = {
     ...serviceSettingsOf(config),
+    timing: readTiming(config),
     compatibleWith: config.get("compatibleWith") || undefined,
     dataDir,
     dataLogDir: dataLogDirOf(config, dataDir),

@@ -59,6 +59,8 @@ export class TraceLog implements Trace {
     if (event.kind === "role") more = this.admitRole(event);
     else if (event.kind === "refuse")
       more = this.rateLimiter.admit(`${event.group} ${event.code} ${event.peer}`, refusalLogIntervalMs);
+    else if (event.kind === "timeouts")
+      more = this.rateLimiter.admit(`${event.group} timeouts ${event.extension > 0}`, peerLogIntervalMs);
     else if (event.kind === "client")
       more = this.rateLimiter.admit(`${event.group} client ${event.change}`, refusalLogIntervalMs);
     else if (event.kind === "peer" && (event.change === "refused" || event.change === "surplus"))
@@ -145,6 +147,13 @@ function logLineOf(event: TraceEvent): readonly [Level, string] | undefined {
       if (event.standing === "wiped" && event.reason === "adopted")
         return ["info", "joined a new group; waiting for its other nodes before voting"];
       return [standingLevels[event.standing], `node state is now ${event.standing}: ${event.reason}`];
+    case "timeouts":
+      return event.extension === 0
+        ? ["info", "the election timeouts are as configured again"]
+        : [
+            "info",
+            `extended the election timeouts by ${event.extension / 1_000} ms: the network or a CPU is slow`,
+          ];
     case "intake":
       return intakeLines[event.intake];
     case "disk":

@@ -79,6 +79,8 @@ export function coreNode(
     ...limits,
     sessionsMax: limits.sessionsMax + spec.sessionsAside,
     checkpointBytes: spec.checkpointBytes,
+    electionTimeoutMin: limits.electionTimeoutMin + (spec.timeoutOffset ?? 0),
+    electionTimeoutMax: limits.electionTimeoutMax + (spec.timeoutOffset ?? 0),
   };
   const { keepBytes } = spec.varyLimits?.(spec, ["keepBytes"]) ?? spec;
   return new Node(

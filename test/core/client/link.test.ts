@@ -24,7 +24,7 @@ class Silent {
   readonly link = new NodeLink(
     peer,
     config,
-    { connection: 0, request: 1, cluster: "" },
+    { connection: 0, request: 1, cluster: "", writeTime: 0 },
     new Backoff({ min: 1, max: 1 }, () => 0),
   );
   now: Micros = second;
@@ -126,6 +126,19 @@ describe("a client's timeout for a silent node", () => {
   it("is short for small appends, however often the node was silent", () => {
     const node = new Silent();
     for (let n = 0; n < 5; n++) expect(node.patience(append(1_000))).to.equal(800 * millisecond);
+  });
+
+  it("grows for appends to a node that answers pings, whose disk may be slow", () => {
+    const node = new Silent();
+    const waits = [1, 2, 3, 4].map(() => {
+      node.greeted(0);
+      node.link.request(append(10), ignoringWaiter, node.turn);
+      const waited = node.untilGivenUp();
+      node.link.drop(node.turn, new LogError("unavailable", "slow"), true);
+      return waited / second;
+    });
+    expect(waits).to.deep.equal([3, 9, 15, 15]);
+    expect(node.patience(append(10))).to.equal(800 * millisecond);
   });
 
   it("covers the transfer time of a large append", () => {

@@ -38,6 +38,17 @@ const cluster = {
 };
 const common = { "logLevel=WARNING": { logLevel: "warn" }, "compatibleWith=3": "0.2 or 0.3" };
 const http = { "httpPort=9100": { httpPort: 9_100 }, "httpHost=127.0.0.2": { httpHost: "127.0.0.2" } };
+const timing = {
+  "heartBeatTimeIntervalMs=151": "at most half of electionTimeoutMsMin",
+  "electionTimeoutMsMin=500": { "timing.electionTimeoutMin": 500_000 },
+  "electionTimeoutMsMax=900": { "timing.electionTimeoutMax": 900_000 },
+  "hintDelayMsMax=7": { "timing.hintDelayMax": 7_000 },
+  "transferTimeoutMs=70": { "timing.transferTimeout": 70_000 },
+  "retransmitTimeoutMs=70": { "timing.retransmitTimeout": 70_000 },
+  "reconnectDelayMsMin=70": { "timing.reconnectDelayMin": 70_000 },
+  "reconnectDelayMsMax=700": { "timing.reconnectDelayMax": 700_000 },
+  "helloIntervalMs=70": { "timing.helloInterval": 70_000 },
+};
 /** These only take effect with other keys, and are tested with those. */
 const dependent = [
   "allowInsecure",
@@ -56,6 +67,7 @@ const servers: { readonly [server in Server]: Expected } = {
     effects: {
       ...common,
       ...http,
+      ...timing,
       "dataDir=/srv/a": { dataDir: "/srv/a", dataLogDir: "/srv/a" },
       "dataLogDir=/srv/b": { dataLogDir: "/srv/b" },
       "clientPort=2190": { "listeners[0].address": "127.0.0.1:2190" },
@@ -185,6 +197,7 @@ const servers: { readonly [server in Server]: Expected } = {
     effects: {
       ...common,
       ...http,
+      ...timing,
       "brokerClusterName=a": { cluster: "a" },
       "brokerName=a": { name: "a" },
       "brokerIP1=127.0.0.2": { host: "127.0.0.2" },

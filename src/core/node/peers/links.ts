@@ -41,6 +41,8 @@ export interface LinkGroup {
    */
   frame(hello: Hello, type: GroupFrameType, reader: ByteReader): void;
   peerUp(peer: NodeId): void;
+  /** The peer took `span` to answer a probe. */
+  roundTrip(peer: NodeId, span: Micros): void;
   /** Its process is probably gone: the connection was reset or refused. */
   peerLost(peer: NodeId): void;
   refusedBy(peer: NodeId, refusal: Refusal): void;

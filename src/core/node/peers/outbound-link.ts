@@ -40,6 +40,7 @@ export class OutboundLink implements ConnectionEvents {
   private randomCounter = 0;
   private checks = 0;
   private unanswered = 0;
+  private probedAt: Micros = 0;
   private timer: Timer | undefined;
   private stopped = false;
 
@@ -74,6 +75,7 @@ export class OutboundLink implements ConnectionEvents {
     this.checks += 1;
     const probe = this.checks % probeEvery === 0;
     if (probe) {
+      if (this.unanswered === 0) this.probedAt = this.options.ports.clock.monotonic();
       this.unanswered += 1;
       if (this.unanswered > unansweredMax) return this.reconnect("timeout");
     }
@@ -123,6 +125,7 @@ export class OutboundLink implements ConnectionEvents {
         `${this.options.address} identifies as ${hello.from}, not as ${this.options.peer}`,
       );
     }
+    if (this.unanswered > 0 && this.options.lane === "control") this.reportRoundTrip();
     this.unanswered = 0;
     const refusal = group.onHello(hello);
     if (refusal !== undefined) {
@@ -134,6 +137,11 @@ export class OutboundLink implements ConnectionEvents {
     const isNew = !this.welcomed.has(group.group);
     this.welcomed.set(group.group, hello.incarnation);
     if (isNew) group.peerUp(this.options.peer);
+  }
+
+  private reportRoundTrip(): void {
+    const { groups, peer, ports } = this.options;
+    for (const group of groups) group.roundTrip(peer, ports.clock.monotonic() - this.probedAt);
   }
 
   /**

@@ -1,6 +1,7 @@
 import type { NodeId } from "../../../core/base/brand.ts";
 import { type Micros, second } from "../../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../../core/io/trace.ts";
+import { longerTimeouts } from "../../unequal-limits.ts";
 import type { Checker, Report } from "../checker.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
@@ -17,7 +18,7 @@ const deposedWithin: Micros = 4 * second;
  */
 export class DeposedStepsDown implements Checker {
   readonly name = "deposed-steps-down";
-  readonly kinds: readonly TraceKind[] = ["role", "recovered", "fault", "sync"];
+  readonly kinds: readonly TraceKind[] = ["role", "recovered", "fault", "sync", "timeouts"];
   private readonly report: Report;
   private readonly model: ClusterModel;
   /** Running leaders whose majority has moved to newer terms, and since when. */
@@ -28,6 +29,10 @@ export class DeposedStepsDown implements Checker {
    * meaningless.
    */
   private readonly down = new Set<Member>();
+  /** The most that each member has added to its election timeout since it started, because of measured delays. */
+  private readonly extensions = new Map<Member, Micros>();
+  /** What each node's configuration adds. */
+  private readonly configured = new Map<NodeId | "", Micros>();
   /** When the first deposed leader becomes overdue. */
   private overdueAt: Micros = Number.POSITIVE_INFINITY;
 
@@ -38,6 +43,12 @@ export class DeposedStepsDown implements Checker {
 
   onEvent(event: TraceEvent, at: Micros): void {
     if (at > this.overdueAt) this.failOverdue(at);
+    if (event.kind === "timeouts") {
+      const member = this.model.of(event);
+      this.extensions.set(member, Math.max(event.extension, this.extensions.get(member) ?? 0));
+    } else if (event.kind === "recovered") this.extensions.delete(this.model.of(event));
+    else if (event.kind === "fault" && event.fault === longerTimeouts)
+      this.configured.set(event.node, Number(event.detail));
     if (event.kind === "recovered") this.down.delete(this.model.of(event));
     if (event.kind === "role" || event.kind === "recovered") {
       for (const member of this.model.group(event.group).members) this.update(member, at);
@@ -69,8 +80,10 @@ export class DeposedStepsDown implements Checker {
   }
 
   private failOverdue(at: Micros): void {
-    for (const [{ node, term, group }, since] of this.deposed) {
-      if (at - since <= deposedWithin) continue;
+    for (const [member, since] of this.deposed) {
+      const { node, term, group } = member;
+      const extra = (this.extensions.get(member) ?? 0) + (this.configured.get(node) ?? 0);
+      if (at - since <= deposedWithin + extra) continue;
       this.report.fail({
         checker: this.name,
         kind: "liveness",

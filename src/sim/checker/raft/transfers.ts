@@ -6,7 +6,7 @@ import type { Checker, Report } from "../checker.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 /** The transfer timeout on the slowest clock, plus time for a heartbeat to notice that it has expired. */
-const openMax: Micros = simulatedLimits.transferTimeout * 1.2 + 2 * simulatedLimits.heartbeatInterval;
+const openMax = ({ timeout }: OpenTransfer): Micros => timeout * 1.2 + 2 * simulatedLimits.heartbeatInterval;
 
 interface OpenTransfer {
   readonly to: NodeId;
@@ -16,6 +16,7 @@ interface OpenTransfer {
    */
   readonly term: number;
   since: Micros;
+  readonly timeout: Micros;
   /** The transferee was asked to campaign. */
   sent: boolean;
   /** A newer term has begun. The outcome must be reported once its leader is known. */
@@ -71,7 +72,8 @@ export class ValidTransfer implements Checker {
     const open = this.open.get(member);
     if (event.change === "begun") {
       if (open?.termEnded === true) this.failUnreported(member, open);
-      this.open.set(member, { to: event.to, term: event.term, since: at, sent: false, termEnded: false });
+      const { to, term, timeout = simulatedLimits.transferTimeout } = event;
+      this.open.set(member, { to, term, timeout, since: at, sent: false, termEnded: false });
     } else if (event.change === "sent") {
       if (open !== undefined) open.sent = true;
       const target = member.group.member(event.to);
@@ -81,11 +83,11 @@ export class ValidTransfer implements Checker {
           `requested a campaign from ${event.to}, which does not have its whole log`,
           `It leads term ${event.term} with a log up to ${member.lastIndex}; ${event.to} has acknowledged up to ${target.ackedIndex}.`,
         );
-      } else if (open !== undefined && at - open.since > openMax) {
+      } else if (open !== undefined && at - open.since > openMax(open)) {
         this.fail(
           member,
           `is still transferring leadership to ${event.to}, ${at - open.since} us after it began`,
-          `It must abort after ${simulatedLimits.transferTimeout} us and accept entries again.`,
+          `It must abort after ${open.timeout} us and accept entries again.`,
         );
       }
     } else {
@@ -117,7 +119,7 @@ export class ValidTransfer implements Checker {
 
   atEnd(): void {
     for (const [member, open] of this.open) {
-      if (open.termEnded && this.now - open.since > openMax) this.failUnreported(member, open);
+      if (open.termEnded && this.now - open.since > openMax(open)) this.failUnreported(member, open);
     }
   }
 

@@ -246,6 +246,12 @@ export class ServerMonitor implements ServerView {
       get leads() {
         return log.leads;
       },
+      get term() {
+        return log.term;
+      },
+      get confirmedAt() {
+        return log.confirmedAt;
+      },
       get isMember() {
         return log.isMember;
       },

@@ -58,6 +58,10 @@ export class InProcessLog {
       get leads() {
         return leads();
       },
+      term: 1,
+      get confirmedAt() {
+        return leads() ? Number.POSITIVE_INFINITY : Number.NEGATIVE_INFINITY;
+      },
       hasLeader: true,
       isMember: true,
       requireFormat: () => this.isUpgraded,

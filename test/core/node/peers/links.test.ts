@@ -107,6 +107,7 @@ class Dialling {
         refused: () => undefined,
         refusedBy: () => undefined,
         peerUp: () => undefined,
+        roundTrip: () => undefined,
         peerLost: () => undefined,
       } as unknown as LinkGroup,
     ]) as [GroupId, LinkGroup][];

@@ -1,0 +1,79 @@
+import { required } from "../../core/base/assert.ts";
+import { groupId } from "../../core/base/brand.ts";
+import { wait } from "../../core/base/task.ts";
+import { type Micros, mebibyte, second } from "../../core/base/units.ts";
+import { worldDice } from "../dice.ts";
+import { coreNode, simulatedLimits } from "../log/core-node.ts";
+import type { FaultControls } from "../nemesis/fault-controls.ts";
+import type { CreateService } from "../service.ts";
+import { connectToLog, useLog } from "./clients.ts";
+import { conditions } from "./conditions.ts";
+import { GapMeter } from "./gap-meter.ts";
+import { StableLeaders } from "./stable-leaders.ts";
+
+const group = groupId("log");
+/** Creating a segment takes several syncs, and is as rare here as in production. */
+const limits = { ...simulatedLimits, segmentBytes: mebibyte, aheadBytes: mebibyte / 4 };
+const slowAt: Micros = 3 * second;
+const adaptedAt: Micros = 13 * second;
+const transferAt: Micros = 25 * second;
+const crashAt: Micros = 42 * second;
+const electionsMax = 3;
+
+/** The hardware becomes slow. The group must keep its leader, transfer the leadership, and survive the leader's crash. */
+export const onSlowHardware: CreateService = (world) => {
+  const dice = worldDice(world, "slow-hardware");
+  const meter = new GapMeter(world, { why: "the servers are starting", perWrite: 0, extra: 5 * second });
+  const leaders = new StableLeaders(world);
+  const operator = connectToLog(world, group);
+
+  function injectFaults(faults: FaultControls): void {
+    const condition = required(conditions[faults.seed % conditions.length], "every seed has a condition");
+    const phase = (at: Micros, what: string, elections: number, begin?: () => void): void =>
+      world.at(at, () => {
+        if (meter.isFinished) return;
+        const why = `${condition.name}, and ${what}`;
+        meter.allow({
+          why,
+          perWrite: condition.writeTime,
+          extra: elections > 0 ? condition.failoverTime : 0,
+        });
+        leaders.allow(group, elections, why);
+        begin?.();
+      });
+    phase(slowAt, "that has just begun", electionsMax, () =>
+      condition.begin(world.world.settings, faults, dice),
+    );
+    phase(adaptedAt, "nothing has failed", 0);
+    if (condition.isSteady)
+      phase(transferAt, "the leadership is transferred", 1, () => {
+        const { node } = dice.pick(
+          (world.machines["log"] ?? []).filter(({ node }) => node !== faults.leaderOf(group)),
+        );
+        const transfer = wait<void>((done) => operator.transfer(node, { timeout: 60 * second }, done));
+        meter.run(meter.measure("leadership transfer", 1, transfer));
+      });
+    phase(crashAt, "the leader has crashed", electionsMax, () => {
+      const leader = faults.leaderOf(group);
+      if (leader === undefined) return meter.fail(`${group} has no leader`);
+      faults.crash(leader, { how: dice.pick(["kill", "kill", "power"]) });
+    });
+  }
+
+  return {
+    roles: {
+      log: { createNode: (spec, ports) => coreNode(spec, ports, undefined, limits), groups: [group] },
+    },
+    checkers: [leaders],
+    restWithin: 120 * second,
+    get acked() {
+      return meter.acked;
+    },
+    start: () => useLog(meter, world, group),
+    injectFaults,
+    finish: () => {
+      meter.isFinished = true;
+    },
+    waitingFor: () => meter.waitingFor(),
+  };
+};
