@@ -17,6 +17,8 @@ export class FailedAllocations {
 
   removed(path: string): void {
     if (this.stages.get(path) === "told") this.stages.set(path, "removed");
+    // After a truncation, the process creates an earlier segment again, and forgets the failure.
+    else if (/\/segment-\d+$/.test(path)) this.onSpaceFreed();
   }
 
   syncs(): void {
