@@ -22,6 +22,7 @@ export const store: Scenario = {
   },
   disturbances: {
     crashNode: { min: 50 * millisecond, max: 1 * second },
+    interleave: { about: 500 * millisecond },
     secondFault: { about: 4 * second },
   },
 };

@@ -198,11 +198,16 @@ export class LogFiles {
    * @returns undefined if there is no segment to recycle.
    */
   *recycle(number: number): Task<Segment | undefined> {
-    const [recycledNumber] = this.recycled;
+    // Take it first, because `removeRecycled` may run during the rename.
+    const recycledNumber = this.recycled.shift();
     if (recycledNumber === undefined) return undefined;
     assert(recycledNumber < number, "a recycled file gets a higher segment number");
-    yield* wait<void>((done) => this.disk.rename(this.path(recycledNumber), this.path(number), done));
-    this.recycled.shift();
+    try {
+      yield* wait<void>((done) => this.disk.rename(this.path(recycledNumber), this.path(number), done));
+    } catch (error) {
+      this.recycled.unshift(recycledNumber);
+      throw error;
+    }
     yield* this.syncDirectory();
     return yield* this.open(number);
   }

@@ -86,6 +86,8 @@ export class StoreDriver {
     }
     for (const { first, last } of damage) this.checkCorrupt(first, last);
     this.appliedIndex = start.index;
+    // The next segment is being prepared just now.
+    if (damage.length === 0 && run.between(0, 3) === 0) yield* this.lendSpace(store);
     if (run.between(0, 1) === 0) yield* repairWithRaft(run, store, recovered);
     else {
       this.truncateInCorruption(store);
