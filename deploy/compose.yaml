@@ -56,6 +56,7 @@ x-bookie: &bookie
 
 x-broker: &broker
   <<: *server
+  stop_grace_period: 45s
   command:
     - |
       cat > /tmp/broker.conf <<END
@@ -66,6 +67,7 @@ x-broker: &broker
       dLegerSelfId=n$$NUMBER
       brokerIP1=broker$$NUMBER
       listenPort=10911
+      drainSeconds=35
       storePathRootDir=/var/lib/quorumlog/store
       httpHost=0.0.0.0
       httpPort=9000

@@ -1,6 +1,7 @@
 import type { Scenario } from "#sim/scenario";
 import { bitRot } from "./bit-rot.ts";
 import { brokerBacklog } from "./broker-backlog.ts";
+import { brokerDrain } from "./broker-drain.ts";
 import { brokerFailover } from "./broker-failover.ts";
 import { brokerPartition } from "./broker-partition.ts";
 import { brokerRestart } from "./broker-restart.ts";
@@ -77,6 +78,7 @@ export const scenarios: readonly Scenario[] = [
   brokerFailover,
   brokerPartition,
   brokerRestart,
+  brokerDrain,
   brokerUpgrade,
   brokerBacklog,
   ledgerFailover,

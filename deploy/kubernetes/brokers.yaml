@@ -118,7 +118,8 @@ spec:
       labels: { app: quorumlog-broker }
     spec:
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 15
+      # Longer than drainSeconds, which covers the 30 s for which Apache's clients cache a route.
+      terminationGracePeriodSeconds: 45
       securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
       topologySpreadConstraints:
         - maxSkew: 1
@@ -140,6 +141,7 @@ spec:
               dLegerSelfId=n$POD_INDEX
               brokerIP1=broker-$POD_INDEX.broker
               listenPort=10911
+              drainSeconds=35
               storePathRootDir=/var/lib/quorumlog/store
               httpHost=0.0.0.0
               httpPort=9000

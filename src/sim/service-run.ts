@@ -88,7 +88,13 @@ export class ServiceRun {
     const faults = new ActiveFaults();
     if (scenario.createService !== undefined) world.trace.add(faults);
     const undisturbedSince = (processes: readonly string[]): Micros => faults.undisturbedSince(processes);
-    const controls: Pick<ServiceWorld, "diskOf" | "restart"> = {
+    const controls: Pick<ServiceWorld, "diskOf" | "restart" | "shutDown"> = {
+      shutDown: (node, exited) =>
+        cluster.shutDown(node, () =>
+          exited(() => {
+            if (!cluster.isUp(node)) cluster.start(node);
+          }),
+        ),
       diskOf: (node) => cluster.diskOf(node),
       restart: (node, how = "kill") => {
         if (cluster.crash(node, how)) cluster.start(node);

@@ -103,6 +103,8 @@ export interface ServiceWorld extends WorkloadWorld {
   diskOf(node: NodeId): DiskWorld;
   /** Kills a machine's process and starts it again, as its supervisor would. Call it from `at`. */
   restart(node: NodeId, how?: "kill" | "power"): void;
+  /** Stops a process gracefully. Call it, and `start`, from `at`. */
+  shutDown(node: NodeId, exited: (start: () => void) => void): void;
 }
 
 /**

@@ -32,6 +32,7 @@ export async function runBroker(name: string, file: string, nameServers?: string
     return {
       logLevel: settings.logLevel,
       warnings: settings.warnings,
+      drainSeconds: settings.drainSeconds,
       create: (logger) => ({
         start: async () => {
           server = await BrokerServer.open(settings, logger);

@@ -2,6 +2,7 @@ import * as path from "node:path";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { root } from "../../prod/base/invocation.ts";
 import { commandLines } from "../../prod/base/platform.ts";
+import { drainSecondsMax } from "../../prod/config/service-keys.ts";
 import { runAndReport } from "../command/report.ts";
 import { showUsage } from "../command/show-usage.ts";
 import { type Command, dispatch } from "../command/table.ts";
@@ -12,8 +13,8 @@ const programs: { readonly [name: string]: string } = {
   proxy: "mqproxy",
 };
 const pollMs = 100;
-/** A service kills itself if it has not stopped within 10 s. */
-const exitMsMax = 15_000;
+/** A service kills itself if it has not stopped within 10 s, or soon after its `drainSeconds`. */
+const stopMsMax = 15_000;
 
 /** The processes of this installation that run a program. */
 function running(program: string): readonly number[] {
@@ -48,6 +49,7 @@ async function shutDown(program: string): Promise<number> {
   process.stdout.write(`The ${program}(${pids.join(" ")}) is running...\n`);
   for (const pid of pids) process.kill(pid, "SIGTERM");
   process.stdout.write(`Send shutdown request to ${program}(${pids.join(" ")}) OK\n`);
+  const exitMsMax = stopMsMax + (program === "mqbroker" ? drainSecondsMax * 1_000 : 0);
   for (const deadline = performance.now() + exitMsMax; running(program).some((pid) => pids.includes(pid)); ) {
     if (performance.now() > deadline) {
       process.stderr.write(`${program} has not exited within ${exitMsMax / 1_000} s\n`);

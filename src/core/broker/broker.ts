@@ -3,6 +3,7 @@ import type { Task } from "../base/task.ts";
 import { type Micros, second } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
+import type { MemberNetwork } from "../io/member-network.ts";
 import type { TaskHealth } from "../io/task-health.ts";
 import type { AcceptedEvents, WireConnection } from "../io/wire.ts";
 import type { BrokerAcl } from "./access/acl.ts";
@@ -20,6 +21,11 @@ import { Pulls } from "./consume/pulls.ts";
 import { QueueLocks } from "./consume/queue-locks.ts";
 import { type BrokerContext, needsUpgrade, notLeader, tooManyTopics } from "./context.ts";
 import { DiskGuard } from "./disk-guard.ts";
+import { Forwarder } from "./forward/forwarder.ts";
+import { forwardedCodes } from "./forward/frames.ts";
+import type { ForwardingHost } from "./forward/host.ts";
+import { ProducerActivity } from "./forward/producer-activity.ts";
+import { ForwardReceiver } from "./forward/receiver.ts";
 import { MessageIndex } from "./index/message-index.ts";
 import { IndexRebuilder } from "./index/rebuilder.ts";
 import { LeaderWork } from "./leader-work.ts";
@@ -29,7 +35,7 @@ import { aboutBrokerGroup } from "./objects.ts";
 import { defaultOperationSettings, type OperationSettings } from "./operation-settings.ts";
 import { sendReply } from "./produce/replies.ts";
 import { Sends } from "./produce/sends.ts";
-import { AddresseeCheck } from "./protocol/addressee.ts";
+import { AddresseeCheck, groupIdFields } from "./protocol/addressee.ts";
 import { defaultTopic, requests, responseCodes } from "./protocol/codes.ts";
 import { decodeMessage, type Host } from "./protocol/message.ts";
 import type { Fields, RemotingCommand } from "./protocol/remoting.ts";
@@ -43,7 +49,17 @@ import { respondAfter } from "./steps.ts";
 import { TransactionChecks } from "./transactions/transaction-checks.ts";
 import { Transactions } from "./transactions/transactions.ts";
 
-export interface BrokerOptions {
+type Accept = (connection: WireConnection) => AcceptedEvents;
+
+export interface ForwardingPorts {
+  readonly members: () => MemberNetwork;
+  /** Receives an exception that failed one forwarded request. Without it, the exception is thrown again. */
+  readonly contained?: ((error: unknown, where: string) => void) | undefined;
+  /** Lets a monitor observe the requests that were held or forwarded, which pass no listener. */
+  readonly tapForwarded?: (accept: Accept) => Accept;
+}
+
+export interface BrokerOptions extends ForwardingPorts {
   readonly self: NodeId;
   /** The name of the broker group. */
   readonly name: string;
@@ -81,6 +97,7 @@ export interface BrokerOptions {
  */
 const roleCheckInterval: Micros = second;
 const diskCheckInterval: Micros = second;
+const forwardedRules = new Map([...brokerRules].filter(([code]) => forwardedCodes.has(code)));
 
 /**
  * One broker of a group. The leader accepts and delivers messages; all brokers store them, through the
@@ -103,6 +120,11 @@ export class Broker {
   readonly transactions: Transactions;
   private readonly transactionChecks: TransactionChecks;
   private readonly adminRequests: AdminRequests;
+  readonly forwarder: Forwarder;
+  private readonly receiver: ForwardReceiver;
+  readonly producers: ProducerActivity;
+  /** While it is set, the leader holds the producers' requests and treats the others as a follower does. */
+  isHandingOver = false;
   /** The term in which this broker was last elected. */
   term = 0;
   private roleTimer: Timer | undefined;
@@ -145,6 +167,10 @@ export class Broker {
     this.adminRequests = new AdminRequests(this.context);
     this.queries = new MessageQueries(this.context);
     this.consumers = new ConsumerGroups(this.context, this.queries);
+    const host = this.forwardingHost();
+    this.forwarder = new Forwarder(host);
+    this.receiver = new ForwardReceiver(host);
+    this.producers = new ProducerActivity(clock);
     state.arrived = (topic, queue) => {
       this.pulls.arrived(topic, queue);
       this.pops.arrived(topic);
@@ -162,6 +188,26 @@ export class Broker {
     };
   }
 
+  private forwardingHost(): ForwardingHost {
+    const { self, clock, group, members, contained, tapForwarded } = this.options;
+    const accept: Accept = (connection) => this.acceptForwarded(connection);
+    return {
+      self,
+      clock,
+      group,
+      members,
+      canExecute: () => {
+        const raft = group();
+        return this.isAccepting && raft?.leader === self && !raft.isTransferring;
+      },
+      accept: tapForwarded?.(accept) ?? accept,
+      report: (error) => {
+        if (contained === undefined) throw error;
+        contained(error, "a forwarded request");
+      },
+    };
+  }
+
   start(): void {
     const { clock, state } = this.options;
     const checkRole = (): void => {
@@ -174,13 +220,31 @@ export class Broker {
       this.disk.check(this.isServing);
     };
     checkDisk();
-    state.roleChanged = checkRole;
+    state.roleChanged = () => {
+      checkRole();
+      this.resumeForwarding();
+    };
+    this.options.members().listen((connection) => this.receiver.accept(connection));
     state.initialize();
     this.rebuilder.start();
     checkRole();
   }
 
+  private resumeForwarding(): void {
+    this.receiver.roleChanged();
+    this.forwarder.roleChanged();
+  }
+
+  /** Lets the requests in flight finish, and refuses new ones. */
+  stopAccepting(): void {
+    this.forwarder.stopAccepting();
+    this.receiver.stopAccepting();
+    this.isHandingOver = true;
+  }
+
   stop(): void {
+    this.forwarder.stop();
+    this.receiver.stopAccepting();
     this.isStopped = true;
     this.options.state.roleChanged = () => undefined;
     this.roleTimer?.cancel();
@@ -193,6 +257,14 @@ export class Broker {
   /** Whether this broker is the leader and has applied all entries from earlier terms. */
   get isLeaderReady(): boolean {
     return this.isServing;
+  }
+
+  private get isAccepting(): boolean {
+    return this.isServing && !this.isHandingOver;
+  }
+
+  get isWriting(): boolean {
+    return this.context.log.isAppending || this.sends.pacer.isBusy || this.transactions.isBusy;
   }
 
   get messages(): number {
@@ -246,6 +318,7 @@ export class Broker {
       changed();
       this.emitHandOver("starts serving");
       this.createSystemTopics();
+      this.options.clock.soon(() => this.resumeForwarding());
     });
   }
 
@@ -272,6 +345,7 @@ export class Broker {
       handle: (request, reply) => this.handle(connection, request, reply),
       onResponse: (response) => this.context.clients.responded(connection, response),
       onClosed: () => {
+        this.producers.closed(connection);
         this.pulls.gone(connection);
         this.pops.gone(connection);
         this.transactionChecks.proxy.gone(connection);
@@ -280,15 +354,31 @@ export class Broker {
     });
   }
 
+  /** The broker that received the request has checked that it is meant for this group. */
+  private acceptForwarded(client: WireConnection): AcceptedEvents {
+    return new RemotingConnection(client, {
+      rules: forwardedRules,
+      authenticate: (command) => this.options.access?.authenticate(command, client.remote.host),
+      handle: (request, reply) => this.serve(client, request, reply),
+      onClosed: () => undefined,
+    });
+  }
+
   private handle(connection: WireConnection, request: RemotingCommand, reply: Reply): void {
+    if (forwardedCodes.has(request.code)) {
+      // Only our own clients name a group by its id.
+      this.producers.sent(connection, request.fields[groupIdFields.id] === undefined);
+      if (this.forwarder.isBypassed) return this.serve(connection, request, reply);
+      return this.forwarder.submit(connection.remote, request, reply);
+    }
     if (request.code === requests.getBrokerRuntimeInfo)
       return reply({ body: toJson({ table: this.options.about(request.fields) }) });
-    if (this.consumers.handle(connection, request, reply, this.isServing)) return;
+    if (this.consumers.handle(connection, request, reply, this.isAccepting)) return;
     if (request.code === requests.checkFilter)
       return reply(checkFilter(this.context.messaging, request.body));
     const local = this.adminRequests.local(request);
     if (local !== undefined) return reply(local);
-    if (!this.isServing) return reply(notLeader);
+    if (!this.isAccepting) return reply(notLeader);
     this.serve(connection, request, reply);
   }
 

@@ -32,7 +32,11 @@ export interface BrokerGroup {
   readonly history: LogHistory | undefined;
   /** Proposes a directory format if all members support it. @returns whether the group has it. */
   requireFormat(version: number): boolean;
-  handOver(): void;
+  /** @param done is called once the successor is known, or the transfer has failed. */
+  handOver(done?: () => void): void;
+  readonly isTransferring: boolean;
+  /** A read-only member leads only if no other can. */
+  setReadOnly(readOnly: boolean, done: Done<void>): void;
   /** @param done receives the bodies that fit in `bytesMax`, at least one. An unreadable one is undefined. */
   readMany(indexes: readonly number[], bytesMax: number, done: (bodies: Messages) => void): void;
 }
@@ -76,6 +80,10 @@ export class BrokerLog {
     this.group = group;
     this.old = old;
     this.firstCommitLogOffset = old?.end ?? 0;
+  }
+
+  get isAppending(): boolean {
+    return this.appendsInFlight > 0;
   }
 
   get history(): LogHistory | undefined {

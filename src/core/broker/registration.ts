@@ -48,7 +48,7 @@ export class Registration {
   private isStopped = false;
   private requests = 0;
 
-  /** @param identity returns undefined while the broker knows no leader of its group. */
+  /** @param identity returns undefined while the last registration should stay in force. */
   constructor(
     ports: { readonly clock: Clock; readonly network: WireNetwork },
     service: Address,

@@ -5,7 +5,8 @@ import type { Address, Listener } from "../io/network.ts";
 import type { TaskHealth } from "../io/task-health.ts";
 import type { WireNetwork } from "../io/wire.ts";
 import type { BrokerAcl } from "./access/acl.ts";
-import { Broker } from "./broker.ts";
+import { Broker, type ForwardingPorts } from "./broker.ts";
+import { BrokerDrain } from "./broker-drain.ts";
 import type { Capacity } from "./capacity.ts";
 import type { ConsumerSettings } from "./consume/consumer-settings.ts";
 import type { MessagingSettings } from "./messaging-settings.ts";
@@ -17,7 +18,7 @@ import { Registration } from "./registration.ts";
 import { BrokerState } from "./state/broker-state.ts";
 import type { Topic } from "./state/entries.ts";
 
-export interface BrokerServiceOptions {
+export interface BrokerServiceOptions extends ForwardingPorts {
   readonly self: NodeId;
   readonly cluster: string;
   /** The name of the broker group. */
@@ -57,6 +58,7 @@ export class BrokerService {
   /** The group's state machine. */
   readonly state: BrokerState;
   readonly broker: Broker;
+  readonly drain: BrokerDrain;
   /** One per name server; empty until the broker is listening. */
   registrations: readonly Registration[] = [];
   private readonly options: BrokerServiceOptions;
@@ -67,13 +69,20 @@ export class BrokerService {
     this.options = options;
     this.state = new BrokerState(options.old?.end, options.capacity);
     const [ip = "", port] = options.address.split(":");
+    const register = (): void => {
+      for (const registration of this.registrations) registration.register();
+    };
     this.broker = new Broker({
       ...options,
       address: { ip, port: Number(port) },
       state: this.state,
-      changed: () => {
-        for (const registration of this.registrations) registration.register();
-      },
+      changed: register,
+    });
+    this.drain = new BrokerDrain({
+      ...options,
+      broker: this.broker,
+      appliedTerm: () => this.state.appliedTerm,
+      register,
     });
   }
 
@@ -89,16 +98,20 @@ export class BrokerService {
         const number = Number(/\d+$/.exec(self)?.[0] ?? 0);
         this.registrations = nameServices.map(
           (service) =>
-            new Registration({ clock, network: wires }, service, () => ({
-              cluster,
-              name,
-              address,
-              node: self,
-              id: this.broker.isLeaderReady ? 0 : number + 1,
-              term: this.broker.term,
-              groupId: this.options.group()?.cluster,
-              topics: this.routedTopics(),
-            })),
+            new Registration({ clock, network: wires }, service, () =>
+              this.drain.keepsRoute && !this.broker.isLeaderReady
+                ? undefined
+                : {
+                    cluster,
+                    name,
+                    address,
+                    node: self,
+                    id: this.broker.isLeaderReady ? 0 : number + 1,
+                    term: this.broker.term,
+                    groupId: this.options.group()?.cluster,
+                    topics: this.routedTopics(),
+                  },
+            ),
         );
         this.openVipChannel();
         done();

@@ -1,8 +1,11 @@
 /** Where a node listens, as `host:port`. */
 export type Address = string;
 
-/** What a connection is for. Control traffic (votes, heartbeats) never queues behind bulk. */
-export type Service = "peer-control" | "peer-bulk" | "client";
+/**
+ * What a connection is for. Control traffic (votes, heartbeats) never queues behind bulk. A channel is a stream between
+ * the services on two members.
+ */
+export type Service = "peer-control" | "peer-bulk" | "peer-channel" | "client";
 
 /**
  * Why a connection closed. `refused` and `reset` imply that the remote process is gone; `timeout` and
@@ -33,7 +36,7 @@ export interface ConnectionEvents {
   opened(): void;
   /**
    * A complete frame. On a stream, frames arrive in order and exactly once, or the connection breaks. On a
-   * datagram link (the peer services), frames may be lost, duplicated or reordered. The receiver owns the
+   * datagram link (control and bulk), frames may be lost, duplicated or reordered. The receiver owns the
    * bytes.
    */
   frame(frame: Uint8Array): void;

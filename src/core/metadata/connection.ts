@@ -75,6 +75,7 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
   private readonly server: MetadataServer;
   private readonly authenticator: Authenticator;
   private phase: "greeting" | "connecting" | "open" | "leaving" | "closed" = "greeting";
+  isDraining = false;
   private readOnlyFlag = false;
   private sequence = 0;
   private calls: Call[] = [];
@@ -149,10 +150,16 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
     const isFull =
       this.inFlight >= requestsInFlightMax || this.callBytes + this.responses.bytes >= bytesInFlightMax;
     const busy = isFull || this.responses.blocked || this.phase === "connecting";
-    if (busy) this.socket.pause();
+    if (busy || this.isDraining) this.socket.pause();
     else this.socket.resume();
     checkInFlight(this.calls.length, this.callBytes);
     if (this.isHalfClosed && !busy && this.inFlight === 0) this.end();
+  }
+
+  /** Reads no further requests. Those in flight still get their responses. */
+  stopReading(): void {
+    this.isDraining = true;
+    this.applyBackpressure();
   }
 
   /** Closes the connection but not the session. */

@@ -2,6 +2,7 @@ import type { GroupId, NodeId } from "../base/brand.ts";
 import type { ClientPorts } from "../client/client.ts";
 import { type ClientPeer, clientConfig } from "../client/client-config.ts";
 import type { Roster } from "../commitlog/roster.ts";
+import type { Drainable } from "../io/drain.ts";
 import type { Address, Listener } from "../io/network.ts";
 import type { WireNetwork } from "../io/wire.ts";
 import { zookeeperProtocol } from "./codes.ts";
@@ -87,6 +88,18 @@ export class MetadataService {
       (error) => (error === undefined ? this.open(server, rest, done) : done(error)),
     );
     this.listeners.push(listener);
+  }
+
+  /** The steps before `stop`. Clients are disconnected only once the other servers have a leader. */
+  drainSteps(node: Required<Pick<Drainable, "handOver">>): Drainable {
+    const connections = () => [...(this.server?.connections ?? [])];
+    return {
+      handOver: (done) => node.handOver(done),
+      stopAccepting: () => {
+        for (const connection of connections()) connection.stopReading();
+      },
+      isBusy: () => connections().some(({ isDraining, inFlight }) => isDraining && inFlight > 0),
+    };
   }
 
   /** Disconnects the clients, whose sessions continue on other servers. Stop the node afterwards. */

@@ -334,9 +334,15 @@ export class Group implements LinkGroup {
   }
 
   /** Transfers leadership to the most up-to-date follower, if there is one. */
-  handOver(): void {
+  handOver(done: () => void = () => undefined): void {
     const to = this.replica?.runner.raft.view.bestTransferee ?? "";
-    if (to !== "") this.transfer(to, () => undefined);
+    if (to === "") done();
+    else this.transfer(to, () => done());
+  }
+
+  /** Whether this leader refuses appends because it is transferring its leadership. */
+  get isTransferring(): boolean {
+    return !this.stopping && (this.replica?.runner.raft.view.transferee ?? "") !== "";
   }
 
   trim(before: number, done: Done<number>): void {

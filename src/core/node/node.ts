@@ -6,6 +6,7 @@ import { ClientConnection } from "./client-service.ts";
 import { checkNodeConfig, type NodeConfig } from "./config.ts";
 import { derivedDirectoryOf, Group } from "./group.ts";
 import { PeerLinks } from "./peers/links.ts";
+import { MemberChannels } from "./peers/member-channels.ts";
 import type { NodePorts } from "./ports.ts";
 import { ReadBudget } from "./read-throttle.ts";
 
@@ -18,6 +19,7 @@ export class Node {
   readonly groups: ReadonlyMap<GroupId, Group>;
   private readonly ports: NodePorts;
   private readonly links: PeerLinks;
+  readonly channels: MemberChannels;
   /** The per-turn read budget, shared by the clients of all protocols. */
   readonly readTurns: ReadBudget;
   private readonly clients = new Set<ClientConnection>();
@@ -46,6 +48,7 @@ export class Node {
       for (const peer of group.peers) if (peer.node !== config.self) addresses.set(peer.node, peer.address);
     }
     this.groups = groups;
+    this.channels = new MemberChannels(ports.network, groups);
     this.links = new PeerLinks(ports, config.limits, groups, addresses);
   }
 
@@ -126,6 +129,7 @@ export class Node {
   }
 
   private accept(connection: Connection, service: Service): ConnectionEvents {
+    if (service === "peer-channel") return this.channels.accept(connection);
     if (service !== "client") return this.links.accept(connection, service);
     const { config, ports, groups, readTurns: readBudget } = this;
     const client = new ClientConnection(connection, config, ports, groups, readBudget, () =>
@@ -140,6 +144,17 @@ export class Node {
   /** Makes all groups read-only or writable, until the process exits. */
   setReadOnly(readOnly: boolean): void {
     for (const group of this.groups.values()) group.setReadOnly(readOnly, () => undefined);
+  }
+
+  /** Transfers the leadership of every group that this node leads. It keeps serving. */
+  handOver(done: () => void): void {
+    const groups = [...this.groups.values()];
+    const next = (): void => {
+      const group = groups.shift();
+      if (group === undefined) done();
+      else group.handOver(next);
+    };
+    next();
   }
 
   /**
@@ -166,6 +181,7 @@ export class Node {
       this.listener?.close();
       this.listener = undefined;
       this.links.stop();
+      this.channels.stop();
       for (const client of [...this.clients]) client.end();
       const lock = this.lock;
       this.lock = undefined;

@@ -281,6 +281,14 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A broker serves only as the leader, after it has applied all earlier entries.",
   },
+  "broker-forwarding": {
+    subject: "service",
+    sentence: "A forwarded request is executed at most once, as its client, and in order.",
+  },
+  "broker-drain": {
+    subject: "service",
+    sentence: "Producers do not notice the planned stop of a broker.",
+  },
   "broker-registration": {
     subject: "service",
     sentence: "A broker keeps its registration at every name server up to date.",

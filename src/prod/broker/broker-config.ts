@@ -22,6 +22,8 @@ import {
   wholeNumber,
 } from "../config/rules.ts";
 import {
+  drainSecondsMax,
+  drainVariable,
   holdRules,
   httpRules,
   logRules,
@@ -56,6 +58,8 @@ export interface BrokerSettings extends ServiceSettings {
   readonly acl?: AclSettings | undefined;
   /** How long messages are retained. */
   readonly retentionHours: number;
+  /** For how long a stopping broker may keep forwarding. */
+  readonly drainSeconds: number;
   readonly messaging: MessagingSettings;
   readonly operation: OperationSettings;
   /** The port of the VIP channel, unless it is disabled. */
@@ -103,6 +107,7 @@ const rules = {
   brokerPermission: wholeNumber(0, 7, 6),
   diskSpaceWarningLevelRatio: wholeNumber(1, 100, 90),
   vipChannelEnabled: trueOrFalse(true),
+  drainSeconds: wholeNumber(0, drainSecondsMax, 5),
   ...aclRules,
   ...messagingRules,
   ...tlsRules,
@@ -129,6 +134,9 @@ export function loadBrokerSettings(
 ): BrokerSettings {
   const config = readApacheConfig(file, rules, rocketmqBrokerKeys, machine.environment);
   if (nameServers !== undefined) config.set({ key: "namesrvAddr", value: nameServers, origin: "option -n" });
+  const drainSeconds = machine.environment[drainVariable]?.trim();
+  if (drainSeconds && !config.has("drainSeconds"))
+    config.set({ key: "drainSeconds", value: drainSeconds, origin: `variable ${drainVariable}` });
   const peers = parsePeers(config.get("dLegerPeers")) ?? [];
   const self = config.get("dLegerSelfId");
   const name = config.get("brokerName");
@@ -164,6 +172,7 @@ export function loadBrokerSettings(
     tls,
     acl: readAclSettings(config, config.get("aclEnable"), file, machine.environment),
     retentionHours: config.get("fileReservedTime"),
+    drainSeconds: config.get("drainSeconds"),
     messaging: messagingSettingsOf(config, config.get("brokerClusterName")),
     diskPercentMax: config.has("diskSpaceWarningLevelRatio")
       ? config.get("diskSpaceWarningLevelRatio")

@@ -18,6 +18,7 @@ export function defineBrokerMetrics(registry: MetricRegistry, service: BrokerSer
   registry.value("quorumlog_broker_index_gaps", () => broker.rebuilder.gaps.length);
   registry.value("quorumlog_broker_index_corruptions_total", () => state.index.corruptRuns);
   registry.value("quorumlog_broker_messages_total", () => broker.messages);
+  registry.value("quorumlog_broker_forwarded_total", () => broker.forwarder.count);
   registry.value("quorumlog_broker_disk_full", () => Number(broker.disk.refusal !== undefined));
   // A scrape reads the metrics in the order of their definition.
   let isTruncated = false;

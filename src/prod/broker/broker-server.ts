@@ -151,6 +151,8 @@ export class BrokerServer {
       address: joinAddress(host, port),
       nameServices: settings.nameServers,
       group: () => this.raft.node.groups.get(group),
+      members: () => this.raft.node.channels.of(group),
+      contained,
       old: legacy,
       consumerSettings: { ...settings.consumers, importedGroups: legacy?.groups },
       clock,
@@ -238,9 +240,9 @@ export class BrokerServer {
 
   async stop(): Promise<void> {
     clearInterval(this.diskTimer);
-    this.acl?.stop();
     this.unwatch();
-    await this.raft.stop(() => this.service.stop());
+    await this.raft.stop(() => this.service.stop(), this.service.drain, this.settings.drainSeconds);
+    this.acl?.stop();
     this.legacy?.stop();
   }
 

@@ -24,6 +24,7 @@ export class NameServerProcess {
   private readonly settings: PortSettings;
   private readonly service: NameServer;
   private readonly monitor: Monitor;
+  private readonly clock: SystemClock;
   private readonly wires: WireTcp;
   private readonly proxies = new ProxyDirectory();
   private readonly brokers = new BrokerDirectory();
@@ -44,13 +45,14 @@ export class NameServerProcess {
     });
     const { isStarved } = this.monitor;
     const turns = new Turns();
+    this.clock = new SystemClock(turns);
     const config = {
       bindAddress: settings.host,
       listenPort: String(settings.port),
       logLevel: settings.logLevel,
     };
     this.service = new NameServer({
-      clock: new SystemClock(turns),
+      clock: this.clock,
       config,
       extension: this.extension.bind(this),
       onRegistered: (fields) => this.brokers.note(fields),
@@ -96,6 +98,8 @@ export class NameServerProcess {
   }
 
   async stop(): Promise<void> {
+    // It owns nothing and responds synchronously, so it has no steps of its own.
+    await this.monitor.drain(this.clock, {});
     this.listener?.close();
     this.monitor.close();
   }

@@ -1,6 +1,6 @@
 import { LogError } from "../../core/base/errors.ts";
 import { groupIdFields } from "../../core/broker/protocol/addressee.ts";
-import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
+import { permissions, requests, responseCodes } from "../../core/broker/protocol/codes.ts";
 import { looseJson } from "../../core/broker/protocol/loose-json.ts";
 import { isAddress } from "../../core/broker/protocol/request-rules.ts";
 import type { ListedGroup } from "./addressees.ts";
@@ -26,7 +26,7 @@ interface RouteResponse {
   }[];
 }
 
-const responseMsMax = 1_000;
+export const isWritable = ({ perm }: TopicRoute): boolean => (perm & permissions.write) !== 0;
 
 /**
  * Asks one name server for the groups that host a topic.
@@ -37,6 +37,7 @@ export async function queryRoutes(
   client: RemotingClient,
   address: string,
   topic: string,
+  responseMsMax = 1_000,
 ): Promise<readonly TopicRoute[]> {
   const request = (code: number) => client.send(address, code, { topic }, undefined, responseMsMax);
   let response = await request(requests.getRouteOfTopic);

@@ -20,6 +20,10 @@ export const logRules: RulesOf<Pick<ServiceSettings, "logLevel">> = {
 /** A misspelling is refused, because the group would switch to a format that cannot be rolled back. */
 export const holdVariable = "QUORUMLOG_COMPATIBLE_WITH";
 
+/** Sets a broker's `drainSeconds`, unless its file does. It belongs with the supervisor's time limit for a stop. */
+export const drainVariable = "QUORUMLOG_DRAIN_SECONDS";
+export const drainSecondsMax = 600;
+
 export function holdRule(releases: readonly Release[]): Rule<Release | ""> {
   const rule = oneOf<Release | "">(releases, "");
   return { ...rule, parse: (text) => (text === "" ? "" : rule.parse(text)) };

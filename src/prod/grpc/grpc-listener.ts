@@ -30,13 +30,13 @@ export class GrpcListener {
   /** Created for the first TLS client of a permissive port. */
   private permissive: TlsAcceptor | undefined;
   private readonly sockets = new Set<net.Socket>();
-  private readonly drain: () => void;
+  private readonly drain: (graceMs: number) => void;
 
   constructor(grpc: Server, { tls, whyNotPlaintext, isPermissive, failed, isStarved }: GrpcListenerOptions) {
     // TLS is terminated here, so gRPC sees plaintext.
     const injector = grpc.createConnectionInjector(ServerCredentials.createInsecure());
     limitUnsentBytes(grpc);
-    this.drain = () => injector.drain(drainMsMax);
+    this.drain = (graceMs) => injector.drain(graceMs);
     const events = {
       secured: (socket: net.Socket) => this.guard.detectProtocol(socket, true),
       failed: (why: string, from: string) => failed?.(why, from),
@@ -96,12 +96,12 @@ export class GrpcListener {
     return this.acceptor?.of(peer);
   }
 
-  /** Stops listening, and asks the clients to disconnect. */
-  close(): void {
+  /** Stops listening, and asks the clients to disconnect. @param graceMs for their calls in flight. */
+  close(graceMs: number = drainMsMax): void {
     this.guard.close();
     this.acceptor?.close();
     this.permissive?.close();
-    this.drain();
+    this.drain(graceMs);
   }
 
   disconnectAll(): void {

@@ -238,8 +238,8 @@ export class BookieServer {
 
   async stop(): Promise<void> {
     const { metadata } = this;
-    this.monitor.stopping();
     this.wait.cancel();
+    await this.monitor.drain(this.clock, this.node?.drainSteps() ?? {});
     this.unwatch();
     await this.stopNode();
     if (metadata !== undefined) await new Promise<void>((resolve) => metadata.close(() => resolve()));

@@ -60,6 +60,7 @@ const keysByEnv: ReadonlyMap<string, ConfigKey> = new Map(configKeys.map((row) =
 /** Variables of the project's other programs. */
 const otherEnv: ReadonlySet<string> = new Set([
   "QUORUMLOG_HOME",
+  "QUORUMLOG_DRAIN_SECONDS",
   "QUORUMLOG_NAMESPACE",
   "QUORUMLOG_METADATA",
   "QUORUMLOG_LEDGERS_ROOT",

@@ -145,7 +145,10 @@ export class MetadataNode {
   }
 
   stop(): Promise<void> {
-    return this.raft.stop(() => new Promise((resolve) => this.service.stop(resolve)));
+    return this.raft.stop(
+      () => new Promise((resolve) => this.service.stop(resolve)),
+      this.service.drainSteps(this.raft.node),
+    );
   }
 
   abandon(): Promise<void> {

@@ -1,5 +1,8 @@
 import { randomUUID } from "node:crypto";
 import type { Logger } from "pino";
+import { second } from "../../core/base/units.ts";
+import type { Clock } from "../../core/io/clock.ts";
+import { type Drainable, drain } from "../../core/io/drain.ts";
 import { TaskHealth } from "../../core/io/task-health.ts";
 import { isLoopback, originOf } from "../base/address.ts";
 import type { ProcessMetrics } from "../metrics/process-metrics.ts";
@@ -116,9 +119,10 @@ export class Monitor {
     await this.http.listen({ host, port });
   }
 
-  /** From now on the server is reported as not ready. */
-  stopping(): void {
+  /** Begins every server's stop: reports it as not ready, and drains it. The caller then closes it. */
+  drain(clock: Clock, server: Drainable, drainSeconds = 0): Promise<void> {
     this.isStopping = true;
+    return new Promise((resolve) => clock.soon(() => drain(clock, server, drainSeconds * second, resolve)));
   }
 
   close(): void {

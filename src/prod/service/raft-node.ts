@@ -1,5 +1,6 @@
 import { assert } from "../../core/base/assert.ts";
 import type { NodeId } from "../../core/base/brand.ts";
+import type { Drainable } from "../../core/io/drain.ts";
 import type { Network } from "../../core/io/network.ts";
 import type { Trace } from "../../core/io/trace.ts";
 import type { NodeConfig, PeerAddress } from "../../core/node/config.ts";
@@ -103,7 +104,8 @@ export class RaftNode {
       report: () => this.report(),
       isStarved: this.monitor.isStarved,
       distrusted: (address, service, why) => {
-        if (service !== "client") this.reportHandshakeFailure(address, why);
+        // Earlier releases reject a channel, and are healthy peers all the same.
+        if (service !== "client" && service !== "peer-channel") this.reportHandshakeFailure(address, why);
       },
     });
     this.tcp = this.reachability.watch(tcp);
@@ -174,11 +176,15 @@ export class RaftNode {
   }
 
   /**
-   * Transfers leadership, and closes the log and the ports.
+   * Drains the server, and closes the log and the ports.
    * @param stopService stops what runs on top of the log.
    */
-  async stop(stopService: () => Promise<void> | void): Promise<void> {
-    this.monitor.stopping();
+  async stop(
+    stopService: () => Promise<void> | void,
+    steps: Drainable = this.node,
+    drainSeconds = 0,
+  ): Promise<void> {
+    await this.monitor.drain(this.clock, steps, drainSeconds);
     this.unwatch();
     await stopService();
     this.disk.stopWaitingForDescriptors();

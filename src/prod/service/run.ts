@@ -31,6 +31,8 @@ export interface ServicePlan {
   readonly warnings?: readonly string[];
   /** A service that takes longer to stop is killed. Everything that it acknowledged is already on disk. */
   readonly stopTimeoutMs?: number;
+  /** For how long it may keep serving after the signal. The default time limit allows for it. */
+  readonly drainSeconds?: number;
   /** Stop when the parent process exits, even if it did not set `boundVariable`. */
   readonly stopsWithParent?: boolean;
   /** @param logFile set if the log is a file. It is opened once the service has started. */
@@ -38,6 +40,7 @@ export interface ServicePlan {
 }
 
 const stopTimeoutMsDefault = 10_000;
+const closeMsMax = 5_000;
 /** How long an interrupted startup may keep the thread pool busy before the process is killed. */
 const busyMsMax = 500;
 
@@ -47,7 +50,10 @@ const busyMsMax = 500;
  * @throws LogError if the service cannot start.
  */
 export async function runUntilStopped(plan: ServicePlan): Promise<number> {
-  const { stopTimeoutMs = stopTimeoutMsDefault } = plan;
+  const {
+    drainSeconds = 0,
+    stopTimeoutMs = Math.max(stopTimeoutMsDefault, drainSeconds * 1_000 + closeMsMax),
+  } = plan;
   tuneHeapGrowth();
   optimizeSooner();
   // By default the resolver waits five seconds for an unresponsive DNS server, on every lookup, before trying

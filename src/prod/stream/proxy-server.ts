@@ -47,7 +47,6 @@ export interface ProxyOptions {
  * How long a stopping proxy tries to complete its segments. Giving up loses nothing: as after a crash, the next
  * writer recovers every acknowledged record.
  */
-const handOverMsMax = 5_000;
 /** How long clients have to disconnect when the proxy stops. */
 const shutdownMsMax = 1_000;
 const announceAgainMs = 1_000;
@@ -272,11 +271,18 @@ export class ProxyServer {
   /** Redirects clients, finishes pending writes, completes its segments, and shuts down. */
   async stop(): Promise<void> {
     this.isStopping = true;
-    this.monitor.stopping();
     this.wait.cancel();
     for (const unwatch of this.watchers) unwatch();
     this.readiness?.stop();
-    if (!(await completesWithin(handOverMsMax, this.handOver())))
+    let isHandedOver = false;
+    await this.monitor.drain(this.cluster.clock, {
+      handOver: async (done) => {
+        await this.handOver();
+        isHandedOver = true;
+        done();
+      },
+    });
+    if (!isHandedOver)
       this.logger.warn(
         "stopping without completing every segment, because there are too many, or bookies or metadata servers did not respond in time; the next writer of each stream recovers it",
       );
@@ -303,11 +309,4 @@ export class ProxyServer {
       await new Promise<void>((done) => metadata.remove(member, anyVersion, () => done()));
     if (proxy !== undefined) await new Promise<void>((done) => proxy.close(done));
   }
-}
-
-function completesWithin(ms: number, work: Promise<void>): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(resolve, ms, false);
-    work.then(() => resolve(true), reject).finally(() => clearTimeout(timer));
-  });
 }

@@ -40,6 +40,7 @@ export interface BufferLimits {
 export const bufferLimits: { readonly [service in Service]: BufferLimits } = {
   "peer-control": { bufferBytesMax: 1 << 20, bufferFramesMax: 4_096 },
   "peer-bulk": { bufferBytesMax: 16 << 20, bufferFramesMax: 16_384 },
+  "peer-channel": { bufferBytesMax: 16 << 20, bufferFramesMax: 16_384 },
   client: { bufferBytesMax: 4 << 20, bufferFramesMax: 4_096 },
 };
 

@@ -10,7 +10,7 @@ import { escapeControls } from "../base/escape-controls.ts";
  * |---|---|---|---|
  * | 0 | 4 | "QLOG" | "QLOG" |
  * | 4 | 1 | version | the server's version |
- * | 5 | 1 | 1 control, 2 bulk, 3 client | 0 accepted, 1 refused, 2 not understood, 3 full: retry later |
+ * | 5 | 1 | 1 control, 2 bulk, 3 client, 4 channel | 0 accepted, 1 refused, 2 not understood, 3 full: retry later |
  * | 6 | 2 | 0 | length of the UTF-8 reason that follows |
  */
 export interface Greeting {
@@ -26,7 +26,13 @@ export const greetingMagic: Uint8Array = new TextEncoder().encode("QLOG");
 const magic = getU32(greetingMagic, 0);
 const reasonBytesMax = 4_096;
 
-const services: readonly (Service | undefined)[] = [undefined, "peer-control", "peer-bulk", "client"];
+const services: readonly (Service | undefined)[] = [
+  undefined,
+  "peer-control",
+  "peer-bulk",
+  "client",
+  "peer-channel",
+];
 
 export function encodeGreeting(service: Service): Uint8Array {
   const bytes = new Uint8Array(greetingBytes);

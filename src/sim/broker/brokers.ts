@@ -9,14 +9,16 @@ import { LegacyMaster } from "./legacy/master.ts";
 import { type BrokerRun, brokerPort, brokerRole, nameServerRole, servicePort } from "./machines.ts";
 import { readMessage } from "./model/messages.ts";
 import { StateModel } from "./model/state.ts";
+import { ForwardingModel } from "./monitor/forwarding.ts";
 import { RollingUpgrade } from "./rolling-upgrade.ts";
 import { drawSetup, type Setup } from "./setup.ts";
 import { Administrator } from "./workload/administrator.ts";
 import { sendEdgeCases, sendLargest } from "./workload/boundaries.ts";
+import { produceWithCachedRoute } from "./workload/cached-routes.ts";
 import { BrokerClient, type Clients } from "./workload/client.ts";
 import { administerGroups } from "./workload/group-administrator.ts";
 import { Lifecycles } from "./workload/lifecycles.ts";
-import { producerIds } from "./workload/names.ts";
+import { mainTopic, producerIds } from "./workload/names.ts";
 import { actAsOtherBrokers } from "./workload/other-brokers.ts";
 import { PopConsumer } from "./workload/pop-consumer.ts";
 import { probeAvailability } from "./workload/probe.ts";
@@ -37,7 +39,7 @@ const backlog: Partial<Setup> = { backlogBytes: 320 * kibibyte, delayMsMax: 7_20
  */
 export class BrokerGroups implements SimService {
   readonly roles: SimService["roles"];
-  private readonly run: BrokerRun;
+  protected readonly run: BrokerRun;
   readonly clients: Clients;
   private readonly dice: Dice;
   private readonly audit: TransactionAudit;
@@ -71,6 +73,7 @@ export class BrokerGroups implements SimService {
       imported: master && importMaster(master, setup, this.dice, world),
       accidents: new IndexAccidents(world),
       upgrade,
+      forwarding: new ForwardingModel(),
       brokers: new Map(),
       nameServers: new Map(),
     };
@@ -103,6 +106,8 @@ export class BrokerGroups implements SimService {
       exchangeReplies(producer);
     }
     for (const usesThisGroup of [false, true]) followStaleRoutes(client(), usesThisGroup);
+    const pause = () => this.dice.below(400 * millisecond);
+    produceWithCachedRoute(client(), { topic: mainTopic, inFlight: 3, pause });
     this.run.accidents.start();
     this.run.upgrade?.start();
     probeAvailability(this.probe);
@@ -120,6 +125,10 @@ export class BrokerGroups implements SimService {
   }
 
   waitingFor(): string | undefined {
+    return this.waitingForServers() ?? this.audit.waitingFor();
+  }
+
+  protected waitingForServers(): string | undefined {
     const { world, brokers, nameServers } = this.run;
     const leaders = (world.machines["broker"] ?? []).filter(({ node }) => brokers.get(node)?.isServing());
     if (leaders[0] === undefined || leaders.length > 1) return "exactly one broker is the leader";
@@ -131,7 +140,7 @@ export class BrokerGroups implements SimService {
       const waiting = brokers.get(node)?.indexModel.audit();
       if (waiting !== undefined) return `${node} ${waiting}`;
     }
-    return this.audit.waitingFor();
+    return undefined;
   }
 
   checkEnd(): void {

@@ -3,6 +3,7 @@ import { second } from "../../core/base/units.ts";
 import { remotingProtocol } from "../../core/broker/protocol/remoting.ts";
 import type { BrokerGroup } from "../../core/broker/raft-log.ts";
 import { BrokerService } from "../../core/broker/service.ts";
+import { drain } from "../../core/io/drain.ts";
 import type { Address, Listener } from "../../core/io/network.ts";
 import { NameServer } from "../../core/name-server/name-server.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
@@ -17,6 +18,7 @@ import type { ImportedLog } from "./legacy/import.ts";
 import { levelMs } from "./model/delays.ts";
 import { NameServerModel } from "./model/name-server.ts";
 import { BrokerMonitor } from "./monitor/broker-monitor.ts";
+import type { ForwardingModel } from "./monitor/forwarding.ts";
 import { MonitoredLink } from "./monitor/link.ts";
 import { NameServerMonitor } from "./monitor/name-server-monitor.ts";
 import { clusterName } from "./monitor/registrations.ts";
@@ -38,6 +40,7 @@ export interface BrokerRun {
   readonly setup: Setup;
   readonly history: History;
   readonly imported: ImportedLog | undefined;
+  readonly forwarding: ForwardingModel;
   readonly accidents: IndexAccidents;
   readonly upgrade: RollingUpgrade | undefined;
   /** The monitor of each machine's latest process. */
@@ -53,6 +56,7 @@ export function brokerRole({
   imported,
   accidents,
   upgrade,
+  forwarding,
   brokers,
 }: BrokerRun): Role {
   const dice = worldDice(world, "ports");
@@ -76,6 +80,7 @@ export function brokerRole({
       const monitor = new BrokerMonitor({
         ...shared,
         history,
+        forwarding,
         fail: failureReporter(world, spec.node),
         node: spec.node,
         followerId: 1 + spec.peers.findIndex(({ node }) => node === spec.node),
@@ -105,6 +110,8 @@ export function brokerRole({
         clock,
         wires: monitor.wrap(ports.wire),
         events: ports.events,
+        members: () => node.channels.of(group),
+        tapForwarded: (accept) => (wire) => monitor.link(wire, accept, true),
         capacity:
           spec.varyLimits?.(setup.capacity, ["indexCachePages", "indexFlushBytes", "chunkMessages"]) ??
           setup.capacity,
@@ -127,6 +134,7 @@ export function brokerRole({
       const network = new InProcessNetwork(spec.address, ports.clock, ports.network);
       const compatibleWith = upgrade?.boot(spec.node);
       const node = coreNode({ ...spec, compatibleWith }, { ...ports, network }, () => replica);
+      let isDraining = false;
       return {
         start: (done) =>
           node.start((error) => {
@@ -142,9 +150,16 @@ export function brokerRole({
             service.start(done);
           }),
         stop: (done) => {
-          monitor.stop();
-          service.stop();
-          node.stop(done);
+          if (isDraining) return;
+          isDraining = true;
+          const close = (): void => {
+            monitor.stop();
+            service.stop();
+            node.stop(done);
+          };
+          const time = setup.drainTime ?? dice.pick([undefined, undefined, 0, second / 2]);
+          if (time === undefined || service.registrations.length === 0) close();
+          else drain(ports.clock, service.drain, time, close);
         },
         setReadOnly: (on) => node.setReadOnly(on),
       };

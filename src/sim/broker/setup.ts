@@ -31,6 +31,8 @@ export interface Setup {
   readonly clockError: Micros;
   /** Bytes of messages that are delayed beyond the end of the run. */
   readonly backlogBytes: number;
+  /** `drainSeconds`. Without it, each stop picks a short time, or closes the broker as if every step had timed out. */
+  readonly drainTime?: Micros;
   /** Whether the brokers require signatures. */
   readonly hasAcl: boolean;
   /** From this time, every file system exceeds its limit for a second. */

@@ -3,6 +3,7 @@ import { LogError } from "../../core/base/errors.ts";
 import { type Done, runTask, type Task } from "../../core/base/task.ts";
 import { kibibyte, type Micros, mebibyte, millisecond, second } from "../../core/base/units.ts";
 import { DiskFault } from "../../core/io/disk.ts";
+import { drain } from "../../core/io/drain.ts";
 import { isMetadataFault, type Metadata, MetadataFault } from "../../core/io/metadata.ts";
 import { TaskHealth } from "../../core/io/task-health.ts";
 import type { WireNetwork } from "../../core/io/wire.ts";
@@ -478,7 +479,9 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     this.isStopping = true;
     // A failed disk completes no further operation in order, so the supervisor does not wait for it.
     if (this.hasFailed || this.isRetrying) return this.clock.soon(done);
-    this.node.stop(() => this.metadata.close(() => done()));
+    drain(this.clock, this.node.drainSteps(), 0, () =>
+      this.hasFailed ? done() : this.node.stop(() => this.metadata.close(() => done())),
+    );
   }
 }
 

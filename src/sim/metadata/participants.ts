@@ -179,10 +179,7 @@ export const metadataClients: CreateService = (world): SimService => {
     appendForeign();
     return {
       ...server,
-      stop: (done) => {
-        monitor.stopping();
-        server.stop(done);
-      },
+      stop: (done) => server.stop(done, monitor),
     };
   };
 

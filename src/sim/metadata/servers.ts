@@ -1,5 +1,6 @@
 import { type GroupId, groupId } from "../../core/base/brand.ts";
 import type { Application } from "../../core/commitlog/application.ts";
+import { drain } from "../../core/io/drain.ts";
 import type { Address } from "../../core/io/network.ts";
 import { serverWritesOnly } from "../../core/metadata/group-log.ts";
 import { defaultMetadataLimits } from "../../core/metadata/limits.ts";
@@ -18,6 +19,11 @@ export function clientAddress(address: Address): Address {
   return address.replace(/:\d+$/, ":2181");
 }
 
+interface MetadataProcess extends SimNode {
+  readonly group: () => Group | undefined;
+  stop(done: () => void, monitor?: { draining(): void; stopping(): void }): void;
+}
+
 /** One metadata server with the node of its group. `observe` wraps its state machine. */
 export function metadataServer(
   spec: NodeSpec,
@@ -25,11 +31,12 @@ export function metadataServer(
   observe: (state: MetadataState) => Application,
   options: Partial<MetadataServiceOptions> = {},
   nodeLimits?: NodeLimits,
-): SimNode & { readonly group: () => Group | undefined } {
+): MetadataProcess {
   const { clock, random, wire } = ports;
   const network = new InProcessNetwork(spec.address, clock, ports.network);
   const group = (): Group | undefined => node.groups.get(metadataGroup);
   const all = [...spec.peers, ...(spec.observers ?? [])];
+  let isStopping = false;
   let secrets = 0;
   const service = new MetadataService({
     self: spec.node,
@@ -62,7 +69,19 @@ export function metadataServer(
         if (error === undefined) service.start(done);
         else done(error);
       }),
-    stop: (done) => service.stop(() => node.stop(done)),
+    stop: (done, monitor) => {
+      if (isStopping) return;
+      isStopping = true;
+      const steps = service.drainSteps(node);
+      const stopAccepting = (): void => {
+        monitor?.draining();
+        steps.stopAccepting?.();
+      };
+      drain(clock, { ...steps, stopAccepting }, 0, () => {
+        monitor?.stopping();
+        service.stop(() => node.stop(done));
+      });
+    },
     setReadOnly: (on) => node.setReadOnly(on),
   };
 }

@@ -29,7 +29,12 @@ type Accept = (connection: Connection, service: Service) => ConnectionEvents;
 /** Also accepts other wire protocols, for which the service is the protocol's name. */
 type AcceptAny = (connection: SimConnection, service: string) => ConnectionEvents;
 
-const logServices: readonly string[] = ["peer-control", "peer-bulk", "client"] satisfies Service[];
+const logServices: readonly string[] = [
+  "peer-control",
+  "peer-bulk",
+  "peer-channel",
+  "client",
+] satisfies Service[];
 
 /** The protocol of a plain TCP socket, which can connect to the listener of any wire protocol. */
 export const anyProtocol = "tcp";

@@ -3,6 +3,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { loadBrokerSettings } from "#prod/broker/broker-config";
+import { thisMachine } from "#prod/config/machine";
 
 describe("the configuration of a broker", () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-broker-config-"));
@@ -31,6 +32,17 @@ describe("the configuration of a broker", () => {
       30_911,
       "RaftCluster",
     ]);
+  });
+
+  it("takes drainSeconds from the file, or else from the environment", () => {
+    const withVariable = (QUORUMLOG_DRAIN_SECONDS: string) =>
+      loadBrokerSettings(path.join(directory, "broker.conf"), {
+        ...thisMachine(),
+        environment: { QUORUMLOG_DRAIN_SECONDS },
+      }).drainSeconds;
+    expect([load(...guide).drainSeconds, withVariable("35")]).to.deep.equal([5, 35]);
+    expect(() => withVariable("long")).to.throw("QUORUMLOG_DRAIN_SECONDS");
+    expect([load(...guide, "drainSeconds=0").drainSeconds, withVariable("35")]).to.deep.equal([0, 0]);
   });
 
   it("reports ignored keys and inconsistent settings", () => {

@@ -5,24 +5,26 @@ import { expect } from "chai";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { remotingProtocol } from "#core/broker/protocol/remoting";
 import { RemotingConnection } from "#core/broker/protocol/remoting-server";
-import { nameServerRules } from "#core/broker/protocol/request-rules";
+import { brokerRules, nameServerRules } from "#core/broker/protocol/request-rules";
 import type { Listener } from "#core/io/network";
 import { NameServer } from "#core/name-server/name-server";
 import { Turns } from "#prod/base/turn";
 import { BrokerRoutes, routeNamed } from "#prod/broker/proxy/broker-routes";
+import { GrpcSends } from "#prod/broker/proxy/grpc-sends";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { WireTcp } from "#prod/wire/wire-tcp";
 
-const topicsOf = (topicName: string): Uint8Array =>
+const topicsOf = (topicName: string, perm = 6): Uint8Array =>
   new TextEncoder().encode(
     JSON.stringify({
       topicConfigSerializeWrapper: {
-        topicConfigTable: { [topicName]: { topicName, readQueueNums: 4, writeQueueNums: 4, perm: 6 } },
+        topicConfigTable: { [topicName]: { topicName, readQueueNums: 4, writeQueueNums: 4, perm } },
       },
     }),
   );
 
-describe("the routes of a gRPC proxy", () => {
+describe("the routes of a gRPC proxy", function () {
+  this.timeout(30_000);
   const ends: (() => unknown)[] = [];
   afterEach(async () => {
     for (const end of ends.splice(0).reverse()) await end();
@@ -39,7 +41,12 @@ describe("the routes of a gRPC proxy", () => {
     });
   const serve = (handle: ConstructorParameters<typeof RemotingConnection>[1]["handle"]) =>
     listen(
-      (connection) => new RemotingConnection(connection, { rules: nameServerRules, handle, onClosed() {} }),
+      (connection) =>
+        new RemotingConnection(connection, {
+          rules: new Map([...nameServerRules, ...brokerRules]),
+          handle,
+          onClosed() {},
+        }),
     );
 
   /** A name server at which this leader, if any, has registered the topic `orders`. */
@@ -64,7 +71,7 @@ describe("the routes of a gRPC proxy", () => {
   const known = [{ name: "RaftNode00", leader, queues: 4, perm: 6 }];
   const faultOf = (result: Promise<unknown>) => result.catch((error: unknown) => error);
 
-  it("outlive the name servers", async () => {
+  it("outlive the name servers @slow", async () => {
     const names = await nameServer(leader);
     const routes = routesOf(names);
     expect(await routes.routes("orders")).to.deep.equal(known);
@@ -74,7 +81,7 @@ describe("the routes of a gRPC proxy", () => {
     expect(await faultOf(routes.routes("payments"))).to.include({ code: "unavailable" });
   });
 
-  it("lack a topic only if a name server that knows a leader says so", async () => {
+  it("lack a topic only if a name server that knows a leader says so @slow", async () => {
     const names = await nameServer(leader);
     const routes = routesOf(names);
     expect([await routes.routes("orders"), await routes.routes("payments")]).to.deep.equal([known, []]);
@@ -122,6 +129,67 @@ describe("the routes of a gRPC proxy", () => {
       const { remark } = await routes.sendToLeader("orders", routeNamed(undefined), request, timeouts);
       expect(remark).to.equal("elected");
     }
+  });
+
+  it("are requested again, and with patience, while none is cached @slow", async () => {
+    const brokerDatas = [{ brokerName: "RaftNode00", brokerAddrs: { 0: leader } }];
+    const queueDatas = [{ brokerName: "RaftNode00", readQueueNums: 4, perm: 6 }];
+    let queries = 0;
+    const busy = await serve((_, reply) => {
+      if (queries++ === 0) reply({ code: responseCodes.systemError });
+      else setTimeout(reply, 1_100, { body: Buffer.from(JSON.stringify({ brokerDatas, queueDatas })) });
+    });
+    expect(await routesOf(busy).routes("orders")).to.deep.equal(known);
+  });
+
+  it("lead sends past a group that loses its write permission, and move only its message groups", async () => {
+    const names = await nameServer();
+    const registrar = new RemotingClient();
+    ends.push(() => registrar.close());
+    const stored: string[] = [];
+    const group = async (brokerName: string) => {
+      let permission = 6;
+      const { address: brokerAddr } = await serve((_, reply) => {
+        if (permission === 6) stored.push(brokerName);
+        reply(permission === 6 ? {} : { code: responseCodes.forbidden });
+      });
+      const fields = { brokerName, brokerAddr, clusterName: "c", brokerId: "0" };
+      const register = (perm: number) => {
+        permission = perm;
+        return registrar.send(names.address, requests.registerBroker, fields, topicsOf("orders", perm));
+      };
+      await register(6);
+      return register;
+    };
+    const setPermission = [await group("a"), await group("b"), await group("c")];
+    const routes = routesOf(names);
+    const sends = new GrpcSends(routes, undefined);
+    const send = async (messageGroup: string) => {
+      const systemProperties = { messageId: "id", messageType: 1, keys: [], messageGroup };
+      const message = {
+        topic: { name: "orders" },
+        userProperties: {},
+        systemProperties,
+        body: Buffer.from("x"),
+      };
+      const { status } = await sends.send({ messages: [message] }, "client");
+      return stored.pop() ?? status.code;
+    };
+    const destinations = async (keys = [..."stuvwxyz"]) => {
+      const found = [];
+      for (const key of keys) found.push(await send(key));
+      return found;
+    };
+    const before = await destinations();
+    expect(before).to.include.members(["a", "b", "c"]);
+    await setPermission[1](4);
+    for (const [at, name] of (await destinations()).entries())
+      expect(name).to.be.oneOf(before[at] === "b" ? ["a", "c"] : [before[at]]);
+    await registrar.send(names.address, requests.wipeWritePermission, { brokerName: "c" });
+    await routes.routes("orders", true);
+    expect(await destinations(["", "", "s", "t"])).to.deep.equal([..."aaaa"]);
+    await setPermission[0](4);
+    expect(await destinations(["", "s"])).to.deep.equal([40_300, 40_300]);
   });
 
   it("are requested with a timeout that includes the time to connect", async () => {

@@ -35,6 +35,24 @@ describe("RocketMQ's gRPC proxy", function () {
       message ? [`${message.body}`] : [],
     );
 
+  it("finishes sends and ends long polls without an error when it drains", async () => {
+    const { proxy } = cluster;
+    await received("other");
+    while (proxy.calls.inFlight > 0) await sleep(5);
+    cluster.isPaused = true;
+    const poll = cluster.call("ReceiveMessage", {
+      ...receiveOf("other"),
+      longPollingTimeout: { seconds: 30 },
+    });
+    const sent = send(messageOf("in flight"));
+    while (proxy.calls.inFlight < 2) await sleep(5);
+    proxy.stopAccepting();
+    expect((await poll)[0].status.code).to.equal(40_401);
+    cluster.isPaused = false;
+    expect((await sent).status.code).to.equal(ok);
+    while (proxy.calls.inFlight > 0) await sleep(5);
+  });
+
   it("gives a consumer the settings of its group", async () => {
     const settingsOf = async (name: string) => {
       const subscription = { group: { name }, subscriptions: [{ topic: { name: "t" } }] };

@@ -232,6 +232,7 @@ const servers: { readonly [server in Server]: Expected } = {
       "autoCreateTopicEnable=false": { "operation.createsTopics": false },
       "brokerPermission=4": { "operation.permission": 4 },
       "diskSpaceWarningLevelRatio=80": { diskPercentMax: 80 },
+      "drainSeconds=35": { drainSeconds: 35 },
       "vipChannelEnabled=false": { vipPort: undefined },
       "transactionCheckMax=5": { "messaging.transactionChecksMax": 5 },
       ...tls,

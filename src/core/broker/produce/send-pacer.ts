@@ -33,6 +33,10 @@ export class SendPacer {
     this.context = context;
   }
 
+  get isBusy(): boolean {
+    return this.waiting.size > 0;
+  }
+
   /** @throws InvalidRequest */
   store(topic: string, queue: number, send: PreparedSend, reply: Reply): void {
     if (this.waiting.size === 0 && send.count <= sliceMessages) return this.storeAtOnce(send, reply);

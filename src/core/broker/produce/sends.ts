@@ -115,7 +115,7 @@ export class Sends {
   private readonly context: BrokerContext;
   /** The number of queues of each topic whose first message is in flight. */
   private readonly creating = new Map<string, number>();
-  private readonly pacer: SendPacer;
+  readonly pacer: SendPacer;
   private acceptedCount = 0;
   readonly rate: Rate;
 

@@ -145,7 +145,7 @@ export class RemotingConnection implements AcceptedEvents {
     this.requestBytes += bytes;
     const reply: Reply = (response) => {
       if (hasResponded) return;
-      const frame = isOneWay || !this.isOpen ? undefined : frameOf(opaque, response);
+      const frame = isOneWay || !this.isOpen ? undefined : encodeResponse(opaque, response);
       hasResponded = true;
       this.requests -= 1;
       this.requestBytes -= bytes;
@@ -220,7 +220,7 @@ export class RemotingConnection implements AcceptedEvents {
 }
 
 /** A response above the protocol's limit would close the connection, and fail every other request on it. */
-function frameOf(
+export function encodeResponse(
   opaque: number,
   { code = responseCodes.success, remark, fields = {}, body = noBody }: RemotingResponse,
 ): Uint8Array {
@@ -228,5 +228,5 @@ function frameOf(
   const { frameBytesMax } = remotingProtocol;
   if (frame.length <= frameBytesMax) return frame;
   const why = `the response has ${frame.length} bytes, but a frame holds at most ${frameBytesMax}; request less data`;
-  return frameOf(opaque, refuse(responseCodes.systemError, why));
+  return encodeResponse(opaque, refuse(responseCodes.systemError, why));
 }

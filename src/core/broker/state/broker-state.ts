@@ -107,6 +107,8 @@ export class BrokerState implements Application {
   roleChanged: () => void = () => undefined;
   /** Called with the commit log offset before which nothing will be read again. */
   forgotten: (commitLogOffset: number) => void = () => undefined;
+  /** The term of the last entry that this process has applied. It is not part of the replicated state. */
+  appliedTerm = 0;
 
   constructor(firstCommitLogOffset = 0, capacity: Capacity = defaultCapacity) {
     this.capacity = capacity;
@@ -185,7 +187,8 @@ export class BrokerState implements Application {
     }
   }
 
-  apply({ index, body }: Command): Uint8Array {
+  apply({ index, term, body }: Command): Uint8Array {
+    this.appliedTerm = term;
     this.initialize();
     this.position = this.firstCommitLogOffset + index;
     this.appliedBytes += body.length;

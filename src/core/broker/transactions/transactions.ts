@@ -35,6 +35,10 @@ export class Transactions {
     this.context = context;
   }
 
+  get isBusy(): boolean {
+    return this.copies.size > 0;
+  }
+
   /** Succeeds only if the transaction has the requested decision, whichever request made it. */
   end(fields: Fields, reply: Reply): void {
     const { log, events } = this.context;

@@ -3,6 +3,7 @@ import { type Done, runTask, type Task, wait } from "../../base/task.ts";
 import { type Micros, millisecond, second } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
 import type { Disk, DiskLock } from "../../io/disk.ts";
+import type { Drainable } from "../../io/drain.ts";
 import type { Events } from "../../io/events.ts";
 import { rethrowBug } from "../../io/faults.ts";
 import type { Metadata } from "../../io/metadata.ts";
@@ -399,6 +400,17 @@ export class BookieNode {
     serving.readOnly = wanted;
     this.registrar.update();
     this.events.readOnly(wanted, reason);
+  }
+
+  /** The steps before `stop`. A bookie owns nothing, and readers repeat their requests at another one. */
+  drainSteps(): Drainable {
+    const clients = [...this.connections];
+    return {
+      stopAccepting: () => {
+        for (const { connection } of clients) connection.pause();
+      },
+      isBusy: () => clients.some(({ addsInFlight }) => addsInFlight > 0),
+    };
   }
 
   /** Leaves the metadata client open. The caller owns it, and closing it ends the registration. */

@@ -1,13 +1,14 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { LogError } from "../../../core/base/errors.ts";
 import { proxyFields } from "../../../core/broker/access/signatures.ts";
+import { forwardedField } from "../../../core/broker/forward/frames.ts";
 import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
-import type { Fields, RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
+import { type Fields, noBody, type RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
 import { isOutcomeUnknown } from "../../../core/broker/protocol/remoting-server.ts";
 import type { WireTls } from "../../wire/wire-tcp.ts";
 import type { FromCaller } from "../access/grpc-access.ts";
 import { addressedTo } from "../addressees.ts";
-import { queryRoutes, type TopicRoute } from "../name-servers.ts";
+import { isWritable, queryRoutes, type TopicRoute } from "../name-servers.ts";
 import { RemotingClient } from "../remoting-client.ts";
 
 /** Selects the group with this name, or any group if no name is given. */
@@ -21,10 +22,18 @@ export const routeNamed =
  * redelivered anyway.
  */
 const isFinal = (request: number, answer: number): boolean =>
-  answer === responseCodes.success || request === requests.popMessage || request === requests.pullMessage;
+  answer === responseCodes.success || isPoll(request);
+const isPoll = (request: number): boolean =>
+  request === requests.popMessage || request === requests.pullMessage;
 
 const cacheTtlMs = 5_000;
 const retryMs = 50;
+/** Without a cached route there is nothing to fall back on, so a lookup may take nearly all of a client's 3 s. */
+const firstLookUpMsMax = 2_800;
+/** Once one name server has responded, how long a lookup waits for a better response from the others. */
+const stragglerMsMax = 1_000;
+/** Lets the responses arrive whose messages a broker has already taken. */
+const pollGraceMs = 200;
 /** How long a broker group may be missing from the name servers before its message groups move to others. */
 const missingMsMax = 60_000;
 
@@ -53,6 +62,8 @@ export class BrokerRoutes {
   private readonly client: RemotingClient;
   private readonly services: readonly string[];
   private isClosed = false;
+  /** Each ends a long poll without a message. */
+  private readonly polls = new Set<() => void>();
   private readonly cached = new Map<
     string,
     { readonly routes: readonly CachedRoute[]; readonly at: number }
@@ -75,12 +86,14 @@ export class BrokerRoutes {
   async routes(topic: string, isFresh = false): Promise<readonly TopicRoute[]> {
     const cached = this.cached.get(topic);
     if (!isFresh && cached !== undefined && performance.now() - cached.at < cacheTtlMs) return cached.routes;
-    const found = await this.lookUp(topic, cached?.routes).catch((error: unknown) => {
-      // A concurrent lookup may have succeeded in the meantime.
-      const known = this.cached.get(topic);
-      if (known === undefined) throw error;
-      return known.routes;
-    });
+    const found = await (cached ? this.lookUp(topic, cached.routes) : this.firstLookUp(topic)).catch(
+      (error: unknown) => {
+        // A concurrent lookup may have succeeded in the meantime.
+        const known = this.cached.get(topic);
+        if (known === undefined) throw error;
+        return known.routes;
+      },
+    );
     if (found.length === 0) {
       this.cached.delete(topic);
       return found;
@@ -91,11 +104,30 @@ export class BrokerRoutes {
     return routes;
   }
 
+  /** A client that gets no route at startup fails permanently, so this retries. */
+  private async firstLookUp(topic: string): Promise<readonly TopicRoute[]> {
+    const until = performance.now() + firstLookUpMsMax;
+    for (let delayMs = retryMs; ; delayMs *= 2) {
+      try {
+        return await this.lookUp(topic, [], Math.max(retryMs, Math.ceil(until - performance.now())));
+      } catch (error) {
+        if (!(error instanceof LogError) || this.isClosed || performance.now() + delayMs >= until)
+          throw error;
+        await pause(delayMs);
+        if (this.isClosed) throw error;
+      }
+    }
+  }
+
   /**
    * Asks all name servers and merges their responses, because any of them may be unreachable, or cut off from
    * the brokers and out of date. Returns early once every known group has a leader that has not failed.
    */
-  private lookUp(topic: string, known: readonly TopicRoute[] = []): Promise<readonly TopicRoute[]> {
+  private lookUp(
+    topic: string,
+    known: readonly TopicRoute[],
+    responseMsMax?: number,
+  ): Promise<readonly TopicRoute[]> {
     const found = new Map<string, TopicRoute>();
     const faults: Error[] = [];
     const failedAt = (route: TopicRoute | undefined): number =>
@@ -106,24 +138,28 @@ export class BrokerRoutes {
       groupId !== undefined &&
       known.some((other) => other.name === name && (other.groupId ?? groupId) !== groupId);
     return new Promise((resolve, reject) => {
+      let stragglerTimer: NodeJS.Timeout | undefined;
       const queries = this.services.map(async (service) => {
         try {
-          for (const route of await queryRoutes(this.client, service, topic))
+          for (const route of await queryRoutes(this.client, service, topic, responseMsMax))
             if (isNamesake(route)) namesakes.set(route.name, route);
             else if (failedAt(route) <= failedAt(found.get(route.name))) found.set(route.name, route);
+          stragglerTimer ??= setTimeout(conclude, stragglerMsMax).unref();
         } catch (error) {
           faults.push(error as Error);
         }
         const isGood = ({ name }: TopicRoute): boolean => failedAt(found.get(name)) === -Infinity;
         if (found.size > 0 && [...known, ...found.values()].every(isGood)) resolve([...found.values()]);
       });
-      void Promise.all(queries).then(() => {
+      const conclude = (): void => {
+        clearTimeout(stragglerTimer);
         // A group has been recreated or recovered if no name server lists the former one any more.
         for (const [name, route] of namesakes) if (!found.has(name)) found.set(name, route);
         if (faults.length < queries.length) return resolve([...found.values()]);
         const why = faults.map(({ message }) => message).join("; ");
         reject(new LogError("unavailable", `no name server provides the routes of ${topic}: ${why}`));
-      });
+      };
+      void Promise.all(queries).then(conclude);
     });
   }
 
@@ -151,10 +187,16 @@ export class BrokerRoutes {
           // Even without a caller, the request must not get the rights of the proxy's address.
           const { code, body, caller = { [proxyFields.client]: "unknown" } } = request;
           const fields = { ...request.fields, ...caller, ...addressedTo(route.name, route.groupId) };
-          const answer = await this.client.send(leader, code, fields, body, responseMsMax);
+          const sent = this.client.send(leader, code, fields, body, responseMsMax);
+          const answer = await (isPoll(code) ? this.interruptible(sent, fields) : sent);
           why = answer.remark ?? why;
-          if (answer.code === responseCodes.notServing) this.failedAt.set(leader, performance.now());
+          const isForwarded = forwardedField in answer.fields;
+          if (answer.code === responseCodes.notServing || isForwarded)
+            this.failedAt.set(leader, performance.now());
           else this.failedAt.delete(leader);
+          if (isForwarded) this.expire(topic);
+          const isDenied = code === requests.sendMessageV2 && answer.code === responseCodes.forbidden;
+          if (isDenied && (await this.isDrained(topic, route))) continue;
           if (isOutcomeUnknown(answer)) uncertain = `${leader} could not confirm it`;
           else if (answer.code !== responseCodes.notServing) {
             if (uncertain === undefined || isFinal(request.code, answer.code)) return answer;
@@ -171,6 +213,39 @@ export class BrokerRoutes {
     }
     if (uncertain === undefined) throw new LogError("unavailable", why);
     throw new LogError("outcome-unknown", `the request may or may not have taken effect: ${uncertain}`);
+  }
+
+  private expire(topic: string): void {
+    const cached = this.cached.get(topic);
+    if (cached !== undefined) this.cached.set(topic, { ...cached, at: -Infinity });
+  }
+
+  /** Whether a group has lost its write permission since its route was cached, and another can take its messages. */
+  private async isDrained(topic: string, { name }: TopicRoute): Promise<boolean> {
+    if (!(await this.routes(topic)).some((route) => route.name !== name)) return false;
+    // The broker's registration may still be in flight.
+    await pause(retryMs);
+    const writable = (await this.routes(topic, true)).filter(isWritable);
+    return writable.length > 0 && writable.every((route) => route.name !== name);
+  }
+
+  private interruptible(
+    poll: Promise<RemotingCommand>,
+    { queueOffset = "0" }: Fields,
+  ): Promise<RemotingCommand> {
+    return new Promise((resolve, reject) => {
+      const head = { code: responseCodes.pullNotFound, opaque: 0, isResponse: true, isOneWay: false };
+      const end = (): void => resolve({ ...head, fields: { nextBeginOffset: queueOffset }, body: noBody });
+      this.polls.add(end);
+      void poll.then(resolve, reject).finally(() => this.polls.delete(end));
+    });
+  }
+
+  /** Ends the waiting pops and pulls as if their time were up. */
+  endPolls(): void {
+    setTimeout(() => {
+      for (const end of this.polls) end();
+    }, pollGraceMs).unref();
   }
 
   close(): Promise<void> {

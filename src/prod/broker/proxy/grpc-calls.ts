@@ -1,3 +1,4 @@
+import type { EventEmitter } from "node:events";
 import type { Writable } from "node:stream";
 import type { ServerDuplexStream, ServerUnaryCall, ServerWritableStream, sendUnaryData } from "@grpc/grpc-js";
 import { LogError } from "../../../core/base/errors.ts";
@@ -34,6 +35,8 @@ export class GrpcCalls {
   readonly received: LabelledCounts = new LabelledCounts();
   /** Calls that failed with an exception, by status code. */
   readonly errors: LabelledCounts = new LabelledCounts();
+  /** Calls whose response has not been sent yet, except for telemetry streams. */
+  inFlight = 0;
   private readonly refusalOf: (peer: string, needs: Permission) => string | undefined;
   private readonly contained: Contained;
   private readonly access: BrokerAcl | undefined;
@@ -47,6 +50,7 @@ export class GrpcCalls {
 
   unary<Request>(rule: CallRule, run: (request: Request, client: string) => Promise<object>): Handler {
     return (call: ServerUnaryCall<Request, object>, done: sendUnaryData<object>) => {
+      this.track(call);
       const answer = async (): Promise<object> => {
         this.admit(call, rule, call.request);
         return await run(call.request, clientOf(call));
@@ -64,6 +68,7 @@ export class GrpcCalls {
     run: (request: Request, client: string, language: string) => Promise<Iterable<object>>,
   ): Handler {
     return async (call: ServerWritableStream<Request, object>) => {
+      this.track(call);
       try {
         this.admit(call, rule, call.request);
         const language = String(call.metadata.get("x-mq-language")[0] ?? "");
@@ -120,6 +125,15 @@ export class GrpcCalls {
       isReady: () => call.writable && !call.writableNeedDrain,
       write: (command) => call.writable && call.write(command),
     };
+  }
+
+  /** grpc-js emits `cancelled` whenever a call's stream closes, also after a complete response. */
+  private track(call: Pick<ServerUnaryCall<unknown, object>, "cancelled"> & EventEmitter): void {
+    if (call.cancelled) return;
+    this.inFlight += 1;
+    call.once("cancelled", () => {
+      this.inFlight -= 1;
+    });
   }
 
   /** Also makes the request a `FromCaller`. */

@@ -2,8 +2,10 @@ import type { Logger } from "pino";
 import { LogError } from "../../../core/base/errors.ts";
 import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { joinAddress } from "../../base/address.ts";
+import { Turns } from "../../base/turn.ts";
 import { version } from "../../base/version.ts";
 import { ProcessMetrics } from "../../metrics/process-metrics.ts";
+import { SystemClock } from "../../ports/clock.ts";
 import { proxyFields } from "../../report/report.ts";
 import { logDependency } from "../../service/dependency-log.ts";
 import { DependencyProbes } from "../../service/dependency-probes.ts";
@@ -87,11 +89,14 @@ export class GrpcProxyServer {
 
   async stop(): Promise<void> {
     this.isStopped = true;
-    this.monitor.stopping();
     clearTimeout(this.timer);
     this.acl?.stop();
     this.unwatch();
-    if (this.isListening) await this.withdraw();
+    await this.monitor.drain(new SystemClock(new Turns()), {
+      handOver: (done) => (this.isListening ? void this.withdraw().then(done) : done()),
+      stopAccepting: () => this.proxy.stopAccepting(),
+      isBusy: () => this.proxy.calls.inFlight > 0,
+    });
     await Promise.all([this.proxy.stop(), this.client.close()]);
     this.monitor.close();
   }

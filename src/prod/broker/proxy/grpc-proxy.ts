@@ -31,7 +31,7 @@ import {
 } from "./grpc-requests.ts";
 import { GrpcSends } from "./grpc-sends.ts";
 import { GrpcSettings, type Settings } from "./grpc-settings.ts";
-import { codes, type Named, ok, refusal } from "./grpc-status.ts";
+import { codes, leaderTimeouts, type Named, ok, refusal } from "./grpc-status.ts";
 import { GrpcTransactions } from "./grpc-transactions.ts";
 import { messageTypes } from "./message-format.ts";
 import { renewalCheckMs } from "./renewals.ts";
@@ -185,6 +185,12 @@ export class GrpcProxy {
       messageQueue: { topic, id: -1, permission: permissionOf(perm), broker: { name, id: 0, endpoints } },
     }));
     return { status: ok, assignments };
+  }
+
+  /** Tells the clients to make their next calls elsewhere, and ends their long polls. */
+  stopAccepting(): void {
+    this.listener.close(leaderTimeouts.msMax);
+    this.routes.endPolls();
   }
 
   async stop(): Promise<void> {

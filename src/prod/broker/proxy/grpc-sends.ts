@@ -6,7 +6,7 @@ import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts"
 import { commitLogOffsetOf, hashOf } from "../../../core/broker/protocol/message.ts";
 import { bytesOf } from "../../../core/broker/protocol/shapes.ts";
 import type { FromCaller } from "../access/grpc-access.ts";
-import type { TopicRoute } from "../name-servers.ts";
+import { isWritable, type TopicRoute } from "../name-servers.ts";
 import type { BrokerRoutes } from "./broker-routes.ts";
 import {
   codes,
@@ -106,6 +106,10 @@ export class GrpcSends {
     try {
       const routes = await this.routes.routes(topic);
       if (routes.length === 0) return { status: refusal(codes.noTopic, `no broker has the topic ${topic}`) };
+      if (!routes.some(isWritable) && !(await this.routes.routes(topic, true)).some(isWritable))
+        return {
+          status: refusal(codes.forbidden, `topic ${topic} does not accept messages in any broker group`),
+        };
       let chosen: TopicRoute | undefined;
       const answer = await this.routes.sendToLeader(
         topic,
@@ -133,12 +137,17 @@ export class GrpcSends {
   }
 
   /**
-   * A message group always maps to the same broker group. Other messages go round-robin to the groups that
-   * have a leader.
+   * A message group maps to the same broker group while that is writable, so draining one group moves no message
+   * group between the others. Other messages go round-robin to the writable groups that have a leader.
    */
   private choose(routes: readonly TopicRoute[], messageGroup: string | undefined): TopicRoute | undefined {
-    if (messageGroup) return routes[hashOf(messageGroup) % routes.length];
-    const led = routes.filter(({ leader }) => leader !== undefined);
+    const writable = routes.filter(isWritable);
+    if (messageGroup) {
+      const hash = hashOf(messageGroup);
+      const home = routes[hash % routes.length];
+      return home && isWritable(home) ? home : writable[Math.floor(hash / routes.length) % writable.length];
+    }
+    const led = writable.filter(({ leader }) => leader !== undefined);
     this.sends += 1;
     return led[this.sends % led.length];
   }

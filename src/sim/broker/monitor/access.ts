@@ -11,15 +11,20 @@ import { transactionIn } from "./transactions.ts";
 /**
  * The refusal of a request that is forged or lacks a permission. The model expects no entry for it, so the
  * monitor also reports anything that it stores.
+ * @param isServed whether this broker executes the request itself.
  * @returns undefined if the request must be served as usual.
  */
-export function expectDenial(context: MonitorContext, request: Frame): Expectation | undefined {
+export function expectDenial(
+  context: MonitorContext,
+  request: Frame,
+  isServed: boolean,
+): Expectation | undefined {
   const { code, fields } = request;
   if (fields["forged"] !== undefined) return forbidden;
   const rights = rightsByAccount.get(fields["AccessKey"] ?? "");
   if (rights === undefined) return undefined;
   if (allows(rights, request) !== true) return forbidden;
-  if (code === requests.endTransaction && context.isServing() && fields["commitOrRollback"] !== "0") {
+  if (code === requests.endTransaction && isServed && fields["commitOrRollback"] !== "0") {
     const topic = transactionIn(context, fields)?.topic;
     return topic === undefined || rights.publishes(topic) ? undefined : forbidden;
   }
@@ -27,7 +32,7 @@ export function expectDenial(context: MonitorContext, request: Frame): Expectati
     code === requests.viewMessageById ||
     (code === requests.sendMessageBack && fields["extraInfo"] === undefined);
   const offset = Number(fields["offset"]);
-  const message = isByOffset && context.isServing() ? context.history.messages.get(offset) : undefined;
+  const message = isByOffset && isServed ? context.history.messages.get(offset) : undefined;
   if (message === undefined || mayRead(rights, message)) return undefined;
   // The broker learns the topic from a read, which may fail.
   const read = expectView(context, offset);

@@ -4,7 +4,7 @@ import { requests } from "../../../core/broker/protocol/codes.ts";
 import type { BrokerGroup } from "../../../core/broker/raft-log.ts";
 import type { BrokerService } from "../../../core/broker/service.ts";
 import type { Clock } from "../../../core/io/clock.ts";
-import type { WireNetwork } from "../../../core/io/wire.ts";
+import type { AcceptedEvents, WireConnection, WireNetwork } from "../../../core/io/wire.ts";
 import { carryingFormatVersion, indexedBrokerFormatVersion } from "../../../core/storage/format/format.ts";
 import { aboutGroup, groupName } from "../describe.ts";
 import { type Command, plainTopic, topicExtras } from "../model/commands.ts";
@@ -17,6 +17,7 @@ import { ClientModel } from "./clients.ts";
 import { ConsumerModel } from "./consumers.ts";
 import { afterWrite, type MonitorContext, receiptResponse } from "./context.ts";
 import { expectFilterCheck } from "./filters.ts";
+import { type ForwardingModel, producerRequests } from "./forwarding.ts";
 import { IndexModel } from "./index-model.ts";
 import { type Expectation, MonitoredLink, type RequestObserver, type ServerModel } from "./link.ts";
 import { type AppendResult, LogTap, type Write } from "./log-tap.ts";
@@ -38,6 +39,7 @@ export interface MonitorOptions
     "history" | "fail" | "address" | "messaging" | "delayMsMax" | "releaseBytesMax"
   > {
   readonly node: string;
+  readonly forwarding: ForwardingModel;
   readonly followerId: number;
   /** The process's clock, and the faster one of the broker. */
   readonly clock: Clock;
@@ -90,6 +92,7 @@ export class BrokerMonitor implements ServerModel {
   private readonly registrations: RegistrationModel;
   private readonly pops = new Map<string, PopModel>();
   private readonly links = new Set<MonitoredLink>();
+  private readonly diverted = new WeakSet<Frame>();
   private attached: { readonly service: BrokerService; readonly replica: ReplicaModel } | undefined;
   private wasServing = false;
   private isStopped = false;
@@ -141,6 +144,7 @@ export class BrokerMonitor implements ServerModel {
       hasIndexGap: () => this.indexModel.hasHadGap,
       logStart: () => history.base + (options.group()?.history?.firstIndex ?? 0),
       isServing: () => this.isServing(),
+      isHandingOver: () => this.service.broker.isHandingOver,
       isStopped: () => this.isStopped,
       stepDowns: () => {
         this.isServing();
@@ -170,6 +174,7 @@ export class BrokerMonitor implements ServerModel {
     this.registrations = new RegistrationModel(this.context, () => ({
       id: this.isServing() ? 0 : options.followerId,
       term: this.term,
+      keepsRoute: this.service.drain.keepsRoute,
     }));
   }
 
@@ -202,19 +207,19 @@ export class BrokerMonitor implements ServerModel {
   wrap(wires: WireNetwork): WireNetwork {
     return this.registrations.wrap({
       connect: (address, protocol, events) => wires.connect(address, protocol, events),
-      listen: (options, accept, done) =>
-        wires.listen(
-          options,
-          (wire) => {
-            const link = new MonitoredLink(this, wire, (tapped) =>
-              required(accept(tapped), "a broker accepts every connection"),
-            );
-            this.links.add(link);
-            return link.events;
-          },
-          done,
-        ),
+      listen: (options, accept, done) => wires.listen(options, (wire) => this.link(wire, accept), done),
     });
+  }
+
+  link(
+    wire: WireConnection,
+    accept: (tapped: WireConnection) => AcceptedEvents | undefined,
+    isForwarded = false,
+  ): AcceptedEvents {
+    const serve = (tapped: WireConnection) => required(accept(tapped), "a broker accepts every connection");
+    const link = new MonitoredLink(this, wire, serve, isForwarded);
+    this.links.add(link);
+    return link.events;
   }
 
   start(): void {
@@ -349,8 +354,13 @@ export class BrokerMonitor implements ServerModel {
     }
   }
 
-  /** One-way commits have no response, so the responses give only a lower bound. */
-  responded(request: Frame, response: Frame): void {
+  responded(request: Frame, response: Frame, link: MonitoredLink): void {
+    if (link.isForwarded) {
+      this.options.forwarding.responded(link, request, response);
+      this.links.delete(link);
+    }
+    if (this.diverted.has(request)) return;
+    // One-way commits have no response, so the responses give only a lower bound.
     if (response.code !== 604 || request.fields["commitOrRollback"] !== "8") return;
     this.refusedCommits += 1;
     if (this.service.broker.transactions.refusedCommits < this.refusedCommits)
@@ -358,7 +368,11 @@ export class BrokerMonitor implements ServerModel {
   }
 
   refusesAll(code: number): boolean {
-    return !this.isServing() && !followerRequests.includes(code);
+    return (!this.isServing() || this.service.broker.isHandingOver) && !followerRequests.includes(code);
+  }
+
+  diverts(link: MonitoredLink, { code }: Frame): boolean {
+    return !link.isForwarded && producerRequests.includes(code) && !this.service.broker.forwarder.isBypassed;
   }
 
   refusesSends(): boolean {
@@ -404,8 +418,16 @@ export class BrokerMonitor implements ServerModel {
     const { context, consumers } = this;
     const { code, fields } = request;
     const { topic = "", consumerGroup: group = "" } = fields;
-    if (link.addressee.isMisdirected(context, this.options.group()?.cluster, request)) return notServing;
-    const denial = expectDenial(context, request);
+    if (!link.isForwarded && link.addressee.isMisdirected(context, this.options.group()?.cluster, request))
+      return notServing;
+    const { forwarding } = this.options;
+    if (this.diverts(link, request)) {
+      this.diverted.add(request);
+      return expectDenial(context, request, false) ?? forwarding.divert(context, link, request);
+    }
+    if (producerRequests.includes(code))
+      forwarding.executes(context, link, request, this.options.group()?.term ?? 0);
+    const denial = expectDenial(context, request, !this.refusesAll(code));
     // A denial that follows from a read comes after the checks of the consumer group.
     if (denial !== undefined) return ("check" in denial && consumers.expect(link, request)) || denial;
     if (this.refusesAll(code)) return notServing;

@@ -150,7 +150,10 @@ export class ConsumerModel {
     const state = context.state();
     context.clients().heartbeat(link, heartbeat);
     const named = heartbeat.consumerDataSet.map(({ groupName }) => groupName);
-    const groups = context.isServing() ? named.filter((group) => /^[\w%|-]{1,120}$/.test(group)) : [];
+    const groups =
+      context.isServing() && !context.isHandingOver()
+        ? named.filter((group) => /^[\w%|-]{1,120}$/.test(group))
+        : [];
     if (groups.length > 0) this.groups.use(groups);
     const missing = groups
       .filter((group) => this.groups.admits(group))

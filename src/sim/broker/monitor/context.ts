@@ -29,6 +29,7 @@ export interface MonitorContext {
   /** The commit log offset of the first entry that the group's log retains. */
   logStart(): number;
   isServing(): boolean;
+  isHandingOver(): boolean;
   isStopped(): boolean;
   /** The number of times that the broker has stopped serving. */
   stepDowns(): number;

@@ -51,7 +51,9 @@ export interface ServerModel {
   /** Called after the server has handled a request or a close. */
   handled(about: readonly string[]): void;
   /** Called for each response, after the server has sent it. */
-  responded?(request: Frame, response: Frame): void;
+  responded?(request: Frame, response: Frame, link: MonitoredLink): void;
+  /** Whether it will hold or forward the request. */
+  diverts?(link: MonitoredLink, request: Frame): boolean;
   /** Whether the send buffer should be full for the next response. */
   isBufferFull(): boolean;
 }
@@ -106,6 +108,8 @@ const permits = (role: string, needs: Permission): boolean =>
 export class MonitoredLink {
   readonly host: string;
   readonly port: number;
+  /** It carries one request that was held or forwarded, instead of a client's connection. */
+  readonly isForwarded: boolean;
   sender: ReturnType<typeof senderOf> = senderOf(false);
   readonly addressee: AddresseeModel = new AddresseeModel();
   private readonly model: ServerModel;
@@ -121,7 +125,9 @@ export class MonitoredLink {
     model: ServerModel,
     wire: WireConnection,
     accept: (connection: WireConnection) => AcceptedEvents,
+    isForwarded = false,
   ) {
+    this.isForwarded = isForwarded;
     this.model = model;
     this.host = wire.remote.host;
     this.port = wire.remote.port;
@@ -207,6 +213,12 @@ export class MonitoredLink {
     const { invalid } = request.fields;
     if (invalid === undefined)
       return permits(this.role, permissionFor(request.code)) ? this.model.expect(this, request) : forbidden;
+    // The leader's monitor checks the response, unless this broker refuses the request or cannot reach the leader.
+    if (this.model.diverts?.(this, request) === true)
+      return {
+        check: ({ code }) => ([1, 14, Number(invalid)].includes(code) ? undefined : `the code is ${code}`),
+        mayWait: () => true,
+      };
     const isRefusedAnyway =
       this.model.refusesAll(request.code) ||
       (permissionFor(request.code) === "append" && this.model.refusesSends?.() === true);
@@ -235,7 +247,9 @@ export class MonitoredLink {
       model.fail(model.checker, [aboutGroup], `the response ${frame?.opaque} belongs to no pending request`);
       return true;
     }
-    const isFull = model.isBufferFull();
+    // The broker that held the request passes the response on synchronously.
+    if (this.isForwarded) model.responded?.(exchange.request, frame, this);
+    const isFull = !this.isForwarded && model.isBufferFull();
     if (isFull) model.clock.at(model.clock.monotonic() + fullBufferTime, () => this.drained());
     if (isFull || !wire.send(bytes)) {
       this.isBlocked = true;
@@ -244,7 +258,7 @@ export class MonitoredLink {
     }
     this.exchanges.delete(frame.opaque);
     const { request, expectation, isLate } = exchange;
-    model.responded?.(request, frame);
+    if (!this.isForwarded) model.responded?.(request, frame, this);
     const problem = "check" in expectation ? expectation.check(frame, isLate) : mismatch(frame, expectation);
     if (problem !== undefined)
       model.fail(

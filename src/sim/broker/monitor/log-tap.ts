@@ -140,7 +140,11 @@ export class LogTap {
       get isDiskFull() {
         return group.isDiskFull;
       },
-      handOver: () => group.handOver(),
+      get isTransferring() {
+        return group.isTransferring;
+      },
+      setReadOnly: (readOnly, done) => group.setReadOnly(readOnly, done),
+      handOver: (done) => group.handOver(done),
       readIndex: (done) => {
         const settled = this.observer.readsIndex();
         group.readIndex((error, index) => {

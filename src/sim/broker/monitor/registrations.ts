@@ -22,7 +22,11 @@ interface Session {
 /** Checks what a broker sends to its name servers, and when. */
 export class RegistrationModel {
   private readonly context: MonitorContext;
-  private readonly identity: () => { readonly id: number; readonly term: number };
+  private readonly identity: () => {
+    readonly id: number;
+    readonly term: number;
+    readonly keepsRoute: boolean;
+  };
   private readonly sessions = new Map<string, Session>();
 
   constructor(context: MonitorContext, identity: RegistrationModel["identity"]) {
@@ -122,6 +126,7 @@ export class RegistrationModel {
     if (state === "closed") return elapsed > second ? "the broker does not reconnect" : undefined;
     if (!isAnswered && elapsed > 2 * second)
       return "the broker keeps a connection on which it gets no response";
+    if (this.identity().keepsRoute) return undefined;
     if (elapsed > 3 * second) return "the registration is not repeated";
     return difference("the last registration", sent, this.expected());
   }

@@ -10,6 +10,10 @@ const explanations = {
   "broker-state": "After each entry, every replica has the outcome and the state of the reference model.",
   "broker-snapshot": "A restored snapshot has the state at which it was taken, and behaves in the same way.",
   "broker-leadership": "A broker serves only as the leader, after it has applied all earlier entries.",
+  "broker-forwarding":
+    "A forwarded request is executed at most once, unchanged, as its client, and in the order of its connection.",
+  "broker-drain":
+    "A planned stop fails no send and delays none by a second. A broker exits once its clients have left.",
   "broker-registration": "A broker's registration states its current role, term and topics.",
   "rebalance-notification":
     "When a consumer joins or leaves a group, exactly the group's members are notified.",

@@ -168,7 +168,7 @@ export class BrokerClient {
     return response;
   }
 
-  private *findLeader(): Task<Address | undefined> {
+  *findLeader(): Task<Address | undefined> {
     const { body } = yield* this.call(
       this.dice.pick(this.nameServers),
       { code: requests.getClusterInfo },

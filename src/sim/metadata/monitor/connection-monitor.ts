@@ -50,6 +50,8 @@ export class MetadataConnectionMonitor {
   received = 0;
   private readonly server: ServerMonitor;
   private readonly profile: ClientProfile;
+  /** When its server began to finish its requests, in order to stop. */
+  drainedFrom: number | undefined;
   private isPaused = false;
   private isHalfClosed = false;
   private word: string | undefined;
@@ -285,7 +287,12 @@ export class MetadataConnectionMonitor {
     const { closeReason, model } = this;
     if (closeReason !== undefined)
       this.fail("metadata-connections", [], `keeps a connection open although ${closeReason}`);
-    if (this.isPaused && model.phase === "open" && model.calls.length + model.unsent.length === 0)
+    if (
+      this.isPaused &&
+      model.phase === "open" &&
+      this.drainedFrom === undefined &&
+      model.calls.length + model.unsent.length === 0
+    )
       this.fail(
         "metadata-progress",
         [],

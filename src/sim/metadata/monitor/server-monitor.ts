@@ -1,5 +1,5 @@
 import type { NodeId } from "../../../core/base/brand.ts";
-import { type Micros, millisecond } from "../../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import {
   type Application,
   type Command,
@@ -178,7 +178,16 @@ export class ServerMonitor implements ServerView {
     for (const open of this.connections) open.checkTurn();
   }
 
+  draining(): void {
+    for (const connection of this.connections) connection.drainedFrom = this.clock.monotonic();
+  }
+
   stopping(): void {
+    for (const connection of this.connections) {
+      const { drainedFrom = Number.NEGATIVE_INFINITY, model } = connection;
+      if (model.calls.length > 0 && this.clock.monotonic() < drainedFrom + second)
+        connection.fail("metadata-connections", [], "stops without waiting for a request in flight");
+    }
     this.isStopping = true;
     this.closeAll("the server is stopping");
   }

@@ -152,6 +152,14 @@ export class InProcessBroker {
       name: "g",
       address: { ip: "127.0.0.1", port: 30_911 },
       group: () => group,
+      // The other members run an earlier release.
+      members: () => ({
+        listen: () => undefined,
+        connect: (_, events) => {
+          this.clock.soon(() => events.closed("protocol"));
+          return { send: () => false, queuedBytes: () => 0, close: () => undefined };
+        },
+      }),
       old: this.old,
       access: this.access,
       clock: this.clock,

@@ -29,6 +29,9 @@ export class InProcessCluster {
   private readonly ends: (() => unknown)[] = [];
   private readonly tls: WireTls | undefined;
   private readonly access: { readonly broker?: BrokerAcl; readonly proxy?: BrokerAcl };
+  proxy: GrpcProxy;
+  /** Stops the broker's clock. */
+  isPaused = false;
   private client: Client | undefined;
 
   constructor(tls?: WireTls, access: InProcessCluster["access"] = {}) {
@@ -42,7 +45,7 @@ export class InProcessCluster {
     addresses.names = await this.listen(remotingProtocol, (connection) => names.accept(connection));
     addresses.broker = await this.listen(remotingProtocol, (connection) => broker.accept(connection));
     // Makes long polls expire quickly.
-    const ticks = setInterval(() => broker.clock.pass(200_000), 1);
+    const ticks = setInterval(() => this.isPaused || broker.clock.pass(200_000), 1);
     const registrar = new RemotingClient(tls);
     const endpoint = new GrpcProxy(
       [addresses.names],
@@ -51,6 +54,7 @@ export class InProcessCluster {
       undefined,
       this.access.proxy,
     );
+    this.proxy = endpoint;
     this.ends.push(
       () => clearInterval(ticks),
       () => registrar.close(),

@@ -37,6 +37,8 @@ export class BookieConnection implements AcceptedEvents {
   private readonly unsent: Uint8Array[] = [];
   readonly reads: BookieReadQueue;
   private outstanding = 0;
+  /** The outstanding requests that add an entry. */
+  addsInFlight = 0;
   private isV2 = false;
   private open = true;
   /** The client has half-closed the connection and is waiting for its responses. */
@@ -172,11 +174,14 @@ export class BookieConnection implements AcceptedEvents {
 class Call {
   private readonly owner: BookieConnection;
   private readonly decoded: V2Request;
+  private readonly isAdd: boolean;
   private isAnswered = false;
 
   constructor(owner: BookieConnection, decoded: V2Request) {
     this.owner = owner;
     this.decoded = decoded;
+    this.isAdd = decoded.type === "single" && decoded.request.type === "add";
+    if (this.isAdd) owner.addsInFlight += 1;
   }
 
   serve(): void {
@@ -227,6 +232,7 @@ class Call {
   private answer(frame: Uint8Array): void {
     if (this.isAnswered) return;
     this.isAnswered = true;
+    if (this.isAdd) this.owner.addsInFlight -= 1;
     this.owner.answer(frame);
   }
 }

@@ -1,0 +1,22 @@
+import { millisecond, second } from "#core/base/units";
+import { brokersWithPlannedStops } from "#sim/broker/planned-stops";
+import type { Scenario } from "#sim/scenario";
+import { noWorkload } from "#sim/workload/loads";
+
+/** Planned stops must cause no error, so this scenario has no nemesis. */
+export const brokerDrain: Scenario = {
+  name: "broker-drain",
+  summary: "brokers stop on purpose under producers that cache routes",
+  nodes: [],
+  roles: { broker: 3, names: 1 },
+  rolesMin: { broker: 3, names: 1 },
+  createService: brokersWithPlannedStops,
+  duration: 20 * second,
+  budget: "recoverable",
+  workload: noWorkload,
+  faults: {
+    "network.latencyMax": [500, 10 * millisecond],
+    "disk.syncMax": [1 * millisecond, 30 * millisecond],
+  },
+  disturbances: {},
+};

@@ -1,0 +1,127 @@
+import type { NodeId } from "../../base/brand.ts";
+import { kibibyte, type Micros, millisecond, second } from "../../base/units.ts";
+import { frameBytesMax } from "../../io/network.ts";
+import type { RemoteEnd } from "../../io/wire.ts";
+import { notLeader } from "../context.ts";
+import { decodeCommand, encodeCommand, type RemotingCommand } from "../protocol/remoting.ts";
+import { InvalidRequest } from "../protocol/shapes.ts";
+import { executeAsClient, type ForwardingHost } from "./host.ts";
+import { type HeldRequest, LeaderLink } from "./leader-link.ts";
+import { RequestQueue } from "./request-queue.ts";
+
+const requestBytesMax = frameBytesMax - kibibyte;
+const redialDelay: Micros = 50 * millisecond;
+/** After the leader has rejected the channel, as earlier releases do. */
+const rejectedDelay: Micros = 5 * second;
+
+/** Takes the producers' requests that this broker cannot execute now to the leader, in order and at most once. */
+export class Forwarder {
+  /** Requests sent to a leader since this process started. */
+  count = 0;
+  private readonly host: ForwardingHost;
+  private readonly queue: RequestQueue<HeldRequest>;
+  private link: LeaderLink | undefined;
+  private backoff:
+    | { readonly term: number; readonly until: Micros; readonly isRejected: boolean }
+    | undefined;
+  private isAccepting = true;
+
+  constructor(host: ForwardingHost) {
+    this.host = host;
+    this.queue = new RequestQueue(host.clock, {
+      dispatch: (request) => this.dispatch(request),
+      refuse: ({ reply }) => reply(notLeader),
+    });
+  }
+
+  get isBusy(): boolean {
+    return !this.queue.isEmpty || this.link?.isBusy === true;
+  }
+
+  /** Whether the broker may execute a new request itself, without overtaking any. */
+  get isBypassed(): boolean {
+    return this.isAccepting && !this.isBusy && this.host.canExecute();
+  }
+
+  /** Whether the current leader accepts no forwarded requests. */
+  get isRejected(): boolean {
+    return this.isBackingOff && this.backoff?.isRejected === true;
+  }
+
+  private get isBackingOff(): boolean {
+    const { backoff, host } = this;
+    return (
+      backoff !== undefined && backoff.term === host.group()?.term && host.clock.monotonic() < backoff.until
+    );
+  }
+
+  /** @throws InvalidRequest */
+  submit(client: RemoteEnd, request: RemotingCommand, reply: HeldRequest["reply"]): void {
+    if (!this.isAccepting) return reply(notLeader);
+    // The leader responds to a one-way request too, so that it can return it.
+    const frame = encodeCommand({ ...request, isOneWay: false });
+    if (frame.length > requestBytesMax)
+      throw new InvalidRequest(`the request has ${frame.length} bytes, which is too large for a message`);
+    this.queue.add({ client, frame, reply, since: this.host.clock.monotonic() });
+  }
+
+  roleChanged(): void {
+    const group = this.host.group();
+    if (this.link?.term !== group?.term) this.link?.retire();
+    if (group?.leader) this.queue.endOutage();
+    this.queue.advance();
+  }
+
+  private dispatch(request: HeldRequest): boolean {
+    const { host, link } = this;
+    const { leader = "", term = 0 } = host.group() ?? {};
+    if (link !== undefined) {
+      // Until it closes, it may return earlier requests.
+      if (link.term !== term) link.retire();
+      if (leader === "" || !link.send(request)) return false;
+      this.count += 1;
+    } else if (host.canExecute())
+      executeAsClient(host, request, (frame) => request.reply(decodeCommand(frame)));
+    else if (this.isRejected) request.reply(notLeader);
+    else {
+      if (leader !== "" && leader !== host.self && !this.isBackingOff) this.dial(leader, term);
+      return false;
+    }
+    return true;
+  }
+
+  private dial(leader: NodeId, term: number): void {
+    const { clock } = this.host;
+    this.link = new LeaderLink({
+      clock,
+      members: this.host.members(),
+      leader,
+      term,
+      writable: () => this.queue.advance(),
+      closed: (returned, reason) => {
+        const isRejected = reason === "protocol";
+        this.link = undefined;
+        this.backoff = {
+          term,
+          isRejected,
+          until: clock.monotonic() + (isRejected ? rejectedDelay : redialDelay),
+        };
+        this.queue.putBack(returned);
+        if (this.isAccepting) this.queue.advance();
+        else this.queue.refuseAll();
+      },
+    });
+  }
+
+  stopAccepting(): void {
+    this.isAccepting = false;
+    this.queue.advance();
+    this.queue.refuseAll();
+  }
+
+  stop(): void {
+    this.isAccepting = false;
+    this.queue.refuseAll();
+    this.link?.close();
+  }
+}

@@ -1,0 +1,53 @@
+import { runTask, type Task, wait } from "../base/task.ts";
+import { type Micros, millisecond, second } from "../base/units.ts";
+import type { Clock } from "./clock.ts";
+
+/** The steps of a planned stop, in order. A server omits those that it does not need. */
+export interface Drainable {
+  /** Passes leadership or ownership to another server. Clients are still served. */
+  handOver?(done: () => void): void;
+  /** Whether it is serving clients that cannot know yet where else to go. */
+  isNeeded?(): boolean;
+  stopAccepting?(): void;
+  /** Whether accepted requests are in flight. Long polls do not count. */
+  isBusy?(): boolean;
+}
+
+const handOverTimeMax: Micros = 5 * second;
+const finishTimeMax: Micros = second;
+const pollInterval: Micros = 5 * millisecond;
+
+/**
+ * Prepares a server to be closed. Every step has a time limit.
+ * @param lingerMax for how long from now the server may stay because it is needed.
+ */
+export function drain(clock: Clock, server: Drainable, lingerMax: Micros, done: () => void): void {
+  runSteps(drainSteps(clock, server, clock.monotonic() + lingerMax), done);
+}
+
+function* drainSteps(clock: Clock, server: Drainable, lingerUntil: Micros): Task<void> {
+  let isHandingOver = server.handOver !== undefined;
+  server.handOver?.(() => {
+    isHandingOver = false;
+  });
+  yield* waitWhile(clock, handOverTimeMax, () => isHandingOver);
+  yield* waitWhile(clock, lingerUntil - clock.monotonic(), () => server.isNeeded?.() === true);
+  server.stopAccepting?.();
+  yield* waitWhile(clock, finishTimeMax, () => server.isBusy?.() === true);
+}
+
+/** Runs a task in which any exception is a bug. */
+export function runSteps(steps: Task<void>, done: () => void): void {
+  runTask(steps, (error) => {
+    if (error !== undefined) throw error;
+    done();
+  });
+}
+
+export function* waitWhile(clock: Clock, timeMax: Micros, condition: () => boolean): Task<void> {
+  const deadline = clock.monotonic() + timeMax;
+  while (condition() && clock.monotonic() < deadline)
+    yield* wait<void>(
+      (done) => void clock.at(clock.monotonic() + pollInterval, () => done(undefined, undefined)),
+    );
+}

@@ -1,0 +1,13 @@
+import type { NodeId } from "../base/brand.ts";
+import type { Connection, ConnectionEvents } from "./network.ts";
+
+/**
+ * Ordered, reliable connections between the services on the members of one group. A handler of frames may throw a
+ * LogError, which closes the connection.
+ */
+export interface MemberNetwork {
+  /** @param accept is called once the other end has proved to be a member. Its previous connection is closed by then. */
+  listen(accept: (connection: Connection) => ConnectionEvents): void;
+  /** Send only after `opened`. A member that runs an earlier release closes the connection with `protocol` instead. */
+  connect(member: NodeId, events: ConnectionEvents): Connection;
+}

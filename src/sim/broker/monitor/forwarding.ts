@@ -1,0 +1,85 @@
+import { second } from "../../../core/base/units.ts";
+import { requests } from "../../../core/broker/protocol/codes.ts";
+import { objectsOfRequest } from "../describe.ts";
+import { difference } from "../model/difference.ts";
+import type { Frame } from "../model/frames.ts";
+import { mismatch, notServing, outcomeUnknown } from "../model/responses.ts";
+import type { MonitorContext } from "./context.ts";
+import type { MonitoredLink, Pending } from "./link.ts";
+
+export const producerRequests: readonly number[] = [
+  requests.sendMessage,
+  requests.sendMessageV2,
+  requests.sendBatch,
+  requests.endTransaction,
+];
+
+interface Diverted {
+  readonly request: Frame;
+  state: "waiting" | "executed" | "refused";
+  response?: Frame;
+}
+
+const clientAddress = ({ host, port }: MonitoredLink): string => `${host}:${port}`;
+const requestKey = (link: MonitoredLink, { opaque }: Frame): string => `${clientAddress(link)}#${opaque}`;
+
+/** Follows each request that a broker holds or forwards to the broker that executes it, and its response back. */
+export class ForwardingModel {
+  private readonly diverted = new Map<string, Diverted>();
+  /** For each client connection, its latest request that was executed. */
+  private readonly latest = new Map<string, { readonly opaque: number; readonly term: number }>();
+
+  divert(context: MonitorContext, link: MonitoredLink, request: Frame): Pending {
+    const diverted: Diverted = { request, state: "waiting" };
+    this.diverted.set(requestKey(link, request), diverted);
+    // The time in the queue, and the silence after which a link is closed.
+    let ticksLeft = context.ticksFor(14 * second);
+    return {
+      mayWait: () => (diverted.state === "executed" && diverted.response === undefined) || ticksLeft-- > 0,
+      check: (received) => {
+        const { quorumlogForwarded: _, ...fields } = received.fields;
+        const response = { ...received, fields };
+        if (mismatch(response, outcomeUnknown) === undefined) return undefined;
+        if (diverted.response !== undefined) return mismatch(response, diverted.response);
+        if (diverted.state === "executed") return "the result is reported before the leader has one";
+        diverted.state = "refused";
+        return mismatch(response, notServing);
+      },
+    };
+  }
+
+  /** Called for direct requests too, which must not overtake the others. */
+  executes(context: MonitorContext, link: MonitoredLink, request: Frame, term: number): void {
+    const problem =
+      (link.isForwarded ? this.claim(link, request) : undefined) ?? this.order(link, request, term);
+    if (problem !== undefined)
+      context.fail(
+        "broker-forwarding",
+        objectsOfRequest(request),
+        `request ${requestKey(link, request)} ${problem}`,
+      );
+  }
+
+  private claim(link: MonitoredLink, request: Frame): string | undefined {
+    const diverted = this.diverted.get(requestKey(link, request));
+    if (diverted === undefined) return "was not sent from that address";
+    if (diverted.state !== "waiting") return `is executed, although it has already been ${diverted.state}`;
+    diverted.state = "executed";
+    const change = difference("request", { ...request, flag: 0 }, { ...diverted.request, flag: 0 });
+    return change && `has changed: ${change}`;
+  }
+
+  /** A deposed leader may execute a request late, because its entry cannot follow those of a later term. */
+  private order(link: MonitoredLink, { opaque }: Frame, term: number): string | undefined {
+    const latest = this.latest.get(clientAddress(link));
+    if (latest === undefined || opaque > latest.opaque)
+      this.latest.set(clientAddress(link), { opaque, term });
+    else if (term >= latest.term) return `is executed after request ${latest.opaque} of its connection`;
+    return undefined;
+  }
+
+  responded(link: MonitoredLink, request: Frame, response: Frame): void {
+    const diverted = this.diverted.get(requestKey(link, request));
+    if (diverted !== undefined) diverted.response = response;
+  }
+}

@@ -1,0 +1,164 @@
+import { type Task, wait } from "../../core/base/task.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
+import { defaultCapacity } from "../../core/broker/capacity.ts";
+import type { MachineAddress } from "../scenario.ts";
+import type { CreateService, ServiceWorld } from "../service.ts";
+import { BrokerGroups } from "./brokers.ts";
+import { aboutGroup, codeName, groupName } from "./describe.ts";
+import { brokerPort, servicePort } from "./machines.ts";
+import { failureReporter } from "./monitor/violations.ts";
+import { produceWithCachedRoute, routeCacheTime, type SendResult } from "./workload/cached-routes.ts";
+import { BrokerClient } from "./workload/client.ts";
+
+const latencyMax: Micros = second;
+const slowPause: Micros = 1_200 * millisecond;
+/** How long a broker may stay after its last send, plus three of its producers' pauses, and when its whole group stops. */
+const lingerMax: Micros = 3 * second;
+const groupStopMax: Micros = 4 * second;
+/** After a kill: a restart, an election and a registration. */
+const recoveryTime: Micros = 1_500 * millisecond;
+
+/**
+ * An operator restarts brokers under producers that cache their routes. There are no other faults, so every send must
+ * succeed promptly, except just after a kill or a stop of the whole group.
+ */
+class PlannedStops extends BrokerGroups {
+  private readonly world: ServiceWorld;
+  private readonly machines: readonly MachineAddress[];
+  private readonly operator: BrokerClient;
+  private readonly lastSendAt = new Map<string, Micros>();
+  private readonly longestPause = new Map<string, Micros>();
+  /** Sends from this time on must succeed. */
+  private availableFrom: Micros = Number.POSITIVE_INFINITY;
+  /** Producers send without pauses while leadership moves. */
+  private busyUntil: Micros = 0;
+  private isOperating = true;
+  readonly restWithin: Micros = 30 * second;
+
+  constructor(world: ServiceWorld) {
+    super(world, {
+      speed: 1,
+      capacity: defaultCapacity,
+      legacy: undefined,
+      hasAcl: false,
+      hasReadErrors: false,
+      hasSlowReaders: false,
+      diskLimitAt: undefined,
+      drainTime: 20 * second,
+    });
+    this.world = world;
+    this.machines = world.machines["broker"] ?? [];
+    this.operator = new BrokerClient(this.clients);
+  }
+
+  override start(): void {
+    const { dice } = this.operator;
+    const brief = (): Micros => dice.below((this.world.now() < this.busyUntil ? 4 : 300) * millisecond);
+    // Together they stay below the simulated log's limit on pending appends.
+    for (const topic of ["first", "second"]) this.produce(topic, topic === "first" ? 3 : 2, brief);
+    if (dice.oneIn(2)) this.produce("slow", 1, () => slowPause);
+    this.operator.fork(this.operate());
+    this.operator.repeat(10, () => this.checkRoute());
+  }
+
+  private fail(problem: string): void {
+    failureReporter(this.world, this.operator.host.name)("broker-drain", [aboutGroup], problem);
+  }
+
+  private produce(topic: string, inFlight: number, pause: () => Micros): void {
+    const { world } = this;
+    const completed = ({ sequence, sentAt, response }: SendResult): void => {
+      const [send, latency] = [`send ${sequence} to ${topic}`, world.now() - sentAt];
+      if (response.fields["quorumlogForwarded"] !== undefined) world.world.count("send-forwarded");
+      if (sentAt < this.availableFrom) return;
+      if (response.code !== 0) this.fail(`${send} fails with ${codeName(response.code)}`);
+      else if (latency > latencyMax) this.fail(`${send} takes ${Math.round(latency / millisecond)} ms`);
+    };
+    const previous = new Map<string, Micros>();
+    const sent = (to: string): void => {
+      const paused = world.now() - (previous.get(to) ?? world.now());
+      this.longestPause.set(to, Math.max(paused, this.longestPause.get(to) ?? 0));
+      for (const times of [previous, this.lastSendAt]) times.set(to, world.now());
+    };
+    produceWithCachedRoute(new BrokerClient(this.clients), { topic, inFlight, pause, sent, completed });
+  }
+
+  private *checkRoute(): Task<void> {
+    for (const [node, { model }] of this.run.nameServers)
+      if (this.world.now() >= this.availableFrom && model.leaderOf(groupName) === undefined)
+        this.fail(`the route at ${node} has no leader`);
+    if (this.world.now() >= this.busyUntil) yield* this.operator.pause(100 * millisecond);
+  }
+
+  private *operate(): Task<void> {
+    const { operator, world } = this;
+    yield* operator.pause(3 * second);
+    this.availableFrom = world.now();
+    for (let round = 0; !this.clients.isFinished; round++) {
+      this.busyUntil = world.now() + 500 * millisecond;
+      yield* operator.pause(300 * millisecond);
+      const leader = this.machines.find(({ node }) => this.run.brokers.get(node)?.isServing());
+      const action = round === 0 ? "leader" : operator.dice.pick(["leader", "leader", "any", "kill", "all"]);
+      if (leader === undefined) this.fail("the group has no leader");
+      else if (action === "all") yield* this.stopAll();
+      else if (action === "kill") yield* this.kill(leader);
+      else yield* this.restart(action === "leader" ? leader : operator.dice.pick(this.machines));
+      yield* operator.pause(500 * millisecond);
+    }
+    this.isOperating = false;
+  }
+
+  private *kill({ node }: MachineAddress): Task<void> {
+    const { world } = this;
+    this.availableFrom = world.now() + recoveryTime;
+    world.at(world.now(), () => world.restart(node));
+    yield* this.operator.pause(recoveryTime);
+  }
+
+  /** Stops the brokers, and starts them again a moment after the last has exited. @returns when that was. */
+  private *cycle(machines: readonly MachineAddress[]): Task<Micros> {
+    const { world, operator } = this;
+    const starts: (() => void)[] = [];
+    yield* wait<void>((done) => {
+      for (const { node } of machines)
+        world.at(world.now() + operator.dice.below(50 * millisecond), () =>
+          world.shutDown(node, (start) => {
+            if (starts.push(start) === machines.length)
+              operator.host.clock.soon(() => done(undefined, undefined));
+          }),
+        );
+    });
+    const exitedAt = world.now();
+    yield* operator.pause(second);
+    for (const start of starts) world.at(world.now(), start);
+    return exitedAt;
+  }
+
+  private *restart(machine: MachineAddress): Task<void> {
+    const from = this.world.now();
+    const exitedAt = yield* this.cycle([machine]);
+    const address = servicePort(machine.address, brokerPort);
+    const lastSendAt = this.lastSendAt.get(address) ?? 0;
+    if (lastSendAt > from + routeCacheTime + latencyMax)
+      this.fail(`${machine.node} stays in the route while it stops`);
+    if (exitedAt > Math.max(from, lastSendAt) + lingerMax + 3 * (this.longestPause.get(address) ?? 0))
+      this.fail(`${machine.node} stays after its clients have left`);
+  }
+
+  private *stopAll(): Task<void> {
+    const from = this.world.now();
+    this.availableFrom = Number.POSITIVE_INFINITY;
+    const exitedAt = yield* this.cycle(this.machines);
+    // The end of the faults starts the brokers that are down.
+    if (exitedAt > from + groupStopMax && !this.clients.isFinished)
+      this.fail("a broker waits, although its whole group stops");
+    yield* this.operator.pause(2 * recoveryTime);
+    this.availableFrom = this.world.now();
+  }
+
+  override waitingFor(): string | undefined {
+    return this.isOperating ? "the operator restarts a broker" : this.waitingForServers();
+  }
+}
+
+export const brokersWithPlannedStops: CreateService = (world) => new PlannedStops(world);
