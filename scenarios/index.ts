@@ -44,6 +44,8 @@ import { streamFailover } from "./stream-failover.ts";
 import { streamOperations } from "./stream-operations.ts";
 import { streamOutage } from "./stream-outage.ts";
 import { streamPartition } from "./stream-partition.ts";
+import { streamResend } from "./stream-resend.ts";
+import { streamTakeover } from "./stream-takeover.ts";
 import { swarm } from "./swarm.ts";
 import { trim } from "./trim.ts";
 import { unequalMembers } from "./unequal-members.ts";
@@ -94,6 +96,8 @@ export const scenarios: readonly Scenario[] = [
   streamOperations,
   streamFailover,
   streamOutage,
+  streamTakeover,
+  streamResend,
   retention,
   checkpoint,
   trim,

@@ -10,6 +10,7 @@ import { commandAccess } from "../../prod/client/command-access.ts";
 import { waitForMetadata } from "../../prod/metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../../prod/metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../../prod/ports/clock.ts";
+import { HostRandom } from "../../prod/ports/random.ts";
 import { GrpcProxies } from "../../prod/stream/grpc-proxies.ts";
 import { contextOf } from "../../prod/tls/tls-files.ts";
 import { Interrupt } from "../command/interrupt.ts";
@@ -35,7 +36,10 @@ export async function recordGenerator([name, stream, rateText, ...more]: readonl
   const turns = new Turns();
   const clock = new SystemClock(turns);
   const { tls } = commandAccess();
-  const proxies = new ProxyClient(clock, new GrpcProxies(turns, tls && contextOf(tls)));
+  const proxies = new ProxyClient(
+    { clock, random: new HostRandom() },
+    new GrpcProxies(turns, tls && contextOf(tls)),
+  );
   const stopDiscovery = await discoverProxies(name, turns, clock, proxies);
   const interrupt = new Interrupt();
   let [sent, inFlight, acknowledged] = [0, 0, 0];

@@ -1,63 +1,19 @@
-import { crc32 } from "../base/crc32.ts";
 import { NumberMap } from "../base/number-map.ts";
 import type { Done } from "../base/task.ts";
 import { type Micros, mebibyte, millisecond, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
+import { type Random, secretBytes } from "../io/random.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
 import { checkPending } from "./invariants.ts";
-import {
-  isRejected,
-  type ProxyLink,
-  type ProxyNetwork,
-  type ProxyOutcome,
-  writeFault,
-} from "./proxy-protocol.ts";
-
-interface Write {
-  readonly id: number;
-  readonly route: Route;
-  readonly payload: Uint8Array;
-  readonly txid: bigint | undefined;
-  readonly startedAt: Micros;
-  sentAt: Micros;
-  readonly done: Done<Dlsn>;
-}
-
-/** The ordered queue of writes to one stream. */
-interface Route {
-  readonly stream: string;
-  waiting: Write[];
-  /** The number of writes in flight. They are all on `link`. */
-  sent: number;
-  /** Writes that a proxy rejected. They are resent in order once nothing else is in flight. */
-  rejected: Write[];
-  attempt: number;
-  /** The number of consecutive times that the stream's records were rejected. */
-  redirects: number;
-  notBefore: Micros;
-  /** The error from the last proxy that rejected records without naming the owner. */
-  reason: string;
-  /** The stream's owner, as reported by a proxy. */
-  owner: string | undefined;
-  link: Link | undefined;
-}
-
-interface Link {
-  readonly address: string;
-  readonly startedAt: Micros;
-  readonly link: ProxyLink;
-  /** Writes in flight, by id. */
-  readonly inFlight: NumberMap<Write>;
-  isOpen: boolean;
-  /** When the proxy last responded to any write. */
-  heardAt: Micros;
-}
+import { ProxyDirectory } from "./proxy-directory.ts";
+import { isRetried, type ProxyNetwork, type ProxyOutcome, writeFault } from "./proxy-protocol.ts";
+import { type Link, Route, type Write } from "./proxy-route.ts";
 
 export interface ProxyClientLimits {
   /** Total size of all unacknowledged records. */
   readonly pendingBytesMax: number;
-  /** A record that no proxy has accepted within this time fails. It is certainly not written. */
+  /** A record that no proxy has accepted within this time fails. */
   readonly acceptTimeout: Micros;
   /** A proxy that responds to no record for this long is abandoned. */
   readonly responseTimeout: Micros;
@@ -75,17 +31,21 @@ export const defaultProxyClientLimits: ProxyClientLimits = {
 };
 
 const sweepEvery: Micros = 250 * millisecond;
-/** A failed proxy is avoided for this long. */
-const avoidTime: Micros = 2 * second;
-const pauseMin: Micros = 20 * millisecond;
+/** A silent proxy is pinged after half a second, and abandoned two seconds later. */
+const silentSweeps = { ping: 2, max: 10 };
+/** A session that is unused for this long is renewed, because the stream forgets idle clients. */
+const sessionIdleMax: Micros = 60 * second;
+/** Each character has six random bits. */
+const writerIdLength = 16;
+const pauseStep: Micros = 10 * millisecond;
 const pauseMax: Micros = second;
 /** The client remembers the owners of this many streams without pending records. */
 const idleRoutesMax = 100_000;
 
 /**
  * Sends records to the proxy that owns their stream. The records of one stream are written in call order;
- * those that a proxy rejects go to the next one. A record that was in flight to a failed proxy may or may not
- * have been written, and is never resent.
+ * those that a proxy rejects go to the next one. So do those in flight to a failed proxy, provided that both
+ * proxies deduplicate.
  */
 export class ProxyClient {
   private readonly clock: Clock;
@@ -97,8 +57,8 @@ export class ProxyClient {
   /** Above the attempts of all forgotten routes, which proxies may still remember. */
   private firstAttempt = 0;
   private readonly links = new Map<string, Link>();
-  private readonly avoided = new Map<string, Micros>();
-  private proxies: readonly string[] = [];
+  private readonly proxies: ProxyDirectory;
+  private readonly writer: string;
   private namespaceId: string | undefined;
   private ids = 0;
   private pending = 0;
@@ -106,16 +66,24 @@ export class ProxyClient {
   private isSweeping = false;
   private isClosed = false;
 
-  constructor(clock: Clock, network: ProxyNetwork, limits: ProxyClientLimits = defaultProxyClientLimits) {
+  /** @param ports `random` determines the client's id, so no two clients may share it. */
+  constructor(
+    { clock, random }: { readonly clock: Clock; readonly random: Random },
+    network: ProxyNetwork,
+    limits: ProxyClientLimits = defaultProxyClientLimits,
+  ) {
     this.clock = clock;
     this.network = network;
     this.limits = limits;
+    this.proxies = new ProxyDirectory(clock);
+    const id = secretBytes(random, "stream.writer", writerIdLength);
+    this.writer = String.fromCharCode(...id.map((byte) => "0".charCodeAt(0) + (byte % 64)));
   }
 
   /** Sets the current list of proxies, each as `host:port`, and the namespace that they must serve. */
   setProxies(proxies: readonly string[], namespaceId?: string): void {
     this.namespaceId = namespaceId;
-    this.proxies = proxies;
+    this.proxies.addresses = proxies;
     for (const route of this.active) this.pump(route);
   }
 
@@ -133,23 +101,25 @@ export class ProxyClient {
         done,
         new StreamFault("pending-full", `${this.pendingBytes} bytes are already waiting for proxies`),
       );
-    this.ids += 1;
+    const id = ++this.ids;
     this.pending += 1;
     this.pendingBytes += payload.length;
     const route = this.routeOf(stream);
     this.active.add(route);
-    route.waiting.push({
-      id: this.ids,
-      route,
-      payload,
-      txid,
-      startedAt: this.clock.monotonic(),
-      sentAt: 0,
-      done,
-    });
+    const startedAt = this.clock.monotonic();
+    if (!route.hasPending) {
+      route.unreachable = undefined;
+      if (startedAt - route.lastWriteAt >= sessionIdleMax) {
+        route.session = "";
+        route.isServed = false;
+      }
+    }
+    route.lastWriteAt = startedAt;
+    const sequence = route.nextSequence++;
+    route.waiting.push({ id, sequence, route, payload, txid, startedAt, sentAt: 0, isInDoubt: false, done });
     this.sweepSoon();
     this.pump(route);
-    return this.ids;
+    return id;
   }
 
   private refuse(done: Done<Dlsn>, fault: StreamFault): undefined {
@@ -163,16 +133,15 @@ export class ProxyClient {
 
   /**
    * Drops a record that no proxy has, without calling its callback.
-   * @returns false if it is in flight or already completed.
+   * @returns false if it is in flight, may have been stored, or is already completed.
    */
   withdraw(stream: string, id: number): boolean {
     const route = this.routes.get(stream);
     // A rejected record stays: its presence holds back later records until the next attempt.
-    const at = route?.waiting.findIndex((write) => write.id === id) ?? -1;
+    const at = route?.waiting.findIndex((write) => write.id === id && !write.isInDoubt) ?? -1;
     const [write] = at < 0 ? [] : (route?.waiting.splice(at, 1) ?? []);
     if (write === undefined) return false;
-    this.pending -= 1;
-    this.pendingBytes -= write.payload.length;
+    this.settle(write);
     return true;
   }
 
@@ -180,18 +149,8 @@ export class ProxyClient {
     const known = this.routes.get(stream);
     if (known !== undefined) return known;
     if (this.routes.size - this.active.size >= idleRoutesMax) this.forgetIdleRoutes();
-    const route: Route = {
-      stream,
-      waiting: [],
-      sent: 0,
-      rejected: [],
-      attempt: this.firstAttempt,
-      redirects: 0,
-      notBefore: 0,
-      reason: "",
-      owner: undefined,
-      link: undefined,
-    };
+    // No sequence number exceeds its record's id, so this is above those of a forgotten route.
+    const route = new Route(stream, { attempt: this.firstAttempt, sequence: this.ids });
     this.routes.set(stream, route);
     return route;
   }
@@ -207,33 +166,79 @@ export class ProxyClient {
   private pump(route: Route): void {
     if (route.rejected.length > 0) {
       if (route.sent > 0) return;
-      route.waiting = [...route.rejected.sort((a, b) => a.id - b.id), ...route.waiting];
-      route.rejected = [];
-      route.attempt += 1;
+      this.startAttempt(route);
     }
     if (route.waiting.length === 0 || this.clock.monotonic() < route.notBefore) return;
     route.link ??= this.linkFor(route);
     const { link } = route;
     if (link?.isOpen !== true) return;
-    const { stream, attempt } = route;
-    for (const write of route.waiting.splice(0)) {
+    if (!link.deduplicates && route.waiting.some(isInDoubt)) {
+      // Now that this proxy is known not to deduplicate, another may be preferred.
+      route.link = this.linkFor(route);
+      if (route.link === link)
+        this.abandonDoubts(route, `the proxy at ${link.address} does not deduplicate records`);
+      return this.pump(route);
+    }
+    const { writer } = this;
+    const { stream, attempt, session, firstPending, unreachable } = route;
+    const isProbing = link.deduplicates && !route.isServed;
+    if (isProbing && route.sent > 0) return;
+    for (const write of route.waiting.splice(0, isProbing ? 1 : route.waiting.length)) {
+      const { id, sequence, txid, payload } = write;
+      const origin = link.deduplicates ? { writer, sequence, firstPending, session } : undefined;
       write.sentAt = this.clock.monotonic();
       route.sent += 1;
-      link.inFlight.set(write.id, write);
-      link.link.send({ id: write.id, attempt, stream, txid: write.txid, payload: write.payload });
+      link.inFlight.set(id, write);
+      link.link.send({ id, attempt, stream, txid, payload, origin, unreachable });
     }
   }
 
-  /**
-   * Picks the owner if it is known. Otherwise uses rendezvous hashing, so that all clients try the same proxy
-   * first.
-   */
-  private linkFor({ stream, owner }: Route): Link | undefined {
-    const now = this.clock.monotonic();
-    const isAvoided = (address: string): boolean => (this.avoided.get(address) ?? 0) > now;
-    if (owner !== undefined && !isAvoided(owner)) return this.linkTo(owner);
-    const weight = (address: string): number => crc32(new TextEncoder().encode(`${stream} ${address}`));
-    const [best] = this.proxies.filter((one) => !isAvoided(one)).sort((a, b) => weight(b) - weight(a));
+  /** Queues the rejected records again, with exponential backoff while no proxy accepts them. */
+  private startAttempt(route: Route): void {
+    const { pause, nextSession } = route;
+    route.waiting = [...route.rejected.sort((a, b) => a.id - b.id), ...route.waiting];
+    route.rejected = [];
+    route.attempt += 1;
+    route.link = undefined;
+    route.nextSession = undefined;
+    route.isServed = nextSession !== undefined;
+    const isFirstSession = route.isServed && route.session === "";
+    if (!isFirstSession) {
+      route.notBefore = this.clock.monotonic() + pause;
+      route.pause = Math.min(pauseMax, pause + (pause >> 1) + pauseStep);
+      if (pause > 0) this.clock.at(route.notBefore, () => this.pump(route));
+    }
+    if (nextSession !== undefined) {
+      route.session = nextSession;
+      this.abandonDoubts(route, `stream ${route.stream} no longer shows which records of this client it has`);
+    } else if (pause > 0) this.expire(route);
+  }
+
+  /** Fails the records that cannot be resent safely. */
+  private abandonDoubts(route: Route, why: string): void {
+    const writes = route.take(isInDoubt);
+    if (writes.length > 0)
+      this.fail(
+        writes,
+        new StreamFault("unavailable", `a proxy failed to acknowledge the record, and ${why}`),
+      );
+  }
+
+  private linkFor(route: Route): Link | undefined {
+    const { proxies, links } = this;
+    const { stream, owner } = route;
+    if (owner !== undefined) {
+      if (!proxies.isUnreachable(owner)) return this.linkTo(owner);
+      route.unreachable = owner;
+      route.owner = undefined;
+    }
+    // Older proxies neither deduplicate nor take a stream over early.
+    const isRecovering = route.unreachable !== undefined || route.waiting.some(isInDoubt);
+    const isOlder = (link: Link | undefined): boolean => link?.isOpen === true && !link.deduplicates;
+    const preferred = isRecovering
+      ? proxies.pick(stream, (address) => address !== route.unreachable && !isOlder(links.get(address)))
+      : undefined;
+    const best = preferred ?? proxies.pick(stream, () => true);
     return best === undefined ? undefined : this.linkTo(best);
   }
 
@@ -246,15 +251,19 @@ export class ProxyClient {
       inFlight: new NumberMap(),
       isOpen: false,
       heardAt: 0,
+      deduplicates: false,
+      silentSweeps: 0,
       link: this.network.dial(
         address,
         {
-          opened: () => {
+          opened: (deduplicates) => {
+            link.deduplicates = deduplicates;
             link.isOpen = true;
             for (const route of this.active) if (route.link === link) this.pump(route);
           },
           answered: (id, outcome) => this.handleResponse(link, id, outcome),
-          lost: (reason) => this.lost(link, reason),
+          // A connection that has worked is dialled again before its proxy counts as unreachable.
+          lost: (reason) => this.lost(link, reason, link.heardAt === 0),
           refused: (reason) => this.refused(link, reason),
         },
         this.namespaceId,
@@ -266,39 +275,34 @@ export class ProxyClient {
 
   private handleResponse(link: Link, id: number, outcome: ProxyOutcome): void {
     link.heardAt = this.clock.monotonic();
+    link.silentSweeps = 0;
     const write = id < 0 ? undefined : link.inFlight.get(id);
     if (write === undefined) return;
     const { route } = write;
     link.inFlight.delete(id);
     route.sent -= 1;
-    if (isRejected(outcome)) {
-      if ("fault" in outcome) route.reason = `: ${outcome.fault.message}`;
-      if (route.rejected.length === 0)
-        this.redirect(route, link, "owner" in outcome ? outcome.owner : undefined);
+    route.unreachable = undefined;
+    if (isRetried(outcome, link.deduplicates)) {
+      if ("fault" in outcome && outcome.fault.retry === "unknown") markInDoubt(write);
+      if (route.rejected.length === 0) this.redirect(route, link, outcome);
       route.rejected.push(write);
-    } else if ("fault" in outcome) this.end(write, outcome.fault);
-    else if ("dlsn" in outcome) {
-      route.redirects = 0;
-      route.reason = "";
-      this.end(write, undefined, outcome.dlsn);
+    } else {
+      route.isServed = true;
+      if ("fault" in outcome) this.fail([write], outcome.fault);
+      else if ("dlsn" in outcome) this.acknowledge(write, link, outcome.dlsn);
     }
-    if (route.rejected.length === 0 || route.sent > 0) return;
-    route.link = undefined;
-    this.pump(route);
+    if (route.sent === 0) this.pump(route);
   }
 
-  /** Sends the stream's records to another proxy, with exponential backoff while none accepts them. */
-  private redirect(route: Route, from: Link, owner: string | undefined): void {
-    route.owner = owner;
-    if (owner === undefined) this.avoid(from.address);
-    route.redirects += 1;
-    if (route.redirects === 1 && owner !== undefined) return;
-    route.notBefore = this.clock.monotonic() + Math.min(pauseMax, pauseMin << Math.min(route.redirects, 10));
-    this.clock.at(route.notBefore, () => this.pump(route));
-  }
-
-  private avoid(address: string): void {
-    this.avoided.set(address, this.clock.monotonic() + avoidTime);
+  /** Chooses where the next attempt goes, by the first rejection of this one. */
+  private redirect(route: Route, { address }: Link, outcome: ProxyOutcome): void {
+    route.owner = "owner" in outcome ? outcome.owner : address;
+    if ("session" in outcome) route.nextSession = outcome.session;
+    if (!("fault" in outcome)) return;
+    route.reason = `: ${outcome.fault.message}`;
+    if (outcome.fault.code === "pending-full") return;
+    route.owner = undefined;
+    this.proxies.recordFailure(address, false);
   }
 
   private refused(link: Link, reason: string): void {
@@ -306,29 +310,58 @@ export class ProxyClient {
     this.lost(link, reason);
   }
 
-  private lost(link: Link, reason: string): void {
-    if (this.links.get(link.address) !== link) return;
-    this.links.delete(link.address);
+  private lost(link: Link, reason: string, isUnreachable = true): void {
+    const { address } = link;
+    if (this.links.get(address) !== link) return;
+    this.links.delete(address);
     link.link.close();
-    this.avoid(link.address);
-    const why = `lost the connection to the proxy at ${link.address} before it responded: ${reason}`;
-    const fault = new StreamFault("outcome-unknown", `${why}; the record may or may not be in the stream`);
+    if (isUnreachable) this.proxies.recordFailure(address, true);
     const unanswered = takeInFlight(link);
     const routes = [...this.routes.values()].filter((route) => route.link === link);
     for (const route of routes) {
       route.link = undefined;
-      route.owner = undefined;
-      route.reason = `: ${link.address}: ${reason}`;
+      route.isServed = false;
+      route.reason = `: ${address}: ${reason}`;
+      // By the next write, the stream has probably moved, and dialling a dead host takes long.
+      if (!route.hasPending) route.owner = undefined;
     }
-    for (const write of unanswered) this.end(write, fault);
+    if (link.deduplicates)
+      for (const write of unanswered) {
+        markInDoubt(write);
+        write.route.rejected.push(write);
+      }
+    else
+      this.fail(
+        unanswered,
+        unknownOutcome(`lost the connection to the proxy at ${address} before it responded: ${reason}`),
+      );
     for (const route of routes) this.pump(route);
   }
 
-  private end(write: Write, error: StreamFault | undefined, dlsn?: Dlsn): void {
+  private acknowledge(write: Write, { address }: Link, dlsn: Dlsn): void {
+    const { route } = write;
+    if (route.rejected.length === 0) {
+      route.owner = address;
+      route.pause = 0;
+      route.reason = "";
+    }
+    this.settle(write);
+    write.done(undefined, dlsn);
+  }
+
+  private fail(writes: readonly Write[], fault: StreamFault): void {
+    const doubt = writes.some(isInDoubt) ? unknownOutcome(fault.message) : fault;
+    for (const write of writes) {
+      this.settle(write);
+      write.done(write.isInDoubt ? doubt : fault, undefined as never);
+    }
+  }
+
+  private settle(write: Write): void {
+    write.route.settle(write);
     this.pending -= 1;
     this.pendingBytes -= write.payload.length;
     checkPending(this.pending, this.pendingBytes);
-    write.done(error, dlsn as Dlsn);
   }
 
   private sweepSoon(): void {
@@ -343,21 +376,23 @@ export class ProxyClient {
 
   private sweep(): void {
     const now = this.clock.monotonic();
-    const { connectTimeout, acceptTimeout } = this.limits;
-    for (const [address, until] of this.avoided) if (until <= now) this.avoided.delete(address);
+    const { connectTimeout } = this.limits;
     for (const link of [...this.links.values()]) {
       if (!link.isOpen && now - link.startedAt >= connectTimeout) this.lost(link, "it is unreachable");
-      else if (this.isOverdue(link, now)) this.lost(link, "it does not respond");
+      else if (this.isOverdue(link, now) || checkSilence(link)) this.lost(link, "it does not respond");
     }
     for (const route of this.active) {
-      const late = route.waiting.findLastIndex(({ startedAt }) => now - startedAt >= acceptTimeout);
-      if (late >= 0) {
-        const fault = new StreamFault("unavailable", this.whyNotAccepted(route));
-        for (const write of route.waiting.splice(0, late + 1)) this.end(write, fault);
-      }
+      // Records that wait for one in flight share its limits.
+      if (route.sent === 0) this.expire(route);
       this.pump(route);
-      if (!hasPending(route)) this.active.delete(route);
+      if (!route.hasPending) this.active.delete(route);
     }
+  }
+
+  private expire(route: Route): void {
+    const startedBy = this.clock.monotonic() - this.limits.acceptTimeout;
+    const late = route.take(({ startedAt }) => startedAt <= startedBy);
+    if (late.length > 0) this.fail(late, new StreamFault("unavailable", this.whyNotAccepted(route)));
   }
 
   private isOverdue({ inFlight, heardAt }: Link, now: Micros): boolean {
@@ -371,13 +406,13 @@ export class ProxyClient {
   /** The known reason why a stream's records are still unacknowledged; undefined if none is pending. */
   whyWaiting(stream: string): string | undefined {
     const route = this.routes.get(stream);
-    if (route === undefined || !hasPending(route)) return undefined;
-    if (this.proxies.length === 0) return "no proxy is available";
+    if (route === undefined || !route.hasPending) return undefined;
+    if (this.proxies.addresses.length === 0) return "no proxy is available";
     return route.reason === "" ? "no proxy has responded" : route.reason.slice(": ".length);
   }
 
   private whyNotAccepted({ reason }: Route): string {
-    return this.proxies.length === 0
+    return this.proxies.addresses.length === 0
       ? "no proxy is available"
       : `no proxy accepted the record in time${reason}`;
   }
@@ -389,14 +424,13 @@ export class ProxyClient {
     for (const { link } of this.links.values()) link.close();
     this.links.clear();
     const fault = new StreamFault("closed", "the client was closed");
-    const unknownOutcome = new StreamFault(
-      "outcome-unknown",
-      "the client was closed before a proxy responded",
+    this.fail(
+      unanswered,
+      new StreamFault("outcome-unknown", "the client was closed before a proxy responded"),
     );
-    for (const write of unanswered) this.end(write, unknownOutcome);
     for (const { rejected, waiting } of this.routes.values()) {
       // Empty the queues, because a backoff timer may still fire for this route.
-      for (const write of [...rejected.splice(0), ...waiting.splice(0)]) this.end(write, fault);
+      this.fail([...rejected.splice(0), ...waiting.splice(0)], fault);
     }
     this.routes.clear();
     this.active.clear();
@@ -413,6 +447,30 @@ function takeInFlight({ inFlight }: Link): Write[] {
   return writes;
 }
 
-function hasPending({ waiting, sent, rejected }: Route): boolean {
-  return waiting.length + sent + rejected.length > 0;
+/**
+ * Counts a sweep, and pings a proxy that has been silent. An older proxy gets the full response timeout, because
+ * its records cannot be resent.
+ * @returns whether the ping has timed out.
+ */
+function checkSilence(link: Link): boolean {
+  if (!link.deduplicates || link.inFlight.size === 0) return false;
+  link.silentSweeps += 1;
+  if (link.silentSweeps === silentSweeps.ping)
+    link.link.ping(() => {
+      link.silentSweeps = 0;
+    });
+  return link.silentSweeps >= silentSweeps.max;
+}
+
+/** No proxy stores a record that was sent without a session. */
+function markInDoubt(write: Write): void {
+  write.isInDoubt = write.route.session !== "";
+}
+
+function isInDoubt(write: Write): boolean {
+  return write.isInDoubt;
+}
+
+function unknownOutcome(why: string): StreamFault {
+  return new StreamFault("outcome-unknown", `${why}; the record may or may not be in the stream`);
 }

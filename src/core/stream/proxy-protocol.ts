@@ -16,6 +16,34 @@ export interface ProxyWrite {
   /** Defaults to the proxy's current time. */
   readonly txid: bigint | undefined;
   readonly payload: Uint8Array;
+  /** Without it, the record is not deduplicated. */
+  readonly origin?: RecordOrigin | undefined;
+  /** A proxy that the client cannot reach. If that owns the stream, the receiver takes the stream over. */
+  readonly unreachable?: string | undefined;
+}
+
+/** Identifies a record across resends. */
+export interface RecordOrigin {
+  /** The client's random id. */
+  readonly writer: string;
+  /** Increases with each record of this client and stream. */
+  readonly sequence: number;
+  /** The client will not resend records before this sequence number. */
+  readonly firstPending: number;
+  /** Issued by an owner of the stream before the record was first sent. Empty to ask for one. */
+  readonly session: string;
+}
+
+export function originFault({ writer, sequence, firstPending }: RecordOrigin): StreamFault | undefined {
+  if (!/^[!-~]{1,36}$/.test(writer))
+    return new StreamFault("bad-arguments", "a writer id has 1 to 36 printable ASCII characters");
+  if (Number.isSafeInteger(sequence) && sequence > 0 && firstPending >= 0 && firstPending <= sequence)
+    return undefined;
+  const allowed = "0 < sequence < 2^53, and first pending <= sequence";
+  return new StreamFault(
+    "bad-arguments",
+    `the sequence number is ${sequence}, and the first pending one ${firstPending}; allowed: ${allowed}`,
+  );
 }
 
 /** Why no proxy can ever write this record; undefined if one can. Clients and proxies both check it first. */
@@ -31,11 +59,23 @@ export function writeFault(stream: string, { length }: Uint8Array): StreamFault 
 export type ProxyOutcome =
   | { readonly dlsn: Dlsn }
   | { readonly owner: string }
+  /** A new session. The proxy cannot determine whether records of the given one are in the stream. */
+  | { readonly session: string }
   | { readonly fault: StreamFault };
 
 /** Whether the record can be sent to another proxy, because this one has certainly not written it. */
 export function isRejected(outcome: ProxyOutcome): boolean {
   return "owner" in outcome || ("fault" in outcome && ["closed", "unavailable"].includes(outcome.fault.code));
+}
+
+/**
+ * Whether the client sends the record again, so that the later records of its attempt must be rejected.
+ * @param hasOrigin whether the record is deduplicated, which allows that even if it may have been stored.
+ */
+export function isRetried(outcome: ProxyOutcome, hasOrigin: boolean): boolean {
+  if ("dlsn" in outcome) return false;
+  if (!("fault" in outcome) || isRejected(outcome)) return true;
+  return hasOrigin && ["pending-full", "stream-taken"].includes(outcome.fault.code);
 }
 
 /**
@@ -57,12 +97,15 @@ export interface ProxyNetwork {
 export interface ProxyLink {
   /** Only after `opened`. */
   send(write: ProxyWrite): void;
+  /** Asks a proxy that deduplicates for a sign of life, which does not wait for its records. */
+  ping(onResponse: () => void): void;
   /** No events are delivered after this. */
   close(): void;
 }
 
 export interface ProxyLinkEvents {
-  opened(): void;
+  /** @param deduplicates whether the process at the other end has confirmed that it honours `origin`. */
+  opened(deduplicates: boolean): void;
   answered(id: number, outcome: ProxyOutcome): void;
   /** The last event. Writes without a response may or may not have been stored. */
   lost(reason: string): void;

@@ -34,6 +34,8 @@ export interface StreamConfig {
   readonly segmentSpan: Micros;
   /** An entry holds records up to this size, or a single larger record. Default: 1,000 KiB. */
   readonly entryBytesTarget?: number;
+  /** How many runs of its clients' records a stream remembers for deduplication. Default: 8,192. */
+  readonly writerRunsMax?: number;
   /** Total size of the records that are waiting for bookies. */
   readonly pendingBytesMax: number;
   readonly retention: Retention;

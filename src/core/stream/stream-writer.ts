@@ -3,10 +3,12 @@ import { kibibyte, type Micros, millisecond, second } from "../base/units.ts";
 import { isShutdown } from "../io/faults.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
+import { continuesRun, Deduplicator, entryStampsMax } from "./deduplicator.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault, streamFaultOf } from "./fault.ts";
 import { checkAcknowledged, checkCompleted, checkIdle, checkNextSegment, checkSent } from "./invariants.ts";
 import { createNextLedger } from "./next-ledger.ts";
+import type { ProxyOutcome, RecordOrigin } from "./proxy-protocol.ts";
 import { encodeRecords, recordBytesMax, recordSize, type StreamRecord } from "./record.ts";
 import type { Segment } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
@@ -14,6 +16,8 @@ import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
 import { removeExpired, removeSegment } from "./stream-removal.ts";
 import type { StreamCounters } from "./stream-store.ts";
 import { completedBy, type StreamEnd, takeOver } from "./takeover.ts";
+import { recoverWriters } from "./writer-recovery.ts";
+import type { WriterTable } from "./writer-table.ts";
 
 /**
  * Each entry costs every bookie a wake-up and a sync, so entries are large. This is below the size of the largest
@@ -24,6 +28,7 @@ const defaultEntryBytesTarget = 1_000 * kibibyte;
 interface QueuedRecord {
   readonly payload: Uint8Array;
   readonly txid: bigint;
+  readonly origin: RecordOrigin | undefined;
   readonly done: Done<Dlsn>;
 }
 
@@ -32,9 +37,15 @@ interface OpenSegment {
   readonly segment: Segment;
   readonly ledger: LedgerWriter;
   readonly startedAt: Micros;
+  /** Without trailers, so that they do not change where segments end. */
   bytes: number;
+  entries: number;
   position: number;
   last: { readonly record: StreamRecord; readonly entryId: number; readonly slot: number } | undefined;
+}
+
+interface RecoveredStream extends StreamEnd {
+  readonly writers: WriterTable;
 }
 
 const retentionRetryDelay: Micros = 10 * second;
@@ -50,6 +61,7 @@ export class StreamWriter {
   readonly config: StreamConfig;
   /** Runs whenever a segment starts. */
   private readonly retention: PeriodicTask;
+  private readonly deduplicator: Deduplicator;
   private counters: StreamCounters;
   private nextSequence: number;
   /** The number of records in all completed segments. */
@@ -68,7 +80,7 @@ export class StreamWriter {
   private closing = false;
   private readonly onIdle: (() => void)[] = [];
 
-  private constructor(ports: StreamPorts, stream: string, config: StreamConfig, end: StreamEnd) {
+  private constructor(ports: StreamPorts, stream: string, config: StreamConfig, end: RecoveredStream) {
     this.ports = ports;
     this.stream = stream;
     this.config = config;
@@ -76,6 +88,7 @@ export class StreamWriter {
     this.nextSequence = end.nextSequence;
     this.records = end.records;
     this.lastTxid = end.lastTxid;
+    this.deduplicator = new Deduplicator(ports.clock, end.writers, end.segments.createdIn, end.nextSequence);
     this.retention = new PeriodicTask(ports, {
       name: "stream-retention",
       round: () => removeExpired(ports, stream, config.retention),
@@ -89,7 +102,7 @@ export class StreamWriter {
    * or `unavailable`.
    */
   static open(ports: StreamPorts, stream: string, config: StreamConfig, done: Done<StreamWriter>): void {
-    runTask(begin(ports, stream), (error, end) => {
+    runTask(begin(ports, stream, config), (error, end) => {
       if (end === undefined) return done(error, undefined as never);
       if (end.isEnded)
         return done(new StreamFault("end-of-stream", `stream ${stream} has ended`), undefined as never);
@@ -97,13 +110,26 @@ export class StreamWriter {
     });
   }
 
+  /**
+   * The immediate response to a record that its client may send more than once.
+   * @returns undefined if the record is to be passed to `append`, in the same turn.
+   */
+  screen(origin: RecordOrigin, bytes: number): ProxyOutcome | undefined {
+    if (this.failure !== undefined) return undefined;
+    const known = this.deduplicator.check(origin);
+    if (known !== undefined) return known;
+    const fault = this.capacityFault(bytes);
+    return fault && { fault };
+  }
+
   /** @param txid must not be lower than the previous one. Defaults to the current time in milliseconds. */
-  append(payload: Uint8Array, txid: bigint | undefined, done: Done<Dlsn>): void {
+  append(payload: Uint8Array, txid: bigint | undefined, done: Done<Dlsn>, origin?: RecordOrigin): void {
     const assignedTxid = txid ?? this.defaultTxid();
     const fault = this.refusalOf(payload, assignedTxid);
     if (fault !== undefined) return this.refuse(done, fault);
     this.lastTxid = assignedTxid;
-    this.waiting.push({ payload, txid: assignedTxid, done });
+    if (origin !== undefined) this.deduplicator.accept(origin);
+    this.waiting.push({ payload, txid: assignedTxid, origin, done });
     this.waitingBytes += payload.length;
     this.pendingBytes += payload.length;
     this.flushSoon();
@@ -115,7 +141,7 @@ export class StreamWriter {
   }
 
   private refusalOf({ length }: Uint8Array, txid: bigint): StreamFault | undefined {
-    const { lastTxid, pendingBytes } = this;
+    const { lastTxid } = this;
     if (this.failure !== undefined) return this.failure;
     if (this.closing) return new StreamFault("closed", `the writer of stream ${this.stream} is closed`);
     if (length > recordBytesMax)
@@ -128,6 +154,11 @@ export class StreamWriter {
         "txid-too-low",
         `transaction id ${txid} is lower than the previous one, ${lastTxid}`,
       );
+    return this.capacityFault(length);
+  }
+
+  private capacityFault(length: number): StreamFault | undefined {
+    const { pendingBytes } = this;
     if (pendingBytes + length > this.config.pendingBytesMax)
       return new StreamFault("pending-full", `${pendingBytes} bytes are already waiting for bookies`);
     return undefined;
@@ -174,9 +205,13 @@ export class StreamWriter {
     const { entryBytesTarget = defaultEntryBytesTarget } = this.config;
     let bytes = 0;
     let count = 0;
-    for (const one of this.waiting) {
-      bytes += recordSize(one);
-      if (count > 0 && bytes > entryBytesTarget) break;
+    let stamps = 0;
+    let previous: RecordOrigin | undefined;
+    for (const record of this.waiting) {
+      bytes += recordSize(record);
+      if (record.origin !== undefined && !continuesRun(previous, record.origin)) stamps += 1;
+      if (count > 0 && (bytes > entryBytesTarget || stamps > entryStampsMax)) break;
+      previous = record.origin;
       count += 1;
     }
     const taken = this.waiting.splice(0, count);
@@ -190,8 +225,13 @@ export class StreamWriter {
       return { txid, payload, position: open.position, control: false, endOfStream: false };
     });
     checkSent(open.last?.record.txid ?? open.segment.firstTxid, records);
-    const entry = encodeRecords(records);
-    open.bytes += entry.length;
+    const trailer = {
+      ...(records.at(-1) as StreamRecord),
+      payload: this.deduplicator.seal(open.segment.sequence, open.entries++, batch),
+      control: true,
+    };
+    const entry = encodeRecords([...records, trailer]);
+    open.bytes += entry.length - recordSize(trailer);
     this.inFlight += 1;
     const onStored: Done<number> = (error, entryId) => {
       this.inFlight -= 1;
@@ -201,6 +241,7 @@ export class StreamWriter {
         const last = { record: records[slot] as StreamRecord, entryId, slot };
         checkAcknowledged(open.last, last);
         open.last = last;
+        this.deduplicator.markDurable(open.segment.sequence, entryId);
       }
       for (let at = 0; at < batch.length; at++) {
         const one = batch[at] as QueuedRecord;
@@ -269,7 +310,7 @@ export class StreamWriter {
     });
     this.nextSequence += 1;
     const startedAt = this.ports.clock.monotonic();
-    this.open = { segment, ledger, startedAt, bytes: 0, position: 0, last: undefined };
+    this.open = { segment, ledger, startedAt, bytes: 0, entries: 0, position: 0, last: undefined };
     this.retention.run();
   }
 
@@ -335,9 +376,10 @@ function withUnknownOutcome(fault: StreamFault): StreamFault {
   return fault.code === "stream-taken" ? fault : new StreamFault("outcome-unknown", fault.message, fault);
 }
 
-function* begin(ports: StreamPorts, stream: string): Task<StreamEnd> {
+function* begin(ports: StreamPorts, stream: string, config: StreamConfig): Task<RecoveredStream> {
   try {
-    return yield* takeOver(ports, stream, yield* ports.store.read(stream));
+    const end = yield* takeOver(ports, stream, yield* ports.store.read(stream));
+    return { ...end, writers: yield* recoverWriters(ports, stream, end.lastSegment, config.writerRunsMax) };
   } catch (error) {
     // `streamFaultOf` rethrows a bug, which reaches the caller unchanged.
     throw streamFaultOf(stream, error);

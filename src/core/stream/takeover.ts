@@ -3,6 +3,7 @@ import { millisecond } from "../base/units.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { Entry } from "../ledger/protocol/entry.ts";
+import { isTrailer } from "./entry-trailer.ts";
 import { StreamFault } from "./fault.ts";
 import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
 import { decodeRecords, type StreamRecord } from "./record.ts";
@@ -17,6 +18,7 @@ export interface StreamEnd extends StreamCounters {
   readonly segments: StreamCounters["segments"];
   /** The sequence number of the next segment. */
   readonly nextSequence: number;
+  readonly lastSegment: Segment | undefined;
   /** The number of records in all segments. */
   readonly records: number;
   readonly lastTxid: bigint;
@@ -62,7 +64,7 @@ function* lastRecordIn(reader: LedgerReader): Task<LastRecord | undefined> {
   if (entryId < 0) return undefined;
   const { payload } = yield* wait<Entry>((done) => reader.read(entryId, done));
   const records = decodeRecords(payload);
-  const slot = records.length - 1;
+  const slot = records.findLastIndex((record, at) => at === 0 || !isTrailer(record));
   const record = records[slot];
   return record === undefined ? undefined : { record, entryId, slot };
 }
@@ -83,6 +85,7 @@ export function* takeOver(ports: StreamPorts, stream: string, found: StreamSegme
   let counters: StreamCounters = { segments, txid: found.txid };
   let records = 0;
   let sequence = 0;
+  let lastSegment: Segment | undefined;
   for (const segment of found.all) {
     let known = segment;
     if (segment.completed === undefined) {
@@ -106,11 +109,13 @@ export function* takeOver(ports: StreamPorts, stream: string, found: StreamSegme
     }
     records = Math.max(known.startRecords, records) + (known.completed?.records ?? 0);
     sequence = known.sequence;
+    lastSegment = known;
   }
   const lastTxid = counters.txid.last;
   return {
     ...counters,
     nextSequence: sequence + 1,
+    lastSegment,
     records,
     lastTxid,
     isEnded: lastTxid === endOfStreamTxid,

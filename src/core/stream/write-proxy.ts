@@ -2,18 +2,24 @@ import { ConcurrencyLimit } from "../base/concurrency-limit.ts";
 import { type Done, runTask, type Task, wait } from "../base/task.ts";
 import { type Micros, second } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
-import { anyVersion, isMetadataFault, type Metadata, MetadataFault, type Znode } from "../io/metadata.ts";
 import { isFatal } from "../wire/containment.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault, type StreamFaultCode, streamFaultOf } from "./fault.ts";
-import { writeFault } from "./proxy-protocol.ts";
+import { originFault, type ProxyOutcome, type ProxyWrite, writeFault } from "./proxy-protocol.ts";
+import { lostLockFault, type StreamLock, StreamLocks, type StreamLocksOptions } from "./stream-locks.ts";
 import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
 import { StreamWriter } from "./stream-writer.ts";
 
-/** The result of a write: the record's DLSN, or the stream's owner. */
-export type Written = { readonly dlsn: Dlsn } | { readonly owner: string };
+/** The result of a write: the record's DLSN, the stream's owner, or a new session. */
+export type Written = Exclude<ProxyOutcome, { readonly fault: StreamFault }>;
+
+export interface WriteContext extends Pick<ProxyWrite, "origin" | "unreachable"> {
+  /** The response for a queued record that would overtake one that has been rejected meanwhile. */
+  readonly earlierRejection?: () => ProxyOutcome | undefined;
+}
 
 interface Write {
+  readonly context: WriteContext;
   readonly payload: Uint8Array;
   readonly txid: bigint | undefined;
   readonly done: Done<Written>;
@@ -22,11 +28,10 @@ interface Write {
 /** A stream at this proxy: either open, or being opened or released, with writes queued. */
 interface Owned {
   writer: StreamWriter | undefined;
-  /** This proxy's lock znode for the stream. */
-  lock: string;
+  readonly lock: StreamLock;
   readonly waiting: Write[];
   lastWriteAt: Micros;
-  /** Set while an idle stream is being released. Called when that has finished. */
+  /** Set while the stream is being released. Called when that has finished. */
   onReleased?: () => void;
 }
 
@@ -42,37 +47,25 @@ export const defaultWriteProxyLimits: WriteProxyLimits = {
   concurrentStreamsMax: 128,
 };
 
-export interface WriteProxyOptions {
-  readonly ports: StreamPorts;
-  readonly metadata: Metadata;
-  readonly namespace: string;
+export interface WriteProxyOptions extends StreamLocksOptions {
   readonly config: StreamConfig;
   readonly limits?: WriteProxyLimits;
-  /** This proxy's address for clients: `host:port`. */
-  readonly self: string;
   /** Receives an exception that kept one stream from being opened. Without it the exception is thrown again. */
   readonly report?: (error: unknown) => void;
 }
 
-/** After losing a stream, the proxy defers to the new owner for this long. */
-const yieldTime: Micros = second;
 /** How often the proxy looks for idle streams, per idle timeout. */
 const sweepsPerIdleTimeout = 4;
-const watchRetryTime: Micros = second;
 /** The faults with which a writer reports that it has lost its stream. */
 const ownershipLostCodes: readonly StreamFaultCode[] = ["stream-taken", "outcome-unknown", "closed"];
 /** Maximum number of records queued while the proxy acquires a stream. */
 const waitingMax = 10_000;
 
-/**
- * Writes to streams on behalf of clients. Each stream is owned by the proxy with the lowest lock znode, and
- * the other proxies redirect to it. The lock is only a hint that keeps proxies from repeatedly taking a
- * stream from each other. Safety comes from fencing: the bookies reject the older of two owners.
- */
+/** Writes to streams on behalf of clients. One proxy owns each stream, and the others redirect to it. */
 export class WriteProxy {
   private readonly options: WriteProxyOptions;
   private readonly owned = new Map<string, Owned>();
-  private readonly yieldedAt = new Map<string, Micros>();
+  private readonly locks: StreamLocks;
   private readonly writerPorts: StreamPorts;
   private readonly opening: ConcurrencyLimit;
   private readonly idleTimeout: Micros | undefined;
@@ -82,6 +75,7 @@ export class WriteProxy {
 
   constructor(options: WriteProxyOptions) {
     this.options = options;
+    this.locks = new StreamLocks(options);
     const { idleTimeout, concurrentStreamsMax } = options.limits ?? defaultWriteProxyLimits;
     this.idleTimeout = idleTimeout;
     this.opening = new ConcurrencyLimit(concurrentStreamsMax);
@@ -96,18 +90,24 @@ export class WriteProxy {
     return this.owned.size;
   }
 
-  /** @param done receives the stream's owner if that is another proxy. */
-  write(stream: string, payload: Uint8Array, txid: bigint | undefined, done: Done<Written>): void {
+  /** @param done may be called synchronously, so that a rejection is known before the client's next record. */
+  write(
+    stream: string,
+    payload: Uint8Array,
+    txid: bigint | undefined,
+    done: Done<Written>,
+    context: WriteContext = {},
+  ): void {
     if (this.closed) return this.refuse(done, new StreamFault("closed", "the proxy is stopping"));
-    const invalid = writeFault(stream, payload);
+    const invalid = writeFault(stream, payload) ?? (context.origin && originFault(context.origin));
     if (invalid !== undefined) return this.refuse(done, invalid);
-    const write = { payload, txid, done };
+    const write = { payload, txid, done, context };
     const owned = this.owned.get(stream);
     if (owned !== undefined) owned.lastWriteAt = this.options.ports.clock.monotonic();
     if (owned?.writer !== undefined) return this.append(stream, owned.writer, write);
     if (owned !== undefined) {
       if (owned.waiting.length >= waitingMax)
-        return this.refuse(done, new StreamFault("pending-full", `stream ${stream} is being opened`));
+        return respond(done, { fault: new StreamFault("pending-full", `stream ${stream} is being opened`) });
       owned.waiting.push(write);
       return;
     }
@@ -116,7 +116,7 @@ export class WriteProxy {
 
   private open(stream: string, waiting: Write[]): void {
     const lastWriteAt = this.options.ports.clock.monotonic();
-    const owned: Owned = { writer: undefined, lock: "", waiting, lastWriteAt };
+    const owned: Owned = { writer: undefined, lock: { stream, path: "" }, waiting, lastWriteAt };
     this.owned.set(stream, owned);
     this.scheduleSweep();
     this.opening.enter((release) => {
@@ -137,71 +137,45 @@ export class WriteProxy {
     this.options.ports.clock.soon(() => done(fault, undefined as never));
   }
 
-  private append(stream: string, writer: StreamWriter, { payload, txid, done }: Write): void {
-    writer.append(payload, txid, (error, dlsn) => {
+  private append(stream: string, writer: StreamWriter, { payload, txid, done, context }: Write): void {
+    const { origin } = context;
+    const outcome = origin && writer.screen(origin, payload.length);
+    if (outcome !== undefined) return respond(done, outcome);
+    const onStored: Done<Dlsn> = (error, dlsn) => {
       if (error === undefined) return done(undefined, { dlsn });
-      if (error instanceof StreamFault && ownershipLostCodes.includes(error.code)) {
-        this.yieldedAt.set(stream, this.options.ports.clock.monotonic());
-        if (this.owned.get(stream)?.writer === writer) this.release(stream);
-      }
-      done(error, undefined as never);
-    });
+      const isLost = error instanceof StreamFault && ownershipLostCodes.includes(error.code);
+      if (isLost && this.owned.get(stream)?.writer === writer) this.release(stream);
+      done(isLost && origin !== undefined ? resendable(error) : error, undefined as never);
+    };
+    writer.append(payload, txid, onStored, origin);
   }
 
   /** @returns the owner if it is another proxy. */
   private *acquire(stream: string, owned: Owned): Task<string | undefined> {
-    const { metadata, namespace, self, ports, config } = this.options;
-    const locks = `${namespace}/${stream}/<default>/lock`;
-    const yielded = this.yieldedAt.get(stream);
-    if (yielded !== undefined && ports.clock.monotonic() - yielded < yieldTime) {
-      yield* ports.store.sync();
-      const owner = yield* this.ownerOf(locks);
-      if (owner !== undefined && owner !== self) return owner;
-    }
-    this.yieldedAt.delete(stream);
-    const data = new TextEncoder().encode(self);
-    const name = `${locks}/member_${encodeURIComponent(self)}_`;
-    owned.lock = yield* wait<string>((done) => metadata.create(name, data, "ephemeral-sequential", done));
-    const owner = yield* this.ownerOf(locks);
-    if (owner !== undefined && owner !== self) {
-      yield* this.unlock(owned);
+    const { ports, config } = this.options;
+    const unreachable = new Set(owned.waiting.flatMap(({ context }) => context.unreachable ?? []));
+    const owner = yield* this.locks.acquire(owned.lock, unreachable);
+    if (owner !== undefined) {
+      yield* this.locks.release(owned.lock);
       return owner;
     }
     ports.events?.emit({ action: "locks", about: [`stream ${stream}`], isHandOver: true });
-    owned.writer = yield* wait<StreamWriter>((done) =>
+    let isLost = false;
+    // Deleting a stream deletes its locks too, and its writer must not serve a new stream of the same name.
+    this.locks.hold(owned.lock, () => {
+      isLost = true;
+      if (this.owned.get(stream) === owned) this.release(stream);
+    });
+    const writer = yield* wait<StreamWriter>((done) =>
       StreamWriter.open(this.writerPorts, stream, config, done),
     );
+    if (isLost) throw lostLockFault(stream);
+    owned.writer = writer;
     return undefined;
   }
 
-  /** The holder of the lowest lock. */
-  private *ownerOf(locks: string): Task<string | undefined> {
-    const { metadata } = this.options;
-    const names = yield* wait<readonly string[]>((done) => metadata.children(locks, done));
-    const inOrder = [...names].sort((a, b) => (a.slice(-10) < b.slice(-10) ? -1 : 1));
-    for (const name of inOrder) {
-      try {
-        const { data } = yield* wait<Znode>((done) => metadata.get(`${locks}/${name}`, done));
-        return new TextDecoder().decode(data);
-      } catch (fault) {
-        if (!isMetadataFault(fault, "no-node")) throw fault;
-      }
-    }
-    return undefined;
-  }
-
-  private *unlock({ lock }: Owned): Task<void> {
-    if (lock === "") return;
-    try {
-      yield* wait<void>((done) => this.options.metadata.remove(lock, anyVersion, done));
-    } catch (fault) {
-      // The lock expires with the session anyway.
-      if (!(fault instanceof MetadataFault)) throw fault;
-    }
-  }
-
-  private unlockInBackground(owned: Owned, done?: () => void): void {
-    runTask(this.unlock(owned), (bug) => {
+  private unlockInBackground({ lock }: Owned, done?: () => void): void {
+    runTask(this.locks.release(lock), (bug) => {
       if (bug !== undefined) throw bug;
       done?.();
     });
@@ -211,37 +185,14 @@ export class WriteProxy {
     const waiting = owned.waiting.splice(0);
     const { writer } = owned;
     if (writer !== undefined && error === undefined && this.owned.get(stream) === owned) {
-      for (const write of waiting) this.append(stream, writer, write);
-      this.watchLock(stream, owned);
+      for (const write of waiting) if (!rejectIfOvertaking(write)) this.append(stream, writer, write);
       return;
     }
     if (this.owned.get(stream) === owned) this.owned.delete(stream);
     if (error !== undefined || writer !== undefined) this.unlockInBackground(owned);
-    const fault =
-      error === undefined
-        ? new StreamFault("unavailable", "the session with the metadata servers has ended")
-        : this.openingFault(stream, error);
-    for (const { done } of waiting) {
-      if (owner !== undefined) done(undefined, { owner });
-      else done(fault, undefined as never);
-    }
-  }
-
-  /**
-   * Releases a stream whose lock is deleted. Deleting a stream deletes its locks, and the writer of the old
-   * stream must not serve a new one of the same name.
-   */
-  private watchLock(stream: string, owned: Owned): void {
-    const { metadata, ports } = this.options;
-    const isOwned = (): boolean => this.owned.get(stream) === owned;
-    const again = (): void => this.watchLock(stream, owned);
-    if (!isOwned()) return;
-    const onRead: Done<Znode> = (error) => {
-      if (error === undefined || !isOwned()) return;
-      if (isMetadataFault(error, "no-node")) this.release(stream);
-      else ports.clock.at(ports.clock.monotonic() + watchRetryTime, again);
-    };
-    metadata.get(owned.lock, onRead, again);
+    const outcome =
+      owner !== undefined ? { owner } : { fault: this.openingFault(stream, error ?? lostLockFault(stream)) };
+    for (const { done } of waiting) respond(done, outcome);
   }
 
   private openingFault(stream: string, error: Error): StreamFault {
@@ -258,14 +209,23 @@ export class WriteProxy {
     }
   }
 
-  /** Stops writing a stream, and releases its lock. */
-  private release(stream: string): void {
+  /**
+   * Stops writing a stream, and releases its lock. Writes that arrive meanwhile wait and then reopen the stream.
+   * Otherwise the proxy would fence itself, and they could overtake the records in flight.
+   */
+  private release(stream: string, isIdle = false): void {
     const owned = this.owned.get(stream);
     if (owned?.writer === undefined) return;
-    this.owned.delete(stream);
-    this.options.ports.events?.emit({ action: "releases", about: [`stream ${stream}`], isHandOver: true });
-    const { writer } = owned;
-    writer.close(() => this.unlockInBackground(owned));
+    const releasing: Owned = { ...owned, writer: undefined, waiting: [] };
+    this.owned.set(stream, releasing);
+    const action = isIdle ? "releases the idle" : "releases";
+    this.options.ports.events?.emit({ action, about: [`stream ${stream}`], isHandOver: !isIdle });
+    releasing.onReleased = () => {
+      this.owned.delete(stream);
+      const waiting = releasing.waiting.filter((write) => !rejectIfOvertaking(write));
+      if (waiting.length > 0) this.open(stream, waiting);
+    };
+    owned.writer.close(() => this.unlockInBackground(releasing, () => releasing.onReleased?.()));
   }
 
   private scheduleSweep(): void {
@@ -275,24 +235,11 @@ export class WriteProxy {
     this.sweeper ??= clock.at(clock.monotonic() + Math.ceil(idleTimeout / sweepsPerIdleTimeout), () => {
       this.sweeper = undefined;
       const now = clock.monotonic();
-      for (const [stream, at] of this.yieldedAt) if (now - at >= yieldTime) this.yieldedAt.delete(stream);
       for (const [stream, owned] of this.owned)
         if (owned.writer?.isIdle === true && now - owned.lastWriteAt >= idleTimeout)
-          this.releaseIdle(stream, owned, owned.writer);
+          this.release(stream, true);
       this.scheduleSweep();
     });
-  }
-
-  /** Writes that arrive meanwhile wait and then reopen the stream. Otherwise the proxy would fence itself. */
-  private releaseIdle(stream: string, { lock, lastWriteAt }: Owned, writer: StreamWriter): void {
-    const releasing: Owned = { writer: undefined, lock, waiting: [], lastWriteAt };
-    this.owned.set(stream, releasing);
-    this.options.ports.events?.emit({ action: "releases the idle", about: [`stream ${stream}`] });
-    releasing.onReleased = () => {
-      this.owned.delete(stream);
-      if (releasing.waiting.length > 0) this.open(stream, releasing.waiting);
-    };
-    writer.close(() => this.unlockInBackground(releasing, () => releasing.onReleased?.()));
   }
 
   /** Completes the segments of its streams and releases their locks, starting with the most recently written. */
@@ -322,4 +269,21 @@ export class WriteProxy {
 /** Another proxy took the stream first. The record was not written, so it can be retried there. */
 function notOpened(fault: StreamFault): StreamFault {
   return fault.code === "stream-taken" ? new StreamFault("unavailable", fault.message, fault) : fault;
+}
+
+/** `outcome-unknown` is final for a client, but the stream's next writer can determine this outcome. */
+function resendable(fault: StreamFault): StreamFault {
+  return fault.code === "outcome-unknown" ? new StreamFault("stream-taken", fault.message, fault) : fault;
+}
+
+function respond(done: Done<Written>, outcome: ProxyOutcome): void {
+  if ("fault" in outcome) done(outcome.fault, undefined as never);
+  else done(undefined, outcome);
+}
+
+/** @returns whether the write was rejected. */
+function rejectIfOvertaking({ context, done }: Write): boolean {
+  const rejection = context.earlierRejection?.();
+  if (rejection !== undefined) respond(done, rejection);
+  return rejection !== undefined;
 }

@@ -394,6 +394,18 @@ export const properties: { readonly [checker: string]: Property } = {
     sentence:
       "A new segment has the configured quorums, an ack quorum of registered bookies, and no bookie that is being decommissioned.",
   },
+  "stream-rides-through": {
+    subject: "service",
+    sentence: "After a single fault, every append to a stream succeeds within its bound.",
+  },
+  "ownership-is-stable": {
+    subject: "service",
+    sentence: "A client that cannot reach a healthy proxy does not keep moving its streams.",
+  },
+  "resends-are-recognised": {
+    subject: "service",
+    sentence: "A resent record gets its position, and has an unknown outcome only if the evidence is gone.",
+  },
   "stream-progress": {
     subject: "service",
     sentence: "An undisturbed proxy keeps acknowledging records, and every write has a result in time.",

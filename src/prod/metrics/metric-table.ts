@@ -109,6 +109,7 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_proxy_streams", "gauge", [], "Streams that this proxy owns."],
     ["quorumlog_proxy_records_total", "counter", [], "Records acknowledged."],
     ["quorumlog_proxy_bytes_total", "counter", [], "Their bytes."],
+    ["quorumlog_proxy_takeovers_total", "counter", [], "Streams taken over from a proxy that a client could not reach."],
     ["quorumlog_proxy_refusals_total", "counter", ["code"], "Records not acknowledged. `not-owner` is a normal redirect to another proxy."],
   ],
   Broker: [

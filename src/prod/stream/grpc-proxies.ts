@@ -24,6 +24,7 @@ export class GrpcProxies implements ProxyNetwork {
     });
     return {
       send: (write) => link?.send(write),
+      ping: (onResponse) => link?.ping(onResponse),
       close: () => {
         isClosed = true;
         link?.close();

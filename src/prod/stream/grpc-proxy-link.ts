@@ -13,6 +13,7 @@ import type { ProxyLink, ProxyLinkEvents, ProxyWrite } from "../../core/stream/p
 import type { Turns } from "../base/turn.ts";
 import {
   bytesOfWrite,
+  deduplicationHeader,
   messageBytesMax,
   namespaceHeader,
   splitIntoMessages,
@@ -20,7 +21,7 @@ import {
   type WriteResult,
 } from "./proxy-messages.ts";
 
-const dialMsMax = 3_000;
+const pingMsMax = 10_000;
 const options: ChannelOptions = {
   "grpc.max_receive_message_length": 4 * messageBytesMax,
   "grpc.max_send_message_length": 4 * messageBytesMax,
@@ -28,6 +29,8 @@ const options: ChannelOptions = {
   "grpc.keepalive_timeout_ms": 3_000,
   "grpc.enable_retries": 0,
   "grpc.enable_channelz": 0,
+  // A shared connection would keep its backoff, and report a proxy that has returned as unreachable.
+  "grpc.use_local_subchannel_pool": 1,
 };
 
 interface Dialling {
@@ -58,7 +61,6 @@ export function dialProxy(
   namespaceId?: string,
 ): ProxyLink {
   const client = clientOf(address, tls);
-  let call: Call | undefined;
   let isClosed = false;
   let waiting: ProxyWrite[] = [];
   const lost = (reason: string, isRefused = false): void => {
@@ -69,40 +71,58 @@ export function dialProxy(
     if (isRefused) events.refused(reason);
     else events.lost(reason);
   };
-  client.waitForReady(Date.now() + dialMsMax, (error) => {
+  const opened = (deduplicates: boolean): void => {
     if (isClosed) return;
-    if (error !== undefined) return lost(error.message);
-    const write = client["Write"] as unknown as (headers: Metadata) => Call;
+    turns.enter();
+    events.opened(deduplicates);
+  };
+  const start = (method: "Write" | "WriteOnce"): Call => {
+    const write = client[method] as unknown as (headers: Metadata) => Call;
     const headers = new Metadata();
     if (namespaceId !== undefined) headers.set(namespaceHeader, namespaceId);
-    call = write.call(client, headers);
-    call.on("data", (responses: readonly WriteResult[]) => {
+    const started = write.call(client, headers);
+    started.on("data", (responses: readonly WriteResult[]) => {
       if (isClosed) return;
       turns.enter();
       for (const { id, outcome } of responses) events.answered(id, outcome);
     });
-    call.on("error", ({ code, details, message }: ServiceError) =>
-      lost(details || message, code === status.FAILED_PRECONDITION),
-    );
-    call.on("end", () => lost("it closed the connection"));
-    turns.enter();
-    events.opened();
+    started.on("error", ({ code, details, message }: ServiceError) => {
+      if (isClosed || isConfirmed || method === "Write" || code !== status.UNIMPLEMENTED)
+        return lost(details || message, code === status.FAILED_PRECONDITION);
+      call = start("Write");
+      opened(false);
+    });
+    started.on("end", () => started === call && lost("it closed the connection"));
+    return started;
+  };
+  let isConfirmed = false;
+  let call = start("WriteOnce");
+  call.on("metadata", (headers: Metadata) => {
+    isConfirmed = headers.get(deduplicationHeader).length > 0;
+    if (isConfirmed) opened(true);
   });
   const flush = (): void => {
     const writes = waiting;
     waiting = [];
     if (isClosed) return;
-    for (const message of splitIntoMessages(writes, bytesOfWrite)) call?.write(message);
+    for (const message of splitIntoMessages(writes, bytesOfWrite)) call.write(message);
   };
   return {
     send(write) {
       waiting.push(write);
       if (waiting.length === 1) setImmediate(flush);
     },
+    ping(onResponse) {
+      const { path, requestSerialize, responseDeserialize } = streamsService.Ping;
+      const deadline = Date.now() + pingMsMax;
+      client.makeUnaryRequest(path, requestSerialize, responseDeserialize, {}, { deadline }, (error) => {
+        if (error === null && !isClosed) onResponse();
+      });
+    },
     close() {
       if (isClosed) return;
       isClosed = true;
-      call?.cancel();
+      call.cancel();
       client.close();
     },
   };

@@ -1,4 +1,10 @@
-import { type ServerDuplexStream, status } from "@grpc/grpc-js";
+import {
+  type handleUnaryCall,
+  Metadata,
+  type ServerDuplexStream,
+  status,
+  type UntypedServiceImplementation,
+} from "@grpc/grpc-js";
 import type { StreamFault } from "../../core/stream/fault.ts";
 import { namespaceMismatch, type ProxyOutcome, type ProxyWrite } from "../../core/stream/proxy-protocol.ts";
 import { ProxySession } from "../../core/stream/proxy-session.ts";
@@ -8,6 +14,7 @@ import { guardCall } from "../grpc/call-guard.ts";
 import {
   bytesOfResult,
   bytesOfWrite,
+  deduplicationHeader,
   namespaceHeader,
   splitIntoMessages,
   type WriteResult,
@@ -27,14 +34,30 @@ export interface WriteCallOptions {
   report(error: unknown): void;
 }
 
-/** Serves the `Write` method. Responses that are ready together share a message. */
+/** The methods of the service. @param serve receives each call for this namespace that carries records. */
+export function streamsMethods(
+  namespaceId: () => string | undefined,
+  serve: (call: WriteCall) => void,
+): UntypedServiceImplementation {
+  const write = (call: WriteCall): void => {
+    if (refuseOtherNamespace(call, namespaceId())) return;
+    const headers = new Metadata();
+    headers.set(deduplicationHeader, "1");
+    call.sendMetadata(headers);
+    serve(call);
+  };
+  const ping: handleUnaryCall<object, object> = (_call, respond) => respond(null, {});
+  return { Write: write, WriteOnce: write, Ping: ping };
+}
+
+/** Writes the records of a call. Responses that are ready together share a message. */
 export function serveWrites(call: WriteCall, proxy: WriteProxy, options: WriteCallOptions): void {
   const session = new ProxySession(proxy);
   new WriteStream(call, (write, respond) => session.receive(write, respond), options).start();
 }
 
 /** Ends a call that is meant for another namespace, before it reads any record. @returns whether it did. */
-export function refuseOtherNamespace(call: WriteCall, namespaceId: string | undefined): boolean {
+function refuseOtherNamespace(call: WriteCall, namespaceId: string | undefined): boolean {
   const details = namespaceMismatch(call.metadata.get(namespaceHeader)[0]?.toString(), namespaceId);
   if (details !== undefined) call.emit("error", { code: status.FAILED_PRECONDITION, details });
   return details !== undefined;

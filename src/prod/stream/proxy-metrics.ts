@@ -8,6 +8,7 @@ import type { TlsMaterial } from "../tls/tls-files.ts";
 export class ProxyMetrics extends ProcessMetrics {
   private readonly refusals = new LabelledCounts();
   records = 0;
+  takeovers = 0;
   private bytes = 0;
 
   constructor(streams: () => number, tls: TlsMaterial | undefined) {
@@ -16,6 +17,7 @@ export class ProxyMetrics extends ProcessMetrics {
     registry.value("quorumlog_proxy_streams", streams);
     registry.value("quorumlog_proxy_records_total", () => this.records);
     registry.value("quorumlog_proxy_bytes_total", () => this.bytes);
+    registry.value("quorumlog_proxy_takeovers_total", () => this.takeovers);
     registry.collect("quorumlog_proxy_refusals_total", (add) => {
       for (const [code, count] of this.refusals.entries()) add(count, { code });
     });
@@ -24,7 +26,7 @@ export class ProxyMetrics extends ProcessMetrics {
   count(outcome: ProxyOutcome, bytes: number): void {
     if ("fault" in outcome) this.refusals.add(outcome.fault.code);
     else if ("owner" in outcome) this.refusals.add("not-owner");
-    else {
+    else if ("dlsn" in outcome) {
       this.records += 1;
       this.bytes += bytes;
     }

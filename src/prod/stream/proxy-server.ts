@@ -27,7 +27,7 @@ import { StartupWait } from "../service/startup-wait.ts";
 import { AccessControl } from "../tls/access-control.ts";
 import { authoriseByRole } from "../tls/tls-identity.ts";
 import { logContained } from "../wire/contained-log.ts";
-import { refuseOtherNamespace, refuseWrites, serveWrites, type WriteCall } from "./proxy-calls.ts";
+import { refuseWrites, serveWrites, streamsMethods } from "./proxy-calls.ts";
 import type { ProxySettings } from "./proxy-config.ts";
 import { streamsService } from "./proxy-messages.ts";
 import { ProxyMetrics } from "./proxy-metrics.ts";
@@ -176,22 +176,26 @@ export class ProxyServer {
         limits,
         self,
         report,
+        onTakeover: (stream, owner) => this.logTakeover(stream, owner),
       });
       this.proxy = proxy;
-      this.grpc.addService(streamsService, {
-        Write: (call: WriteCall) => {
-          if (refuseOtherNamespace(call, this.namespaceId)) return;
-          const presented = this.port.presentedBy(call.getPeer());
-          const why = presented && this.accessControl.refusal(presented, "append");
-          const options = { turns, report, count: this.count.bind(this) };
-          if (why === undefined) serveWrites(call, proxy, options);
-          else
-            refuseWrites(call, new StreamFault("not-authorised", why), {
-              ...options,
-              count: () => undefined,
-            });
-        },
-      });
+      this.grpc.addService(
+        streamsService,
+        streamsMethods(
+          () => this.namespaceId,
+          (call) => {
+            const presented = this.port.presentedBy(call.getPeer());
+            const why = presented && this.accessControl.refusal(presented, "append");
+            const options = { turns, report, count: this.count.bind(this) };
+            if (why === undefined) serveWrites(call, proxy, options);
+            else
+              refuseWrites(call, new StreamFault("not-authorised", why), {
+                ...options,
+                count: () => undefined,
+              });
+          },
+        ),
+      );
       await this.port.listen(host, proxyOptions.port);
       await this.watchDependencies(ports.ledgers.bookies);
       await wait.until("waiting for a metadata server to announce the proxy", () => this.announce());
@@ -223,6 +227,14 @@ export class ProxyServer {
   describe(): string {
     const { shard, namespace, port } = this.proxyOptions;
     return `write proxy ${shard} serves ${namespace} on port ${port}`;
+  }
+
+  private logTakeover(stream: string, owner: string): void {
+    this.metrics.takeovers += 1;
+    if (this.rateLimiter.admit(`takeover ${owner}`, sameFaultMs) !== undefined)
+      this.logger.warn(
+        `taking over streams from ${owner}, starting with ${stream}: a client cannot reach that proxy`,
+      );
   }
 
   private count(outcome: ProxyOutcome, bytes: number): void {

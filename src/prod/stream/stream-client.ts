@@ -27,6 +27,7 @@ import type { CallOptions } from "../client/client-options.ts";
 import { readAccess } from "../client/cluster-access.ts";
 import { clusterOptionNames } from "../client/cluster-options.ts";
 import { withPromptClose } from "../client/tail-iterator.ts";
+import { HostRandom } from "../ports/random.ts";
 import { contextOf } from "../tls/tls-files.ts";
 import { GrpcProxies } from "./grpc-proxies.ts";
 import { StreamCluster } from "./stream-cluster.ts";
@@ -87,7 +88,10 @@ export class StreamClient {
     const access = readAccess(options, "none");
     this.cluster = new StreamCluster(namespace, checkedTimeoutMs(options.zkTimeoutMs ?? 10_000), access);
     const { clock, turns } = this.cluster;
-    this.proxies = new ProxyClient(clock, new GrpcProxies(turns, access.tls && contextOf(access.tls)));
+    this.proxies = new ProxyClient(
+      { clock, random: new HostRandom() },
+      new GrpcProxies(turns, access.tls && contextOf(access.tls)),
+    );
     this.calls = new Calls(
       clock,
       turns,
@@ -151,8 +155,8 @@ export class StreamClient {
   }
 
   /**
-   * Appends a record. Appends are pipelined, and the records of one stream are stored in call order. The data
-   * is copied before the call returns. While the client's queue is full the call waits, up to its timeout.
+   * Appends a record. Appends are pipelined, and the records of one stream are stored once each, in call order. The
+   * data is copied before the call returns. While the client's queue is full the call waits, up to its timeout.
    * @returns its DLSN, once it is durable.
    * @throws StreamFault. If its `retry` is "unknown", the record may have been stored.
    */

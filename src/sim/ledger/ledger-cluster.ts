@@ -68,6 +68,8 @@ export class LedgerCluster {
   private readonly bookies = new Map<NodeId, BookieId>();
   /** The ensemble that the bookies reach instead of `ensemble`. */
   private wrongMetadata: SimEnsemble | undefined;
+  /** The timeout of new sessions with `singleTree`. */
+  sessionTimeout: Micros = sessionTimeout;
   private fences = 0;
   private isFormatted = false;
   private isHealed = false;
@@ -261,7 +263,7 @@ export class LedgerCluster {
     if (this.servers !== undefined) return this.servers.connect(ports);
     const { process, clock } = ports;
     const wrong = this.bookies.has(process.id as NodeId) ? this.wrongMetadata : undefined;
-    const session = new SimMetadata(wrong ?? this.singleTree, process, clock, sessionTimeout);
+    const session = new SimMetadata(wrong ?? this.singleTree, process, clock, this.sessionTimeout);
     this.sessions.set(process.id, session);
     process.cutOffMetadata = () => this.cut(process.id, session, 2 * sessionTimeout);
     return session;

@@ -145,7 +145,7 @@ export class DirectWriters {
   }
 
   /** Writes a segment as Apache's writer does, with control records, record sets and LZ4, and leaves it open. */
-  private *writeForeign(target: Target): Task<void> {
+  *writeForeign(target: Target, count: number = this.process.draw(4)): Task<void> {
     const { process } = this;
     const { model, plan } = target;
     const { store, run } = process;
@@ -190,7 +190,6 @@ export class DirectWriters {
         }
       });
     };
-    const count = process.draw(4);
     if (count === 0 && process.draw(2) === 0) return yield* this.raceForEmptySegment(target);
     for (let entries = count; entries > 0; entries--) {
       yield* send(Array.from({ length: 1 + process.draw(3) }, group));

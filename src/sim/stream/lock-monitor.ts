@@ -1,9 +1,11 @@
 import { type Micros, second } from "../../core/base/units.ts";
 import type { StreamModel } from "./stream-model.ts";
 import type { StreamProcess } from "./stream-process.ts";
+import { namespace } from "./stream-settings.ts";
 
 /** A proxy that has responded to all writes of a lost stream waits for nothing before it deletes the lock. */
 const releaseWithin: Micros = second;
+const apacheLock = /^\/(.+)\/<default>\/lock\/member_.*_s\d+_\d+$/;
 
 /** Follows the locks that one proxy knows it has created, and has not tried to delete. */
 export class LockMonitor {
@@ -23,6 +25,16 @@ export class LockMonitor {
     metadata.remove = (path, version, done) => {
       this.locks.delete(path);
       remove(path, version, done);
+    };
+    const multi = metadata.multi.bind(metadata);
+    metadata.multi = (operations, done) => {
+      for (const { path } of operations) {
+        const [, stream = ""] = apacheLock.exec(path.slice(namespace.length)) ?? [];
+        process.run.models.streams
+          .get(stream)
+          ?.fail("owner-holds-the-lock", `${process.name} deletes the lock of an Apache writer`);
+      }
+      multi(operations, done);
     };
     metadata.onSession((state) => {
       if (state === "expired") for (const path of this.locks.keys()) this.locks.set(path, true);

@@ -42,7 +42,8 @@ class ProxyMachine implements SimNode {
     const { self, stream } = this;
     const { metadata } = stream;
     const { config, proxy: limits } = run.settings;
-    this.proxy = new WriteProxy({ ports: stream, metadata, namespace, config, limits, self });
+    const onTakeover = (name: string, owner: string): void => run.onDeposed?.(name, owner);
+    this.proxy = new WriteProxy({ ports: stream, metadata, namespace, config, limits, self, onTakeover });
     this.monitor = new ProxyMonitor(stream, self, this.proxy, calmSince);
     metadata.onSession((state) => {
       if (state !== "expired") return;

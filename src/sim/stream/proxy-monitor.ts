@@ -1,7 +1,7 @@
 import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import type { StreamFault } from "../../core/stream/fault.ts";
-import type { WriteProxy } from "../../core/stream/write-proxy.ts";
+import type { WriteContext, WriteProxy, Written } from "../../core/stream/write-proxy.ts";
 import { sessionTimeout } from "../ledger/ledger-cluster.ts";
 import { LockMonitor } from "./lock-monitor.ts";
 import { decodeText } from "./stream-formats.ts";
@@ -13,7 +13,7 @@ const writeWithin: Micros = 4 * second;
 /** A session reports a lost connection only after the calls that it fails. */
 const verdictDelay: Micros = 50 * millisecond;
 /** The results with which a proxy keeps a stream. */
-const servedResults = ["ok", "pending-full", "txid-too-low"];
+const servedResults = ["ok", "a session", "no position", "pending-full", "txid-too-low"];
 const never = Number.POSITIVE_INFINITY;
 /** A writer without an ack quorum takes a returned bookie back within this time. */
 const returnedWithin: Micros = 2 * second;
@@ -22,6 +22,9 @@ interface PendingWrite {
   readonly model: StreamModel;
   readonly text: string;
   readonly since: Micros;
+  /** Its client and stream, and its sequence number if it has one. */
+  readonly writer: string;
+  readonly sequence: number;
 }
 
 /** Checks the responses of one proxy process: its limits, its use of locks, its progress and its shutdown. */
@@ -66,36 +69,51 @@ export class ProxyMonitor {
     const locks = new LockMonitor(process);
     const latest = new Map<string, PendingWrite>();
     const write = proxy.write.bind(proxy);
-    proxy.write = (stream, payload, txid, done) => {
+    proxy.write = (stream, payload, txid, done, context) => {
       const model = models.streams.get(stream);
-      if (model === undefined) return write(stream, payload, txid, done);
-      const one = { model, text: decodeText(payload), since: world.now() };
+      if (model === undefined) return write(stream, payload, txid, done, context);
+      const one = {
+        model,
+        text: decodeText(payload),
+        since: world.now(),
+        writer: `${context?.origin?.writer} ${stream}`,
+        sequence: context?.origin?.sequence ?? Number.NaN,
+      };
       const ackedAt = this.ackedAt.get(model) ?? -1;
       let bytes = payload.length;
       for (const other of this.pending) if (other.model.name === stream) bytes += other.text.length;
       this.pending.add(one);
       latest.set(stream, one);
-      write(stream, payload, txid, (error, written) => {
-        if (!this.pending.delete(one)) this.fail(one, "written-once", "gets a second response");
-        const result =
-          error === undefined ? ("dlsn" in written ? "ok" : "a redirect") : (error as StreamFault).code;
-        if (result === "pending-full" && bytes <= settings.config.pendingBytesMax)
-          this.fail(one, "stream-limits", `is refused with only ${bytes} bytes pending`);
-        if (error === undefined && "owner" in written && written.owner === self)
-          this.fail(one, "owner-holds-the-lock", "is redirected to the same proxy");
-        if (result === "txid-too-low" && (txid ?? model.txidMax) >= model.txidMax) this.checkStale(one);
-        if (result === "a redirect") this.taken.delete(stream);
-        if (result === "ok") this.ackedAt.set(model, world.now());
-        else if (!servedResults.includes(result)) this.ackedAt.delete(model);
-        // A later write may have made the proxy lock the stream again.
-        if (!servedResults.includes(result) && latest.get(stream) === one && !this.isStopping)
-          locks.expectRelease(model, result);
-        this.checkProgress(one, ackedAt, result);
-        if (error !== undefined) this.checkShortage(one, error);
-        if (result === "ok") this.servedAt.set(stream, world.now());
-        else if (!servedResults.includes(result)) this.servedAt.delete(stream);
-        done(error, written);
-      });
+      write(
+        stream,
+        payload,
+        txid,
+        (error, written) => {
+          if (!this.pending.delete(one)) this.fail(one, "written-once", "gets a second response");
+          const result = describeResult(error, written, context);
+          // Behind a rejected record, or behind an earlier copy of itself, a record is refused whatever its size.
+          const isBehind =
+            context?.earlierRejection?.() !== undefined ||
+            [...this.pending].some((other) => other.writer === one.writer && other.sequence >= one.sequence);
+          if (result === "pending-full" && !isBehind && bytes <= settings.config.pendingBytesMax)
+            this.fail(one, "stream-limits", `is refused with only ${bytes} bytes pending`);
+          if (error === undefined && "owner" in written && written.owner === self)
+            this.fail(one, "owner-holds-the-lock", "is redirected to the same proxy");
+          if (result === "txid-too-low" && (txid ?? model.txidMax) >= model.txidMax) this.checkStale(one);
+          if (result === "a redirect") this.taken.delete(stream);
+          if (result === "ok") this.ackedAt.set(model, world.now());
+          else if (!servedResults.includes(result)) this.ackedAt.delete(model);
+          // A later write may have made the proxy lock the stream again.
+          if (!servedResults.includes(result) && latest.get(stream) === one && !this.isStopping)
+            locks.expectRelease(model, result);
+          this.checkProgress(one, ackedAt, result);
+          if (error !== undefined) this.checkShortage(one, error);
+          if (result === "ok") this.servedAt.set(stream, world.now());
+          else if (!servedResults.includes(result)) this.servedAt.delete(stream);
+          done(error, written);
+        },
+        context,
+      );
     };
   }
 
@@ -195,4 +213,14 @@ export class ProxyMonitor {
   private fail({ model, text }: PendingWrite, checker: string, what: string): void {
     model.fail(checker, `${recordName(text)} at ${this.process.name} ${what}`, undefined, text);
   }
+}
+
+function describeResult(
+  error: Error | undefined,
+  written: Written,
+  context: WriteContext | undefined,
+): string {
+  if (error === undefined) return "dlsn" in written ? "ok" : "owner" in written ? "a redirect" : "a session";
+  const { code } = error as StreamFault;
+  return code === "outcome-unknown" && context?.origin !== undefined ? "no position" : code;
 }

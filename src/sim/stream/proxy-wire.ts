@@ -10,10 +10,13 @@ import {
   type ProxyWrite,
 } from "../../core/stream/proxy-protocol.ts";
 import type { ProxySession } from "../../core/stream/proxy-session.ts";
+import type { WriteContext } from "../../core/stream/write-proxy.ts";
 
 const frameBytesMax = 64 * 1_024;
 /** The id of the response that refuses a connection. */
 const refusalId = -1;
+/** The proxy echoes this frame. It also sends it to confirm a connection. */
+const ping = Uint8Array.of(0);
 
 /** Replaces the gRPC transport of production. A client's first frame stands for the headers of its call. */
 export const proxyProtocol: WireProtocol = {
@@ -26,14 +29,36 @@ const encode = (value: unknown): Uint8Array => new TextEncoder().encode(JSON.str
 const decode = (frame: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(frame));
 
 /** In the simulator, a record's payload is text. */
-export function encodeWrite({ id, attempt, stream, txid, payload }: ProxyWrite): Uint8Array {
-  return encode([id, attempt, stream, txid?.toString() ?? "", new TextDecoder().decode(payload)]);
+export function encodeWrite({
+  id,
+  attempt,
+  stream,
+  txid,
+  payload,
+  origin,
+  unreachable,
+}: ProxyWrite): Uint8Array {
+  return encode([
+    id,
+    attempt,
+    stream,
+    txid?.toString() ?? "",
+    new TextDecoder().decode(payload),
+    { origin, unreachable },
+  ]);
 }
 
 export function decodeWrite(frame: Uint8Array): ProxyWrite {
-  const [id, attempt, stream, txid, text] = decode(frame) as [number, number, string, string, string];
+  const [id, attempt, stream, txid, text, context] = decode(frame) as [
+    number,
+    number,
+    string,
+    string,
+    string,
+    WriteContext,
+  ];
   const payload = new TextEncoder().encode(text);
-  return { id, attempt, stream, txid: txid === "" ? undefined : BigInt(txid), payload };
+  return { id, attempt, stream, txid: txid === "" ? undefined : BigInt(txid), payload, ...context };
 }
 
 export function encodeResponse(id: number, outcome: ProxyOutcome): Uint8Array {
@@ -73,12 +98,11 @@ export class SimProxies implements ProxyNetwork {
 
   dial(address: Address, events: ProxyLinkEvents, namespaceId?: string): ProxyLink {
     const outbox = new Outbox();
+    const awaitingPing = [(): void => events.opened(true)];
     const connection = this.wire.connect(address, proxyProtocol, {
-      opened: () => {
-        outbox.send(connection, encode({ namespaceId }));
-        events.opened();
-      },
+      opened: () => outbox.send(connection, encode({ namespaceId })),
       frame: (frame) => {
+        if (frame.length === ping.length) return awaitingPing.shift()?.();
         const [id, outcome] = decodeResponse(frame);
         if (id === refusalId && "fault" in outcome) events.refused(outcome.fault.message);
         else events.answered(id, outcome);
@@ -88,6 +112,10 @@ export class SimProxies implements ProxyNetwork {
     });
     return {
       send: (write) => outbox.send(connection, encodeWrite(write)),
+      ping: (onResponse) => {
+        awaitingPing.push(onResponse);
+        outbox.send(connection, ping);
+      },
       close: () => connection.close(),
     };
   }
@@ -106,10 +134,11 @@ export function acceptWrites(
       if (!hasHeaders) {
         hasHeaders = true;
         const why = namespaceMismatch((decode(frame) as { namespaceId?: string }).namespaceId, ownId);
-        if (why === undefined) return;
+        if (why === undefined) return outbox.send(connection, ping);
         connection.send(encodeResponse(refusalId, { fault: new StreamFault("unavailable", why) }));
         return connection.close();
       }
+      if (frame.length === ping.length) return outbox.send(connection, ping);
       const write = decodeWrite(frame);
       session.receive(write, (outcome) => outbox.send(connection, encodeResponse(write.id, outcome)));
     },

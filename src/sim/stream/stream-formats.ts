@@ -69,6 +69,14 @@ export function parseEntry(entry: Uint8Array): Slot[] {
   return slots;
 }
 
+/** Drops the control record that ends an entry of our writers. It counts for no limit and no position. */
+export function withoutTrailer(entry: Uint8Array): Uint8Array {
+  const view = new DataView(entry.buffer, entry.byteOffset, entry.length);
+  let last = envelopeBytes;
+  for (let at = last; at < entry.length; at += slotHeadBytes + view.getUint32(at + 16)) last = at;
+  return view.getUint16(last + 6) === flags.control ? entry.subarray(0, last) : entry;
+}
+
 /** Encodes an entry as Apache's writer does. A group of several slots becomes a record set. */
 export function foreignEntry(groups: readonly (readonly Slot[])[], isCompressed: boolean): Uint8Array {
   const block = (plain: Uint8Array): Uint8Array =>

@@ -14,7 +14,7 @@ import type { ClientHost, MachinePorts } from "../scenario.ts";
 import type { ServiceWorld } from "../service.ts";
 import type { EnsembleMonitor } from "./ensemble-monitor.ts";
 import type { NamespaceModel } from "./namespace-model.ts";
-import { envelopeBytes, parseEntry, type Slot } from "./stream-formats.ts";
+import { envelopeBytes, parseEntry, type Slot, withoutTrailer } from "./stream-formats.ts";
 import { type StreamModel, startOf } from "./stream-model.ts";
 import { namespace, plans, type StreamPlan, type StreamSettings } from "./stream-settings.ts";
 
@@ -29,6 +29,8 @@ export interface StreamRun {
   readonly created: Set<StreamModel>;
   /** When the latest deletion of each name was acknowledged. */
   readonly deletedAt: Map<string, Micros>;
+  /** Called when a proxy has deleted the lock of a stream's owner. */
+  onDeposed?: (stream: string, owner: string) => void;
   isFinished: boolean;
   acked: number;
 }
@@ -143,19 +145,20 @@ export class StreamProcess implements StreamPorts {
       if (owner === undefined) return append(entry, done);
       const { model, segment } = owner;
       const foreign = this.foreignEntries.get(entry);
-      const slots = foreign ?? parseEntry(entry);
+      const records = foreign === undefined ? withoutTrailer(entry) : entry;
+      const slots = foreign ?? parseEntry(records);
       if (startedAt === undefined) this.openLedgers.add(ledgerId);
       const early = this.closedEarly.get(model);
       if (early?.takeovers === this.takeovers && early.sequence === segment.node.sequence - 1)
         model.fail("stream-limits", "its writer rolls it before it is full or old", early.sequence);
       startedAt ??= this.clock.monotonic();
       const age = this.clock.monotonic() - startedAt;
-      const isTooLarge = slots.length > 1 && entry.length - envelopeBytes > entryBytesTarget;
+      const isTooLarge = slots.length > 1 && records.length - envelopeBytes > entryBytesTarget;
       if (foreign === undefined && (bytes >= segmentBytesMax || age >= segmentSpan || isTooLarge)) {
         const what = `it gets an entry of ${entry.length} bytes after ${bytes} bytes and ${age} microseconds`;
         model.fail("stream-limits", what, segment.node.sequence);
       }
-      bytes += entry.length;
+      bytes += records.length;
       // The entry carries the last add confirmed to the bookies.
       const confirms = storedHere;
       try {

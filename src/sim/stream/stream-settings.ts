@@ -48,6 +48,7 @@ export function drawSettings({ draw, hasLargeState }: ServiceWorld): StreamSetti
       segmentSpan: pick("segmentSpan", [2, 10]) * second,
       entryBytesTarget: pick("entryBytes", [80, 200, 64 * kibibyte]),
       pendingBytesMax: pick("pendingBytes", [600, 4 * kibibyte, 4 * kibibyte]),
+      writerRunsMax: pick("writerRuns", [2, 6, 8_192]),
       retention: {
         span: hasLargeState ? undefined : pick("retention", [undefined, 2 * second, 6 * second]),
         truncatedOnly: pick("truncatedOnly", [false, false, true]),

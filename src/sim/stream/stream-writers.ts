@@ -1,9 +1,11 @@
 import { type Task, wait } from "../../core/base/task.ts";
 import { millisecond, second } from "../../core/base/units.ts";
+import type { Random } from "../../core/io/random.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
 import type { StreamFault } from "../../core/stream/fault.ts";
 import { ProxyClient } from "../../core/stream/proxy-client.ts";
 import { ProxyMembers, proxiesNode } from "../../core/stream/proxy-members.ts";
+import { FaultyLinks } from "./faulty-links.ts";
 import { SimProxies } from "./proxy-wire.ts";
 import { bytesOf } from "./stream-formats.ts";
 import { positionText, recordName } from "./stream-model.ts";
@@ -40,6 +42,10 @@ export function endWrite(
 
 /** One client that writes numbered records through the available proxies. */
 export class StreamWriterClient {
+  readonly links: FaultyLinks;
+  private readonly withdraws: boolean;
+  /** For each pending record, what its caller's timeout does. */
+  private readonly timeouts = new Map<string, () => void>();
   private readonly process: StreamProcess;
   private readonly name: string;
   private readonly client: ProxyClient;
@@ -53,10 +59,16 @@ export class StreamWriterClient {
   /** The records that were pending when it was closed. */
   private closedRecords: readonly string[] = [];
 
-  constructor(process: StreamProcess, name: string) {
+  /** @param options `withdraws`: whether some of its calls time out. */
+  constructor(
+    process: StreamProcess,
+    name: string,
+    { withdraws }: { readonly withdraws: boolean } = { withdraws: true },
+  ) {
+    this.withdraws = withdraws;
     this.process = process;
     this.name = name;
-    const network = new SimProxies(process.host.wire);
+    this.links = new FaultyLinks(new SimProxies(process.host.wire));
     const dial: SimProxies["dial"] = (address, events, namespaceId) => {
       const message = `${name} connects to ${address} after it was closed`;
       if (this.isClosed)
@@ -67,9 +79,10 @@ export class StreamWriterClient {
           explanation: "",
           about: this.closedRecords,
         });
-      return network.dial(address, events, namespaceId);
+      return this.links.dial(address, events, namespaceId);
     };
-    this.client = new ProxyClient(process.clock, { dial }, process.run.settings.client);
+    const random: Random = { draw: () => process.draw(2 ** 32) };
+    this.client = new ProxyClient({ clock: process.clock, random }, { dial }, process.run.settings.client);
     this.members = new ProxyMembers(process, `${namespace}/${proxiesNode}`, (all, namespaceId) => {
       this.proxies = all;
       this.client.setProxies(all, namespaceId);
@@ -127,10 +140,11 @@ export class StreamWriterClient {
 
   /** @returns whether the record was acknowledged. */
   *writeOne(target: Target): Task<boolean> {
-    return yield* wait<boolean>((done) => this.write(target, (isAcked) => done(undefined, isAcked)));
+    return yield* wait<boolean>((done) => this.write(target, (result) => done(undefined, result === "ok")));
   }
 
-  private write(target: Target, done: (isAcked: boolean) => void): void {
+  /** @param done receives "ok" or an error code, and the record. */
+  write(target: Target, done: (result: string, text: string) => void): void {
     const { process, client } = this;
     const { model } = target;
     const { clock, run } = process;
@@ -140,9 +154,10 @@ export class StreamWriterClient {
     const [startedAt, since] = [clock.monotonic(), run.world.now()];
     const fail = (checker: string, what: string): void =>
       model.fail(checker, `${recordName(text)} ${what}`, undefined, text);
-    model.submit(text, txid);
+    model.submit(text, txid, this.links.isOlder);
     process.events.emit({ action: "writes", about: [recordName(text)], values: { stream: model.name } });
     const release = (): void => {
+      this.timeouts.delete(text);
       if (this.pending.delete(text)) this.pendingBytes -= text.length;
     };
     const id = client.write(model.name, bytesOf(text), txid, (error, dlsn) => {
@@ -157,9 +172,9 @@ export class StreamWriterClient {
       const isExplained: { readonly [code: string]: boolean } = {
         ok: true,
         "outcome-unknown": true,
-        "stream-taken": true,
+        "stream-taken": this.links.isOlder,
         // The proxy's own limit is checked at the proxy.
-        "pending-full": true,
+        "pending-full": this.links.isOlder || id === undefined,
         // A proxy may not know yet that the stream was deleted and created again. Its monitor checks that.
         "txid-too-low": txid !== undefined && (txid < model.txidMax || target.plan.isTransient === true),
         "end-of-stream": model.isEnded,
@@ -168,7 +183,7 @@ export class StreamWriterClient {
       };
       if (isExplained[code] !== true)
         fail("stream-refusals", `is refused without a reason: ${error?.message}`);
-      done(error === undefined);
+      done(code, text);
     });
     if (!this.isClosed && (id === undefined) !== this.pendingBytes + text.length > pendingBytesMax)
       fail(
@@ -178,14 +193,19 @@ export class StreamWriterClient {
     if (id === undefined) return;
     this.pending.set(text, model.name);
     this.pendingBytes += text.length;
-    if (process.draw(12) !== 0 || run.isFinished) return;
-    // The caller's timeout.
-    clock.at(startedAt + process.draw(process.pick([5, 500]) * millisecond), () => {
+    const timeOut = (): void => {
       if (!client.withdraw(model.name, id)) return;
       release();
       model.refuse(text, "timeout");
-      done(false);
-    });
+      done("timeout", text);
+    };
+    this.timeouts.set(text, timeOut);
+    if (this.withdraws && process.draw(12) === 0 && !run.isFinished)
+      clock.at(startedAt + process.draw(process.pick([5, 500]) * millisecond), timeOut);
+  }
+
+  withdrawAll(): void {
+    for (const timeOut of this.timeouts.values()) timeOut();
   }
 
   close(): void {

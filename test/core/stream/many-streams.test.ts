@@ -153,11 +153,11 @@ describe("a proxy with many streams", function () {
     let proxy: ProxyLinkEvents | undefined;
     const dial = (_: string, events: ProxyLinkEvents) => {
       proxy = events;
-      clock.soon(() => events.opened());
+      clock.soon(() => events.opened(false));
       return { send: () => undefined, close: () => undefined };
     };
     const client = new ProxyClient(
-      clock,
+      { clock, random: { draw: () => 0 } },
       { dial },
       { ...defaultProxyClientLimits, backlogTimeout: 42 * second },
     );

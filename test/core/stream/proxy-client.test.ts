@@ -20,6 +20,7 @@ describe("a client of write proxies", function () {
    */
   class Proxies implements ProxyNetwork {
     readonly rig: StreamRig;
+    deduplicates = true;
     private readonly running = new Map<
       string,
       { proxy: WriteProxy; ports: ReturnType<StreamRig["ports"]> }
@@ -66,10 +67,13 @@ describe("a client of write proxies", function () {
       const session = running && new ProxySession(running.proxy);
       const links = this.links.get(address) ?? new Set();
       this.links.set(address, links.add(events));
-      clock.soon(() => (running === undefined ? events.lost("nobody listens") : events.opened()));
+      clock.soon(() =>
+        running === undefined ? events.lost("nobody listens") : events.opened(this.deduplicates),
+      );
       return {
         send: (write: Parameters<ProxySession["receive"]>[0]) =>
           session?.receive(write, (outcome) => clock.soon(() => events.answered(write.id, outcome))),
+        ping: (onResponse: () => void) => clock.soon(onResponse),
         close: () => void links.delete(events),
       };
     }
@@ -77,7 +81,10 @@ describe("a client of write proxies", function () {
 
   const clientOf = (proxies: Proxies): ProxyClient => {
     const ports = proxies.rig.ports();
-    const client = new ProxyClient(ports.clock, proxies);
+    const client = new ProxyClient(
+      { clock: ports.clock, random: proxies.rig.world.randomPort(ports.process) },
+      proxies,
+    );
     new ProxyMembers(ports, "/ns/.write_proxy", (addresses) => client.setProxies(addresses));
     return client;
   };
@@ -122,26 +129,35 @@ describe("a client of write proxies", function () {
     for (const stream of ["s", "t"]) expect(records(rig, stream, 250)).to.deep.equal(wanted);
   });
 
-  it("reports the records that were in flight to a lost proxy, and continues with another", () => {
-    const rig = new StreamRig();
-    rig.run(rig.ports().store.create("s"));
-    const proxies = new Proxies(rig);
-    proxies.start(1);
-    const client = clientOf(proxies);
-    const write = (payload: string): Dlsn =>
-      rig.ask((done) => client.write("s", bytes(payload), undefined, done));
-    write("one");
-    let fault: Error | undefined;
-    client.write("s", bytes("two"), undefined, (error) => {
-      fault = error;
+  for (const [first, next] of [
+    [true, true],
+    [false, true],
+    [true, false],
+  ])
+    it(`resends a record in flight only if both proxies deduplicate: ${first}, ${next}`, () => {
+      const rig = new StreamRig();
+      rig.run(rig.ports().store.create("s"));
+      const proxies = new Proxies(rig);
+      proxies.start(1);
+      const client = clientOf(proxies);
+      const write = (payload: string): Dlsn =>
+        rig.ask((done) => client.write("s", bytes(payload), undefined, done));
+      proxies.deduplicates = first;
+      write("one");
+      let result: Error | Dlsn | undefined;
+      client.write("s", bytes("two"), undefined, (error, dlsn) => {
+        result = error ?? dlsn;
+      });
+      proxies.kill(1);
+      proxies.deduplicates = next;
+      proxies.start(2);
+      write("three");
+      expect(result).to.include(
+        first && next ? { segment: 1, entryId: 1, slot: 0 } : { code: "outcome-unknown", retry: "unknown" },
+      );
+      // The second one had reached the bookies.
+      expect(records(rig, "s", 3)).to.deep.equal(["one", "two", "three"]);
     });
-    proxies.kill(1);
-    expect(fault).to.include({ code: "outcome-unknown", retry: "unknown" });
-    proxies.start(2);
-    write("three");
-    // The second one had reached the bookies.
-    expect(records(rig, "s", 3)).to.deep.equal(["one", "two", "three"]);
-  });
 
   it("reports why a record is waiting, until it is written", () => {
     const rig = new StreamRig();

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import type { Metadata } from "#core/io/metadata";
 import { announce } from "#core/stream/proxy-members";
-import { WriteProxy, type Written } from "#core/stream/write-proxy";
+import { type WriteContext, WriteProxy, type Written } from "#core/stream/write-proxy";
 import { StreamRig, smallSegments } from "./stream-rig.ts";
 
 const second = 1_000_000;
@@ -13,7 +13,7 @@ describe("write proxies", function () {
   interface Proxy {
     readonly proxy: WriteProxy;
     readonly metadata: Metadata;
-    write(stream: string, payload: string): Written;
+    write(stream: string, payload: string, context?: WriteContext): Written;
   }
   const proxyOf = (rig: StreamRig, self: string): Proxy => {
     const ports = rig.ports();
@@ -22,7 +22,8 @@ describe("write proxies", function () {
     return {
       proxy,
       metadata,
-      write: (stream, payload) => rig.ask((done) => proxy.write(stream, bytes(payload), undefined, done)),
+      write: (stream, payload, context) =>
+        rig.ask((done) => proxy.write(stream, bytes(payload), undefined, done, context)),
     };
   };
   const withStreams = (...names: readonly string[]): StreamRig => {
@@ -52,6 +53,58 @@ describe("write proxies", function () {
     b.metadata.close(() => undefined);
     rig.pass(second);
     expect(c.write("s", "three")).to.have.property("dlsn");
+  });
+
+  it("take a stream from an unreachable owner, but from a responsive one only once in 20 seconds", () => {
+    const rig = withStreams("s");
+    const [a, b] = [proxyOf(rig, "a:1"), proxyOf(rig, "b:1")];
+    a.write("s", "one");
+    expect(b.write("s", "two", { unreachable: "c:1" })).to.deep.equal({ owner: "a:1" });
+    expect(b.write("s", "two", { unreachable: "a:1" })).to.have.property("dlsn");
+    for (let n = 0; n < 2; n++) {
+      expect(a.write("s", "three", { unreachable: "b:1" })).to.deep.equal({ owner: "b:1" });
+      rig.pass(10 * second);
+    }
+    expect(a.write("s", "three", { unreachable: "b:1" })).to.have.property("dlsn");
+    a.metadata.partitioned = true;
+    expect(b.write("s", "four", { unreachable: "a:1" })).to.have.property("dlsn");
+  });
+
+  it("never take a stream from an Apache writer that holds its lock", () => {
+    const rig = withStreams("s");
+    const { write, metadata } = proxyOf(rig, "a:1");
+    const lock = "/ns/s/<default>/lock/member_b%3A1_s72057594037927936_";
+    rig.ask((done) => metadata.create(lock, bytes("b:1"), "ephemeral-sequential", done));
+    expect(() => write("s", "one", { unreachable: "b:1" })).to.throw("locked by b:1");
+  });
+
+  it("accept records although the previous segment's ledger is lost", () => {
+    const rig = withStreams("s");
+    const [a, b, { store, ledgers }] = [proxyOf(rig, "a:1"), proxyOf(rig, "b:1"), rig.ports()];
+    const origin = { writer: "w", sequence: 1, firstPending: 1, session: "" };
+    Object.assign(origin, a.write("s", "one", { origin }));
+    expect(a.write("s", "one", { origin })).to.have.property("dlsn");
+    rig.ask((done) => a.proxy.close(() => done(undefined, undefined)));
+    const [{ ledgerId }] = rig.run(store.read("s")).all;
+    rig.ask((done) => ledgers.remove(ledgerId, done));
+    const { session } = b.write("s", "one", { origin });
+    expect(b.write("s", "two", { origin: { ...origin, sequence: 2, session } })).to.have.property("dlsn");
+  });
+
+  it("reject invalid writer ids and sequence numbers", () => {
+    const { write } = proxyOf(withStreams("s"), "a:1");
+    for (const flaw of [
+      { writer: "" },
+      { writer: "ä" },
+      { writer: "w".repeat(37) },
+      { sequence: -1 },
+      { firstPending: 2 },
+    ])
+      expect(() =>
+        write("s", "one", { origin: { writer: "w", sequence: 1, firstPending: 1, session: "", ...flaw } }),
+      )
+        .to.throw()
+        .with.property("code", "bad-arguments");
   });
 
   it("reject queued writes at once when they stop", () => {

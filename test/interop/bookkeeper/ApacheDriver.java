@@ -82,6 +82,7 @@ public class ApacheDriver {
       case "end-stream": return text(await(((AsyncLogWriter) open.get(name)).markEndOfStream()));
       case "close-writer": return text(await(((AsyncLogWriter) open.remove(name)).asyncClose()));
       case "stream-reader": return openStreamReader(name, words[2], words[3]);
+      case "summary": return summarise(name, words[2]);
       case "read": return read((AsyncLogReader) open.get(name), Integer.parseInt(words[2]));
       case "create-ledger": return createLedger(name, words[2], DigestType.valueOf(words[3]));
       case "append": return append((WriteHandle) open.get(name), Integer.parseInt(words[2]), Integer.parseInt(words[3]), Integer.parseInt(words[4]));
@@ -155,6 +156,15 @@ public class ApacheDriver {
   String openStreamReader(String name, String uri, String stream) throws Exception {
     open.put(name, await(namespace(uri, new String[0]).openLog(stream).openAsyncLogReader(DLSN.InitialDLSN)));
     return "true";
+  }
+
+  /** @return the number of records, the last DLSN, and the DLSNs that the synchronous reader delivers. */
+  String summarise(String uri, String stream) throws Exception {
+    try (var log = namespace(uri, new String[0]).openLog(stream); var reader = log.openLogReader(0L)) {
+      List<String> places = new ArrayList<>();
+      for (var record = reader.readNext(false); record != null; record = reader.readNext(false)) places.add(place(record.getDlsn()));
+      return String.format("{\"count\":%d,\"last\":%s,\"all\":%s}", log.getLogRecordCount(), place(log.getLastDLSN()), places);
+    }
   }
 
   static String read(AsyncLogReader reader, int count) throws Exception {

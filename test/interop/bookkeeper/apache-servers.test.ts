@@ -4,12 +4,12 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { StreamClient } from "quorumlog";
+import { ApacheDriver, type ApacheRecord } from "#bench/servers/apache-driver";
 import { commandsOf } from "../../e2e/support/documents.ts";
 import { run } from "../../e2e/support/run.ts";
 import { freePort, freePortRange } from "../../support/free-ports.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { requireJava } from "../support/java.ts";
-import { ApacheDriver, type ApacheRecord } from "./apache-driver.ts";
 import { sharesLedgers } from "./shared-ledgers.ts";
 
 describe("interop: our clients and proxies on Apache's servers", function () {

@@ -1,12 +1,12 @@
 import type { ChildProcess } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
+import { ApacheDriver } from "#bench/servers/apache-driver";
 import { Processes } from "#bench/servers/processes";
 import { startDlogLocal } from "#bench/servers/stream-cluster";
 import { stopOwned } from "#bench/support/processes";
 import { freePort, freePorts } from "../../support/free-ports.ts";
 import { startBookie } from "../support/bookie-process.ts";
-import { ApacheDriver } from "./apache-driver.ts";
 
 /** Bookies, each a process that can be killed and started again. */
 export interface KillableBookies {

@@ -1,9 +1,9 @@
 import { expect } from "chai";
 import { StreamClient } from "quorumlog";
+import { ApacheDriver, type ApacheRecord } from "#bench/servers/apache-driver";
 import { Processes } from "#bench/servers/processes";
 import { type DlogLocal, startDlogLocal } from "#bench/servers/stream-cluster";
 import { requireJava } from "../support/java.ts";
-import { ApacheDriver, type ApacheRecord } from "./apache-driver.ts";
 import { sharesLedgers } from "./shared-ledgers.ts";
 
 const text = (data: Uint8Array): string => new TextDecoder().decode(data);
@@ -44,7 +44,7 @@ describe("interop: Apache's libraries on our servers", function () {
     await apache.run("stream-reader", "r", namespace, "ours");
     const written = [
       ...numbers(0, 100).map((n) => dots(n, 10)),
-      ...numbers(100, 5).map((n) => dots(n, 1_000_000)),
+      ...numbers(100, 5).map((n) => dots(n, 1_040_364)),
     ];
     const places = await Promise.all(written.map((data) => client.append("ours", data)));
     const read = await apache.run<readonly ApacheRecord[]>("read", "r", written.length);
@@ -52,6 +52,15 @@ describe("interop: Apache's libraries on our servers", function () {
     expect(read.map(({ dlsn }) => dlsn)).to.deep.equal(
       places.map(({ segment, entryId, slot }) => [segment, entryId, slot]),
     );
+    // Apache's writer recovers the segment, whose last record is a trailer.
+    await apache.run("stream-writer", "next", namespace, "ours", "writeLockEnabled=false");
+    await apache.run("close-writer", "next");
+    const all = read.map(({ dlsn }) => dlsn);
+    expect(await apache.run("summary", namespace, "ours")).to.deep.equal({
+      count: all.length,
+      last: all.at(-1),
+      all,
+    });
   });
 
   for (const settings of [
@@ -90,7 +99,7 @@ describe("interop: Apache's libraries on our servers", function () {
     await here(2);
     await apache.run("stream-writer", "a", namespace, "shared", ...withoutLock);
     await there("a", 10);
-    expect(await faultOf(client.append("shared", "lost"))).to.include({ code: "stream-taken" });
+    expect(await faultOf(client.append("shared", "lost"))).to.include({ code: "outcome-unknown" });
     await here(20);
     expect(`${await faultOf(apache.run("write", "a", 21, 1, 0))}`).to.contain("Exception");
     await apache.run("stream-writer", "b", namespace, "shared", ...withoutLock);

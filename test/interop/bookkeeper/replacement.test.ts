@@ -5,6 +5,7 @@ import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "chai";
 import { LedgerClient } from "quorumlog";
+import { ApacheDriver } from "#bench/servers/apache-driver";
 import { classPathOf, shortLivedJvm } from "#bench/support/java";
 import { retry, stopOwned } from "#bench/support/processes";
 import { compiledProgram } from "#bench/support/project";
@@ -12,7 +13,6 @@ import { run } from "../../e2e/support/run.ts";
 import { freePort } from "../../support/free-ports.ts";
 import { startBookie } from "../support/bookie-process.ts";
 import { requireJava } from "../support/java.ts";
-import { ApacheDriver } from "./apache-driver.ts";
 
 const opened = ["java.nio", "jdk.internal.misc", "java.lang", "java.io"].flatMap((name) => [
   "--add-opens",

@@ -1,6 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import * as fs from "node:fs";
 import { expect } from "chai";
+import { ApacheDriver } from "#bench/servers/apache-driver";
 import { promised } from "#prod/base/promised";
 import { LedgerClient } from "#prod/ledger/ledger-client";
 import { distinguishedName } from "#prod/tls/distinguished-name";
@@ -8,7 +9,6 @@ import { Authority } from "../../prod/support/authority.ts";
 import { SecureCluster } from "../../prod/support/secure-cluster.ts";
 import { freePort } from "../../support/free-ports.ts";
 import { requireJava } from "../support/java.ts";
-import { ApacheDriver } from "./apache-driver.ts";
 
 const password = 'pä"ss,鍵';
 const module = "org.apache.zookeeper.server.auth.DigestLoginModule required";

@@ -22,10 +22,21 @@ const write = fc.record({
   stream: fc.string({ unit: "binary" }),
   txid: fc.option(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), { nil: undefined }),
   payload: fc.uint8Array(),
+  origin: fc.option(
+    fc.record({
+      writer: fc.constantFrom("a", "b"),
+      sequence: number.filter((n) => n > 0),
+      firstPending: number,
+      session: fc.constantFrom("", "7/1:0:0"),
+    }),
+    { nil: undefined },
+  ),
+  unreachable: fc.constantFrom(undefined, "a:1"),
 });
 const outcome: fc.Arbitrary<ProxyOutcome> = fc.oneof(
   fc.record({ dlsn: fc.record({ segment: number, entryId: number, slot: number }) }),
   fc.record({ owner: fc.string() }),
+  fc.record({ session: fc.string() }),
   fc.string().map((text) => ({ fault: new StreamFault("pending-full", text) })),
 );
 

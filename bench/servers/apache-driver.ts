@@ -4,7 +4,7 @@ import * as os from "node:os";
 import * as path from "node:path";
 import * as readline from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import { classPathOf, shortLivedJvm } from "#bench/support/java";
+import { classPathOf, shortLivedJvm } from "../support/java.ts";
 
 /** BookKeeper's buffers need reflective access to these packages. */
 const opened = ["java.base/java.nio", "java.base/jdk.internal.misc", "java.base/java.lang"];
@@ -17,7 +17,7 @@ export interface ApacheRecord {
   readonly data: string;
 }
 
-/** Apache BookKeeper and Apache DistributedLog in one JVM, controlled through `ApacheDriver.java`. */
+/** Apache BookKeeper and Apache DistributedLog in one JVM, controlled through `test/interop/bookkeeper/ApacheDriver.java`. */
 export class ApacheDriver {
   private readonly java: ChildProcessByStdio<Writable, Readable, null>;
   private readonly directory: string;
@@ -39,7 +39,7 @@ export class ApacheDriver {
     ];
     this.java = spawn("java", [...options, "-cp", classPath, "ApacheDriver"], {
       stdio: ["pipe", "pipe", log],
-    });
+    }) as ChildProcessByStdio<Writable, Readable, null>;
     fs.closeSync(log);
     this.answers = readline.createInterface({ input: this.java.stdout })[Symbol.asyncIterator]();
   }

@@ -1,0 +1,21 @@
+import { millisecond, second } from "#core/base/units";
+import type { Scenario } from "#sim/scenario";
+import { streamResends } from "#sim/stream/resends";
+import { noWorkload } from "#sim/workload/loads";
+
+/** Clients lose responses or have requests delayed, and resend after the stream has changed in some way. */
+export const streamResend: Scenario = {
+  name: "stream-resend",
+  summary: "resent records are stored once, or their outcome is unknown",
+  nodes: [],
+  roles: { metadata: [0, 0, 3], bookie: 3, proxy: 2 },
+  createService: streamResends,
+  duration: 5 * second,
+  // A recoverable run loses messages around its last appends.
+  budget: "unrestricted",
+  workload: noWorkload,
+  faults: {
+    "network.latencyMax": [200, 2 * millisecond],
+    "disk.syncMax": [1 * millisecond, 15 * millisecond],
+  },
+};

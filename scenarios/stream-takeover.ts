@@ -1,0 +1,70 @@
+import type { NodeId } from "#core/base/brand";
+import { type Micros, millisecond, second } from "#core/base/units";
+import type { FaultControls } from "#sim/nemesis/fault-controls";
+import type { Scenario } from "#sim/scenario";
+import { streamTakeovers } from "#sim/stream/takeovers";
+import { noWorkload } from "#sim/workload/loads";
+
+/** One fault at a time, from mild to severe: either proxies fail, or one client loses them. Then all bookies fail. */
+function singleFaults(world: FaultControls): void {
+  const kind = "single-fault";
+  const machines = (role: string): NodeId[] => world.machines.filter((node) => node.startsWith(role));
+  const [proxies, client] = [machines("proxy"), machines("writer").slice(0, 1)];
+  /** @param act receives each proxy in turn, so that faults follow the streams. */
+  const at = (seconds: number, act: (proxy: NodeId, value: number) => void): void => {
+    const proxy = proxies[turn++ % proxies.length] as NodeId;
+    const value = world.draw(kind, seconds);
+    world.after(seconds * second, () => {
+      if (world.now() >= world.duration) return;
+      if (world.decide({ kind, key: `${kind}#${seconds}` }, () => proxy) !== undefined) act(proxy, value);
+    });
+  };
+  let turn = world.draw(kind, 0);
+  const reachOnly = (span: Micros) => (proxy: NodeId) => {
+    const others = proxies.filter((other) => other !== proxy);
+    for (const cut of [world.cut(client, others), world.cut(others, client)])
+      world.after(span, () => cut.heal());
+  };
+  if (world.seed % 2 === 0) {
+    at(3, reachOnly(9 * second));
+    at(13, reachOnly(7 * second));
+  } else {
+    at(3, (proxy) => world.shutDown(proxy, second));
+    for (const seconds of [7, 12])
+      at(seconds, (proxy, value) =>
+        world.crash(proxy, {
+          how: "kill",
+          afterTurns: value % 20,
+          downFor: value % 3 === 0 ? millisecond : 2_500 * millisecond,
+        }),
+      );
+    at(17, (proxy, value) => {
+      if (value % 3 === 0) return world.crash(proxy, { how: "power", downFor: 6 * second });
+      world.pause(proxy);
+      world.after(6 * second, () => world.resume(proxy));
+    });
+  }
+  at(25, () => {
+    for (const bookie of machines("bookie")) world.crash(bookie, { how: "kill", downFor: 12 * second });
+  });
+}
+
+/** Streams change their owner without waiting for a session, and their clients see no error. */
+export const streamTakeover: Scenario = {
+  name: "stream-takeover",
+  summary: "after a single fault, appends succeed within their bound",
+  nodes: [],
+  roles: { metadata: [0, 0, 0, 3], bookie: 3, proxy: [2, 3], writer: 2 },
+  clientRoles: ["writer"],
+  createService: streamTakeovers,
+  duration: 38 * second,
+  // A recoverable run loses messages around its last appends.
+  budget: "unrestricted",
+  workload: noWorkload,
+  faults: {
+    "network.latencyMax": [200, 2 * millisecond],
+    "disk.syncMax": [1 * millisecond, 5 * millisecond],
+    "clock.driftMax": [0, 10_000],
+  },
+  nemesis: singleFaults,
+};

@@ -1,0 +1,43 @@
+import { crc32 } from "../base/crc32.ts";
+import { type Micros, second } from "../base/units.ts";
+import type { Clock } from "../io/clock.ts";
+
+/** An unreachable proxy is not dialled for this long. */
+const redialTime: Micros = 2 * second;
+/** Other proxies are preferred to a failed one for this long. */
+const demotionTime: Micros = 30 * second;
+
+/** The proxies that a client knows, and which of them have failed it. */
+export class ProxyDirectory {
+  addresses: readonly string[] = [];
+  private readonly clock: Clock;
+  private readonly failures = new Map<string, { readonly at: Micros; readonly isUnreachable: boolean }>();
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  recordFailure(address: string, isUnreachable: boolean): void {
+    this.failures.set(address, { at: this.clock.monotonic(), isUnreachable });
+  }
+
+  isUnreachable(address: string): boolean {
+    const failure = this.failures.get(address);
+    return failure?.isUnreachable === true && this.clock.monotonic() - failure.at < redialTime;
+  }
+
+  /**
+   * Uses rendezvous hashing, so that all clients try the same proxy first. Failed proxies come last and take turns,
+   * or two whose connections time out would hide a third.
+   */
+  pick(stream: string, isSuitable: (address: string) => boolean): string | undefined {
+    const now = this.clock.monotonic();
+    for (const [address, { at, isUnreachable }] of this.failures)
+      if (now - at >= (isUnreachable ? demotionTime : redialTime)) this.failures.delete(address);
+    const failedAt = (address: string): Micros => this.failures.get(address)?.at ?? now - demotionTime;
+    const weight = (address: string): number => crc32(new TextEncoder().encode(`${stream} ${address}`));
+    return this.addresses
+      .filter((address) => isSuitable(address) && !this.isUnreachable(address))
+      .sort((a, b) => failedAt(a) - failedAt(b) || weight(b) - weight(a))[0];
+  }
+}

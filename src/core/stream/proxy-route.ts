@@ -1,0 +1,93 @@
+import type { NumberMap } from "../base/number-map.ts";
+import type { Done } from "../base/task.ts";
+import type { Micros } from "../base/units.ts";
+import type { Dlsn } from "./dlsn.ts";
+import type { ProxyLink } from "./proxy-protocol.ts";
+
+/** A client's record that has no result yet. */
+export interface Write {
+  readonly id: number;
+  readonly sequence: number;
+  readonly route: Route;
+  readonly payload: Uint8Array;
+  readonly txid: bigint | undefined;
+  readonly startedAt: Micros;
+  sentAt: Micros;
+  /** An earlier copy may have been stored, or may still be. No refusal can disprove that. */
+  isInDoubt: boolean;
+  readonly done: Done<Dlsn>;
+}
+
+/** A client's connection to one proxy. */
+export interface Link {
+  readonly address: string;
+  readonly startedAt: Micros;
+  readonly link: ProxyLink;
+  /** Writes in flight, by id. */
+  readonly inFlight: NumberMap<Write>;
+  isOpen: boolean;
+  deduplicates: boolean;
+  /** When the proxy last responded to any write; 0 before that. */
+  heardAt: Micros;
+  /** Sweeps with writes in flight since its last sign of life. Unlike time, they exclude the client's own stalls. */
+  silentSweeps: number;
+}
+
+/** A client's ordered queue of writes to one stream. */
+export class Route {
+  readonly stream: string;
+  waiting: Write[] = [];
+  /** The number of writes in flight. They are all on `link`. */
+  sent = 0;
+  /** Writes that a proxy rejected or did not answer. They are resent in order once nothing else is in flight. */
+  rejected: Write[] = [];
+  link: Link | undefined;
+  attempt: number;
+  /** Until a proxy serves the stream, only one record is sent at a time. */
+  isServed = false;
+  /** The delay after the next failed attempt. */
+  pause: Micros = 0;
+  notBefore: Micros = 0;
+  /** Why the last attempt failed, if that is known. */
+  reason = "";
+  owner: string | undefined;
+  /** The presumed owner, if the client has failed to reach it. */
+  unreachable: string | undefined;
+  session = "";
+  /** The session for the next attempt. */
+  nextSession: string | undefined;
+  lastWriteAt: Micros = 0;
+  nextSequence: number;
+  /** The lowest sequence number without a result. */
+  firstPending: number;
+  /** The higher ones that have a result. */
+  private settledEarly: Set<number> | undefined;
+
+  constructor(stream: string, first: { readonly attempt: number; readonly sequence: number }) {
+    this.stream = stream;
+    this.attempt = first.attempt;
+    this.nextSequence = first.sequence;
+    this.firstPending = first.sequence;
+  }
+
+  get hasPending(): boolean {
+    return this.firstPending < this.nextSequence;
+  }
+
+  settle({ sequence }: Write): void {
+    if (sequence !== this.firstPending) {
+      this.settledEarly ??= new Set();
+      this.settledEarly.add(sequence);
+      return;
+    }
+    do this.firstPending += 1;
+    while (this.settledEarly?.delete(this.firstPending));
+  }
+
+  /** Removes the waiting writes that match. */
+  take(matches: (write: Write) => boolean): readonly Write[] {
+    const taken = this.waiting.filter(matches);
+    if (taken.length > 0) this.waiting = this.waiting.filter((write) => !matches(write));
+    return taken;
+  }
+}

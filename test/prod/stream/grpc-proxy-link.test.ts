@@ -1,0 +1,70 @@
+import { promisify } from "node:util";
+import { Server, ServerCredentials } from "@grpc/grpc-js";
+import { expect } from "chai";
+import { Turns } from "#prod/base/turn";
+import { dialProxy } from "#prod/stream/grpc-proxy-link";
+import { streamsMethods, type WriteCall } from "#prod/stream/proxy-calls";
+import { streamsService } from "#prod/stream/proxy-messages";
+
+describe("a connection to a write proxy", () => {
+  const redirect = (call: WriteCall) =>
+    call.on("data", ([{ id }]) => call.write([{ id, outcome: { owner: "other" } }]));
+
+  /** Pings the proxy if it deduplicates, and sends one record. */
+  async function converse(service: object, methods: object): Promise<unknown[]> {
+    const server = new Server();
+    server.addService(service, methods);
+    const port = await promisify(server.bindAsync.bind(server))(
+      "127.0.0.1:0",
+      ServerCredentials.createInsecure(),
+    );
+    const seen: unknown[] = [];
+    await new Promise<void>((resolve) => {
+      const send = () =>
+        link.send({ id: 1, attempt: 0, stream: "s", txid: undefined, payload: new Uint8Array(0) });
+      const end = (event: unknown) => {
+        seen.push(event);
+        link.close();
+        resolve();
+      };
+      const events = {
+        opened: (deduplicates: boolean) => {
+          seen.push({ deduplicates });
+          if (deduplicates) link.ping(send);
+          else send();
+        },
+        answered: (_id: number, outcome: object) => end(outcome),
+        lost: (lost: string) => end({ lost }),
+        refused: (refused: string) => end({ refused }),
+      };
+      const link = dialProxy(`127.0.0.1:${port}`, events, { turns: new Turns(), tls: undefined }, "ours");
+    });
+    server.forceShutdown();
+    return seen;
+  }
+
+  it("opens once the proxy has confirmed deduplication", async () => {
+    expect(
+      await converse(
+        streamsService,
+        streamsMethods(() => "ours", redirect),
+      ),
+    ).to.deep.equal([{ deduplicates: true }, { owner: "other" }]);
+  });
+
+  it("falls back to the method of version 0.3", async () => {
+    expect(await converse({ Write: streamsService.Write }, { Write: redirect })).to.deep.equal([
+      { deduplicates: false },
+      { owner: "other" },
+    ]);
+  });
+
+  it("does not open to another namespace", async () => {
+    expect(
+      await converse(
+        streamsService,
+        streamsMethods(() => "theirs", redirect),
+      ),
+    ).to.deep.equal([{ refused: "it serves another namespace" }]);
+  });
+});
