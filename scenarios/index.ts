@@ -38,6 +38,7 @@ import { program } from "./program.ts";
 import { readonly } from "./readonly.ts";
 import { retention } from "./retention.ts";
 import { rivalTails } from "./rival-tails.ts";
+import { singleFault } from "./single-fault.ts";
 import { slowHardware } from "./slow-hardware.ts";
 import { store } from "./store.ts";
 import { streamFailover } from "./stream-failover.ts";
@@ -70,6 +71,7 @@ export const scenarios: readonly Scenario[] = [
   minority,
   limits,
   latency,
+  singleFault,
   slowHardware,
   unequalMembers,
   store,

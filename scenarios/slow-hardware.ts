@@ -8,7 +8,7 @@ export const slowHardware: Scenario = {
   name: "slow-hardware",
   summary: "a group elects and keeps a leader with slow disks, links or CPUs",
   nodes: [],
-  roles: { log: [3, 3, 5] },
+  roles: { log: [3, 3, 5], metadata: 3 },
   createService: onSlowHardware,
   duration: 60 * second,
   // A recoverable run adds faults around its last appends.

@@ -89,6 +89,9 @@ const steadyAfter: Micros = 60 * second;
 /** A write may take this many times as long as the previous one, up to `writeTimeoutsMax` request timeouts. */
 const writeTimeFactor = 3;
 const writeTimeoutsMax = 5;
+/** A ping to a distant or starved node may take twice as long as a recent one, up to this limit. */
+const measuredPingTimeoutMax: Micros = 2 * second;
+const roundTripMemory: Micros = 10 * second;
 
 function largeBytesOf(request: Unnumbered<ClientRequest>): number {
   if (request.type !== "append") return 0;
@@ -133,6 +136,8 @@ export class NodeLink {
   /** Since when something is outstanding; Infinity while nothing is. */
   private busySince: Micros = Number.POSITIVE_INFINITY;
   private pingedAt: Micros = -1;
+  /** The longest recent wait for the response to a ping. */
+  private roundTrip: { readonly span: Micros; readonly at: Micros } = { span: 0, at: 0 };
   private readyAt: Micros = 0;
   /** The cluster that the node reported in the handshake. */
   cluster = "";
@@ -171,6 +176,8 @@ export class NodeLink {
     const { group, name, token, findsNodes } = this.config;
     const versionHigh = findsNodes ? clientVersionMax : clientVersionWithoutDiscovery;
     const { cluster } = this.shared;
+    // The hello is timed like a ping.
+    this.pingedAt = turn.now;
     const hello = { type: "client-hello", group, cluster, name, token } as const;
     this.sendRequest({ ...hello, versionLow: clientVersionMin, versionHigh }, turn);
   }
@@ -217,6 +224,7 @@ export class NodeLink {
   /** @returns the frame if it is the response to the handshake: a hello or a fault. */
   frame(response: ClientResponse, turn: Turn): ClientResponse | undefined {
     this.heardAt = turn.now;
+    if (this.pingedAt >= 0) this.recordRoundTrip(turn.now - this.pingedAt, turn.now);
     this.pingedAt = -1;
     if (this.timeoutDoublings > 0 && turn.now - this.steadySince > steadyAfter) {
       this.timeoutDoublings -= 1;
@@ -318,7 +326,18 @@ export class NodeLink {
 
   /** When a ping times out. It queues behind earlier requests, and its response behind other responses. */
   private pingDeadline(): Micros {
-    return this.pingedAt + this.scaledTimeout(this.config.keepaliveTimeout) + this.sendingTime();
+    const { span, at } = this.roundTrip;
+    const measured = this.pingedAt - at < roundTripMemory ? Math.min(2 * span, measuredPingTimeoutMax) : 0;
+    return (
+      this.pingedAt +
+      Math.max(measured, this.scaledTimeout(this.config.keepaliveTimeout)) +
+      this.sendingTime()
+    );
+  }
+
+  private recordRoundTrip(span: Micros, at: Micros): void {
+    if (span >= this.roundTrip.span || at - this.roundTrip.at >= roundTripMemory / 2)
+      this.roundTrip = { span, at };
   }
 
   /**

@@ -38,6 +38,11 @@ export interface Metadata {
    * ephemeral node must stop acting as its owner at that time, without waiting to be notified.
    */
   leaseUntil(): Micros;
+  /**
+   * Set for an application's client. It owns no ephemeral nodes, so its operations may continue in a new session.
+   * @returns a function that is true until the timeouts of the calls that are running now have passed.
+   */
+  readonly retryWindow?: (() => () => boolean) | undefined;
   /** Calls `listener` on each state change, in a separate turn. @returns a function that unsubscribes. */
   onSession(listener: (state: SessionState) => void): () => void;
   /** Closes the session, which deletes its ephemeral nodes immediately. Pending calls fail with `closed`. */

@@ -1,3 +1,4 @@
+import { sameBytes } from "../base/bytes.ts";
 import { type Call, runTask, type Task, wait } from "../base/task.ts";
 import {
   anyVersion,
@@ -10,6 +11,7 @@ import {
   type Znode,
   type ZnodeStat,
 } from "../io/metadata.ts";
+import { retried, withRetries } from "../io/metadata-retries.ts";
 import { StreamFault } from "./fault.ts";
 import { createParents } from "./parents.ts";
 import {
@@ -23,7 +25,6 @@ import {
 } from "./segment.ts";
 import { checkNewName, partition } from "./stream-name.ts";
 
-const readAttemptsMax = 5;
 /** How many znodes `listNested` examines concurrently. */
 const listBatchMax = 128;
 const nothing = new Uint8Array(0);
@@ -41,23 +42,14 @@ export interface StreamCounters {
   readonly txid: { readonly last: bigint; readonly version: number };
 }
 
+interface ZnodeContent {
+  readonly path: string;
+  readonly data: Uint8Array;
+}
+
 export interface StreamSegments extends StreamCounters {
   /** In sequence order. */
   readonly all: readonly Segment[];
-}
-
-/**
- * A stream with many segments takes many reads. Retry each one, so that a lost connection does not fail them
- * all.
- */
-function* retried<T>(call: Call<T>): Task<T> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return yield* wait<T>(call);
-    } catch (fault) {
-      if (!isMetadataFault(fault, "connection-lost") || attempt === readAttemptsMax) throw fault;
-    }
-  }
 }
 
 /** Runs one or more tasks concurrently. @throws the first error, once all have ended. */
@@ -92,9 +84,21 @@ export class StreamStore {
   /**
    * Creates a stream atomically. @returns false if it already exists. @throws LogError bad-configuration for
    * an invalid name.
+   * @param token unique to this call. Without one, a retry after a lost response may return false for its own
+   * stream. It is stored in a znode whose data DistributedLog ignores.
    */
-  *create(stream: string): Task<boolean> {
+  *create(stream: string, token = ""): Task<boolean> {
     checkNewName(stream);
+    let wasRetried = false;
+    const isCreated = yield* withRetries(this.metadata, (isRetry) => {
+      wasRetried = isRetry;
+      return this.createOnce(stream, token);
+    });
+    if (isCreated || !wasRetried || token === "") return isCreated;
+    return yield* this.holds({ path: `${this.pathOf(stream)}/readLock`, data: text(token) });
+  }
+
+  private *createOnce(stream: string, token: string): Task<boolean> {
     const root = `${this.namespace}/${stream}`;
     const base = this.pathOf(stream);
     const nodes: readonly (readonly [string, Uint8Array])[] = [
@@ -103,7 +107,7 @@ export class StreamStore {
       [`${base}/maxtxid`, text(0)],
       [`${base}/version`, new Uint8Array(4).fill(255)],
       [`${base}/lock`, nothing],
-      [`${base}/readLock`, nothing],
+      [`${base}/readLock`, text(token)],
       [`${base}/ledgers`, text(0)],
       [`${base}/allocation`, nothing],
     ];
@@ -131,7 +135,7 @@ export class StreamStore {
   /** Creates a stream whose znode exists as the parent of other streams. @returns false if it is more than that. */
   private *createBelow(root: string, operations: readonly MetadataOperation[]): Task<boolean> {
     // A znode with data holds a binding: it is another namespace.
-    if ((yield* retried<Znode>((done) => this.metadata.get(root, done))).data.length > 0) return false;
+    if ((yield* this.retried<Znode>((done) => this.metadata.get(root, done))).data.length > 0) return false;
     try {
       yield* this.multi(operations);
       return true;
@@ -145,18 +149,20 @@ export class StreamStore {
   *isLocked(stream: string): Task<boolean> {
     const path = `${this.pathOf(stream)}/lock`;
     yield* this.sync();
-    return (yield* retried<readonly string[]>((done) => this.metadata.children(path, done))).length > 0;
+    return (yield* this.retried<readonly string[]>((done) => this.metadata.children(path, done))).length > 0;
   }
 
   /** @param path as `pathOf` returns it, in any namespace. */
   *existsAt(path: string): Task<boolean> {
     yield* this.sync();
-    return (yield* retried<ZnodeStat | undefined>((done) => this.metadata.exists(path, done))) !== undefined;
+    return (
+      (yield* this.retried<ZnodeStat | undefined>((done) => this.metadata.exists(path, done))) !== undefined
+    );
   }
 
   /** Makes later reads see every change that was committed before this call. */
   *sync(): Task<void> {
-    yield* retried<void>((done) => this.metadata.sync(this.namespace, done));
+    yield* this.retried<void>((done) => this.metadata.sync(this.namespace, done));
   }
 
   /** The full names of all streams, sorted. @throws as `list`. */
@@ -174,10 +180,10 @@ export class StreamStore {
   private *visit(name: string, streams: string[], unvisited: string[]): Task<void> {
     const path = `${this.namespace}/${name}`;
     try {
-      const children = yield* retried<readonly string[]>((done) => this.metadata.children(path, done));
+      const children = yield* this.retried<readonly string[]>((done) => this.metadata.children(path, done));
       if (children.includes(partition)) streams.push(name);
       // A znode with data holds a binding: it is another namespace.
-      else if ((yield* retried<Znode>((done) => this.metadata.get(path, done))).data.length > 0) return;
+      else if ((yield* this.retried<Znode>((done) => this.metadata.get(path, done))).data.length > 0) return;
       for (const child of children) if (child !== partition) unvisited.push(`${name}/${child}`);
     } catch (fault) {
       if (!isMetadataFault(fault, "no-node")) throw fault;
@@ -190,8 +196,10 @@ export class StreamStore {
    */
   *list(): Task<readonly string[]> {
     try {
-      yield* wait<void>((done) => this.metadata.sync(this.namespace, done));
-      const names = yield* wait<readonly string[]>((done) => this.metadata.children(this.namespace, done));
+      yield* this.sync();
+      const names = yield* this.retried<readonly string[]>((done) =>
+        this.metadata.children(this.namespace, done),
+      );
       return names.filter((name) => !name.startsWith("."));
     } catch (fault) {
       if (!isMetadataFault(fault, "no-node")) throw fault;
@@ -207,9 +215,9 @@ export class StreamStore {
     const base = this.pathOf(stream);
     if (watch === undefined) yield* this.sync();
     // Read the counters first, so that any later change makes the next conditional write fail.
-    const segments = yield* retried<Znode>((done) => this.metadata.get(`${base}/ledgers`, done));
-    const txid = yield* retried<Znode>((done) => this.metadata.get(`${base}/maxtxid`, done));
-    const names = yield* retried<readonly string[]>((done) =>
+    const segments = yield* this.retried<Znode>((done) => this.metadata.get(`${base}/ledgers`, done));
+    const txid = yield* this.retried<Znode>((done) => this.metadata.get(`${base}/maxtxid`, done));
+    const names = yield* this.retried<readonly string[]>((done) =>
       this.metadata.children(`${base}/ledgers`, done, watch),
     );
     const all: Segment[] = [];
@@ -236,7 +244,7 @@ export class StreamStore {
   *segment(stream: string, name: string): Task<Segment | undefined> {
     const path = `${this.pathOf(stream)}/ledgers/${name}`;
     try {
-      const { data } = yield* retried<Znode>((done) => this.metadata.get(path, done));
+      const { data } = yield* this.retried<Znode>((done) => this.metadata.get(path, done));
       return decodeSegment(decoder.decode(data));
     } catch (fault) {
       if (isMetadataFault(fault, "no-node")) return undefined;
@@ -247,7 +255,7 @@ export class StreamStore {
   /** The znode names of the completed segments, in order. */
   *completedNames(stream: string): Task<readonly string[]> {
     const path = `${this.pathOf(stream)}/ledgers`;
-    const names = yield* wait<readonly string[]>((done) => this.metadata.children(path, done));
+    const names = yield* this.retried<readonly string[]>((done) => this.metadata.children(path, done));
     return names.filter(isCompletedName).sort();
   }
 
@@ -257,23 +265,27 @@ export class StreamStore {
     const { last, version } = segments;
     const count = { type: "set" as const, path: `${base}/ledgers`, data: text(last), version };
     const allocation = { path: `${base}/allocation`, data: text(ledgerId) };
-    let set: MetadataResult | undefined;
-    yield* this.checkNotReplaced(stream, segments);
     try {
-      [set] = yield* this.multi([count, { ...allocation, type: "set", version: anyVersion }]);
+      yield* this.advance(stream, segments, allocation, [
+        count,
+        { ...allocation, type: "set", version: anyVersion },
+      ]);
     } catch (fault) {
       // DistributedLog creates this znode only for some streams.
       if (!isMetadataFault(fault, "no-node") || fault.path !== allocation.path) throw fault;
-      [set] = yield* this.multi([count, { ...allocation, type: "create", kind: "persistent" }]);
+      yield* this.advance(stream, segments, allocation, [
+        count,
+        { ...allocation, type: "create", kind: "persistent" },
+      ]);
     }
-    return { ...segments, version: versionOf(set) };
+    return { ...segments, version: nextVersion(version) };
   }
 
   /** The reserved ledger, whose segment has not started. */
   *reserved(stream: string): Task<bigint | undefined> {
     const path = `${this.pathOf(stream)}/allocation`;
     try {
-      const { data } = yield* retried<Znode>((done) => this.metadata.get(path, done));
+      const { data } = yield* this.retried<Znode>((done) => this.metadata.get(path, done));
       const recorded = decoder.decode(data);
       return /^\d{1,19}$/.test(recorded) ? BigInt(recorded) : undefined;
     } catch (fault) {
@@ -285,19 +297,14 @@ export class StreamStore {
   /** Adds an in-progress segment. @throws MetadataFault bad-version if another writer got there first. */
   *begin(stream: string, segment: Segment, { segments }: StreamCounters): Task<StreamCounters["segments"]> {
     const base = `${this.pathOf(stream)}/ledgers`;
-    yield* this.checkNotReplaced(stream, segments);
-    const [, set] = yield* this.multi([
-      {
-        type: "create",
-        path: `${base}/${segmentName(segment)}`,
-        data: text(encodeSegment(segment)),
-        kind: "persistent",
-      },
+    const started = { path: `${base}/${segmentName(segment)}`, data: text(encodeSegment(segment)) };
+    yield* this.advance(stream, segments, started, [
+      { ...started, type: "create", kind: "persistent" },
       { type: "set", path: base, data: text(segment.sequence), version: segments.version },
       // Clear the reservation, or DistributedLog's next writer would delete this ledger.
       { type: "set", path: `${this.pathOf(stream)}/allocation`, data: nothing, version: anyVersion },
     ]);
-    return { ...segments, last: segment.sequence, version: versionOf(set) };
+    return { ...segments, last: segment.sequence, version: nextVersion(segments.version) };
   }
 
   /** Replaces the in-progress segment with a completed one. @throws MetadataFault as `begin`. */
@@ -306,46 +313,74 @@ export class StreamStore {
     const { segments, txid } = counters;
     const last = segment.completed?.lastTxid ?? txid.last;
     const open = segmentName({ ...segment, completed: undefined });
-    yield* this.checkNotReplaced(stream, segments);
-    const results = yield* this.multi([
+    const completed = { path: `${base}/ledgers/${segmentName(segment)}`, data: text(encodeSegment(segment)) };
+    yield* this.advance(stream, segments, completed, [
       // Check the version first. Another writer may have deleted the segment, and `no-node` means a missing stream.
       { type: "set", path: `${base}/ledgers`, data: text(segments.last), version: segments.version },
-      {
-        type: "create",
-        path: `${base}/ledgers/${segmentName(segment)}`,
-        data: text(encodeSegment(segment)),
-        kind: "persistent",
-      },
+      { ...completed, type: "create", kind: "persistent" },
       { type: "remove", path: `${base}/ledgers/${open}`, version: anyVersion },
       { type: "set", path: `${base}/maxtxid`, data: text(last), version: txid.version },
     ]);
     return {
-      segments: { ...segments, version: versionOf(results[0]) },
-      txid: { last, version: versionOf(results[3]) },
+      segments: { ...segments, version: nextVersion(segments.version) },
+      txid: { last, version: nextVersion(txid.version) },
     };
+  }
+
+  /**
+   * Commits a transaction that is conditional on the segment counter's version, and increments it.
+   * @param witness one of its writes, by which a retry recognises that the next version is its own.
+   */
+  private advance(
+    stream: string,
+    segments: StreamCounters["segments"],
+    witness: ZnodeContent,
+    operations: readonly MetadataOperation[],
+  ): Task<void> {
+    const store = this;
+    return withRetries(this.metadata, function* (isRetry) {
+      const version = yield* store.checkNotReplaced(stream, segments);
+      if (isRetry && version === nextVersion(segments.version) && (yield* store.holds(witness))) return;
+      yield* store.multi(operations);
+    });
+  }
+
+  private *holds({ path, data }: ZnodeContent): Task<boolean> {
+    try {
+      return sameBytes((yield* this.retried<Znode>((done) => this.metadata.get(path, done))).data, data);
+    } catch (fault) {
+      if (isMetadataFault(fault, "no-node")) return false;
+      throw fault;
+    }
   }
 
   /**
    * A transaction can check only versions, and a new stream of the same name may have reached the same ones.
    * This check is not atomic with the transaction that follows it.
+   * @returns the segment counter's version.
    * @throws MetadataFault bad-version if the stream has been deleted and created again.
    */
-  private *checkNotReplaced(stream: string, { createdIn }: StreamCounters["segments"]): Task<void> {
+  private *checkNotReplaced(stream: string, { createdIn }: StreamCounters["segments"]): Task<number> {
     const path = `${this.pathOf(stream)}/ledgers`;
     yield* this.sync();
-    const { stat } = yield* retried<Znode>((done) => this.metadata.get(path, done));
+    const { stat } = yield* this.retried<Znode>((done) => this.metadata.get(path, done));
     if (stat.createdIn !== createdIn) throw new MetadataFault("bad-version", path);
+    return stat.version;
   }
 
   /**
    * Truncates more of a completed segment. Does nothing if the segment has been deleted, or if another client
    * has truncated at least as much.
    */
-  *replace(stream: string, segment: Segment): Task<void> {
+  replace(stream: string, segment: Segment): Task<void> {
+    return withRetries(this.metadata, () => this.replaceOnce(stream, segment));
+  }
+
+  private *replaceOnce(stream: string, segment: Segment): Task<void> {
     const path = `${this.pathOf(stream)}/ledgers/${segmentName(segment)}`;
     const data = text(encodeSegment(segment));
     try {
-      const znode = yield* retried<Znode>((done) => this.metadata.get(path, done));
+      const znode = yield* this.retried<Znode>((done) => this.metadata.get(path, done));
       const stored = decodeSegment(decoder.decode(znode.data));
       if (stored.ledgerId !== segment.ledgerId || !hidesMore(segment, stored)) return;
       yield* wait<ZnodeStat>((done) => this.metadata.set(path, data, znode.stat.version, done));
@@ -359,11 +394,15 @@ export class StreamStore {
    * Deletes a segment's znode. The caller deletes its ledger. Another writer may have deleted an empty segment
    * first and reused its name, so the deletion is conditional on the version that starting a segment changes.
    */
-  *forget(stream: string, segment: Segment): Task<void> {
+  forget(stream: string, segment: Segment): Task<void> {
+    return withRetries(this.metadata, () => this.forgetOnce(stream, segment));
+  }
+
+  private *forgetOnce(stream: string, segment: Segment): Task<void> {
     const parent = `${this.pathOf(stream)}/ledgers`;
     const name = segmentName(segment);
     try {
-      const { stat } = yield* retried<Znode>((done) => this.metadata.get(parent, done));
+      const { stat } = yield* this.retried<Znode>((done) => this.metadata.get(parent, done));
       if ((yield* this.segment(stream, name))?.ledgerId !== segment.ledgerId) return;
       yield* this.multi([
         { type: "check", path: parent, version: stat.version },
@@ -380,11 +419,27 @@ export class StreamStore {
    * @returns false if something, such as a segment or a lock, was added or deleted concurrently.
    */
   *remove(stream: string): Task<boolean> {
+    const store = this;
+    const createdIn = yield* this.createdIn(stream);
+    return yield* withRetries(this.metadata, function* (isRetry) {
+      // A retry must not delete a new stream of the same name.
+      if (isRetry && (yield* store.createdIn(stream)) !== createdIn) return true;
+      return yield* store.removeOnce(stream);
+    });
+  }
+
+  private *createdIn(stream: string): Task<bigint | undefined> {
+    const path = this.pathOf(stream);
+    return (yield* this.retried<ZnodeStat | undefined>((done) => this.metadata.exists(path, done)))
+      ?.createdIn;
+  }
+
+  private *removeOnce(stream: string): Task<boolean> {
     const root = `${this.namespace}/${stream}`;
     const base = this.pathOf(stream);
     try {
       const below = yield* this.treeOf(base);
-      const siblings = yield* wait<readonly string[]>((done) => this.metadata.children(root, done));
+      const siblings = yield* this.retried<readonly string[]>((done) => this.metadata.children(root, done));
       const paths = siblings.length > 1 ? below : [...below, root];
       yield* this.multi(paths.map((path) => ({ type: "remove", path, version: anyVersion })));
       return true;
@@ -396,11 +451,15 @@ export class StreamStore {
 
   /** A znode and its descendants, children first. Segments are skipped. */
   private *treeOf(path: string): Task<readonly string[]> {
-    const names = yield* wait<readonly string[]>((done) => this.metadata.children(path, done));
+    const names = yield* this.retried<readonly string[]>((done) => this.metadata.children(path, done));
     const paths: string[] = [];
     for (const name of names)
       if (!isSegmentName(name)) paths.push(...(yield* this.treeOf(`${path}/${name}`)));
     return [...paths, path];
+  }
+
+  private retried<T>(call: Call<T>): Task<T> {
+    return retried(this.metadata, call);
   }
 
   private *multi(operations: readonly MetadataOperation[]): Task<readonly MetadataResult[]> {
@@ -418,6 +477,7 @@ function counterOf(stream: string, { data }: Znode): bigint {
   }
 }
 
-function versionOf(result: MetadataResult | undefined): number {
-  return result?.type === "set" ? result.stat.version : -1;
+/** Versions have 32 bits. */
+function nextVersion(version: number): number {
+  return (version + 1) | 0;
 }

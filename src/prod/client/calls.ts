@@ -1,4 +1,6 @@
+import { LogError, QuorumlogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
+import type { Micros } from "../../core/base/units.ts";
 import type { Clock, Timer } from "../../core/io/clock.ts";
 import type { Turns } from "../base/turn.ts";
 import type { CallOptions } from "./client-options.ts";
@@ -35,10 +37,20 @@ export class Calls {
   private readonly turns: Turns;
   private readonly faultOf: (interruption: Interruption) => Error;
 
+  /** The running calls that have a timeout, and the latest deadline since there were none. */
+  private timedCalls = 0;
+  private latestDeadline: Micros = 0;
+
   constructor(clock: Clock, turns: Turns, faultOf: (interruption: Interruption) => Error) {
     this.clock = clock;
     this.turns = turns;
     this.faultOf = faultOf;
+  }
+
+  /** See `Metadata.retryWindow`. */
+  retryWindow(): () => boolean {
+    const deadline = this.latestDeadline;
+    return () => this.clock.monotonic() < Math.min(deadline, this.latestDeadline);
   }
 
   /** @throws the client's `cancelled` error if the signal is aborted. */
@@ -54,6 +66,7 @@ export class Calls {
       const call = { isOver: false, abandon: undefined as RunningCall["abandon"] };
       let timer: Timer | undefined;
       const done: Done<T> = (error, value) => {
+        if (!call.isOver && timer !== undefined && --this.timedCalls === 0) this.latestDeadline = 0;
         call.isOver = true;
         timer?.cancel();
         signal?.removeEventListener("abort", abort);
@@ -70,10 +83,14 @@ export class Calls {
         interrupt(cancellation(signal));
       };
       signal?.addEventListener("abort", abort, { once: true });
-      if (timeoutMs !== undefined)
-        timer = this.clock.at(this.clock.monotonic() + Math.ceil(timeoutMs * 1_000), () =>
+      if (timeoutMs !== undefined) {
+        const deadline = this.clock.monotonic() + Math.ceil(timeoutMs * 1_000);
+        this.timedCalls += 1;
+        this.latestDeadline = Math.max(this.latestDeadline, deadline);
+        timer = this.clock.at(deadline, () =>
           interrupt({ code: "timeout", message: `timed out after ${timeoutMs} ms`, cause: undefined }),
         );
+      }
       try {
         start(done, call);
       } catch (error) {
@@ -89,7 +106,7 @@ export class Calls {
     start: (value: R, done: Done<T>, call: RunningCall) => void,
   ): Promise<T> {
     return this.run<T>(limits, (done, call) => {
-      ready()
+      this.whenReady(ready, limits, call, done)
         .then((value) => {
           this.turns.enter();
           if (!call.isOver) start(value, done, call);
@@ -97,6 +114,34 @@ export class Calls {
         .catch((error: Error) => done(error, undefined as T));
     });
   }
+
+  /** Connects again while the call's timeout lasts. If that passes, the reason for the failure is the better error. */
+  private async whenReady<R, T>(
+    ready: () => Promise<R>,
+    { timeoutMs, signal }: CallLimits,
+    call: RunningCall,
+    done: Done<T>,
+  ): Promise<R> {
+    for (;;) {
+      try {
+        const value = await ready();
+        call.abandon = undefined;
+        return value;
+      } catch (error) {
+        if (timeoutMs === undefined || call.isOver || !isUnreachable(error)) throw error;
+        call.abandon = () => {
+          if (signal?.aborted !== true) done(error, undefined as T);
+          return undefined;
+        };
+      }
+    }
+  }
+}
+
+/** Whether no metadata server has responded during a whole attempt to connect. */
+function isUnreachable(error: unknown): error is Error {
+  if (!(error instanceof QuorumlogError) || error.retry !== "later") return false;
+  return error.cause instanceof LogError && error.cause.code === "unavailable";
 }
 
 function cancellation(signal: CallOptions["signal"]): Omit<Interruption, "isUncertain"> {

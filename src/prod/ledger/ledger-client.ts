@@ -67,6 +67,7 @@ export class LedgerClient {
       isClosed: () => this.isClosed,
       callLimits: (given, rules) => argument(() => checkedLimits(given, rules, timeoutMs)),
     };
+    this.metadata.retryWindow = () => this.context.calls.retryWindow();
   }
 
   /**

@@ -1,5 +1,6 @@
+import { randomUUID } from "node:crypto";
 import { LogError } from "../../core/base/errors.ts";
-import { type Done, runTask, type Task } from "../../core/base/task.ts";
+import { type Done, runTask, type Task, wait } from "../../core/base/task.ts";
 import { isMetadataFault } from "../../core/io/metadata.ts";
 import { denialOf } from "../../core/ledger/denial.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
@@ -14,7 +15,7 @@ import { deleteStream, truncateStream } from "../../core/stream/stream-removal.t
 import { promisedTask } from "../base/promised.ts";
 import { BackpressureQueue, type Waiter } from "../client/backpressure-queue.ts";
 import { checkedLimits, type OptionRules, plainCall, tolerantCall } from "../client/call-options.ts";
-import { type CallLimits, Calls } from "../client/calls.ts";
+import { type CallLimits, Calls, type RunningCall } from "../client/calls.ts";
 import {
   checkedObject,
   checkedSwitch,
@@ -98,6 +99,7 @@ export class StreamClient {
       ({ code, message, cause, isUncertain }) =>
         new StreamFault(isUncertain ? "outcome-unknown" : code, message, cause),
     );
+    this.cluster.metadata.retryWindow = () => this.calls.retryWindow();
   }
 
   /**
@@ -112,7 +114,7 @@ export class StreamClient {
     return await this.run(
       stream,
       this.limits(options, tolerantCall),
-      ({ store }) => store.create(stream),
+      ({ store }) => store.create(stream, randomUUID()),
       effect,
     );
   }
@@ -383,7 +385,7 @@ export class StreamClient {
       () => this.opened(),
       (ports, done, call) => {
         call.abandon = () => effect;
-        runTask(guarded(ports), (error, value) => done(error, value as T));
+        runTask(whileRunning(call, guarded(ports)), (error, value) => done(error, value as T));
       },
     );
   }
@@ -403,6 +405,19 @@ export class StreamClient {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
+}
+
+/** Starts no further step once the caller has stopped waiting: a late retry could undo what the caller does next. */
+function* whileRunning<T>(call: RunningCall, task: Task<T>): Task<T | undefined> {
+  let step = task.next();
+  while (step.done !== true && !call.isOver) {
+    const start = step.value;
+    const [error, value] = yield* wait<[Error | undefined, unknown]>((done) =>
+      start((...result) => done(undefined, result)),
+    );
+    step = error === undefined ? task.next(value) : task.throw(error);
+  }
+  return step.done === true ? step.value : undefined;
 }
 
 function closedFault(): StreamFault {

@@ -1,4 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
+import { withRetries } from "../../core/io/metadata-retries.ts";
 import { Ledgers } from "../../core/ledger/client/ledgers.ts";
 import { findBinding } from "../../core/stream/binding.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
@@ -75,7 +76,9 @@ export class StreamCluster {
   /** @throws LogError unavailable, or bad-configuration when no bookies are bound to the namespace. */
   async open(): Promise<StreamPorts> {
     await this.waitUntilConnected();
-    const bound = await promisedTask(findBinding(this.metadata, this.namespace));
+    const bound = await promisedTask(
+      withRetries(this.metadata, () => findBinding(this.metadata, this.namespace)),
+    );
     if (bound === undefined)
       throw new LogError(
         "bad-configuration",
@@ -84,6 +87,7 @@ export class StreamCluster {
     const { bkZkServers, bkLedgersPath: root } = bound.binding;
     if (bkZkServers !== this.servers) {
       this.ledgerMetadata ??= this.session(bkZkServers, root);
+      this.ledgerMetadata.retryWindow = this.metadata.retryWindow;
       await waitForMetadata(this.ledgerMetadata, bkZkServers, connectMsMax);
     }
     const { clock, turns, distrusted = warnOnce } = this;

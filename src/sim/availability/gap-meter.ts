@@ -5,7 +5,7 @@ import { type Dice, worldDice } from "../dice.ts";
 import type { ServiceWorld } from "../service.ts";
 
 const checkInterval: Micros = 50 * millisecond;
-const pauseMax: Micros = 150 * millisecond;
+const pauseMax: Micros = 400 * millisecond;
 
 /** One client operation in progress. */
 interface Operation {

@@ -4,14 +4,16 @@ import { wait } from "../../core/base/task.ts";
 import { type Micros, mebibyte, second } from "../../core/base/units.ts";
 import { worldDice } from "../dice.ts";
 import { coreNode, simulatedLimits } from "../log/core-node.ts";
+import { metadataGroup, metadataServer } from "../metadata/servers.ts";
 import type { FaultControls } from "../nemesis/fault-controls.ts";
 import type { CreateService } from "../service.ts";
-import { connectToLog, useLog } from "./clients.ts";
+import { connectToLog, useLog, useNamespace } from "./clients.ts";
 import { conditions } from "./conditions.ts";
 import { GapMeter } from "./gap-meter.ts";
 import { StableLeaders } from "./stable-leaders.ts";
 
 const group = groupId("log");
+const groups = [group, metadataGroup];
 /** Creating a segment takes several syncs, and is as rare here as in production. */
 const limits = { ...simulatedLimits, segmentBytes: mebibyte, aheadBytes: mebibyte / 4 };
 const slowAt: Micros = 3 * second;
@@ -38,7 +40,7 @@ export const onSlowHardware: CreateService = (world) => {
           perWrite: condition.writeTime,
           extra: elections > 0 ? condition.failoverTime : 0,
         });
-        leaders.allow(group, elections, why);
+        for (const name of groups) leaders.allow(name, elections, why);
         begin?.();
       });
     phase(slowAt, "that has just begun", electionsMax, () =>
@@ -54,22 +56,31 @@ export const onSlowHardware: CreateService = (world) => {
         meter.run(meter.measure("leadership transfer", 1, transfer));
       });
     phase(crashAt, "the leader has crashed", electionsMax, () => {
-      const leader = faults.leaderOf(group);
-      if (leader === undefined) return meter.fail(`${group} has no leader`);
-      faults.crash(leader, { how: dice.pick(["kill", "kill", "power"]) });
+      for (const name of groups) {
+        const leader = faults.leaderOf(name);
+        if (leader === undefined) return meter.fail(`${name} has no leader`);
+        faults.crash(leader, { how: dice.pick(["kill", "kill", "power"]) });
+      }
     });
   }
 
   return {
     roles: {
       log: { createNode: (spec, ports) => coreNode(spec, ports, undefined, limits), groups: [group] },
+      metadata: {
+        createNode: (spec, ports) => metadataServer(spec, ports, (state) => state, {}, limits),
+        groups: [metadataGroup],
+      },
     },
     checkers: [leaders],
     restWithin: 120 * second,
     get acked() {
       return meter.acked;
     },
-    start: () => useLog(meter, world, group),
+    start: () => {
+      useLog(meter, world, group);
+      useNamespace({ meter, world, losesResponse: () => false });
+    },
     injectFaults,
     finish: () => {
       meter.isFinished = true;

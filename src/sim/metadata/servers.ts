@@ -50,7 +50,7 @@ export function metadataServer(
     serverId: all.findIndex(({ node }) => node === spec.node) + 1,
     extendedTypes: false,
     superDigest: "",
-    words: new Set(),
+    words: new Set(["srvr"]),
     about: new Map(),
     limits: defaultMetadataLimits,
     ...options,

@@ -12,9 +12,10 @@ import {
   type WatcherEvent,
   watcherEvent,
 } from "../../core/metadata/records.ts";
+import { probeWord, ServerWatchdog } from "../../core/metadata/server-watchdog.ts";
 import type { ClientHost } from "../scenario.ts";
 
-const responseTimeout: Micros = 3 * second;
+const responseTimeoutMin: Micros = 3 * second;
 const reconnectDelay: Micros = 100 * millisecond;
 const fresh = { sessionId: 0n, passwd: new Uint8Array(16) };
 
@@ -63,6 +64,7 @@ export class SessionClient {
   /** One for each request without a response, oldest first. */
   private pending: ((r: ByteReader) => void)[] = [];
   private reconnectTimer: Timer | undefined;
+  private readonly watchdog: ServerWatchdog;
   private xid = 0;
   private dials = 0;
   /** Whether the current connection has a session. */
@@ -80,12 +82,14 @@ export class SessionClient {
     this.servers = options.servers;
     this.timeoutMs = options.timeoutMs;
     this.now = options.now;
+    this.watchdog = new ServerWatchdog(options.host.clock);
     this.events = options.events;
   }
 
   connect(): void {
-    const at = this.host.random.draw("server", this.dials++) % this.servers.length;
-    const wire = this.host.wire.connect(this.servers[at] ?? "", zookeeperProtocol, {
+    const at = (this.host.random.draw("server", 0) + this.dials++) % this.servers.length;
+    const address = this.servers[at] ?? "";
+    const wire = this.host.wire.connect(address, zookeeperProtocol, {
       opened: () => {
         if (wire === this.wire) this.handshake();
       },
@@ -99,6 +103,22 @@ export class SessionClient {
     this.isOpen = false;
     this.pending = [];
     this.armTimeout(wire, () => !this.isOpen && this.pending.length === 0);
+    if (this.servers.length === 1) return;
+    this.watchdog.watch({
+      isWaiting: () => !this.isOpen || this.pending.length > 0,
+      probe: (done) => this.probe(address, done),
+      leave: () => this.leave(0),
+    });
+  }
+
+  private probe(address: Address, done: (response: string) => void): () => void {
+    const wire: OutboundWire = this.host.wire.connect(address, zookeeperProtocol, {
+      opened: () => wire.sendWord(probeWord),
+      frame: (chunk) => done(new TextDecoder().decode(chunk)),
+      drained: () => undefined,
+      closed: () => done(""),
+    });
+    return () => wire.close();
   }
 
   /** Breaks the connection, and reconnects after `span`. */
@@ -110,6 +130,7 @@ export class SessionClient {
   }
 
   private frame(frame: Uint8Array): void {
+    this.watchdog.heard();
     const isEvent = this.isOpen && (new ByteReader(frame).u32() | 0) === reservedXids.event;
     if (!isEvent) return this.pending.shift()?.(new ByteReader(frame));
     const r = new ByteReader(frame);
@@ -162,6 +183,7 @@ export class SessionClient {
     if (wire === undefined) return;
     const w = new ByteWriter();
     put(w);
+    this.watchdog.sending();
     this.pending.push(onResponse);
     wire.send(w.finish());
     this.armTimeout(wire, () => this.pending.includes(onResponse));
@@ -170,14 +192,18 @@ export class SessionClient {
   /** Disconnects from a server that does not respond in time. */
   private armTimeout(wire: OutboundWire, isWaiting: () => boolean): void {
     const { clock } = this.host;
-    clock.at(clock.monotonic() + responseTimeout, () => {
-      if (wire === this.wire && isWaiting()) this.leave(reconnectDelay);
-    });
+    clock.at(
+      clock.monotonic() + Math.max(responseTimeoutMin, Math.floor((this.timeoutMs * millisecond * 2) / 3)),
+      () => {
+        if (wire === this.wire && isWaiting()) this.leave(reconnectDelay);
+      },
+    );
   }
 
   private lose(wire: OutboundWire, span: Micros): void {
     if (wire !== this.wire) return;
     this.wire = undefined;
+    this.watchdog.stop();
     this.isOpen = false;
     const { clock } = this.host;
     this.reconnectTimer = clock.at(clock.monotonic() + span, () => this.connect());

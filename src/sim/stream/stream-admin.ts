@@ -107,7 +107,9 @@ export class StreamAdmin {
   private *create(name: string): Task<void> {
     const { store, run } = this.process;
     const model = run.models.add(name);
-    const [result, isRetry] = yield* this.retried(name, "creates", () => store.create(name));
+    const [result, isRetry] = yield* this.retried(name, "creates", () =>
+      store.create(name, `${run.world.now()}`),
+    );
     if (!isRetry) this.expect(name, "the result of its creation", result, true);
     this.expect(name, "its first transaction id", run.models.textAt(name, "maxtxid"), "0");
     run.created.add(model);

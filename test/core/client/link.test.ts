@@ -141,6 +141,17 @@ describe("a client's timeout for a silent node", () => {
     expect(node.patience(append(10))).to.equal(800 * millisecond);
   });
 
+  it("follows a recent slow ping", () => {
+    const node = new Silent();
+    node.greeted(0);
+    node.now = node.link.deadline();
+    node.link.checkLiveness(node.turn);
+    node.after(450 * millisecond);
+    expect(node.patience(append(10))).to.equal(1_200 * millisecond);
+    node.now += 10 * second;
+    expect(node.patience(append(10))).to.equal(800 * millisecond);
+  });
+
   it("covers the transfer time of a large append", () => {
     expect(new Silent().patience(append(4 * mebibyte))).to.be.within(4 * second, 5 * second);
   });

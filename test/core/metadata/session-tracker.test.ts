@@ -270,3 +270,28 @@ describe("the order of a session's requests while responses are held", () => {
     expect(clients.map(({ waiting }) => waiting)).to.deep.equal([1, 1]);
   });
 });
+
+describe("a metadata leader", () => {
+  it("withholds responses without a recent confirmation by a majority, and sends them after the next one", () => {
+    const pair = new Pair();
+    const client = pair.client("first");
+    const [{ responses }] = pair.first.server.connections;
+    pair.log.confirmedAt = pair.clock.monotonic();
+    pair.idle(client, 3 * second);
+    expect(responses.heldFrames).to.equal(1);
+    pair.log.confirmedAt = pair.clock.monotonic();
+    pair.clock.pass(tick);
+    expect(responses.heldFrames).to.equal(0);
+  });
+
+  it("restarts the timeouts of sessions when it is elected again between two ticks", () => {
+    const pair = new Pair();
+    pair.client("second");
+    pair.clock.pass(2_500 * millisecond);
+    pair.log.term += 2;
+    pair.clock.pass(3 * second);
+    expect(pair.sessions).to.equal(1);
+    pair.clock.pass(3 * second);
+    expect(pair.sessions).to.equal(0);
+  });
+});

@@ -1,5 +1,6 @@
 import { expect } from "chai";
 import { runTask, type Task } from "#core/base/task";
+import { MetadataFault } from "#core/io/metadata";
 import { type Binding, encodeBinding, findBinding } from "#core/stream/binding";
 import type { Segment } from "#core/stream/segment";
 import { StreamStore } from "#core/stream/stream-store";
@@ -47,6 +48,43 @@ describe("streams in shared metadata", () => {
     world.begin(process);
     metadata = new SimMetadata(new SimEnsemble(world), process, world.clock(process));
     make("/ns");
+  });
+
+  describe("after a lost response", () => {
+    /** Loses the next transaction or only its response, and runs `meanwhile` before the retry. */
+    const lose = (what: "request" | "response", meanwhile: Task<unknown>): void => {
+      const multi = metadata.multi.bind(metadata);
+      metadata.multi = (operations, done) => {
+        metadata.multi = multi;
+        multi(what === "request" ? [] : operations, () =>
+          runTask(meanwhile, (error) => done(error ?? new MetadataFault("connection-lost", "/"), [])),
+        );
+      };
+    };
+
+    it("report a creation to the one client that made it", () => {
+      const store = new StreamStore(metadata, "/ns");
+      for (const what of ["request", "response"] as const) {
+        lose(what, store.create(what, "theirs"));
+        expect(run(store.create(what, "ours"))).to.equal(what === "response");
+      }
+    });
+
+    it("do not mistake another writer's reservation for their own", () => {
+      const store = new StreamStore(metadata, "/ns");
+      run(store.create("s"));
+      const counters = run(store.read("s"));
+      lose("request", store.reserve("s", 8n, counters));
+      expect(() => run(store.reserve("s", 7n, counters))).to.throw("bad-version");
+    });
+
+    it("are not deleted again if they were created again", () => {
+      const store = new StreamStore(metadata, "/ns");
+      run(store.create("s"));
+      lose("response", store.create("s"));
+      expect(run(store.remove("s"))).to.equal(true);
+      expect(run(store.list())).to.deep.equal(["s"]);
+    });
   });
 
   it("creates a stream atomically and only once, and lists the existing ones", () => {

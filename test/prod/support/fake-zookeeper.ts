@@ -33,6 +33,8 @@ export class FakeZookeeper {
   /** @returns the error code, or undefined if the test sends the response itself. */
   onRequest: (xid: number, socket: Socket, frame: Uint8Array) => number | undefined = () => 0;
   readonly sockets = new Set<Socket>();
+  /** @returns the response to `srvr`, or undefined to send none. */
+  onProbe: () => string | undefined = () => "Mode: follower\n";
   port = 0;
   private readonly server = net.createServer((socket) => this.accept(socket));
 
@@ -59,6 +61,8 @@ export class FakeZookeeper {
     let introduced = false;
     socket.on("data", (bytes) => {
       rest = Buffer.concat([rest, bytes]);
+      const status = !introduced && rest.toString() === "srvr" ? this.onProbe() : undefined;
+      if (status !== undefined) socket.end(status);
       while (rest.length >= 4 && rest.length >= 4 + rest.readInt32BE()) {
         const frame = new Uint8Array(rest.subarray(4, 4 + rest.readInt32BE()));
         rest = rest.subarray(4 + frame.length);

@@ -1,6 +1,7 @@
 import { type Done, runTask, type Task, wait } from "../../base/task.ts";
 import { type Micros, millisecond, second } from "../../base/units.ts";
 import { rethrowBug } from "../../io/faults.ts";
+import { retried } from "../../io/metadata-retries.ts";
 import { bookieDenial } from "../denial.ts";
 import { LedgerFault } from "../fault.ts";
 import { type BookieId, type LedgerMetadata, lastFragment } from "../metadata/ledger-metadata.ts";
@@ -210,7 +211,7 @@ export class LedgerReader {
     const { store } = this.context;
     try {
       // Stale metadata could name an ensemble that the writer has left.
-      yield* wait<void>((done) => store.port.sync(store.pathOf(this.ledgerId), done));
+      yield* retried<void>(store.port, (done) => store.port.sync(store.pathOf(this.ledgerId), done));
     } catch (error) {
       throw ledgerFaultOf(this.ledgerId, error);
     }

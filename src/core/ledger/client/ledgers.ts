@@ -1,6 +1,7 @@
 import { sameBytes } from "../../base/bytes.ts";
-import { type Done, runTask, type Task, wait } from "../../base/task.ts";
-import type { ZnodeStat } from "../../io/metadata.ts";
+import { type Done, runTask, type Task } from "../../base/task.ts";
+import { isMetadataFault, type ZnodeStat } from "../../io/metadata.ts";
+import { withRetries } from "../../io/metadata-retries.ts";
 import { ledgerEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import { readLayout } from "../metadata/cluster.ts";
@@ -82,8 +83,12 @@ export class Ledgers {
     const { clock, metadata, events } = this.ports;
     let store: LedgerStore;
     try {
-      store = new LedgerStore(metadata, this.root, yield* readLayout(metadata, this.root));
-      yield* this.bookies.identities.prepare();
+      store = new LedgerStore(
+        metadata,
+        this.root,
+        yield* withRetries(metadata, () => readLayout(metadata, this.root)),
+      );
+      yield* withRetries(metadata, () => this.bookies.identities.prepare());
     } catch (error) {
       const { code, message } = error as { code?: string; message: string };
       if (code === "no-node")
@@ -120,7 +125,7 @@ export class Ledgers {
     const { ensembleSize, writeQuorumSize, ackQuorumSize, digestType, password, customMetadata } = options;
     let ensemble: Ensemble;
     try {
-      ensemble = yield* this.pickEnsemble(options);
+      ensemble = yield* withRetries(this.ports.metadata, () => this.pickEnsemble(options));
     } catch (error) {
       throw ledgerFaultOf(options.ledgerId ?? -1n, error);
     }
@@ -238,9 +243,13 @@ export class Ledgers {
   private *removeLedger(ledgerId: bigint): Task<boolean> {
     const { store } = yield* this.begin();
     // If a response is lost, the retry finds no ledger and cannot determine whether it existed.
-    const before = yield* wait<ZnodeStat | undefined>((done) =>
-      store.port.exists(store.pathOf(ledgerId), (_, stat) => done(undefined, stat)),
-    );
+    let before: ZnodeStat | undefined;
+    try {
+      before = yield* withRetries(store.port, () => store.stat(ledgerId));
+    } catch (error) {
+      // Deleting needs no permission to read.
+      if (!isMetadataFault(error, "not-authorised")) throw ledgerFaultOf(ledgerId, error);
+    }
     try {
       return (yield* store.remove(ledgerId)) || before !== undefined;
     } catch (error) {

@@ -1,5 +1,5 @@
 import { sameBytes } from "../../base/bytes.ts";
-import { type Task, wait } from "../../base/task.ts";
+import { type Call, type Task, wait } from "../../base/task.ts";
 import {
   isMetadataFault,
   type Metadata,
@@ -9,6 +9,7 @@ import {
   type Znode,
   type ZnodeStat,
 } from "../../io/metadata.ts";
+import { retried, withRetries } from "../../io/metadata-retries.ts";
 import { createBelow, newLedgerId } from "./ledger-ids.ts";
 import type { LedgerMetadata } from "./ledger-metadata.ts";
 import { type LedgerLayout, ledgerIdOf, ledgerPath } from "./ledger-path.ts";
@@ -22,12 +23,6 @@ export interface VersionedMetadata {
   readonly createdIn?: bigint | undefined;
   readonly modifiedIn?: bigint | undefined;
 }
-
-/**
- * Maximum attempts of a call whose responses are lost. Each attempt waits up to a session timeout for a
- * connection.
- */
-const attemptsMax = 5;
 
 /** Stores a cluster's ledger metadata through the metadata port. Every update is a compare-and-set. */
 export class LedgerStore {
@@ -46,26 +41,28 @@ export class LedgerStore {
     return `${this.root}/${ledgerPath(this.layout, id)}`;
   }
 
-  *newId(): Task<bigint> {
-    return yield* newLedgerId(this.port, this.root);
+  /** An id whose response was lost is skipped. */
+  newId(): Task<bigint> {
+    return withRetries(this.port, () => newLedgerId(this.port, this.root));
   }
 
   /** @throws MetadataFault node-exists if another client has taken the id. */
-  *create(id: bigint, metadata: LedgerMetadata): Task<VersionedMetadata> {
+  create(id: bigint, metadata: LedgerMetadata): Task<VersionedMetadata> {
+    return withRetries(this.port, (isRetry) => this.createOnce(id, metadata, isRetry));
+  }
+
+  private *createOnce(id: bigint, metadata: LedgerMetadata, isRetry: boolean): Task<VersionedMetadata> {
     const data = encodeLedgerMetadata(metadata);
-    for (let attempt = 1; ; attempt++) {
-      try {
-        yield* createBelow(this.port, this.root, ledgerPath(this.layout, id), data, "persistent");
-        return { metadata, version: 0 };
-      } catch (fault) {
-        if (isMetadataFault(fault, "connection-lost") && attempt < attemptsMax) continue;
-        if (!isMetadataFault(fault, "node-exists") || attempt === 1) throw fault;
-        // An earlier attempt may have succeeded. The creation token distinguishes our bytes from any other
-        // client's.
-        const found = yield* wait<Znode>((done) => this.port.get(this.pathOf(id), done));
-        if (found.stat.version === 0 && sameBytes(found.data, data)) return { metadata, version: 0 };
-        throw fault;
-      }
+    try {
+      yield* createBelow(this.port, this.root, ledgerPath(this.layout, id), data, "persistent");
+      return { metadata, version: 0 };
+    } catch (fault) {
+      if (!isMetadataFault(fault, "node-exists") || !isRetry) throw fault;
+      // An earlier attempt may have succeeded. The creation token distinguishes our bytes from any other
+      // client's.
+      const found = yield* wait<Znode>((done) => this.port.get(this.pathOf(id), done));
+      if (found.stat.version === 0 && sameBytes(found.data, data)) return { metadata, version: 0 };
+      throw fault;
     }
   }
 
@@ -101,14 +98,8 @@ export class LedgerStore {
     return wait<ZnodeStat | undefined>((done) => this.port.exists(this.pathOf(id), done));
   }
 
-  private *retried<T>(call: (done: (error: Error | undefined, value: T) => void) => void): Task<T> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return yield* wait<T>(call);
-      } catch (fault) {
-        if (!isMetadataFault(fault, "connection-lost") || attempt === attemptsMax) throw fault;
-      }
-    }
+  private retried<T>(call: Call<T>): Task<T> {
+    return retried(this.port, call);
   }
 
   /**
@@ -124,23 +115,23 @@ export class LedgerStore {
     const changed = { ...metadata, creationToken: 0n };
     const data = encodeLedgerMetadata(changed);
     const path = this.pathOf(id);
-    for (let attempt = 1; ; attempt++) {
+    const { port } = this;
+    return yield* withRetries(port, function* (isRetry) {
       try {
         if (conditions.length > 0) {
-          yield* wait((done) => this.port.multi([{ type: "set", path, data, version }, ...conditions], done));
+          yield* wait((done) => port.multi([{ type: "set", path, data, version }, ...conditions], done));
           return { metadata: changed, version: version + 1 };
         }
-        const stat = yield* wait<ZnodeStat>((done) => this.port.set(path, data, version, done));
+        const stat = yield* wait<ZnodeStat>((done) => port.set(path, data, version, done));
         return { metadata: changed, version: stat.version };
       } catch (fault) {
-        if (isMetadataFault(fault, "connection-lost") && attempt < attemptsMax) continue;
-        if (!isMetadataFault(fault, "bad-version") || attempt === 1) throw fault;
+        if (!isMetadataFault(fault, "bad-version") || !isRetry) throw fault;
         // An earlier attempt may have succeeded.
-        const found = yield* this.retried<Znode>((done) => this.port.get(path, done));
+        const found = yield* wait<Znode>((done) => port.get(path, done));
         if (found.stat.version !== version + 1 || !sameBytes(found.data, data)) throw fault;
         return { metadata: changed, version: version + 1 };
       }
-    }
+    });
   }
 
   /**

@@ -12,6 +12,7 @@ import { openAcl } from "../../../core/metadata/acl.ts";
 import { operations } from "../../../core/metadata/codes.ts";
 import { ustring } from "../../../core/metadata/jute.ts";
 import { type Acl, requestHeader } from "../../../core/metadata/records.ts";
+import type { WatchedConnection } from "../../../core/metadata/server-watchdog.ts";
 import { type ClusterAccess, plainAccess } from "../../client/cluster-access.ts";
 import { framed } from "../../wire/start-tls.ts";
 import { protectedAcl } from "./protect-tree.ts";
@@ -94,7 +95,14 @@ export interface GuardedClient {
   abandon(): void;
 }
 
+/** A connection that the client has begun to open. */
+export interface Dialled {
+  readonly socket: Socket;
+  readonly probe: WatchedConnection["probe"];
+}
+
 export interface GuardOptions {
+  readonly dialled?: (connection: Dialled) => void;
   readonly access?: ClusterAccess | undefined;
   /** A server accepted a connection, and closed it without completing the handshake. */
   readonly refused?: () => void;
@@ -117,7 +125,12 @@ export interface GuardOptions {
 export function guardedClient(
   servers: string,
   sessionTimeoutMs: number,
-  { access = plainAccess, refused = () => undefined, distrusted = () => undefined }: GuardOptions = {},
+  {
+    access = plainAccess,
+    refused = () => undefined,
+    distrusted = () => undefined,
+    dialled,
+  }: GuardOptions = {},
 ): GuardedClient {
   const library = zookeeper as unknown as Library;
   const { STATES } = connectionManager as { STATES: States };
@@ -131,7 +144,8 @@ export function guardedClient(
   });
   const connection = (client as unknown as { connectionManager: ConnectionManager }).connectionManager;
   checkFields(connection);
-  boundHandshake(connection, STATES);
+  // A handshake waits for a sync. A caller that probes its server notices a dead one by itself.
+  boundHandshake(connection, STATES, dialled === undefined ? 0 : (sessionTimeoutMs * 2) / 3);
   failUnsentOnClose(connection, STATES, exceptions);
   wrapXids(connection);
   splitWatches(connection);
@@ -141,7 +155,7 @@ export function guardedClient(
   const all = serversOf(servers);
   connection.servers = [...all.splice(randomInt(all.length)), ...all];
   const dialler = new ServerDialler(access, connection.servers.length, distrusted);
-  const stopDialling = dialWith(dialler, connection, STATES);
+  const stopDialling = dialWith(dialler, connection, STATES, dialled);
   return {
     client,
     acl: libraryAcl(
@@ -158,7 +172,12 @@ export function guardedClient(
 }
 
 /** Replaces the library's `connect`, which knows only plain TCP. @returns a function that ends all further attempts. */
-function dialWith(dialler: ServerDialler, connection: ConnectionManager, states: States): () => void {
+function dialWith(
+  dialler: ServerDialler,
+  connection: ConnectionManager,
+  states: States,
+  dialled: GuardOptions["dialled"],
+): () => void {
   let isStopped = false;
   let pause: NodeJS.Timeout | undefined;
   const dial = (server: Server): void => {
@@ -169,6 +188,7 @@ function dialWith(dialler: ServerDialler, connection: ConnectionManager, states:
     });
     const timer = setTimeout(() => socket.destroy(), connection.connectTimeout);
     connection.socket = socket;
+    dialled?.({ socket, probe: (done) => dialler.probe(server, socket.remoteAddress, done) });
     connection.connectTimeoutHandler = timer;
     socket.on("drain", () => connection.onSocketDrain());
     socket.on("close", (hasError) => {
@@ -219,14 +239,17 @@ function checkFields(connection: ConnectionManager): void {
 }
 
 /** The library stops its timer once TCP connects. Extend the timeout to the server's first response. */
-function boundHandshake(connection: ConnectionManager, states: States): void {
+function boundHandshake(connection: ConnectionManager, states: States, timeoutMsMin: number): void {
   const connected = connection.onSocketConnected;
   connection.onSocketConnected = () => {
     connected.call(connection);
     const { socket } = connection;
-    const timer = setTimeout(() => {
-      if (connection.socket === socket && connection.state === states.CONNECTING) socket?.destroy();
-    }, connection.connectTimeout);
+    const timer = setTimeout(
+      () => {
+        if (connection.socket === socket && connection.state === states.CONNECTING) socket?.destroy();
+      },
+      Math.max(connection.connectTimeout, timeoutMsMin),
+    );
     timer.unref();
   };
 }

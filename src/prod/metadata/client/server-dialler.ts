@@ -1,6 +1,7 @@
 import * as net from "node:net";
 import * as tls from "node:tls";
 import { errors } from "../../../core/metadata/codes.ts";
+import { probeWord } from "../../../core/metadata/server-watchdog.ts";
 import { joinAddress } from "../../base/address.ts";
 import { type ClusterAccess, tlsTo } from "../../client/cluster-access.ts";
 import { hostTlsOptions, whyDistrusted, wireContextOf } from "../../wire/tls-dial.ts";
@@ -68,14 +69,29 @@ export class ServerDialler {
     return this.refusals.get(joinAddress(host, port))?.isCertain === true;
   }
 
+  /** @param host where to connect, if the server's name is already resolved. */
+  private open(server: Server, host = server.host): net.Socket {
+    const { context } = this;
+    const { port } = server;
+    return context === undefined
+      ? net.connect({ host, port })
+      : tls.connect({ ...hostTlsOptions(context, server.host), host, port });
+  }
+
+  /** See `WatchedConnection.probe`. @param ip the address of the watched connection, because a name may have several. */
+  probe(server: Server, ip: string | undefined, done: (response: string) => void): () => void {
+    const socket = this.open(server, ip);
+    socket.once("data", (chunk: Buffer) => done(chunk.toString("latin1")));
+    socket.on("error", () => done("")).once("close", () => done(""));
+    socket.write(probeWord);
+    return () => void socket.destroy();
+  }
+
   dial(server: Server, events: SocketEvents): net.Socket {
     const { context } = this;
     const { login } = this.access;
     const address = joinAddress(server.host, server.port);
-    const socket =
-      context === undefined
-        ? net.connect(server)
-        : tls.connect({ ...server, ...hostTlsOptions(context, server.host) });
+    const socket = this.open(server);
     let isAccepted = false;
     let isRefused = false;
     /** The chunks passed on. The first is the connect response, and the second begins with the first reply. */

@@ -16,13 +16,14 @@ import {
   type ZnodeStat,
 } from "../../../core/io/metadata.ts";
 import { createFlags, errors } from "../../../core/metadata/codes.ts";
+import { ServerWatchdog } from "../../../core/metadata/server-watchdog.ts";
 import type { Turns } from "../../base/turn.ts";
 import type { ClusterAccess } from "../../client/cluster-access.ts";
 import { warnOnce } from "../../client/command-access.ts";
 import { EnsembleIdentity } from "./ensemble-identity.ts";
-import { type GuardedClient, guardedClient, libraryAcl, setVersion } from "./guarded-client.ts";
+import { type Dialled, type GuardedClient, guardedClient, libraryAcl, setVersion } from "./guarded-client.ts";
 import type { VersionedAcl } from "./protect-tree.ts";
-import type { Refusal } from "./server-dialler.ts";
+import { type Refusal, serversOf } from "./server-dialler.ts";
 import { aclOf, faultOf, multiFault, statOf } from "./zookeeper-responses.ts";
 import { ZookeeperWatches } from "./zookeeper-watches.ts";
 
@@ -63,6 +64,8 @@ type Settle<T> = (error: unknown, value: T) => void;
  * is replaced automatically.
  */
 export class ZookeeperMetadata implements Metadata {
+  retryWindow: Metadata["retryWindow"];
+  private readonly watchdog: ServerWatchdog;
   private readonly options: ZookeeperMetadataOptions;
   private readonly clock: Clock;
   private readonly turns: Turns;
@@ -89,6 +92,7 @@ export class ZookeeperMetadata implements Metadata {
     this.options = options;
     this.clock = clock;
     this.turns = turns;
+    this.watchdog = new ServerWatchdog(clock);
     this.watches = new ZookeeperWatches(turns);
     this.heardAt = clock.monotonic() - options.sessionTimeoutMs * millisecond;
     this.identity =
@@ -121,6 +125,8 @@ export class ZookeeperMetadata implements Metadata {
     const guarded = guardedClient(this.options.servers, this.options.sessionTimeoutMs, {
       ...this.options,
       refused,
+      // With one server, there is no other to move to.
+      ...(serversOf(this.options.servers).length > 1 && { dialled: (dialled) => this.watch(dialled) }),
     });
     const { client } = guarded;
     const on = (event: string, handle: () => void): void => {
@@ -142,6 +148,26 @@ export class ZookeeperMetadata implements Metadata {
     on("expired", () => this.expired(guarded));
     client.connect();
     return guarded;
+  }
+
+  private watch({ socket, probe }: Dialled): void {
+    const { watchdog, turns } = this;
+    const connection = {
+      isWaiting: () => !this.connected || this.calls.size > 0,
+      probe: (done: (response: string) => void) =>
+        probe((response) => {
+          turns.enter();
+          done(response);
+        }),
+      leave: () => void socket.destroy(),
+    };
+    turns.enter();
+    watchdog.watch(connection);
+    socket.on("data", () => {
+      turns.enter();
+      watchdog.heard();
+    });
+    socket.once("close", () => watchdog.closed(connection));
   }
 
   private onConnected(): void {
@@ -285,6 +311,7 @@ export class ZookeeperMetadata implements Metadata {
     if (this.calls.size >= metadataCallsMax) return refuse(new MetadataFault("busy", path));
     const startedAt = this.clock.monotonic();
     const end = (fault: MetadataFault): void => settle(fault, undefined as never);
+    this.watchdog.sending();
     this.calls.add(end);
     let isSynchronous = true;
     const settle = (error: unknown, value: T): void => {
@@ -294,7 +321,8 @@ export class ZookeeperMetadata implements Metadata {
       const fault = error === null || error === undefined ? undefined : faultOf(path, error);
       const hasResponse = fault === undefined || !localFaults.has(fault.code);
       if (hasResponse && startedAt > this.heardAt) this.heardAt = startedAt;
-      if (isSynchronous) this.clock.soon(() => done(fault, value));
+      // The library fails its calls before it leaves a closed socket, and would write a retry to that socket.
+      if (isSynchronous || fault?.code === "connection-lost") this.clock.soon(() => done(fault, value));
       else done(fault, value);
     };
     const timer = this.clock.at(startedAt + this.sessionTimeout, () =>

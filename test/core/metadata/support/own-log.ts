@@ -14,6 +14,9 @@ import { type BytePipe, WireStream } from "#core/wire/wire-stream";
 
 /** A log that commits each entry a moment after its append, and applies it to every state. */
 export class InProcessLog {
+  term = 1;
+  /** When a majority last confirmed the leader. */
+  confirmedAt = Number.POSITIVE_INFINITY;
   readonly bodies: Uint8Array[] = [];
   /** Whether every member supports the latest format. */
   isUpgraded = true;
@@ -54,13 +57,16 @@ export class InProcessLog {
 
   /** The log as one server sees it. `leads` reports whether that server's node is the leader. */
   of(leads: () => boolean): MetadataLog {
+    const log = this;
     return {
       get leads() {
         return leads();
       },
-      term: 1,
+      get term() {
+        return log.term;
+      },
       get confirmedAt() {
-        return leads() ? Number.POSITIVE_INFINITY : Number.NEGATIVE_INFINITY;
+        return leads() ? log.confirmedAt : Number.NEGATIVE_INFINITY;
       },
       hasLeader: true,
       isMember: true,

@@ -1,5 +1,7 @@
 import { expect } from "chai";
 import type { SessionState, ZnodeStat } from "#core/io/metadata";
+import { retried } from "#core/io/metadata-retries";
+import { promisedTask } from "#prod/base/promised";
 import { Turns } from "#prod/base/turn";
 import { guardedClient } from "#prod/metadata/client/guarded-client";
 import { ZookeeperMetadata } from "#prod/metadata/client/zookeeper-metadata";
@@ -56,6 +58,31 @@ describe("metadata over node-zookeeper-client, with workarounds for its bugs", f
     expect(await Promise.all(clientsOfBoth.map(patiently))).to.deep.equal(Array(16).fill("version 0"));
     // The library starts at a random server, so with this many clients some tried the silent one first.
     expect(silent.greeted.length).to.be.at.least(1);
+  });
+
+  it("repeats a lost call on the next connection, not on the closed one", async () => {
+    const server = await fake();
+    const { client } = open(server);
+    await exists(client);
+    server.onRequest = (_, socket) => (server.greeted.length === 1 ? void socket.destroy() : 0);
+    expect(await promisedTask(retried(client, (done) => client.exists("/any", done)))).to.include({
+      version: 0,
+    });
+    expect(server.greeted.length).to.be.above(1);
+  });
+
+  it("waits for a server while it answers probes, and then leaves it, whatever the session timeout @slow", async () => {
+    const both = [await fake(), await fake()];
+    for (const server of both) server.onConnect = () => 3_600_000;
+    const { client } = open(...both);
+    await exists(client);
+    const slow = both.find(({ sockets }) => sockets.size > 0);
+    let probes = 0;
+    slow.onRequest = () => undefined;
+    slow.onProbe = () => (++probes <= 3 ? "Mode: leader\n" : undefined);
+    expect(await exists(client)).to.equal("connection-lost");
+    expect(probes).to.be.above(3);
+    expect(await exists(client)).to.equal("version 0");
   });
 
   it("gives a new connection two thirds of the session timeout for its first response", async () => {
