@@ -25,6 +25,8 @@ export interface PlainClientOptions {
   /** The session to resume. By default a new session is opened. */
   readonly session?: Pick<ConnectResponse, "sessionId" | "passwd"> | undefined;
   readonly lastZxidSeen?: bigint;
+  /** Destroys the connection. */
+  readonly signal?: AbortSignal;
   readonly onEvent?: (event: WatcherEvent) => void;
 }
 
@@ -46,6 +48,7 @@ export class PlainClient {
   private constructor(options: PlainClientOptions) {
     this.options = options;
     this.socket = net.connect({ port: options.port, host: "127.0.0.1", noDelay: true });
+    options.signal?.addEventListener("abort", () => this.socket.destroy());
     this.socket.on("data", (bytes) => this.receive(bytes));
     this.socket.on("error", () => undefined);
     this.ended = new Promise((resolve) => {

@@ -40,7 +40,7 @@ const replyTimeoutMs = 10_000;
 const createMsMax = 60_000;
 
 /** Servers before 2.10 do not support the setting. */
-function checkSyncAlways(program: string): string | undefined {
+export function checkSyncAlways(program: string): string | undefined {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-nats-"));
   try {
     const file = path.join(directory, "try.conf");
@@ -77,8 +77,9 @@ interface StartOptions {
   readonly streams: readonly string[];
 }
 
-async function start({ program, always, directory, streams }: StartOptions): Promise<Running> {
-  const children = new Processes(directory);
+/** Starts a cluster of three without waiting. @returns their client ports. */
+export async function spawnServers(children: Processes, program: string, always: boolean): Promise<number[]> {
+  const { directory } = children;
   const ports = await freePorts(6);
   const routes = ports.slice(3).map((port) => `nats://127.0.0.1:${port}`);
   for (let at = 0; at < 3; at++) {
@@ -89,6 +90,12 @@ async function start({ program, always, directory, streams }: StartOptions): Pro
     fs.writeFileSync(file, `${own}cluster { name: bench, ${listen}, routes: ${JSON.stringify(routes)} }\n`);
     children.spawn("server", [program, "-c", file]);
   }
+  return ports.slice(0, 3);
+}
+
+async function start({ program, always, directory, streams }: StartOptions): Promise<Running> {
+  const children = new Processes(directory);
+  const ports = await spawnServers(children, program, always);
   let client: NatsClient | undefined;
   const stop = (): Promise<void> => {
     client?.close();
@@ -130,7 +137,7 @@ async function start({ program, always, directory, streams }: StartOptions): Pro
 }
 
 /** @returns the index of the stream's leader. */
-async function createStream(client: NatsClient, name: string): Promise<number> {
+export async function createStream(client: NatsClient, name: string): Promise<number> {
   const stream = {
     name,
     subjects: [name],
@@ -150,13 +157,13 @@ async function createStream(client: NatsClient, name: string): Promise<number> {
   });
 }
 
-function throwOnError(answer: string): void {
+export function throwOnError(answer: string): void {
   // A status such as "503 No Responders" arrives as a header instead of JSON.
   if (!answer.startsWith("{") || answer.includes('"error"')) throw new Error(answer.trim());
 }
 
 /** The subset of the NATS client protocol that request and reply need. */
-class NatsClient {
+export class NatsClient {
   serverVersion = "unknown";
   private readonly socket: net.Socket;
   private readonly waiting = new Map<string, (answer: string) => void>();
@@ -185,14 +192,14 @@ class NatsClient {
     this.socket.destroy();
   }
 
-  request(subject: string, payload: Uint8Array): Promise<string> {
+  request(subject: string, payload: Uint8Array, timeoutMs: number = replyTimeoutMs): Promise<string> {
     this.requests += 1;
     const inbox = `inbox.${this.requests}`;
     return new Promise((resolve, reject) => {
       const late = setTimeout(() => {
         this.waiting.delete(inbox);
         reject(new Error("no response"));
-      }, replyTimeoutMs);
+      }, timeoutMs);
       this.waiting.set(inbox, (answer) => {
         clearTimeout(late);
         resolve(answer);

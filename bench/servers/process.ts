@@ -20,6 +20,8 @@ export class Process {
   /** A process that has children of its own needs a signal that lets it stop them. */
   endSignal: NodeJS.Signals = "SIGKILL";
   child: ChildProcess | undefined;
+  /** Repeats the latest `execute`. */
+  executeAgain = (): unknown => undefined;
   private lines: AsyncIterator<string> | undefined;
   private isEnded = false;
 
@@ -40,6 +42,7 @@ export class Process {
   /** @throws Abandoned after `end`. */
   execute([program = "", ...args]: readonly string[], options: SpawnOptions = {}): ChildProcess {
     this.checkNotEnded();
+    this.executeAgain = () => this.execute([program, ...args], options);
     const { channel, environment } = options;
     const log = fs.openSync(this.logFile, "a");
     const stdio = ["ignore", channel === "stdout" ? "pipe" : log, log] as const;

@@ -26,14 +26,17 @@ export class BrokerSender {
     ) as unknown as {
       apache: { rocketmq: { v2: { MessagingService: ServiceClientConstructor } } };
     };
-    const client = new apache.rocketmq.v2.MessagingService(endpoint, credentials.createInsecure());
+    const client = new apache.rocketmq.v2.MessagingService(endpoint, credentials.createInsecure(), {
+      // A shared connection would bring the reconnection delay of an earlier sender.
+      "grpc.use_local_subchannel_pool": 1,
+    });
     this.call = promisify(client["SendMessage"]?.bind(client) as never);
     this.close = () => client.close();
   }
 
   /** @throws Error when it is not acknowledged in time. */
-  async send(): Promise<void> {
-    this.count += 1;
+  async send(number: number = this.count + 1): Promise<void> {
+    this.count = number;
     const message = {
       topic: { name: this.topic },
       systemProperties: { messageId: `message ${this.count}`, messageType: 1 },

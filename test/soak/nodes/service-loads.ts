@@ -9,7 +9,7 @@ import { BrokerSender } from "./broker-sender.ts";
 import type { Stack } from "./whole-cluster.ts";
 
 /** One way of writing to a service. Each write has a number, which is also its content. */
-interface Writer {
+export interface Writer {
   write(number: number): Promise<unknown>;
   /** The numbers that the service holds. */
   stored(): Promise<readonly number[]>;
@@ -19,7 +19,12 @@ interface Writer {
 /** The client library of some release. */
 export type Clients = typeof ownClients;
 
-const pauseMs = 20;
+export interface Pace {
+  /** Concurrent writes. */
+  readonly lanes?: number;
+  readonly pauseMs?: number;
+}
+
 const entriesPerLedger = 200;
 const timeoutMs = 60_000;
 
@@ -27,36 +32,46 @@ const timeoutMs = 60_000;
 export class ServiceLoad {
   readonly service: string;
   readonly acknowledged: number[] = [];
+  readonly acknowledgedAt: number[] = [];
+  readonly errors: { readonly at: number; readonly message: string }[] = [];
   /** When the latest acknowledged write was sent. */
   servedFrom = 0;
   private readonly writer: Writer;
-  private readonly running: Promise<void>;
+  private readonly running: Promise<unknown>;
+  private count = 0;
   private isStopped = false;
 
-  constructor(service: string, writer: Writer) {
+  constructor(service: string, writer: Writer, { lanes = 1, pauseMs = 20 }: Pace = {}) {
     this.service = service;
     this.writer = writer;
-    this.running = this.run();
+    this.running = Promise.all(Array.from({ length: lanes }, () => this.run(pauseMs)));
   }
 
-  private async run(): Promise<void> {
-    for (let number = 1; !this.isStopped; number++) {
+  private async run(pauseMs: number): Promise<void> {
+    while (!this.isStopped) {
+      const number = ++this.count;
       const sentAt = performance.now();
       try {
         await this.writer.write(number);
         this.acknowledged.push(number);
-        this.servedFrom = sentAt;
-      } catch {
+        this.acknowledgedAt.push(performance.now());
+        this.servedFrom = Math.max(this.servedFrom, sentAt);
+      } catch (error) {
         // A write that fails may or may not be stored.
+        this.errors.push({ at: performance.now(), message: (error as Error).message });
       }
       await pause(pauseMs);
     }
   }
 
-  /** Stops writing. @returns the acknowledged writes that the service does not hold. */
-  async lost(): Promise<readonly number[]> {
+  async stop(): Promise<void> {
     this.isStopped = true;
     await this.running;
+  }
+
+  /** Stops writing. @returns the acknowledged writes that the service does not hold. */
+  async lost(): Promise<readonly number[]> {
+    await this.stop();
     const stored = new Set(await this.writer.stored());
     return this.acknowledged.filter((number) => !stored.has(number));
   }
@@ -65,6 +80,18 @@ export class ServiceLoad {
     this.isStopped = true;
     await this.writer.close();
   }
+}
+
+/** Runs a command that prints records. @returns the number after the prefix in each; NaN if it has none. */
+export async function readNumbers(
+  cluster: Processes,
+  args: readonly string[],
+  prefix = "message ",
+): Promise<number[]> {
+  return (await cluster.run("quorumlog", ...args, "--json", "--timeout", "60s"))
+    .split("\n")
+    .filter(Boolean)
+    .map((line) => Number((JSON.parse(line) as { data: string }).data.replace(prefix, "")));
 }
 
 /** Creates what the writers need, and starts them. They stop with the cluster. */
@@ -84,11 +111,7 @@ async function createLoads(
   { LedgerClient, LogClient, StreamClient }: Clients,
 ): Promise<readonly ServiceLoad[]> {
   const { QUORUMLOG_PEERS: peers = "", QUORUMLOG_METADATA: servers = "" } = cluster.environment;
-  const read = async (...args: readonly string[]): Promise<number[]> =>
-    (await cluster.run("quorumlog", ...args, "--json", "--timeout", "60s"))
-      .split("\n")
-      .filter(Boolean)
-      .map((line) => Number((JSON.parse(line) as { data: string }).data.replace("message ", "")));
+  const read = (...args: readonly string[]): Promise<number[]> => readNumbers(cluster, args);
   if (stack === "log") {
     const client = new LogClient({ peers, timeoutMs });
     const stored = (): Promise<number[]> => read("log", "tail");

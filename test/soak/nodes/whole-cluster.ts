@@ -24,13 +24,15 @@ export const serviceOfRole: { readonly [role in Server["role"]]: string } = {
 };
 
 /** Starts every kind of server of a stack, with one to spare of each, and points the commands at them. */
-export async function startStack(processes: Processes, stack: Stack): Promise<void> {
+export async function startStack(
+  processes: Processes,
+  stack: Stack,
+  logFlags: readonly string[] = ["--checkpoint-bytes", "8192"],
+): Promise<void> {
   const { environment } = processes;
   const options = { isMonitored: true };
   if (stack === "log")
-    environment["QUORUMLOG_PEERS"] = (
-      await logGroup(processes, { flags: ["--checkpoint-bytes", "8192"] })
-    ).peers;
+    environment["QUORUMLOG_PEERS"] = (await logGroup(processes, { flags: logFlags })).peers;
   else if (stack === "streams") {
     const { cluster, namespace } = await startStreamCluster(processes, 3, options);
     environment["QUORUMLOG_METADATA"] = cluster.zkServers;
