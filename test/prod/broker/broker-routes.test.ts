@@ -192,6 +192,20 @@ describe("the routes of a gRPC proxy", function () {
     expect(await destinations(["", "s"])).to.deep.equal([40_300, 40_300]);
   });
 
+  it("are fetched again after a leader has used up a call's time", async () => {
+    const [paused, elected] = [await serve(() => undefined), await serve((_, reply) => reply({}))];
+    const names = await nameServer(paused.address);
+    const routes = routesOf(names);
+    const request = { code: requests.getClusterInfo, fields: {} };
+    const timeouts = { msMax: 20, responseMsMax: 20 };
+    await faultOf(routes.sendToLeader("orders", routeNamed(undefined), request, timeouts));
+    const broker = new RemotingClient();
+    ends.push(() => broker.close());
+    const fields = { brokerName: "RaftNode00", brokerAddr: elected.address, clusterName: "c", brokerId: "0" };
+    await broker.send(names.address, requests.registerBroker, fields, topicsOf("orders"));
+    expect((await routes.routes("orders"))[0].leader).to.equal(elected.address);
+  });
+
   it("are requested with a timeout that includes the time to connect", async () => {
     // The server accepts the connection, but never answers the TLS handshake.
     const server = createServer((socket) => socket.resume().on("error", () => undefined)).listen(

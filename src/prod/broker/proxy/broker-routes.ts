@@ -206,6 +206,8 @@ export class BrokerRoutes {
           if (!(error instanceof LogError)) throw error;
           why = error.message;
           this.failedAt.set(leader, performance.now());
+          // There may be no time left to retry, and the next call must not wait for the same broker.
+          this.expire(topic);
           if (error.retry === "unknown") uncertain = why;
         }
       } else if (routes.length > 0) why = "the group currently has no leader";
