@@ -12,7 +12,7 @@ export const soak: Soak = {
   usage: "[--only REGEX] [--nats-server FILE] [--dir DIR]",
   optionHelp: [
     '--only REGEX       the faults to run, by "VICTIM SIGNAL" (all; "log leader SIGTERM" with --short)',
-    '--nats-server FILE also measure the victim "JetStream leader", without limits',
+    '--nats-server FILE also measure the victim "JetStream leader", without limits (not measured)',
     "--dir DIR          parent of the data directories (the system's temporary directory)",
   ],
   options: { only: { type: "string" }, "nats-server": { type: "string" }, dir: { type: "string" } },

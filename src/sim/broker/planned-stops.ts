@@ -54,9 +54,11 @@ class PlannedStops extends BrokerGroups {
   override start(): void {
     const { dice } = this.operator;
     const brief = (): Micros => dice.below((this.world.now() < this.busyUntil ? 4 : 300) * millisecond);
+    // If these leave early, only the slow producer keeps a broker from exiting.
+    const cacheTime = dice.pick([routeCacheTime, 300 * millisecond, 300 * millisecond]);
     // Together they stay below the simulated log's limit on pending appends.
-    for (const topic of ["first", "second"]) this.produce(topic, topic === "first" ? 3 : 2, brief);
-    if (dice.oneIn(2)) this.produce("slow", 1, () => slowPause);
+    for (const topic of ["first", "second"]) this.produce(topic, topic === "first" ? 3 : 2, brief, cacheTime);
+    this.produce("slow", 1, () => slowPause, routeCacheTime);
     this.operator.fork(this.operate());
     this.operator.repeat(10, () => this.checkRoute());
   }
@@ -65,7 +67,7 @@ class PlannedStops extends BrokerGroups {
     failureReporter(this.world, this.operator.host.name)("broker-drain", [aboutGroup], problem);
   }
 
-  private produce(topic: string, inFlight: number, pause: () => Micros): void {
+  private produce(topic: string, inFlight: number, pause: () => Micros, cacheTime: Micros): void {
     const { world } = this;
     const completed = ({ sequence, sentAt, response }: SendResult): void => {
       const [send, latency] = [`send ${sequence} to ${topic}`, world.now() - sentAt];
@@ -80,7 +82,14 @@ class PlannedStops extends BrokerGroups {
       this.longestPause.set(to, Math.max(paused, this.longestPause.get(to) ?? 0));
       for (const times of [previous, this.lastSendAt]) times.set(to, world.now());
     };
-    produceWithCachedRoute(new BrokerClient(this.clients), { topic, inFlight, pause, sent, completed });
+    produceWithCachedRoute(new BrokerClient(this.clients), {
+      topic,
+      inFlight,
+      pause,
+      cacheTime,
+      sent,
+      completed,
+    });
   }
 
   private *checkRoute(): Task<void> {

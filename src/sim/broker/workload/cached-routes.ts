@@ -19,6 +19,7 @@ export interface SendResult {
 export interface CachedRouteOptions {
   readonly topic: string;
   readonly inFlight: number;
+  readonly cacheTime?: Micros;
   /** Before each send. */
   pause(): Micros;
   sent?(to: Address): void;
@@ -30,13 +31,14 @@ export function produceWithCachedRoute(client: BrokerClient, options: CachedRout
   const { clients, dice } = client;
   const fields = { b: options.topic, c: "TBW102", d: 1, e: 0 };
   let leader: Address | undefined;
+  const { cacheTime = routeCacheTime } = options;
   let count = 0;
 
   function* refresh(): Task<void> {
-    yield* client.pause(dice.below(routeCacheTime));
+    yield* client.pause(dice.below(cacheTime));
     while (!clients.isFinished) {
       leader = yield* client.findLeader();
-      yield* client.pause(routeCacheTime);
+      yield* client.pause(cacheTime);
     }
   }
 
