@@ -174,6 +174,7 @@ export function onHandshake(s: RaftState, peer: NodeId, handshake: PeerHandshake
   if (before?.directory === handshake.directory) return false;
   for (const list of s.configurations) recount(s, list);
   s.votes.delete(peer);
+  s.earlierVotes = s.earlierVotes.filter((voter) => voter !== peer);
   return before !== undefined;
 }
 

@@ -84,6 +84,17 @@ describe("adaptive timeouts", () => {
     expect(machine.raft.view).to.include({ role: "leader", term: 1 });
   });
 
+  it("do not count the earlier vote of a node that now has another directory", () => {
+    const machine = new Machine({ voters: 5 });
+    machine.becomeCandidate();
+    machine.saved();
+    machine.receive(1, vote(1));
+    machine.tick(timeLeft(machine));
+    machine.raft.step({ type: "greeted", now: machine.now, peer: "n1", directory: "another", listed: false });
+    machine.receive(2, vote(1));
+    expect(machine.raft.view.role).to.equal("candidate");
+  });
+
   it("do not let a late vote elect a node twice in one term", () => {
     const machine = new Machine();
     machine.becomeLeader();
