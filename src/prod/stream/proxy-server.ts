@@ -43,10 +43,6 @@ export interface ProxyOptions {
   readonly shard: number;
 }
 
-/**
- * How long a stopping proxy tries to complete its segments. Giving up loses nothing: as after a crash, the next
- * writer recovers every acknowledged record.
- */
 /** How long clients have to disconnect when the proxy stops. */
 const shutdownMsMax = 1_000;
 const announceAgainMs = 1_000;

@@ -118,7 +118,11 @@ describe("simulated foreign protocols", () => {
         if (closes[0] === "closed") whole += 1;
         expect(held, "both machines have forgotten the connection").to.equal(0);
       }),
-      { numRuns: 100 },
+      // Resets are rare, so only a long exchange is sure to have one.
+      {
+        numRuns: 100,
+        examples: [[1, Array.from({ length: 6_000 }, (_, n) => (n % 2 === 0 ? "send" : "pass"))]],
+      },
     );
     expect(whole).to.be.greaterThan(50);
     expect(broken).to.be.greaterThan(0);
