@@ -185,4 +185,21 @@ describe("LedgerClient, against quorumlog's bookies and metadata server", functi
     expect(await codeOf(client.open(123_456))).equal("no-such-ledger");
     expect(await client.delete(123_456)).equal(false);
   });
+
+  it("gets the acknowledgement of an entry that is in flight when its bookie stops", async () => {
+    const ledger = await client.create({ ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 3 });
+    await ledger.append("connects");
+    const bookie = bookies.pop();
+    const { serving } = bookie.node;
+    const handle = serving.handle.bind(serving);
+    let stopped: Promise<void>;
+    serving.handle = (request, ...rest) => {
+      if (request.type !== "add") return handle(request, ...rest);
+      stopped ??= bookie.stop();
+      setTimeout(handle, 50, request, ...rest);
+    };
+    expect(await ledger.append("in flight")).to.equal(1);
+    expect(stopped).to.be.a("promise");
+    await stopped;
+  });
 });
