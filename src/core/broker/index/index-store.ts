@@ -221,7 +221,12 @@ export class IndexStore implements DerivedFiles {
       for (;;) {
         const inputs = adjacentPrefix(wanted.filter((run) => this.sealed.includes(run)));
         if (inputs.length === 0) return;
-        yield* this.write(inputs);
+        try {
+          yield* this.write(inputs);
+        } catch (error) {
+          // One run has expired meanwhile, but the others must still be written.
+          if (!(error instanceof RunRetired)) throw error;
+        }
       }
     } finally {
       for (const request of requests) request();

@@ -158,6 +158,19 @@ describe("the message index", () => {
     );
   });
 
+  it("completes a flush although one of its runs expires meanwhile", () => {
+    const rig = new Rig();
+    const { index } = rig.state;
+    const expired = rig.send("t", 0);
+    index.live.seal();
+    const kept = rig.send("t", 0);
+    rig.finish((done) => {
+      index.flush(kept, done);
+      index.expire(expired + 1);
+    });
+    expect(index.files.map(({ from, to }) => [from, to])).to.deep.equal([[kept, kept]]);
+  });
+
   it("keeps a logarithmic number of files, and a snapshot of constant size", () => {
     const rig = new Rig();
     const sizes = [100, 1_900].map((count) => {
