@@ -1,3 +1,4 @@
+import { required } from "../../core/base/assert.ts";
 import { type GroupId, groupId, type NodeId } from "../../core/base/brand.ts";
 import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { worldDice } from "../dice.ts";
@@ -92,8 +93,11 @@ export const withSingleFaults: CreateService = (world) => {
       world.at(faultInterval - 2 * second, () => {
         losesResponses = false;
       });
-      faults.repeat("single-fault", { min: faultInterval, max: faultInterval + second }, () => {
-        const fault = dice.pick(singleFaults);
+      faults.repeat("single-fault", { min: faultInterval, max: faultInterval + second }, (n) => {
+        const fault = required(
+          singleFaults[(3 * faults.seed + n) % singleFaults.length],
+          "the faults take turns",
+        );
         const logNode = strike(faults, fault, "log", logGroup);
         const other = dice.oneIn(4)
           ? strike(faults, fault, "bookie")

@@ -1,9 +1,11 @@
 import type { NodeId } from "../../core/base/brand.ts";
-import { type Task, wait } from "../../core/base/task.ts";
+import { type Done, type Task, wait } from "../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../core/base/units.ts";
+import { anyVersion } from "../../core/io/metadata.ts";
 import { defaultMetadataLimits } from "../../core/metadata/limits.ts";
 import type { MetadataState } from "../../core/metadata/state.ts";
 import { type Dice, worldDice } from "../dice.ts";
+import { simulatedLimits } from "../log/core-node.ts";
 import { clientAddress, metadataGroup, metadataServer } from "../metadata/servers.ts";
 import { WireMetadata } from "../metadata/wire-metadata.ts";
 import type { FaultControls } from "../nemesis/fault-controls.ts";
@@ -15,12 +17,13 @@ import { GapMeter } from "./gap-meter.ts";
 /** Far longer than a session. */
 const patientOffset: Micros = 20 * second;
 const lockPath = "/lock";
+const largeData = new Uint8Array(Math.floor(simulatedLimits.unsyncedBytesMax / 6));
 const noData = new Uint8Array(0);
 
 /**
  * Three metadata servers that differ. The first has very long election timeouts, and is partitioned while it
- * leads and serves the owner of a lock. Then the next leader's disk becomes slow, and it must hand over. Finally
- * its successor crashes, so that an election needs the slow disk.
+ * leads and serves the owner of a lock. Then a leader's disk hangs, the next one's becomes slow, and each must hand
+ * over. Finally the successor crashes, so that an election needs the slow disk.
  */
 class UnequalMembers implements SimService {
   readonly roles: SimService["roles"] = {
@@ -34,6 +37,7 @@ class UnequalMembers implements SimService {
   private readonly servers = new Map<NodeId, ReturnType<typeof metadataServer>>();
   private readonly states = new Map<NodeId, MetadataState>();
   private patient: MachineAddress | undefined;
+  private largeWrites = 0;
   acked = 0;
 
   constructor(world: ServiceWorld) {
@@ -60,14 +64,13 @@ class UnequalMembers implements SimService {
   start(): void {
     const addresses = this.machines.map(({ address }) => clientAddress(address));
     const writer = new WireMetadata(this.world.client(), addresses, 10 * second);
-    this.meter.repeat(() =>
-      wait<void>((done) =>
-        writer.set("/", noData, -1, (error) => {
-          if (error === undefined) this.acked += 1;
-          done(undefined, undefined);
-        }),
-      ),
-    );
+    const write = (done: Done<void>): void =>
+      writer.set("/", this.largeWrites-- > 0 ? largeData : noData, anyVersion, (error) => {
+        if (error === undefined) this.acked += 1;
+        if (this.largeWrites > 0) write(done);
+        else done(undefined, undefined);
+      });
+    this.meter.repeat(() => wait(write));
   }
 
   injectFaults(faults: FaultControls): void {
@@ -89,10 +92,24 @@ class UnequalMembers implements SimService {
     this.world.restart(patient.node);
     yield* this.sleep(6 * second);
 
+    // A backlog would soon block writes, so this handover cannot wait for a comparison of syncs.
+    const hung = leader();
+    faults.stallDisk(hung, 3 * second);
+    this.largeWrites = 4;
+    yield* this.until(
+      `${hung} hands over because of its hung disk`,
+      2_500 * millisecond,
+      () => leader() !== hung,
+    );
+    yield* this.sleep(4 * second);
+
     const slow = leader();
-    faults.slowDisk(slow, dice.pick([300, 1_000, 2_000]));
+    faults.slowDisk(slow, dice.pick([300, 2_000, 2_000, 2_000]));
     yield* this.until(`${slow} hands over because of its slow disk`, 8 * second, () => leader() !== slow);
     yield* this.sleep(6 * second);
+    // With the longer log, only the fast server can win.
+    if (!dice.oneIn(4)) faults.clog(leader(), slow, faults.now() + 2 * second, "bulk");
+    yield* this.sleep(second);
     faults.crash(leader(), { how: "kill" });
     yield* this.until(
       "a slow and a fast server elect a leader",
