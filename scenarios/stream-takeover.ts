@@ -26,8 +26,10 @@ function singleFaults(world: FaultControls): void {
       world.after(span, () => cut.heal());
   };
   if (world.seed % 2 === 0) {
-    at(3, reachOnly(9 * second));
-    at(13, reachOnly(7 * second));
+    // A client that is cut off from the start knows no owners.
+    const start = world.seed % 4 === 0 ? 3 : 0;
+    at(start, reachOnly((14 - start) * second));
+    at(15, reachOnly(7 * second));
   } else {
     at(3, (proxy) => world.shutDown(proxy, second));
     for (const seconds of [7, 12])
@@ -54,7 +56,7 @@ export const streamTakeover: Scenario = {
   name: "stream-takeover",
   summary: "after a single fault, appends succeed within their bound",
   nodes: [],
-  roles: { metadata: [0, 0, 0, 3], bookie: 3, proxy: [2, 3], writer: 2 },
+  roles: { metadata: [0, 0, 0, 3], bookie: 3, proxy: 3, writer: 2 },
   clientRoles: ["writer"],
   createService: streamTakeovers,
   duration: 38 * second,

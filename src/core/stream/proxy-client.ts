@@ -172,7 +172,7 @@ export class ProxyClient {
     route.link ??= this.linkFor(route);
     const { link } = route;
     if (link?.isOpen !== true) return;
-    if (!link.deduplicates && route.waiting.some(isInDoubt)) {
+    if (!link.deduplicates && route.inDoubt > 0) {
       // Now that this proxy is known not to deduplicate, another may be preferred.
       route.link = this.linkFor(route);
       if (route.link === link)
@@ -233,7 +233,7 @@ export class ProxyClient {
       route.owner = undefined;
     }
     // Older proxies neither deduplicate nor take a stream over early.
-    const isRecovering = route.unreachable !== undefined || route.waiting.some(isInDoubt);
+    const isRecovering = route.unreachable !== undefined || route.inDoubt > 0;
     const isOlder = (link: Link | undefined): boolean => link?.isOpen === true && !link.deduplicates;
     const preferred = isRecovering
       ? proxies.pick(stream, (address) => address !== route.unreachable && !isOlder(links.get(address)))
@@ -283,7 +283,7 @@ export class ProxyClient {
     route.sent -= 1;
     route.unreachable = undefined;
     if (isRetried(outcome, link.deduplicates)) {
-      if ("fault" in outcome && outcome.fault.retry === "unknown") markInDoubt(write);
+      if ("fault" in outcome && outcome.fault.retry === "unknown") route.markInDoubt(write);
       if (route.rejected.length === 0) this.redirect(route, link, outcome);
       route.rejected.push(write);
     } else {
@@ -327,7 +327,7 @@ export class ProxyClient {
     }
     if (link.deduplicates)
       for (const write of unanswered) {
-        markInDoubt(write);
+        write.route.markInDoubt(write);
         write.route.rejected.push(write);
       }
     else
@@ -351,10 +351,9 @@ export class ProxyClient {
 
   private fail(writes: readonly Write[], fault: StreamFault): void {
     const doubt = writes.some(isInDoubt) ? unknownOutcome(fault.message) : fault;
-    for (const write of writes) {
-      this.settle(write);
-      write.done(write.isInDoubt ? doubt : fault, undefined as never);
-    }
+    // A callback may write again, so the route must be consistent first.
+    for (const write of writes) this.settle(write);
+    for (const write of writes) write.done(write.isInDoubt ? doubt : fault, undefined as never);
   }
 
   private settle(write: Write): void {
@@ -460,11 +459,6 @@ function checkSilence(link: Link): boolean {
       link.silentSweeps = 0;
     });
   return link.silentSweeps >= silentSweeps.max;
-}
-
-/** No proxy stores a record that was sent without a session. */
-function markInDoubt(write: Write): void {
-  write.isInDoubt = write.route.session !== "";
 }
 
 function isInDoubt(write: Write): boolean {

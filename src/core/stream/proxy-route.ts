@@ -41,6 +41,8 @@ export class Route {
   sent = 0;
   /** Writes that a proxy rejected or did not answer. They are resent in order once nothing else is in flight. */
   rejected: Write[] = [];
+  /** The number of writes in doubt. */
+  inDoubt = 0;
   link: Link | undefined;
   attempt: number;
   /** Until a proxy serves the stream, only one record is sent at a time. */
@@ -74,7 +76,15 @@ export class Route {
     return this.firstPending < this.nextSequence;
   }
 
-  settle({ sequence }: Write): void {
+  markInDoubt(write: Write): void {
+    // No proxy stores a record that was sent without a session.
+    if (write.isInDoubt || this.session === "") return;
+    write.isInDoubt = true;
+    this.inDoubt += 1;
+  }
+
+  settle({ sequence, isInDoubt }: Write): void {
+    if (isInDoubt) this.inDoubt -= 1;
     if (sequence !== this.firstPending) {
       this.settledEarly ??= new Set();
       this.settledEarly.add(sequence);

@@ -208,7 +208,7 @@ export class StreamLocks {
     };
     const retry = (): void => void clock.at(clock.monotonic() + watchRetryTime, renew);
     const onRead: Done<Znode> = (error, znode) => {
-      if (lock.path === "") return;
+      if (lock.path === "" || isMetadataFault(error, "closed")) return;
       if (isMetadataFault(error, "no-node")) {
         this.markDeposed(stream);
         onLost();

@@ -1,5 +1,5 @@
 import { sameBytes } from "../base/bytes.ts";
-import { type Call, runTask, type Task, wait } from "../base/task.ts";
+import { type Call, forEachConcurrently, runTask, type Task, wait } from "../base/task.ts";
 import {
   anyVersion,
   isMetadataFault,
@@ -27,6 +27,8 @@ import { checkNewName, partition } from "./stream-name.ts";
 
 /** How many znodes `listNested` examines concurrently. */
 const listBatchMax = 128;
+/** How many segments `read` reads concurrently. A takeover waits for all, and there may be thousands. */
+const segmentReadsMax = 32;
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -221,13 +223,17 @@ export class StreamStore {
       this.metadata.children(`${base}/ledgers`, done, watch),
     );
     const all: Segment[] = [];
-    // Read the segment in progress last. If it still is then, retention has kept its predecessor.
-    for (const name of names.filter(isSegmentName).reverse()) {
-      let segment = yield* this.segment(stream, name);
+    const store = this;
+    function* add(name: string): Task<void> {
+      let segment = yield* store.segment(stream, name);
       if (!isCompletedName(name))
-        segment ??= yield* this.segment(stream, name.replace("inprogress", "logrecs"));
+        segment ??= yield* store.segment(stream, name.replace("inprogress", "logrecs"));
       if (segment !== undefined) all.push(segment);
     }
+    yield* forEachConcurrently(names.filter(isCompletedName).reverse(), segmentReadsMax, add);
+    // Read the segment in progress last. If it still is then, retention has kept its predecessor.
+    for (const name of names.toReversed())
+      if (isSegmentName(name) && !isCompletedName(name)) yield* add(name);
     all.sort(
       (a, b) =>
         a.sequence - b.sequence || Number(b.completed !== undefined) - Number(a.completed !== undefined),

@@ -20,6 +20,8 @@ const settleTime = 500 * millisecond;
 const interruptions = {
   nothing: "ok",
   "immediate-resend": "ok",
+  "resend-while-opening": "ok",
+  overload: "ok",
   "new-owner": "ok",
   "later-records": "ok",
   "apache-lock": "ok",
@@ -65,23 +67,29 @@ class ResendTrial {
     yield* process.store.create(interruption);
     links.isOlder = interruption === "older-first-proxy";
     for (let left = process.pick([1, 3, 20]); left > 0; left--) yield* this.write(client);
+    // The records wait while the proxy opens the stream again.
+    if (interruption === "resend-while-opening" || interruption === "overload") yield* this.depose();
     // Without deduplication, nothing keeps a delayed request in order.
-    links.fault =
-      interruption.startsWith("older") || process.draw(3) > 0 ? "loses-responses" : "delays-requests";
+    const isDelayed = !interruption.startsWith("older") && process.draw(3) === 0;
+    if (interruption !== "overload") links.fault = isDelayed ? "delays-requests" : "loses-responses";
     const results: string[] = [];
-    const count = 1 + process.draw(4);
+    const count = interruption === "overload" ? 40 : 1 + process.draw(4);
+    function* allResults(): Task<void> {
+      while (results.length < count) yield* process.sleep(10 * millisecond);
+    }
     for (let n = 0; n < count; n++) {
       client.write(this.target, (result) => results.push(result));
       if (process.draw(2) === 0) yield* process.sleep(process.draw(3 * millisecond));
     }
-    if (interruption !== "immediate-resend") yield* process.sleep(settleTime);
+    if (interruption === "overload") yield* allResults();
+    else if (!interruption.includes("resend")) yield* process.sleep(settleTime);
     yield* this.interrupt();
     links.isOlder = interruption === "older-next-proxy";
     links.reset();
     // The original requests race with their copies, or arrive after later records.
     if (process.draw(2) === 0) links.deliver();
     if (process.draw(2) === 0) client.withdrawAll();
-    while (results.length < count) yield* process.sleep(10 * millisecond);
+    yield* allResults();
     for (const result of results) this.expect("a resent record", result, interruptions[interruption]);
     if (interruption !== "deletion") yield* this.write(client);
     links.deliver();
@@ -180,7 +188,7 @@ export const streamResends: CreateService = (world) => {
   const drawn = drawSettings(world);
   const { run, roles } = new Streams(world, false, {
     ...drawn,
-    config: { ...drawn.config, writerRunsMax },
+    config: { ...drawn.config, writerRunsMax, pendingBytesMax: 600 },
     client: defaultProxyClientLimits,
     proxy: { ...drawn.proxy, idleTimeout: undefined },
   });

@@ -10,7 +10,7 @@ import { Streams } from "./streams.ts";
 
 const streamNames = ["orders", "clicks", "jobs"];
 /** The longest wait for an acknowledgement. A client that is cut off may have to try all proxies. */
-const bounds = { stop: second, kill: 2 * second, silence: 5 * second, cutOff: 8 * second };
+const bounds = { stop: second, kill: 2 * second, silence: 5 * second, cutOff: 10 * second };
 /** A stream is taken from a healthy owner at most this often. */
 const moveInterval: Micros = 18 * second;
 /** Servers are still starting before this. */
@@ -50,7 +50,8 @@ class WaitBounds {
     const cut = this.cuts.get(client);
     if (cut === undefined) return from + this.bound;
     // A client that keeps losing its proxies must wait, or ownership would flap.
-    return (cut.last > cut.first ? Math.max(from, cut.last + bounds.cutOff) : from) + bounds.cutOff;
+    const isCutAgain = cut.last > cut.first && from + bounds.cutOff > cut.last;
+    return (isCutAgain ? Math.max(from, cut.last + bounds.cutOff) : from) + bounds.cutOff;
   }
 }
 

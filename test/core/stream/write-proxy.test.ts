@@ -70,6 +70,16 @@ describe("write proxies", function () {
     expect(b.write("s", "four", { unreachable: "a:1" })).to.have.property("dlsn");
   });
 
+  it("keep a stream that has returned after a takeover", () => {
+    const rig = withStreams("s");
+    const [a, b, c] = [proxyOf(rig, "a:1"), proxyOf(rig, "b:1"), proxyOf(rig, "c:1")];
+    a.write("s", "one");
+    b.write("s", "two", { unreachable: "a:1" });
+    rig.ask((done) => b.proxy.close(() => done(undefined, undefined)));
+    expect(a.write("s", "three")).to.have.property("dlsn");
+    expect(c.write("s", "four", { unreachable: "a:1" })).to.deep.equal({ owner: "a:1" });
+  });
+
   it("never take a stream from an Apache writer that holds its lock", () => {
     const rig = withStreams("s");
     const { write, metadata } = proxyOf(rig, "a:1");
