@@ -1,3 +1,4 @@
+import { encodeDlsn, firstDlsn } from "#core/stream/dlsn";
 import { setTimeout as pause } from "node:timers/promises";
 import { ApacheDriver, type ApacheRecord } from "#bench/servers/apache-driver";
 import { Processes } from "#bench/servers/processes";
@@ -14,6 +15,7 @@ import { integerOption, type Soak, type SoakContext, type SoakResult } from "./s
 const defaults = { kills: 50, shortKills: 2, streams: 3, clients: 3 };
 /** Ends each stream, so that Apache's reader knows where to stop. */
 const lastRecord = "end";
+const reopensMax = 20;
 
 export const soak: Soak = {
   summary: "Kills write proxies under load: every record is stored exactly once and in order.",
@@ -62,13 +64,23 @@ async function readWithApache(
   count: number,
 ): Promise<StoredRecord[]> {
   const records: StoredRecord[] = [];
-  await apache.run("stream-reader", stream, namespace, stream);
-  while (records.at(-1)?.text !== lastRecord) {
-    const batch = Math.max(1, Math.min(5_000, count - records.length));
-    for (const { dlsn, data } of await apache.run<readonly ApacheRecord[]>("read", stream, batch))
-      records.push({ text: Buffer.from(data, "base64").toString(), position: dlsn.join(":") });
+  let from = firstDlsn;
+  for (let reopens = 0; ; reopens++) {
+    await apache.run("stream-reader", stream, namespace, stream, encodeDlsn(from));
+    try {
+      while (records.at(-1)?.text !== lastRecord) {
+        const batch = Math.max(1, Math.min(1_000, count - records.length));
+        for (const { dlsn, data } of await apache.run<readonly ApacheRecord[]>("read", stream, batch)) {
+          records.push({ text: Buffer.from(data, "base64").toString(), position: dlsn.join(":") });
+          from = { segment: dlsn[0], entryId: dlsn[1], slot: dlsn[2] + 1 };
+        }
+      }
+      return records;
+    } catch (error) {
+      // DistributedLog 4.17 can start a read of a segment that it has finished, and then cancel it by moving on.
+      if (!`${error}`.includes("ReadCancelledException") || reopens === reopensMax) throw error;
+    }
   }
-  return records;
 }
 
 async function run({ values, short, progress, onStop }: SoakContext): Promise<SoakResult> {

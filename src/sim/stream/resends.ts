@@ -73,13 +73,13 @@ class ResendTrial {
     const isDelayed = !interruption.startsWith("older") && process.draw(3) === 0;
     if (interruption !== "overload") links.fault = isDelayed ? "delays-requests" : "loses-responses";
     const results: string[] = [];
-    const count = interruption === "overload" ? 40 : 1 + process.draw(4);
+    const count = interruption === "overload" ? 150 : 1 + process.draw(4);
     function* allResults(): Task<void> {
       while (results.length < count) yield* process.sleep(10 * millisecond);
     }
     for (let n = 0; n < count; n++) {
       client.write(this.target, (result) => results.push(result));
-      if (process.draw(2) === 0) yield* process.sleep(process.draw(3 * millisecond));
+      yield* process.sleep(process.draw(2 * millisecond));
     }
     if (interruption === "overload") yield* allResults();
     else if (!interruption.includes("resend")) yield* process.sleep(settleTime);

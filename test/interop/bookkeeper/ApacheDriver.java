@@ -81,7 +81,7 @@ public class ApacheDriver {
       case "write": return write((AsyncLogWriter) open.get(name), Long.parseLong(words[2]), Integer.parseInt(words[3]), Integer.parseInt(words[4]));
       case "end-stream": return text(await(((AsyncLogWriter) open.get(name)).markEndOfStream()));
       case "close-writer": return text(await(((AsyncLogWriter) open.remove(name)).asyncClose()));
-      case "stream-reader": return openStreamReader(name, words[2], words[3]);
+      case "stream-reader": return openStreamReader(name, words[2], words[3], words.length > 4 ? DLSN.deserialize(words[4]) : DLSN.InitialDLSN);
       case "summary": return summarise(name, words[2]);
       case "read": return read((AsyncLogReader) open.get(name), Integer.parseInt(words[2]));
       case "create-ledger": return createLedger(name, words[2], DigestType.valueOf(words[3]));
@@ -153,8 +153,8 @@ public class ApacheDriver {
     return places.toString();
   }
 
-  String openStreamReader(String name, String uri, String stream) throws Exception {
-    open.put(name, await(namespace(uri, new String[0]).openLog(stream).openAsyncLogReader(DLSN.InitialDLSN)));
+  String openStreamReader(String name, String uri, String stream, DLSN from) throws Exception {
+    open.put(name, await(namespace(uri, new String[0]).openLog(stream).openAsyncLogReader(from)));
     return "true";
   }
 
