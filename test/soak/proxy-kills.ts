@@ -1,4 +1,3 @@
-import { encodeDlsn, firstDlsn } from "#core/stream/dlsn";
 import { setTimeout as pause } from "node:timers/promises";
 import { ApacheDriver, type ApacheRecord } from "#bench/servers/apache-driver";
 import { Processes } from "#bench/servers/processes";
@@ -6,6 +5,7 @@ import type { Server } from "#bench/servers/server";
 import { startStreamCluster } from "#bench/servers/stream-cluster";
 import { missingJava } from "#bench/support/java";
 import { retry } from "#bench/support/processes";
+import { encodeDlsn, firstDlsn } from "#core/stream/dlsn";
 import { UsageError } from "#prod/base/usage-error";
 import { StreamClient } from "#prod/stream/stream-client";
 import { formatDlsn } from "#prod/stream/stream-input";
