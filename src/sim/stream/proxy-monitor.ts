@@ -101,7 +101,10 @@ export class ProxyMonitor {
             this.fail(one, "owner-holds-the-lock", "is redirected to the same proxy");
           if (result === "txid-too-low" && (txid ?? model.txidMax) >= model.txidMax) this.checkStale(one);
           if (result === "a redirect") this.taken.delete(stream);
-          if (result === "ok") this.ackedAt.set(model, world.now());
+          // The position of a record that an earlier writer stored does not show that this one has won the stream.
+          const segment = error === undefined && "dlsn" in written ? written.dlsn.segment : 0;
+          const isOwnWrite = process.openLedgers.has(model.segments[segment - 1]?.node.ledgerId ?? -1n);
+          if (isOwnWrite) this.ackedAt.set(model, world.now());
           else if (!servedResults.includes(result)) this.ackedAt.delete(model);
           // A later write may have made the proxy lock the stream again.
           if (!servedResults.includes(result) && latest.get(stream) === one && !this.isStopping)
