@@ -1,5 +1,6 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond, second } from "../../core/base/units.ts";
+import { spanOfName } from "../../core/broker/index/run-format.ts";
 import type { BrokerService } from "../../core/broker/service.ts";
 import { inheritedNames } from "../checker/files/file-rules.ts";
 import { brokenPrecondition } from "../checker/precondition.ts";
@@ -25,6 +26,7 @@ export class IndexAccidents {
   /** The highest offset before which any broker may have dropped its index. */
   private expired = 0;
   private readonly faulty = new Set<NodeId>();
+  private readonly deletedUpTo = new Map<NodeId, number>();
   private readonly replicas = new Map<NodeId, ReplicaModel>();
 
   constructor(world: ServiceWorld) {
@@ -60,6 +62,7 @@ export class IndexAccidents {
       watchIndexFiles(world, world.diskOf(node), {
         base,
         expired: () => Math.max(this.expired, ...[...replicas.values()].map(({ model }) => model.expired)),
+        deletedUpTo: () => this.deletedUpTo.get(node) ?? -1,
         isExcused: () => this.faulty.has(node),
       });
     replicas.set(node, replica);
@@ -93,6 +96,8 @@ export class IndexAccidents {
     if (last?.hasSkippedEntries === true) this.excuse(node);
     if (!this.isActive || !this.dice.oneIn(5) || this.indexOf(node) === undefined) return;
     this.excuse(node);
+    const ends = [...(this.indexOf(node)?.entries.keys() ?? [])].map((name) => spanOfName(name)?.to ?? -1);
+    this.deletedUpTo.set(node, Math.max(this.deletedUpTo.get(node) ?? -1, ...ends));
     this.world.diskOf(node).tree.setDirectory(`${groupName}/index`, undefined);
   }
 

@@ -12,6 +12,8 @@ export interface IndexFacts {
   readonly base: number;
   /** The highest offset before which messages may have expired. */
   expired(): number;
+  /** The highest offset whose index file the operator has deleted. */
+  deletedUpTo(): number;
   /** Whether a fault has given this index a reason to be incomplete. */
   isExcused(): boolean;
 }
@@ -41,6 +43,8 @@ export function watchIndexFiles(report: Report, disk: DiskWorld, facts: IndexFac
   disk.observers.push(({ kind, path, file }) => {
     if (kind !== "rename" || !/\/(snapshot|checkpoint)\.new$/.test(path)) return;
     const offset = facts.base + stateEnd(file).index;
+    // A broker that has lost its checkpoint too replays entries whose index is still being rebuilt.
+    if (offset <= facts.deletedUpTo()) return;
     const mismatch = checkCovered({ from: offset, to: offset });
     if (mismatch !== undefined)
       report.fail(
