@@ -12,6 +12,8 @@ const startsAt: Micros = 3 * second;
 /** The first executions of an operation open connections and sessions. */
 const warmUps = 2;
 const samplesMin = 8;
+/** Background syncs may delay most of a few executions, so a missed budget is measured until this time. */
+const doubtsUntil: Micros = 60 * second;
 /** Each sync may queue behind one of background work, such as a commit mark or a session's heartbeat. */
 const worstFactor = 2;
 /** A leader occasionally waits this long for another entry to carry its commit index. */
@@ -74,15 +76,22 @@ export class LatencyMeter {
   }
 
   waitingFor(): string | undefined {
-    const [name, samples] = [...this.samples].find(([, { length }]) => length < warmUps + samplesMin) ?? [];
-    return samples && `${name} has completed only ${samples.length} times`;
+    for (const [name, samples] of this.samples) {
+      const isInDoubt =
+        this.world.now() < doubtsUntil && firstQuartile(samples) > this.budgetFor(name) + tolerance;
+      if (isInDoubt || samples.length < warmUps + samplesMin)
+        return `${name} has completed only ${samples.length} times`;
+    }
+    return undefined;
   }
 
   checkQuartiles(): void {
-    for (const [name, samples] of this.samples) {
-      const sorted = samples.slice(warmUps).sort((a, b) => a - b);
-      this.check(name, "a typical", sorted[sorted.length >>> 2] ?? 0, 1);
-    }
+    for (const [name, samples] of this.samples) this.check(name, "a typical", firstQuartile(samples), 1);
+  }
+
+  private budgetFor(name: string): Micros {
+    const { roundTrips = 0, syncs = 0, delay = 0 } = budgets.get(name) ?? {};
+    return roundTrips * this.roundTrip + syncs * this.sync + delay;
   }
 
   private get roundTrip(): Micros {
@@ -102,7 +111,7 @@ export class LatencyMeter {
 
   private check(name: string, which: string, latency: Micros, factor: number, margin: Micros = 0): void {
     const { roundTrips = 0, syncs = 0, delay = 0 } = budgets.get(name) ?? {};
-    const limit = factor * (roundTrips * this.roundTrip + syncs * this.sync + delay) + margin;
+    const limit = factor * this.budgetFor(name) + margin;
     if (latency <= limit + tolerance) return;
     const ms = (span: Micros): string => `${span / millisecond} ms`;
     this.world.fail({
@@ -112,4 +121,9 @@ export class LatencyMeter {
       explanation: `Its budget is ${roundTrips} round trips of ${ms(this.roundTrip)}, ${syncs} syncs of ${ms(this.sync)}, and ${ms(delay)}.`,
     });
   }
+}
+
+function firstQuartile(samples: readonly Micros[]): Micros {
+  const sorted = samples.slice(warmUps).sort((a, b) => a - b);
+  return sorted[Math.ceil(sorted.length / 4) - 1] ?? 0;
 }
