@@ -37,6 +37,8 @@ const silentSweeps = { ping: 2, max: 10 };
 const sessionIdleMax: Micros = 60 * second;
 /** Each character has six random bits. */
 const writerIdLength = 16;
+const slownessMemory: Micros = 300 * second;
+const slownessFactor = 6;
 const pauseStep: Micros = 10 * millisecond;
 const pauseMax: Micros = second;
 /** The client remembers the owners of this many streams without pending records. */
@@ -63,6 +65,11 @@ export class ProxyClient {
   private ids = 0;
   private pending = 0;
   private pendingBytes = 0;
+  /**
+   * A proxy that answered pings has timed out, so the disks may be slow. Until this time, the timeout is longer.
+   * Otherwise each owner would be deposed before it has opened the stream.
+   */
+  private slowUntil: Micros = 0;
   private isSweeping = false;
   private isClosed = false;
 
@@ -92,7 +99,13 @@ export class ProxyClient {
    * been stored anyway.
    * @returns an id for `withdraw`; undefined if the record is refused.
    */
-  write(stream: string, payload: Uint8Array, txid: bigint | undefined, done: Done<Dlsn>): number | undefined {
+  write(
+    stream: string,
+    payload: Uint8Array,
+    txid: bigint | undefined,
+    done: Done<Dlsn>,
+    acceptTimeoutMin: Micros = 0,
+  ): number | undefined {
     if (this.isClosed) return this.refuse(done, new StreamFault("closed", "the client was closed"));
     const invalid = writeFault(stream, payload);
     if (invalid !== undefined) return this.refuse(done, invalid);
@@ -116,7 +129,8 @@ export class ProxyClient {
     }
     route.lastWriteAt = startedAt;
     const sequence = route.nextSequence++;
-    route.waiting.push({ id, sequence, route, payload, txid, startedAt, sentAt: 0, isInDoubt: false, done });
+    const deadline = startedAt + Math.max(this.limits.acceptTimeout, acceptTimeoutMin);
+    route.waiting.push({ id, sequence, route, payload, txid, deadline, sentAt: 0, isInDoubt: false, done });
     this.sweepSoon();
     this.pump(route);
     return id;
@@ -378,7 +392,10 @@ export class ProxyClient {
     const { connectTimeout } = this.limits;
     for (const link of [...this.links.values()]) {
       if (!link.isOpen && now - link.startedAt >= connectTimeout) this.lost(link, "it is unreachable");
-      else if (this.isOverdue(link, now) || checkSilence(link)) this.lost(link, "it does not respond");
+      else if (this.isOverdue(link, now)) {
+        if (link.deduplicates) this.slowUntil = now + slownessMemory;
+        this.lost(link, "it does not respond");
+      } else if (checkSilence(link)) this.lost(link, "it does not respond");
     }
     for (const route of this.active) {
       // Records that wait for one in flight share its limits.
@@ -389,17 +406,18 @@ export class ProxyClient {
   }
 
   private expire(route: Route): void {
-    const startedBy = this.clock.monotonic() - this.limits.acceptTimeout;
-    const late = route.take(({ startedAt }) => startedAt <= startedBy);
+    const now = this.clock.monotonic();
+    const late = route.take(({ deadline }) => deadline <= now);
     if (late.length > 0) this.fail(late, new StreamFault("unavailable", this.whyNotAccepted(route)));
   }
 
-  private isOverdue({ inFlight, heardAt }: Link, now: Micros): boolean {
+  private isOverdue({ inFlight, heardAt, deduplicates }: Link, now: Micros): boolean {
     if (inFlight.size === 0) return false;
     let oldest = now;
     for (const { sentAt } of inFlight.values()) oldest = Math.min(oldest, sentAt);
     const { responseTimeout, backlogTimeout } = this.limits;
-    return now - Math.max(oldest, heardAt) >= responseTimeout || now - oldest >= backlogTimeout;
+    const factor = deduplicates && now < this.slowUntil ? slownessFactor : 1;
+    return now - Math.max(oldest, heardAt) >= factor * responseTimeout || now - oldest >= backlogTimeout;
   }
 
   /** The known reason why a stream's records are still unacknowledged; undefined if none is pending. */

@@ -11,7 +11,8 @@ export interface Write {
   readonly route: Route;
   readonly payload: Uint8Array;
   readonly txid: bigint | undefined;
-  readonly startedAt: Micros;
+  /** It fails if no proxy has accepted it by then. */
+  readonly deadline: Micros;
   sentAt: Micros;
   /** An earlier copy may have been stored, or may still be. No refusal can disprove that. */
   isInDoubt: boolean;

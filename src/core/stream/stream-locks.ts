@@ -8,6 +8,7 @@ import {
   type Znode,
   type ZnodeStat,
 } from "../io/metadata.ts";
+import { withRetries } from "../io/metadata-retries.ts";
 import { StreamFault } from "./fault.ts";
 import type { StreamPorts } from "./stream-ports.ts";
 
@@ -80,9 +81,7 @@ export class StreamLocks {
     this.forgetDepositions();
     // A stream that returns after a failed takeover is contested too.
     const mark = unreachable.size > 0 || this.deposedAt.has(stream) ? contestedMark : "";
-    const name = `${this.partitionPath(stream)}/lock/${lockPrefix(self)}${mark}`;
-    const data = new TextEncoder().encode(self);
-    lock.path = yield* wait<string>((done) => metadata.create(name, data, "ephemeral-sequential", done));
+    lock.path = yield* withRetries(metadata, (isRetry) => this.create(stream, mark, isRetry));
     for (let round = 0; round < roundsMax; round++) {
       try {
         const holder = yield* this.findHolder(lock);
@@ -101,6 +100,22 @@ export class StreamLocks {
       }
     }
     throw new StreamFault("unavailable", `the owner of stream ${stream} keeps changing`);
+  }
+
+  private *create(stream: string, mark: string, isRetry: boolean): Task<string> {
+    const { metadata, ports, self } = this.options;
+    const [parent, prefix] = [`${this.partitionPath(stream)}/lock`, lockPrefix(self) + mark];
+    if (isRetry) {
+      // A lock whose response was lost would keep Apache's writers out for as long as this session lasts.
+      yield* ports.store.sync();
+      for (const name of yield* wait<readonly string[]>((done) => metadata.children(parent, done)))
+        if (name.slice(0, -sequenceDigits) === prefix)
+          yield* this.release({ stream, path: `${parent}/${name}` });
+    }
+    const data = new TextEncoder().encode(self);
+    return yield* wait<string>((done) =>
+      metadata.create(`${parent}/${prefix}`, data, "ephemeral-sequential", done),
+    );
   }
 
   private partitionPath(stream: string): string {
@@ -236,12 +251,17 @@ export class StreamLocks {
     const { path } = lock;
     if (path === "") return;
     lock.path = "";
+    const { metadata } = this.options;
+    let wasRetried = false;
     try {
-      yield* wait<void>((done) => this.options.metadata.remove(path, anyVersion, done));
+      yield* withRetries(metadata, (isRetry) => {
+        wasRetried = isRetry;
+        return wait<void>((done) => metadata.remove(path, anyVersion, done));
+      });
     } catch (fault) {
       // The lock expires with the session anyway.
       if (!(fault instanceof MetadataFault)) throw fault;
-      if (fault.code === "no-node") this.markDeposed(lock.stream);
+      if (fault.code === "no-node" && !wasRetried) this.markDeposed(lock.stream);
     }
   }
 }

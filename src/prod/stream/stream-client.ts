@@ -221,7 +221,7 @@ export class StreamClient {
         bytes: payload.length,
         tryBegin: () => {
           if (!this.proxies.hasCapacity(payload.length)) return false;
-          id = this.proxies.write(stream, payload, txid, written);
+          id = this.proxies.write(stream, payload, txid, written, (limits.timeoutMs ?? 0) * 1_000);
           return true;
         },
         refuse: (error) => done(error, undefined as never),

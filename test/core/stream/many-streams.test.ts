@@ -1,5 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
+import { MetadataFault } from "#core/io/metadata";
 import { arrangeEnsemble } from "#core/ledger/client/placement";
 import { ensureNode } from "#core/ledger/metadata/ledger-ids";
 import { defaultProxyClientLimits, ProxyClient } from "#core/stream/proxy-client";
@@ -170,5 +171,25 @@ describe("a proxy with many streams", function () {
       proxy?.answered(id, { dlsn: { segment: 1, entryId: 0, slot: 0 } });
     }
     expect(results).to.deep.equal([...Array(8).fill(undefined), "outcome-unknown", "outcome-unknown"]);
+  });
+});
+
+describe("a proxy that redirects a client", () => {
+  it("leaves no lock, although the response to its creation and the request to delete it are lost", () => {
+    const rig = rigWith(["s"]);
+    proxyOf(rig, "a:1").write("s");
+    const { write, ports } = proxyOf(rig, "b:1");
+    const { metadata } = ports;
+    const [create, remove] = [metadata.create.bind(metadata), metadata.remove.bind(metadata)];
+    metadata.create = (path, data, kind, done) => {
+      metadata.create = create;
+      create(path, data, kind, () => done(new MetadataFault("connection-lost", path)));
+    };
+    metadata.remove = (path, _version, done) => {
+      metadata.remove = remove;
+      ports.clock.soon(() => done(new MetadataFault("connection-lost", path)));
+    };
+    expect(write("s")).to.deep.equal({ owner: "a:1" });
+    expect(rig.ask((done) => metadata.children("/ns/s/<default>/lock", done))).to.have.length(1);
   });
 });

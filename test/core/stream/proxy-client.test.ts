@@ -21,6 +21,7 @@ describe("a client of write proxies", function () {
   class Proxies implements ProxyNetwork {
     readonly rig: StreamRig;
     deduplicates = true;
+    responseDelay = 0;
     private readonly running = new Map<
       string,
       { proxy: WriteProxy; ports: ReturnType<StreamRig["ports"]> }
@@ -72,7 +73,9 @@ describe("a client of write proxies", function () {
       );
       return {
         send: (write: Parameters<ProxySession["receive"]>[0]) =>
-          session?.receive(write, (outcome) => clock.soon(() => events.answered(write.id, outcome))),
+          session?.receive(write, (outcome) =>
+            clock.at(clock.monotonic() + this.responseDelay, () => events.answered(write.id, outcome)),
+          ),
         ping: (onResponse: () => void) => clock.soon(onResponse),
         close: () => void links.delete(events),
       };
@@ -177,6 +180,30 @@ describe("a client of write proxies", function () {
     rig.startBookie(2);
     rig.settle(() => isWritten);
     expect(client.whyWaiting("s")).to.equal(undefined);
+  });
+
+  it("waits for a proxy that answers pings, but is always slower than the response timeout", () => {
+    const rig = new StreamRig();
+    rig.run(rig.ports().store.create("s"));
+    const proxies = new Proxies(rig);
+    proxies.start(1);
+    proxies.responseDelay = 12 * second;
+    const results: unknown[] = [];
+    clientOf(proxies).write("s", bytes("a"), undefined, (error) => results.push(error));
+    rig.pass(60 * second);
+    expect(results).to.deep.equal([undefined]);
+  });
+
+  it("keeps a record for as long as its caller's timeout", () => {
+    const rig = new StreamRig();
+    rig.run(rig.ports().store.create("s"));
+    const proxies = new Proxies(rig);
+    const results: unknown[] = [];
+    clientOf(proxies).write("s", bytes("a"), undefined, (error) => results.push(error), 90 * second);
+    rig.pass(60 * second);
+    proxies.start(1);
+    rig.pass(5 * second);
+    expect(results).to.deep.equal([undefined]);
   });
 
   it("gives up on a record that no proxy accepts", () => {
