@@ -48,10 +48,10 @@ describe("the scenarios", () => {
     // unchanged.
     const lostDisk = swarm.services?.find(({ name }) => name === "lost-disk");
     expect(lostDisk?.disturbances).to.have.property("duplicateProcess");
-    // Only services have hand-overs.
+    // Only services have hand-overs and metadata clients.
     const streams = swarm.services?.find(({ name }) => name === "stream-failover");
-    expect(streams?.disturbances).to.have.property("interruptHandOver");
-    const elsewhere = ["duplicateProcess", "interruptHandOver"];
+    expect(streams?.disturbances).to.include.keys("interruptHandOver", "metadataOutage");
+    const elsewhere = ["duplicateProcess", "interruptHandOver", "metadataOutage"];
     expect([...Object.keys(swarm.disturbances ?? {}), ...elsewhere]).to.have.members(faultNames);
     for (const { name, faults } of scenarios.filter(({ nodes }) => nodes.length > 0))
       expect(Object.keys(swarm.faults), name).to.include.members(Object.keys(faults));
