@@ -8,9 +8,9 @@ export const streamResend: Scenario = {
   name: "stream-resend",
   summary: "resent records are stored once, or their outcome is unknown",
   nodes: [],
-  roles: { metadata: [0, 0, 3], bookie: 3, proxy: 2 },
+  roles: { bookie: 3, proxy: 2, metadata: [0, 0, 3] },
   createService: streamResends,
-  duration: 5 * second,
+  duration: 10 * second,
   // A recoverable run loses messages around its last appends.
   budget: "unrestricted",
   workload: noWorkload,

@@ -56,7 +56,7 @@ export const streamTakeover: Scenario = {
   name: "stream-takeover",
   summary: "after a single fault, appends succeed within their bound",
   nodes: [],
-  roles: { metadata: [0, 0, 0, 3], bookie: 3, proxy: 3, writer: 2 },
+  roles: { bookie: 3, proxy: 3, writer: 2, metadata: [0, 0, 0, 3] },
   clientRoles: ["writer"],
   createService: streamTakeovers,
   duration: 38 * second,
