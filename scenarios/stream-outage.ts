@@ -1,11 +1,11 @@
 import { millisecond, second } from "#core/base/units";
 import type { FaultControls } from "#sim/nemesis/fault-controls";
 import type { Scenario } from "#sim/scenario";
-import { streamsWithProgress } from "#sim/stream/streams";
+import { streamsWithPatientClients } from "#sim/stream/streams";
 import { bookieScenario } from "./support/service-scenario.ts";
 
 /**
- * Lasts until the bookie counts as lost, and streams have rolled and changed their owners without it. In half of the
+ * Lasts until the bookie counts as lost, and streams have rolled and changed their owners without it. In most
  * runs a second bookie restarts meanwhile, and writers must take that one back.
  */
 function bookieOutage(world: FaultControls): void {
@@ -18,7 +18,7 @@ function bookieOutage(world: FaultControls): void {
     world.after(4 * second, () => {
       const other = bookies.find((bookie) => bookie !== node && world.isUp(bookie));
       const restarted = world.decide({ kind, key: `${kind}#restart` }, () =>
-        world.draw(kind, 1) % 2 === 0 ? other : undefined,
+        world.draw(kind, 1) % 4 !== 0 ? other : undefined,
       );
       if (other !== undefined && restarted === other)
         world.crash(other, { how: "kill", downFor: 500 * millisecond });
@@ -32,7 +32,7 @@ export const streamOutage: Scenario = bookieScenario({
   summary: "streams continue while one of three bookies is down",
   roles: { bookie: 3, proxy: 2, writer: 2, reader: 1 },
   rolesMin: { bookie: 3, proxy: 1, writer: 1, reader: 1 },
-  createService: streamsWithProgress,
+  createService: streamsWithPatientClients,
   duration: 24 * second,
   faults: {
     "network.latencyMax": [500, 5 * millisecond],
@@ -41,6 +41,8 @@ export const streamOutage: Scenario = bookieScenario({
   },
   disturbances: {
     interruptHandOver: { first: 14 * second, min: 4 * second, max: 10 * second },
+    metadataOutage: { first: 14 * second, min: 4 * second, max: 10 * second },
+    interleave: { first: 14 * second, about: 1 * second },
     laneLag: { min: 10 * second, max: 40 * second },
   },
   nemesis: bookieOutage,

@@ -195,3 +195,10 @@ export const streams: CreateService = (world) => new Streams(world, false);
 
 /** Also checks that undisturbed proxies make progress. The scenario must not fill disks or stall links. */
 export const streamsWithProgress: CreateService = (world) => new Streams(world, true);
+
+/** The same, with clients that do not have a stalled owner deposed, which would hide that its writer fails. */
+export const streamsWithPatientClients: CreateService = (world) => {
+  const drawn = drawSettings(world);
+  const client = { ...drawn.client, responseTimeout: 15 * second, backlogTimeout: 16 * second };
+  return new Streams(world, true, { ...drawn, client });
+};
