@@ -65,13 +65,17 @@ export class DiskSpace {
     return bytes <= available;
   }
 
+  /** Whether the last refused append still does not fit. */
+  refusesAppend(): boolean {
+    if (this.refusedBytes <= this.clientBytes()) this.refusedBytes = 0;
+    return this.refusedBytes > 0;
+  }
+
   /**
-   * Whether a client or the leader has entries that do not fit on the full disk. Heartbeats cannot show this:
-   * they never go beyond our match index.
+   * Whether the leader has entries that do not fit on the full disk. Heartbeats cannot show this: they never
+   * go beyond our match index.
    */
-  isShort(): boolean {
-    if (this.refusedBytes > this.clientBytes()) return true;
-    this.refusedBytes = 0;
+  get isShort(): boolean {
     const { lastIndex, term } = this.raft.view;
     // A new leader may have fewer entries for this node.
     const missing = this.rejected.index > lastIndex && this.rejected.term >= term;

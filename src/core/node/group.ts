@@ -269,7 +269,7 @@ export class Group implements LinkGroup {
       spaceCheckInterval,
       store: () => (this.stopping ? undefined : this.replica?.opened.store),
       freeBytes: () => this.live.diskSpace.clientBytes(),
-      droppedEntries: () => this.live.diskSpace.isShort(),
+      droppedEntries: () => this.live.diskSpace.refusesAppend() || this.live.diskSpace.isShort,
       currentMode: () => this.live.runner.raft.view.intake,
       setMode: (intake) => this.live.runner.step({ type: "intake", now: this.now, intake }),
     });

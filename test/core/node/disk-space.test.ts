@@ -14,11 +14,11 @@ describe("a leader whose disk is nearly full", () => {
   it("counts as full from an append that it refuses until that would fit", () => {
     const space = { clientBytes: 1_000, reserveBytes: 0 };
     const disk = new DiskSpace(new Machine({ term: 2, log: [1] }).raft, { space: () => space });
-    expect([disk.admitsAppend(1_000), disk.isShort()]).to.deep.equal([true, false]);
-    expect([disk.admitsAppend(1_001), disk.isShort()]).to.deep.equal([false, true]);
+    expect([disk.admitsAppend(1_000), disk.refusesAppend()]).to.deep.equal([true, false]);
+    expect([disk.admitsAppend(1_001), disk.refusesAppend()]).to.deep.equal([false, true]);
     space.clientBytes = 2_000;
-    expect(disk.isShort()).to.equal(false);
+    expect(disk.refusesAppend()).to.equal(false);
     space.clientBytes = 1_000;
-    expect(disk.isShort()).to.equal(false);
+    expect(disk.refusesAppend()).to.equal(false);
   });
 });
