@@ -63,6 +63,8 @@ export class LogModel {
   private former: ModelLog[] = [];
   /** The highest term in any log. */
   term = 1;
+  /** The term of the last vote that the store has reported as saved. */
+  savedTerm = 0;
   /** The store may have removed the entries up to here. */
   trimmedIndex = -1;
   /** The records that were corrupted on the disk and are not known to be repaired. */

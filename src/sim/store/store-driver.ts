@@ -7,6 +7,7 @@ import { Reads } from "../../core/node/reads.ts";
 import type { ReadOutcomes } from "../../core/storage/direct-reader.ts";
 import { formatVersion } from "../../core/storage/format/format.ts";
 import type { Identity } from "../../core/storage/format/identity.ts";
+import { emptyMeta } from "../../core/storage/format/meta.ts";
 import type { LogStore, StoreEvents } from "../../core/storage/log-store.ts";
 import type { StoreLimits } from "../../core/storage/options.ts";
 import { type Opened, openStore } from "../../core/storage/recovery/open-store.ts";
@@ -38,6 +39,7 @@ export class StoreDriver {
   /** Entries up to here count as committed, and are not truncated. */
   private appliedIndex = -1;
   private pendingReads = 0;
+  private savingTerm: number | undefined;
 
   constructor(run: StoreRun, machine: StoreMachine) {
     this.run = run;
@@ -50,6 +52,7 @@ export class StoreDriver {
       const store = yield* this.open();
       if (store === undefined) return;
       for (let rounds = run.between(1, 8); rounds > 0 && machine.continues(); rounds--) {
+        if (run.between(0, 5) === 0) this.vote(store);
         if (run.between(0, 11) === 0) this.replace(store);
         else this.write(store);
         yield* this.drain(store);
@@ -84,6 +87,11 @@ export class StoreDriver {
       const synced = `it had synced up to ${model.log.durableIndex}`;
       return void run.fail(`recovery found a wrong log from ${start.index + 1} to ${end.index}; ${synced}`);
     }
+    const { term, votedFor } = recovered.meta;
+    if (term < model.savedTerm || (term > 0 && votedFor !== node))
+      return void run.fail(
+        `recovery found the vote "${votedFor}" of term ${term}; it had saved one of term ${model.savedTerm}`,
+      );
     for (const { first, last } of damage) this.checkCorrupt(first, last);
     this.appliedIndex = start.index;
     // The next segment is being prepared just now.
@@ -104,7 +112,10 @@ export class StoreDriver {
     const { run } = this;
     return {
       synced: (index) => run.model.synced(index),
-      saved: () => undefined,
+      saved: () => {
+        run.model.savedTerm = this.savingTerm ?? run.model.savedTerm;
+        this.savingTerm = undefined;
+      },
       failed: (error, operation) => run.fail(`the store failed to ${operation}: ${error.message}`),
       corruptionFound: ({ first, last }) => this.checkCorrupt(first, last),
     };
@@ -116,6 +127,13 @@ export class StoreDriver {
       this.run.fail(
         `records ${first} to ${last} are reported as corrupt, but not all of them were corrupted`,
       );
+  }
+
+  private vote(store: LogStore): void {
+    const { model, node } = this.run;
+    this.savingTerm = model.term;
+    this.run.note("saves a vote in", { term: model.term });
+    store.saveMeta({ ...emptyMeta, term: model.term, votedFor: node });
   }
 
   /** Queues several appends and truncations at once, with reads before and after them. */
@@ -289,9 +307,13 @@ export class StoreDriver {
       this.run.fail(`a read returned entry ${index} of term ${term}, which is not in the log`);
   }
 
-  /** Waits until all entries are synced and all reads have completed. */
+  /** Waits until all entries and votes are synced and all reads have completed. */
   private *drain(store: LogStore): Task<void> {
-    while (this.pendingReads > 0 || store.durableIndex < this.run.model.log.end.index)
+    while (
+      this.pendingReads > 0 ||
+      this.savingTerm !== undefined ||
+      store.durableIndex < this.run.model.log.end.index
+    )
       yield* sleep(this.run, 4 * millisecond);
   }
 }

@@ -13,7 +13,7 @@ import { drawSettings } from "./stream-settings.ts";
 import { StreamWriterClient } from "./stream-writers.ts";
 import { Streams } from "./streams.ts";
 
-const writerRunsMax = 8;
+const writerRunsMax = 24;
 const settleTime = 500 * millisecond;
 
 /** What happens to a stream between a client's request and its resend, and the result that the client must get. */
@@ -67,6 +67,9 @@ class ResendTrial {
     yield* process.store.create(interruption);
     links.isOlder = interruption === "older-first-proxy";
     for (let left = process.pick([1, 3, 20]); left > 0; left--) yield* this.write(client);
+    // Its records share entries with those that are resent.
+    const neighbour = interruption === "new-owner" ? this.newClient() : undefined;
+    if (neighbour !== undefined) yield* this.write(neighbour);
     // The records wait while the proxy opens the stream again.
     if (interruption === "resend-while-opening" || interruption === "overload") yield* this.depose();
     // Without deduplication, nothing keeps a delayed request in order.
@@ -78,6 +81,7 @@ class ResendTrial {
       while (results.length < count) yield* process.sleep(10 * millisecond);
     }
     for (let n = 0; n < count; n++) {
+      for (let left = 3; left > 0; left--) neighbour?.write(this.target, () => undefined);
       client.write(this.target, (result) => results.push(result));
       yield* process.sleep(process.draw(2 * millisecond));
     }
@@ -95,6 +99,7 @@ class ResendTrial {
     links.deliver();
     yield* process.sleep(settleTime);
     client.close();
+    neighbour?.close();
   }
 
   private *write(client: StreamWriterClient): Task<void> {
