@@ -65,3 +65,11 @@ export function* forEachConcurrently<T>(
     if (failure !== undefined) throw failure;
   }
 }
+
+/** Runs a task in which any exception is a bug. */
+export function runSteps(steps: Task<unknown>, done?: () => void): void {
+  runTask(steps, (error) => {
+    if (error !== undefined) throw error;
+    done?.();
+  });
+}

@@ -1,12 +1,12 @@
 import type { NodeId } from "../base/brand.ts";
-import type { Task } from "../base/task.ts";
+import { runSteps, type Task } from "../base/task.ts";
 import { type Micros, millisecond, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
-import { type Drainable, runSteps, waitWhile } from "../io/drain.ts";
+import { type Drainable, waitWhile } from "../io/drain.ts";
+import { pause } from "../io/pause.ts";
 import type { Broker } from "./broker.ts";
 import { holdTimeMax } from "./forward/request-queue.ts";
 import type { BrokerGroup } from "./raft-log.ts";
-import { pause } from "./steps.ts";
 
 export interface BrokerDrainOptions {
   readonly self: NodeId;

@@ -1,13 +1,7 @@
-import { runTask, type Task, wait } from "../base/task.ts";
-import type { Micros } from "../base/units.ts";
-import type { Clock } from "../io/clock.ts";
+import { runTask, type Task } from "../base/task.ts";
 import { isIncomplete } from "./index/message-index.ts";
 import { responseCodes } from "./protocol/codes.ts";
 import { type RemotingResponse, type Reply, refuse } from "./protocol/remoting-server.ts";
-
-/** Continues a task after a time, once the event loop has handled I/O. */
-export const pause = (clock: Clock, time: Micros): Task<void> =>
-  wait<void>((done) => void clock.at(clock.monotonic() + time, () => done(undefined, undefined)));
 
 /**
  * Runs the part of a request that queries the index. A gap in the index or an exception fails only this

@@ -1,6 +1,7 @@
-import { runTask, type Task, wait } from "../base/task.ts";
+import { runSteps, type Task } from "../base/task.ts";
 import { type Micros, millisecond, second } from "../base/units.ts";
 import type { Clock } from "./clock.ts";
+import { pause } from "./pause.ts";
 
 /** The steps of a planned stop, in order. A server omits those that it does not need. */
 export interface Drainable {
@@ -36,18 +37,7 @@ function* drainSteps(clock: Clock, server: Drainable, lingerUntil: Micros): Task
   yield* waitWhile(clock, finishTimeMax, () => server.isBusy?.() === true);
 }
 
-/** Runs a task in which any exception is a bug. */
-export function runSteps(steps: Task<void>, done: () => void): void {
-  runTask(steps, (error) => {
-    if (error !== undefined) throw error;
-    done();
-  });
-}
-
 export function* waitWhile(clock: Clock, timeMax: Micros, condition: () => boolean): Task<void> {
   const deadline = clock.monotonic() + timeMax;
-  while (condition() && clock.monotonic() < deadline)
-    yield* wait<void>(
-      (done) => void clock.at(clock.monotonic() + pollInterval, () => done(undefined, undefined)),
-    );
+  while (condition() && clock.monotonic() < deadline) yield* pause(clock, pollInterval);
 }

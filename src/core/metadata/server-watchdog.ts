@@ -31,7 +31,7 @@ export interface WatchedConnection {
 
 /**
  * Makes a ZooKeeper client leave a server that is paused, unreachable or without a leader, but not one that is
- * waiting for a slow disk. A ping cannot tell them apart, because its response queues behind those of writes.
+ * waiting for a slow disk. A ping cannot distinguish them, because its response queues behind those of writes.
  */
 export class ServerWatchdog {
   private readonly clock: Clock;

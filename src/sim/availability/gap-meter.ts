@@ -1,4 +1,4 @@
-import { runTask, type Task, wait } from "../../core/base/task.ts";
+import { runSteps, type Task, wait } from "../../core/base/task.ts";
 import { type Micros, millisecond } from "../../core/base/units.ts";
 import { asFault } from "../../core/io/faults.ts";
 import { type Dice, worldDice } from "../dice.ts";
@@ -46,17 +46,10 @@ export class GapMeter {
         this.running.set(operation, allowance);
   }
 
-  run(task: Task<unknown>, then?: () => void): void {
-    runTask(task, (error) => {
-      if (error !== undefined) throw error;
-      then?.();
-    });
-  }
-
   /** Runs a client until the faults end. */
   repeat(round: () => Task<unknown>): void {
     if (this.isFinished) return;
-    this.run(round(), () => {
+    runSteps(round(), () => {
       this.world.at(this.world.now() + this.dice.below(pauseMax), () => this.repeat(round));
     });
   }

@@ -1,6 +1,6 @@
 import { required } from "../../core/base/assert.ts";
 import { groupId } from "../../core/base/brand.ts";
-import { wait } from "../../core/base/task.ts";
+import { runSteps, wait } from "../../core/base/task.ts";
 import { type Micros, mebibyte, second } from "../../core/base/units.ts";
 import { worldDice } from "../dice.ts";
 import { coreNode, simulatedLimits } from "../log/core-node.ts";
@@ -53,7 +53,7 @@ export const onSlowHardware: CreateService = (world) => {
           (world.machines["log"] ?? []).filter(({ node }) => node !== faults.leaderOf(group)),
         );
         const transfer = wait<void>((done) => operator.transfer(node, { timeout: 60 * second }, done));
-        meter.run(meter.measure("leadership transfer", 1, transfer));
+        runSteps(meter.measure("leadership transfer", 1, transfer));
       });
     phase(crashAt, "the leader has crashed", electionsMax, () => {
       for (const name of groups) {

@@ -1,5 +1,5 @@
 import type { NodeId } from "../../core/base/brand.ts";
-import { type Done, type Task, wait } from "../../core/base/task.ts";
+import { type Done, runSteps, type Task, wait } from "../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { anyVersion } from "../../core/io/metadata.ts";
 import { defaultMetadataLimits } from "../../core/metadata/limits.ts";
@@ -74,7 +74,7 @@ class UnequalMembers implements SimService {
   }
 
   injectFaults(faults: FaultControls): void {
-    this.meter.run(this.script(faults));
+    runSteps(this.script(faults));
   }
 
   private *script(faults: FaultControls): Task<void> {

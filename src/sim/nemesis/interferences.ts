@@ -1,6 +1,7 @@
 // What can happen at a step, or while it is held.
+
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
-import { runTask, type Task, wait } from "../../core/base/task.ts";
+import { runSteps, type Task, wait } from "../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { errorKnobs } from "../world/disk-operation.ts";
 import type { Step } from "../world/steps.ts";
@@ -68,9 +69,10 @@ const interferences: Readonly<Record<InterferenceName, Interference>> = {
   "change-leader-and-back": (context) => changingLeader(context, true),
   crash: (context, machine) => machine && (() => crash(context, machine)),
   /** The next process builds on what the page cache holds, and then that is lost. */
-  "kill-then-lose-power": (context, machine) => machine && (() => start(killThenLosePower(context, machine))),
+  "kill-then-lose-power": (context, machine) =>
+    machine && (() => runSteps(killThenLosePower(context, machine))),
   "shut-down": (context, machine) => machine && holding(context, shutDown(context, machine)),
-  pause: (context, machine) => machine && (() => start(pause(context, machine))),
+  pause: (context, machine) => machine && (() => runSteps(pause(context, machine))),
   "crash-peer": (context, machine) => {
     const { world, step, draw } = context;
     const others = world.nodes.filter((node) => node !== machine);
@@ -91,7 +93,7 @@ export function prepareInterference(name: InterferenceName, context: Context): (
 function holding({ world, step }: Context, meanwhile: Task<void>, isLost = false): () => void {
   return () => {
     const hold = step.hold();
-    world.after(0, () => start(meanwhile, () => hold.release(isLost)));
+    world.after(0, () => runSteps(meanwhile, () => hold.release(isLost)));
   };
 }
 
@@ -185,11 +187,4 @@ function* until(world: FaultControls, isDone: () => boolean): Task<void> {
 
 function sleep(world: FaultControls, span: Micros): Task<void> {
   return wait((done) => world.after(span, () => done(undefined, undefined)));
-}
-
-function start(task: Task<void>, then?: () => void): void {
-  runTask(task, (error) => {
-    if (error !== undefined) throw error;
-    then?.();
-  });
 }

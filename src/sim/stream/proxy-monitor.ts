@@ -92,10 +92,10 @@ export class ProxyMonitor {
           if (!this.pending.delete(one)) this.fail(one, "written-once", "gets a second response");
           const result = describeResult(error, written, context);
           // Behind a rejected record, or behind an earlier copy of itself, a record is refused whatever its size.
-          const isBehind =
+          const isBehind = (): boolean =>
             context?.earlierRejection?.() !== undefined ||
             [...this.pending].some((other) => other.writer === one.writer && other.sequence >= one.sequence);
-          if (result === "pending-full" && !isBehind && bytes <= settings.config.pendingBytesMax)
+          if (result === "pending-full" && !isBehind() && bytes <= settings.config.pendingBytesMax)
             this.fail(one, "stream-limits", `is refused with only ${bytes} bytes pending`);
           if (error === undefined && "owner" in written && written.owner === self)
             this.fail(one, "owner-holds-the-lock", "is redirected to the same proxy");

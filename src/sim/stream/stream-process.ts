@@ -1,4 +1,4 @@
-import { runTask, type Task, wait } from "../../core/base/task.ts";
+import { runSteps, type Task, wait } from "../../core/base/task.ts";
 import { type Micros, millisecond } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import type { Events } from "../../core/io/events.ts";
@@ -225,10 +225,7 @@ export class StreamProcess implements StreamPorts {
 
   /** Runs a task in the background. An exception fails the run. */
   spawn(task: Task<unknown>, then?: () => void): void {
-    runTask(task, (error) => {
-      if (error !== undefined) throw error;
-      then?.();
-    });
+    runSteps(task, then);
   }
 
   /** Runs a task again and again until the faults end, after random pauses. */

@@ -69,7 +69,7 @@ describe("a client of write proxies", function () {
       const links = this.links.get(address) ?? new Set();
       this.links.set(address, links.add(events));
       clock.soon(() =>
-        running === undefined ? events.lost("nobody listens") : events.opened(this.deduplicates),
+        running === undefined ? events.lost("connection refused") : events.opened(this.deduplicates),
       );
       return {
         send: (write: Parameters<ProxySession["receive"]>[0]) =>

@@ -1,11 +1,12 @@
 import type { Task } from "../../base/task.ts";
+import { pause } from "../../io/pause.ts";
 import { lagOf, progressOf, type QueueProgress, storeTimeAt } from "../consume/consumer-progress.ts";
 import { type BrokerContext, noTopic } from "../context.ts";
 import { defaultTopic, requests, responseCodes } from "../protocol/codes.ts";
 import type { RemotingCommand } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import { type Topic, toJson } from "../state/entries.ts";
-import { pause, respondAfter } from "../steps.ts";
+import { respondAfter } from "../steps.ts";
 import { configResponse, updateConfig } from "./config-requests.ts";
 
 const encoder = new TextEncoder();

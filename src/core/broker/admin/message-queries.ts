@@ -1,6 +1,7 @@
 import { concatBytes } from "../../base/bytes.ts";
 import { type Task, wait } from "../../base/task.ts";
 import { millisecond } from "../../base/units.ts";
+import { pause } from "../../io/pause.ts";
 import { needsToRead, subscribe } from "../access/needs.ts";
 import { type BrokerContext, noTopic } from "../context.ts";
 import { orElse } from "../index/message-index.ts";
@@ -11,7 +12,7 @@ import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import type { Messages } from "../raft-log.ts";
 import { offsetAtTime } from "../state/store-times.ts";
-import { pause, respondAfter } from "../steps.ts";
+import { respondAfter } from "../steps.ts";
 
 const foundMax = 64;
 

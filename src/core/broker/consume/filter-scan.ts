@@ -1,9 +1,9 @@
 import type { Task } from "../../base/task.ts";
 import { mebibyte } from "../../base/units.ts";
+import { pause } from "../../io/pause.ts";
 import type { BrokerContext } from "../context.ts";
 import type { Located } from "../index/message-index.ts";
 import { propertiesBytesOf } from "../protocol/message.ts";
-import { pause } from "../steps.ts";
 import { type Filter, matches } from "./filter.ts";
 
 export interface Inspected {

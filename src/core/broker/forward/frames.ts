@@ -20,7 +20,7 @@ export const forwardedCodes: ReadonlySet<number> = new Set([
   requests.endTransaction,
 ]);
 
-/** Our own field in a response that came from another broker. It tells a client that its route is out of date. */
+/** Our own field in a response that came from another broker. It notifies a client that its route is out of date. */
 export const forwardedField = "quorumlogForwarded";
 
 /** A client's request, with its account and signature unchanged. */

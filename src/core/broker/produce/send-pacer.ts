@@ -1,11 +1,11 @@
 import { runTask, type Task, wait } from "../../base/task.ts";
+import { pause } from "../../io/pause.ts";
 import type { BrokerContext } from "../context.ts";
 import { responseCodes } from "../protocol/codes.ts";
 import { outcomeUnknown, type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import { InvalidRequest } from "../protocol/shapes.ts";
 import type { Applied } from "../raft-log.ts";
 import { queueKey } from "../state/queues.ts";
-import { pause } from "../steps.ts";
 
 /** Messages that are encoded, or appended and applied, in one turn. */
 const sliceMessages = 512;

@@ -1,12 +1,12 @@
 import { entryBodyBytesMax } from "../../base/entry.ts";
 import type { Task } from "../../base/task.ts";
 import { type Micros, second } from "../../base/units.ts";
+import { pause } from "../../io/pause.ts";
 import type { BrokerContext } from "../context.ts";
 import { asDelivered } from "../import/apache-import.ts";
 import { aboutMessage } from "../objects.ts";
 import { decodeMessage, encodeMessage } from "../protocol/message.ts";
 import { messageEntry } from "../state/entries.ts";
-import { pause } from "../steps.ts";
 import { type Owed, OwedMessages } from "./owed-messages.ts";
 
 const retryInterval: Micros = second;

@@ -1,9 +1,9 @@
 import type { Task } from "../../base/task.ts";
 import { millisecond } from "../../base/units.ts";
+import { pause } from "../../io/pause.ts";
 import type { BrokerContext } from "../context.ts";
 import { expireEntry, trimEntry } from "../state/entries.ts";
 import { hasMessageBefore, type QueueStart } from "../state/queues.ts";
-import { pause } from "../steps.ts";
 import type { Carrier } from "./carrier.ts";
 
 /** Queues that are looked at in one turn, and at most in one entry. */

@@ -1,6 +1,7 @@
 import { type Task, wait } from "../../base/task.ts";
 import { type Micros, second } from "../../base/units.ts";
 import { anyVersion, type MetadataResult } from "../../io/metadata.ts";
+import { pause } from "../../io/pause.ts";
 import type { ClientContext } from "../client/context.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
@@ -10,7 +11,6 @@ import {
   isSwitchSet,
   setSwitch,
 } from "../metadata/switches.ts";
-import { sleep } from "../repair/copies.ts";
 import { enrolledBookies } from "./cookies.ts";
 import { Evacuation, type EvacuationOptions, type Progress } from "./evacuation.ts";
 
@@ -53,7 +53,7 @@ export function* decommission(
     yield* setSwitch(port, root, mark, false);
     throw refusal(obstacle);
   }
-  yield* sleep(clock, settleDelay);
+  yield* pause(clock, settleDelay);
   if (!(yield* evacuation.run(before))) return evacuation.progress;
   if (!(yield* isSwitchSet(port, root, mark))) throw refusal(`the decommissioning of ${id} was cancelled`);
   const paths = (yield* enrolledBookies(store)).includes(id) ? [mark, `cookies/${id}`] : [mark];

@@ -1,11 +1,12 @@
 import { forEachConcurrently, type Task, wait } from "../../base/task.ts";
 import { type Micros, second } from "../../base/units.ts";
+import { pause } from "../../io/pause.ts";
 import { type ClientContext, isClosed } from "../client/context.ts";
 import { LedgerFault } from "../fault.ts";
 import { type BookieId, type LedgerMetadata, namesBookie } from "../metadata/ledger-metadata.ts";
 import { bookieIds } from "../metadata/registration.ts";
 import { openLedgerGraceDefault } from "../repair/auditor.ts";
-import { callBookie, shareOf, sleep } from "../repair/copies.ts";
+import { callBookie, shareOf } from "../repair/copies.ts";
 import {
   keysOf,
   noPassword,
@@ -128,7 +129,7 @@ export class Evacuation {
       const { writable } = yield* bookieIds(store.port, store.root);
       const found = this.bookies.find((bookie) => writable.includes(bookie));
       if (found === undefined || clock.monotonic() >= until) return found;
-      yield* sleep(clock, retryDelay / 4);
+      yield* pause(clock, retryDelay / 4);
     }
   }
 
@@ -180,7 +181,7 @@ export class Evacuation {
       if (round.copied > 0 || remaining.size < left.length) progressAt = clock.monotonic();
       if (remaining.size > 0 && clock.monotonic() - progressAt >= this.options.patience) return false;
       left = [...remaining.keys()];
-      if (left.length > 0) yield* sleep(clock, retryDelay);
+      if (left.length > 0) yield* pause(clock, retryDelay);
     }
     return true;
   }

@@ -2,6 +2,7 @@ import { type Done, runTask, type Task, wait } from "../../base/task.ts";
 import { type Micros, mebibyte, millisecond } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
 import { rethrowBug } from "../../io/faults.ts";
+import { pause } from "../../io/pause.ts";
 import type { ClientContext, LedgerKeys } from "../client/context.ts";
 import { bookiesFor } from "../client/entry-read.ts";
 import { ReadWindow } from "../client/read-window.ts";
@@ -172,12 +173,8 @@ export function* callPatiently(
   for (let attempt = 1; ; attempt++) {
     const response = yield* callBookie(context, bookie, request);
     if (response?.status !== "ETOOMANYREQUESTS" || attempt === attemptsMax) return response;
-    yield* sleep(context.clock, busyDelay);
+    yield* pause(context.clock, busyDelay);
   }
-}
-
-export function sleep(clock: Clock, span: Micros): Task<void> {
-  return wait<void>((done) => void clock.at(clock.monotonic() + span, () => done(undefined, undefined)));
 }
 
 /** Reads an intact copy from any bookie except `excluded`. */

@@ -1,6 +1,7 @@
 import type { Task } from "../../base/task.ts";
 import { type Micros, millisecond } from "../../base/units.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
+import { pause } from "../../io/pause.ts";
 import { type ClientContext, isClosed, type LedgerKeys } from "../client/context.ts";
 import { LedgerReader } from "../client/ledger-reader.ts";
 import { recoverLedger } from "../client/recovery.ts";
@@ -22,7 +23,6 @@ import {
   type SettledLedger,
   type Share,
   shareOf,
-  sleep,
 } from "./copies.ts";
 import type { Listings } from "./listings.ts";
 import type { OpenLedgers } from "./open-ledgers.ts";
@@ -277,7 +277,7 @@ class LedgerRepair {
     let has = yield* this.entriesOf(ledger, share, bookie);
     let missing = yield* firstMissing(context.clock, metadata, share, has);
     if (missing !== undefined && isWritten) {
-      yield* sleep(context.clock, inFlightDelay);
+      yield* pause(context.clock, inFlightDelay);
       this.listed.delete(bookie);
       has = yield* this.entriesOf(ledger, share, bookie);
       missing = yield* firstMissing(context.clock, metadata, share, has);

@@ -187,7 +187,7 @@ export class GrpcProxy {
     return { status: ok, assignments };
   }
 
-  /** Tells the clients to make their next calls elsewhere, and ends their long polls. */
+  /** Asks the clients to make their next calls elsewhere, and ends their long polls. */
   stopAccepting(): void {
     this.listener.close(leaderTimeouts.msMax);
     this.routes.endPolls();

@@ -144,7 +144,7 @@ export function guardedClient(
   });
   const connection = (client as unknown as { connectionManager: ConnectionManager }).connectionManager;
   checkFields(connection);
-  // A handshake waits for a sync. A caller that probes its server notices a dead one by itself.
+  // A handshake waits for a sync. A caller that probes its server does not need this timer to detect a failure.
   boundHandshake(connection, STATES, dialled === undefined ? 0 : (sessionTimeoutMs * 2) / 3);
   failUnsentOnClose(connection, STATES, exceptions);
   wrapXids(connection);

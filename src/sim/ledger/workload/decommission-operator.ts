@@ -2,6 +2,7 @@ import { runTask, type Task } from "../../../core/base/task.ts";
 import { type Micros, second } from "../../../core/base/units.ts";
 import type { ObjectEvent } from "../../../core/io/events.ts";
 import { MetadataFault } from "../../../core/io/metadata.ts";
+import { pause } from "../../../core/io/pause.ts";
 import { enrolledBookies } from "../../../core/ledger/admin/cookies.ts";
 import { decommission } from "../../../core/ledger/admin/decommission.ts";
 import { Bookies } from "../../../core/ledger/client/bookies.ts";
@@ -9,7 +10,6 @@ import type { ClientContext } from "../../../core/ledger/client/context.ts";
 import { LedgerFault } from "../../../core/ledger/fault.ts";
 import { LedgerStore } from "../../../core/ledger/metadata/ledger-store.ts";
 import { decommissioningPath, setSwitch } from "../../../core/ledger/metadata/switches.ts";
-import { sleep } from "../../../core/ledger/repair/copies.ts";
 import { type BookieObserver, type BookieProcess, repair } from "../bookies.ts";
 import { watchCopies } from "../monitor/copy-monitor.ts";
 import type { ReplacementMonitor } from "../monitor/replacement-monitor.ts";
@@ -86,7 +86,7 @@ export class DecommissionOperator implements BookieObserver {
     const { cluster } = this.workload;
     const { world, draw } = cluster.world;
     for (let n = 0; !cluster.areFaultsOver || this.current !== undefined; n++) {
-      yield* sleep(context.clock, second + (draw(`${kind}.pause`, n) % (3 * second)));
+      yield* pause(context.clock, second + (draw(`${kind}.pause`, n) % (3 * second)));
       if (this.current === undefined && !cluster.areFaultsOver) {
         const ids = cluster.bookieIds;
         const id = world.decisions.decide(
