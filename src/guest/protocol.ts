@@ -37,6 +37,8 @@ export interface HostPlan extends ProgramPlan {
   readonly isSpared?: boolean;
   /** Set if the main module exports a handler. Each start gets a copy of `state`. */
   readonly standIn?: { readonly ports: readonly number[]; readonly state: unknown };
+  /** Set for a built-in server. `kind` is its folder in `src/guest/databases`, which defines `settings`. */
+  readonly database?: { readonly kind: string; readonly settings: unknown };
 }
 
 export interface ClientPlan extends ProgramPlan {
@@ -85,12 +87,26 @@ export interface ChildRequest {
   readonly turnMsMax: number;
 }
 
+/** A statement for a database host. Sent to the child process, it applies to the latest run. */
+export interface Query {
+  readonly host: string;
+  readonly statement: string;
+  readonly parameters: readonly unknown[];
+}
+
+export type QueryResult =
+  | { readonly value: unknown }
+  | { readonly error: { readonly message: string; readonly code?: string } };
+
 /** The child sends one message after its self-test, and one for each request. */
 export type ChildMessage =
   | { readonly type: "ready" }
   /** The request was not run: a cached module has changed, so it needs a new process. */
   | { readonly type: "stale" }
   | { readonly type: "outcome"; readonly outcome: RunOutcome }
+  | { readonly type: "answer"; readonly result: QueryResult }
+  /** The request was not run, because a database cannot start. */
+  | { readonly type: "setup"; readonly message: string }
   | { readonly type: "error"; readonly detail: string };
 
 /** Whose turn it is in the child process. */
@@ -143,8 +159,26 @@ export interface HttpExchange {
   end?: { readonly at: Micros; readonly error?: string };
 }
 
+/** An SQL statement or a Redis command, as its database saw it. Long values are truncated. */
+export interface Statement {
+  readonly kind: "statement";
+  readonly at: Micros;
+  readonly host: string;
+  /** A database host, or the name of a database file. */
+  readonly to: string;
+  /** Such as `app#2`. */
+  readonly connection: string;
+  readonly text: string;
+  readonly parameters: readonly string[];
+  /** The connections whose locks it waited for. */
+  blockers?: readonly string[];
+  /** Set once the database has a result, which may still be lost on the network. */
+  end?: { readonly at: Micros; readonly result: string; readonly isError: boolean };
+}
+
 export type TimelineEvent =
   | HttpExchange
+  | Statement
   /** The start of a write to a connection whose protocol is text, but not HTTP. */
   | {
       readonly kind: "tcp";
@@ -221,8 +255,17 @@ export interface Assertions {
   sometimes(condition: unknown, name: string): void;
 }
 
+export interface Queries {
+  /** Asks a database host directly, unaffected by network faults. @returns PostgreSQL's rows, or Redis's reply. */
+  query<Result = Record<string, unknown>[]>(
+    host: string,
+    statement: string,
+    parameters?: readonly unknown[],
+  ): Promise<Result>;
+}
+
 /** The client's view of the simulation. Faults that it injects last until it ends them. */
-export interface Simulation<Data = unknown> extends Assertions, Workloads {
+export interface Simulation<Data = unknown> extends Assertions, Queries, Workloads {
   readonly seed: number;
   /** A copy of the option `data`. */
   readonly data: Data;

@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { nodeEnvironment, nodeFlags, removeCompilerOutput } from "../guest/launch.ts";
-import type { ChildHang, ChildMessage, ChildPosition, ChildRequest } from "../guest/protocol.ts";
+import type { ChildHang, ChildMessage, ChildPosition, ChildRequest, Query } from "../guest/protocol.ts";
 import { root } from "../prod/base/invocation.ts";
 import { WorkerExit, WorkerProcess } from "../prod/base/worker-pool.ts";
 
@@ -25,7 +25,7 @@ export type Reply = ChildMessage | Death;
 export class Child {
   /** Whether it has passed its self-test. */
   isTested = false;
-  private readonly worker: WorkerProcess<ChildRequest, ChildMessage>;
+  private readonly worker: WorkerProcess<ChildRequest | Query, ChildMessage>;
   /** See `src/guest/child/status.ts`. */
   private readonly status: number;
   private stderr = "";
@@ -58,7 +58,7 @@ export class Child {
   }
 
   /** Sends the request, if any, and waits for the next message. An abort kills the process. */
-  async reply(request: ChildRequest | undefined, signal: AbortSignal): Promise<Reply> {
+  async reply(request: ChildRequest | Query | undefined, signal: AbortSignal): Promise<Reply> {
     const reply = await this.worker.ask(request, signal);
     if (!(reply instanceof WorkerExit)) return reply;
     const [position, hang] = this.closeStatus().split("\n").map(parsed) as [ChildPosition?, ChildHang?];

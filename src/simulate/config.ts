@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { Plan } from "../guest/protocol.ts";
+import type { Plan, Queries } from "../guest/protocol.ts";
 import { seedsMax } from "./environment.ts";
 import { parseFaults } from "./faults.ts";
 import { isDirectory, mountsFor, packageRoot } from "./mounts.ts";
@@ -24,7 +24,7 @@ import {
 /** Validated options. */
 export interface Config extends Launch {
   readonly plan: Plan;
-  readonly check: ((value: unknown, run: Run) => unknown) | undefined;
+  readonly check: ((value: unknown, run: Run & Queries) => unknown) | undefined;
   readonly firstSeed: number;
   readonly lastSeed: number;
   /** Whether particular seeds were asked for. Neither saved failures nor other seeds are run then. */

@@ -1,5 +1,6 @@
 /** The public types of `simulate`. */
-import type { Simulation, TimelineEvent } from "../guest/protocol.ts";
+import type { Queries, Simulation, TimelineEvent } from "../guest/protocol.ts";
+import type { DatabaseHost } from "./databases/hosts.ts";
 import type { Faults } from "./faults.ts";
 
 export interface ProgramOptions {
@@ -42,7 +43,7 @@ export interface StandInOptions extends Pick<HostOptions, "env" | "restart" | "f
 }
 
 /** A host is a plain value, so a function can build one. */
-export type Host = string | URL | HostOptions | Handler | StandInOptions;
+export type Host = string | URL | HostOptions | Handler | StandInOptions | DatabaseHost;
 
 /** Only its source is run, in the simulation, so it cannot use variables or imports from outside its body. */
 export type Client<Value, Data> = (sim: Simulation<Data>) => Value | Promise<Value>;
@@ -59,7 +60,7 @@ export interface SimulateOptions<Value = unknown, Data = undefined> {
   /** Cloned to `sim.data`. */
   readonly data?: Data;
   /** Throws if the client's result is wrong. It runs outside the simulation, also for each run of shrinking. */
-  readonly check?: (value: Value, run: Run<Value>) => unknown;
+  readonly check?: (value: Value, run: Run<Value> & Queries) => unknown;
   /** Environment variables of every process. */
   readonly env?: Environment;
   readonly faults?: Faults;
@@ -110,7 +111,7 @@ export interface Run<Value = unknown> {
   readonly starts: number;
   /** How often each kind of fault occurred. */
   readonly faults: Readonly<Record<string, number>>;
-  /** Faults, printed lines and HTTP requests. A summary retains them for its first 20 runs. */
+  /** Faults, printed lines, HTTP requests and statements. A summary retains them for its first 20 runs. */
   readonly timeline: readonly TimelineEvent[];
   /** The printed lines of the timeline, each as `host: text`. */
   readonly logs: readonly string[];

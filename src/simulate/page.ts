@@ -40,7 +40,7 @@ pre{font:13px ui-monospace,monospace;background:var(--card);border:1px solid var
 .track i,.track u{position:absolute;left:calc((var(--a) + .5)*var(--w))}
 .track i{top:7px;width:8px;height:8px;margin-left:-4px;border-radius:50%;background:currentColor}
 .track u{top:10px;height:2px;width:calc(var(--d)*var(--w));background:currentColor}
-.http .track,.tcp .track{color:var(--leads)}.http.failed .track{color:var(--apart)}.log .track{color:var(--soft)}
+.http .track,.tcp .track,.statement .track{color:var(--leads)}#events .failed .track{color:var(--apart)}.log .track{color:var(--soft)}
 </style>`;
 
 /** One self-contained HTML file: the failure, an overview of the outages, and every step in its host's lane. */
@@ -94,16 +94,27 @@ function newest(rows: readonly string[]): string[] {
 function row({ at, kind, hosts, text, event }: Step, id: number, all: readonly string[]): string {
   const columns = hosts.map((host) => all.indexOf(host)).filter((column) => column >= 0);
   const [from = 0, to = from] = columns;
-  const isMessage = kind === "http" || kind === "tcp";
+  const isMessage = kind === "http" || kind === "tcp" || kind === "statement";
   const line = isMessage ? `<u style="--a:${Math.min(from, to)};--d:${Math.abs(to - from)}"></u>` : "";
   const dots = (isMessage ? columns.slice(-1) : columns).map((column) => `<i style="--a:${column}"></i>`);
-  const failed = event.kind === "http" && (event.end?.error !== undefined || event.response === undefined);
+  const failed =
+    event.kind === "statement"
+      ? event.end?.isError !== false
+      : event.kind === "http" && (event.end?.error !== undefined || event.response === undefined);
   return `<li data-e="${id}" data-changed="${escaped(printable(details(event)))}" class="${kind}${failed ? " failed" : ""}" tabindex="0"><time>${seconds(at)}</time><div class="track">${line}${dots.join("")}</div><span>${escaped(text)}</span></li>`;
 }
 
 /** What a click on a step shows. */
 function details(event: TimelineEvent): string {
   const time = (at: number): string => `${(at / 1e6).toFixed(6)} s`;
+  if (event.kind === "statement") {
+    const { at, text, parameters, end } = event;
+    return [
+      `${time(at)} ${text}`,
+      ...(parameters.length === 0 ? [] : [`parameters: ${parameters.join(", ")}`]),
+      ...(end === undefined ? [] : [`${time(end.at)} ${end.result}`]),
+    ].join("\n");
+  }
   if (event.kind !== "http") return `${time(event.at)}${event.kind === "log" ? `, ${event.stream}` : ""}`;
   const { at, method, path, body, response, end } = event;
   return [

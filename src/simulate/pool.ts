@@ -1,9 +1,11 @@
 /** The child processes of all `simulate` calls. Idle ones are reused, and exit with this process. */
 import * as os from "node:os";
-import type { ChildRequest } from "../guest/protocol.ts";
+import { clearTimeout, setImmediate, setTimeout } from "node:timers";
+import type { ChildRequest, Query } from "../guest/protocol.ts";
 import { WorkerPool } from "../prod/base/worker-pool.ts";
 import { Child, type Reply } from "./child.ts";
 import { selfTestFailure, untestedVersion } from "./node-version.ts";
+import { OptionError } from "./values.ts";
 
 export interface Launch {
   /** For Node.js. A child is reused only with the same ones. */
@@ -15,33 +17,60 @@ export interface Launch {
 /** The simulator does not work on this version of Node.js. */
 export class SelfTestError extends Error {}
 
+/** A `check` that takes longer may be waiting for another simulation, so it stops counting as a concurrent run. */
+const judgeCountsForMs = 1_000;
 const pools = new Map<string, WorkerPool<Child>>();
 const waiting = new Set<() => void>();
 let running = 0;
 let hasWarned = false;
 
-/** @throws if the self-test fails, or with the signal's reason. */
-export async function runInChild(request: ChildRequest, launch: Launch, signal: AbortSignal): Promise<Reply> {
-  while (running >= Math.max(launch.jobs, os.availableParallelism())) await vacancy(signal);
-  signal.throwIfAborted();
-  running += 1;
-  try {
-    const key = launch.flags.join(" ");
-    const pool = pools.get(key) ?? new WorkerPool(() => new Child(launch.flags));
-    pools.set(key, pool);
-    for (;;) {
-      const reply = await pool.use(async (child) => {
+/** Sends a query to the databases of the run that has just ended. Only one may be in flight. */
+export type Ask = (query: Query) => Promise<Reply>;
+
+/**
+ * @param judge has the child to itself until it resolves.
+ * @throws if the self-test fails or a database cannot start, or with the signal's reason.
+ */
+export async function runInChild<Verdict extends object>(
+  request: ChildRequest,
+  launch: Launch,
+  signal: AbortSignal,
+  judge: (reply: Reply, ask: Ask) => Promise<Verdict>,
+): Promise<Verdict> {
+  const key = launch.flags.join(" ");
+  const pool = pools.get(key) ?? new WorkerPool(() => new Child(launch.flags));
+  pools.set(key, pool);
+  for (;;) {
+    while (running >= Math.max(launch.jobs, os.availableParallelism())) await vacancy(signal);
+    signal.throwIfAborted();
+    const verdict = await pool.use(async (child) => {
+      running += 1;
+      let isCounted = true;
+      const vacate = (): void => {
+        if (isCounted) running -= 1;
+        isCounted = false;
+        // By then, this child is idle again unless it is still being judged.
+        setImmediate(wakeWaiting);
+      };
+      let slowJudge: NodeJS.Timeout | undefined;
+      try {
         if (!child.isTested) await awaitSelfTest(child, signal);
-        const received = await child.reply(request, signal);
-        if (!isReusable(received)) child.kill();
-        return received;
-      });
-      if (reply.type !== "stale") return reply;
-    }
-  } finally {
-    running -= 1;
-    for (const wake of [...waiting]) wake();
+        const reply = await child.reply(request, signal);
+        if (!isReusable(reply)) child.kill();
+        if (reply.type === "setup") throw new OptionError(reply.message);
+        slowJudge = setTimeout(vacate, judgeCountsForMs);
+        return reply.type === "stale" ? undefined : await judge(reply, (query) => child.reply(query, signal));
+      } finally {
+        clearTimeout(slowJudge);
+        vacate();
+      }
+    });
+    if (verdict !== undefined) return verdict;
   }
+}
+
+function wakeWaiting(): void {
+  for (const wake of [...waiting]) wake();
 }
 
 function isReusable(reply: Reply): boolean {

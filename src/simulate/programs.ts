@@ -4,6 +4,7 @@ import * as path from "node:path";
 import { types } from "node:util";
 import type { ClientPlan, HostPlan, ProgramPlan } from "../guest/protocol.ts";
 import { posixPath } from "../prod/base/platform.ts";
+import { isDatabaseHost, parseDatabaseHost } from "./databases/hosts.ts";
 import { functionModule } from "./function-source.ts";
 import {
   checkedString,
@@ -45,6 +46,7 @@ export async function parseHosts(value: unknown, project: Project, metadata: num
 async function parseHost(name: string, value: unknown, project: Project): Promise<HostPlan> {
   checkHostName(name);
   const option = name.includes(".") ? `hosts["${name}"]` : `hosts.${name}`;
+  if (isDatabaseHost(value)) return { name, ...parseDatabaseHost(option, value, project) };
   const host = typeof value === "function" ? { handler: value } : value;
   const isStandIn = "handler" in Object(host);
   const fields = programFields(option, host, [

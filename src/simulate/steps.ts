@@ -6,7 +6,7 @@ import { isReported } from "../explain/story/fault-text.ts";
 import { count, took } from "../explain/story/lines.ts";
 import { sentencesOf } from "../explain/story/sentences.ts";
 import { isSmall } from "../explain/story/small-faults.ts";
-import type { HttpExchange, TimelineEvent } from "../guest/protocol.ts";
+import type { HttpExchange, Statement, TimelineEvent } from "../guest/protocol.ts";
 import { splitSegment } from "./fault-groups.ts";
 import { printable, truncated } from "./text.ts";
 
@@ -24,6 +24,7 @@ export interface Step {
 
 type Fault = Extract<TimelineEvent, { kind: "fault" }>;
 const bodyCharsMax = 40;
+const statementCharsMax = 70;
 /** A response is reported with its delay from this length on. */
 const notableDelay: Micros = 100_000;
 
@@ -33,6 +34,8 @@ export function stepsOf(timeline: readonly TimelineEvent[]): Step[] {
     if (event.kind === "fault") return faults.get(event) ?? [];
     const { at, kind, host } = event;
     if (event.kind === "http") return [{ at, kind, event, hosts: [host, event.to], ...requestText(event) }];
+    if (event.kind === "statement")
+      return [{ at, kind, event, hosts: [host, event.to], ...statementText(event) }];
     if (event.kind === "tcp") {
       const text = oneLine(`${host} > ${event.to}: ${event.text}`);
       return [
@@ -99,6 +102,19 @@ function requestText({
   return {
     text: oneLine(`${host} > ${to}: ${method} ${truncated(path, 80)}${shown(body)} -> ${result}${delay}`),
     pattern: [host, to, method, patternOf(path), response?.status, error].join(" "),
+  };
+}
+
+function statementText(statement: Statement): Pick<Step, "text" | "pattern"> {
+  const { at, to, connection, text, parameters, blockers, end } = statement;
+  const sent = truncated(text.replace(/\s+/g, " "), statementCharsMax);
+  const values = parameters.length === 0 ? "" : ` [${truncated(parameters.join(", "), bodyCharsMax)}]`;
+  const span = end === undefined || end.at === at ? "" : ` ${took(end.at - at)}`;
+  const wait = blockers === undefined ? "" : `waits${span} for ${blockers.join(", ")} -> `;
+  const delay = wait === "" && end !== undefined && end.at - at >= notableDelay ? `, after${span}` : "";
+  return {
+    text: oneLine(`${connection} > ${to}: ${sent}${values} -> ${wait}${end?.result ?? "no result"}${delay}`),
+    pattern: [to, patternOf(sent), wait === "", end?.isError && patternOf(end.result)].join(" "),
   };
 }
 

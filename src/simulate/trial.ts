@@ -1,13 +1,14 @@
 /** One run, and the verdict on it. */
 import { inspect } from "node:util";
 import type { Micros } from "../core/base/units.ts";
-import type { Failure, RunOutcome, RunRequest, TimelineEvent } from "../guest/protocol.ts";
-import type { Death } from "./child.ts";
+import type { Failure, Queries, RunOutcome, RunRequest, TimelineEvent } from "../guest/protocol.ts";
+import type { Death, Reply } from "./child.ts";
 import type { Config } from "./config.ts";
+import { withQueries } from "./databases/check-query.ts";
 import { closureHint } from "./function-source.ts";
 import { inTestContext } from "./jest.ts";
 import type { Run } from "./options.ts";
-import { runInChild } from "./pool.ts";
+import { type Ask, runInChild } from "./pool.ts";
 import { remedyFor } from "./remedies.ts";
 import { handlerHint } from "./stand-in-hints.ts";
 import { isFrame } from "./text.ts";
@@ -49,14 +50,18 @@ export function isFailed(trial: Trial): trial is FailedTrial {
 
 /** Runs a simulation and checks its result. */
 export async function runTrial(config: Config, parameters: Parameters): Promise<Trial> {
-  const first = await runOnce(config, parameters);
-  const { outcome } = first;
-  if (outcome === undefined) return first;
-  const again = config.checkDeterminism ? await runOnce(config, parameters) : first;
-  if (again.outcome === undefined) return again;
-  if (again.outcome.traceHash !== outcome.traceHash)
-    return { ...first, problem: difference(outcome, again.outcome) };
-  return { ...first, problem: first.problem ?? (await checked(config, outcome)) };
+  const first = config.checkDeterminism ? await runOnce(config, parameters) : undefined;
+  if (first !== undefined && first.outcome === undefined) return first;
+  return runOnce(config, parameters, async (trial, ask) => {
+    const { outcome, problem } = trial;
+    if (outcome === undefined) return trial;
+    if (first?.outcome !== undefined && first.outcome.traceHash !== outcome.traceHash)
+      return { ...first, problem: difference(first.outcome, outcome) };
+    return {
+      ...trial,
+      problem: problem ?? (await withQueries(ask, (query) => checked(config, outcome, query))),
+    };
+  });
 }
 
 /** A run that ended its process left no timeline. This repeats it until just before that moment. */
@@ -66,9 +71,18 @@ export async function withTimeline(config: Config, failed: FailedTrial): Promise
   return { ...failed, outcome: (await runOnce(config, { ...parameters, until: problem.at - 1 })).outcome };
 }
 
-async function runOnce(config: Config, parameters: Parameters): Promise<Trial> {
+function runOnce(
+  config: Config,
+  parameters: Parameters,
+  judge: (trial: Trial, ask: Ask) => Promise<Trial> = async (trial) => trial,
+): Promise<Trial> {
   const { plan, turnMsMax, signal } = config;
-  const reply = await runInChild({ request: { ...parameters, plan }, turnMsMax }, config, signal);
+  return runInChild({ request: { ...parameters, plan }, turnMsMax }, config, signal, (reply, ask) =>
+    judge(interpret(config, parameters, reply), ask),
+  );
+}
+
+function interpret({ plan, turnMsMax }: Config, parameters: Parameters, reply: Reply): Trial {
   if (reply.type === "death") return { parameters, outcome: undefined, problem: causeOf(reply, turnMsMax) };
   if (reply.type !== "outcome") {
     const detail = reply.type === "error" ? reply.detail : "";
@@ -122,7 +136,11 @@ function difference(first: RunOutcome, second: RunOutcome): Problem {
   };
 }
 
-async function checked({ check }: Config, outcome: RunOutcome): Promise<Problem | undefined> {
+async function checked(
+  { check }: Config,
+  outcome: RunOutcome,
+  query: Queries["query"],
+): Promise<Problem | undefined> {
   const at: Micros = outcome.returned?.at ?? outcome.simulatedMicros;
   const problem = {
     kind: "check",
@@ -131,7 +149,8 @@ async function checked({ check }: Config, outcome: RunOutcome): Promise<Problem 
     message: "The check rejected the client's result.",
   } as const;
   try {
-    const run = inTestContext(runOf(outcome));
+    const run = Object.defineProperty(inTestContext(runOf(outcome)), "query", { value: query }) as Run &
+      Queries;
     // A predicate would otherwise pass whatever it returns.
     return (await check?.(run.value, run)) === false
       ? { ...problem, detail: `check returned false for ${shown(run.value)}` }

@@ -66,6 +66,7 @@ const runElsewhere = [
   "docs/LEDGERS.md", // test/e2e/streams.test.ts
   "docs/BROKERS.md", // test/e2e/broker/quick-deployment.test.ts
   "docs/SIMULATE.md", // test/simulate/tutorial.test.ts
+  "docs/SIMULATE-DATABASES.md", // the tests of each database in test/simulate
   "docs/TUTORIAL.md", // test/simulate/tutorial.test.ts
   "docs/SCALE.md", // test/interop/bookkeeper/apache-servers.test.ts
 ];

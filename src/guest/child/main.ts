@@ -1,8 +1,9 @@
 /** The child process of `simulate`. It runs one `ChildRequest` at a time. */
 import { createRequire } from "node:module";
 import { inspect } from "node:util";
+import { DatabaseSetupError, queryDatabase } from "../databases/database.ts";
 import { haveModulesChanged } from "../modules/changes.ts";
-import type { ChildMessage, ChildRequest } from "../protocol.ts";
+import type { ChildMessage, ChildRequest, Query } from "../protocol.ts";
 import { Watchdog } from "./watchdog.ts";
 
 // `require` reads these hundreds of modules without the thread pool, which takes a fifth less time.
@@ -24,7 +25,8 @@ async function run({ request, turnMsMax }: ChildRequest): Promise<void> {
   try {
     send({ type: "outcome", outcome: await runPlan(request, (host, at) => watchdog.onTurn(host, at)) });
   } catch (error) {
-    send({ type: "error", detail: inspect(error) });
+    if (error instanceof DatabaseSetupError) send({ type: "setup", message: error.message });
+    else send({ type: "error", detail: inspect(error) });
   }
   watchdog.limit(0);
 }
@@ -36,5 +38,8 @@ process.on("disconnect", () => process.kill(process.pid, "SIGKILL"));
 watchdog.limit(selfTestMsMax);
 const detail = await selfTest().catch(inspect);
 watchdog.limit(0);
-process.on("message", (request: ChildRequest) => void run(request));
+process.on("message", (message: ChildRequest | Query) => {
+  if ("request" in message) void run(message);
+  else queryDatabase(message, (result) => send({ type: "answer", result }));
+});
 send(detail === undefined ? { type: "ready" } : { type: "error", detail });

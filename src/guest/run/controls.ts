@@ -1,6 +1,7 @@
 import { deserialize, serialize } from "node:v8";
 import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond } from "../../core/base/units.ts";
+import { createQuery } from "../databases/client-query.ts";
 import type { Guest } from "../guest.ts";
 import type { Simulation } from "../protocol.ts";
 import { createAssertions } from "./assertions.ts";
@@ -44,6 +45,7 @@ export function controlsOf(
   const methods: Omit<Simulation, "seed" | "data" | "faulty"> = {
     ...createAssertions(run, client),
     ...createWorkloads(run, client),
+    query: createQuery(run, client),
     sleep: (ms) => {
       const span = spanOf("sleep", ms);
       return new realm.Promise((resolve) => client.later(span, resolve));

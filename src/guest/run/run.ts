@@ -4,6 +4,7 @@ import { SimRun } from "../../sim/run.ts";
 import type { RunViolation } from "../../sim/scenario.ts";
 import { isNemesisKnob, knobPaths } from "../../sim/settings.ts";
 import { settleHttp2 } from "../bindings/http2.ts";
+import { openDatabases } from "../databases/database.ts";
 import { resetSharedBuffers } from "../process/shared-buffers.ts";
 import { routeHooks } from "../process/thread-hooks.ts";
 import type { RunOutcome, RunRequest } from "../protocol.ts";
@@ -25,6 +26,7 @@ export async function runPlan(
   const { plan, seed, decisions = "record", until, ...attempt } = request;
   const state = new RunState(plan, attempt.duration ?? plan.duration, onTurn);
   const { timeline } = state;
+  await openDatabases(state);
   const run = new SimRun(scenarioOf(state), seed, {
     ...attempt,
     decisions: attempt.faultKinds === undefined ? decisions : "record",

@@ -5,6 +5,7 @@ import type { Clock } from "../../core/io/clock.ts";
 import type { CrashKind } from "../../sim/machines.ts";
 import type { SimNode } from "../../sim/scenario.ts";
 import { calmSettings } from "../../sim/settings.ts";
+import { findDatabase } from "../databases/database.ts";
 import { describeUnsynced } from "../files/binding.ts";
 import type { GuestEvents, Host } from "../guest.ts";
 import type { GuestProcess } from "../process/guest-process.ts";
@@ -81,7 +82,9 @@ export class Supervisor {
   }
 
   private startProgram(guest: GuestProcess): void {
-    const { source, standIn } = this.plan;
+    const { source, standIn, name } = this.plan;
+    const database = findDatabase(name);
+    if (database !== undefined) return guest.start(source, (exports) => database.start(guest, exports));
     if (standIn === undefined) return guest.start();
     this.standInState = guest.realm.adopt(deserialize(serialize(standIn.state)));
     guest.start(source, ({ default: handler }) =>
@@ -105,6 +108,7 @@ export class Supervisor {
     const { run, host } = this;
     this.isListening = false;
     if (guest !== undefined) run.retire(guest);
+    findDatabase(this.plan.name)?.ended(how);
     const unsynced = how === "power" && host !== undefined ? describeUnsynced(host) : undefined;
     if (unsynced !== undefined) run.timeline.note(this.plan.name, `had not synced ${unsynced}`);
   }

@@ -1,5 +1,5 @@
 import type { Micros } from "../../core/base/units.ts";
-import type { HttpExchange, RunOutcome, TimelineEvent } from "../protocol.ts";
+import type { HttpExchange, RunOutcome, Statement, TimelineEvent } from "../protocol.ts";
 
 /** Older logs and requests are dropped when there are twice this many events. */
 const eventsKept = 10_000;
@@ -27,10 +27,15 @@ export class Timeline {
     answers: 0,
     successes: 0,
   };
-  private readonly now: () => Micros;
+  /** The hosts whose traffic is recorded as statements. */
+  readonly databases: Set<string> = new Set();
+  readonly now: () => Micros;
   private events: TimelineEvent[] = [];
   /** Kept apart, so that they do not displace the other events. */
-  private writes: TimelineEvent[] = [];
+  private readonly writes: TimelineEvent[] = [];
+  private readonly statements: TimelineEvent[] = [];
+  /** How many connections to databases each host has opened. */
+  private readonly connections = new Map<string, number>();
 
   constructor(now: () => Micros) {
     this.now = now;
@@ -38,7 +43,7 @@ export class Timeline {
 
   /** In the order of time. */
   all(): TimelineEvent[] {
-    return [...this.events, ...this.writes].sort((a, b) => a.at - b.at);
+    return [...this.events, ...this.writes, ...this.statements].sort((a, b) => a.at - b.at);
   }
 
   log(host: string, stream: "stdout" | "stderr", line: string): void {
@@ -61,9 +66,19 @@ export class Timeline {
   }
 
   wrote(host: string, to: string, text: string): void {
-    if (this.writes.push({ kind: "tcp", at: this.now(), host, to, text }) < 2 * eventsKept) return;
-    this.writes = this.writes.slice(eventsKept);
-    this.dropped += eventsKept;
+    if (this.databases.has(host) || this.databases.has(to)) return;
+    this.addApart(this.writes, { kind: "tcp", at: this.now(), host, to, text });
+  }
+
+  /** The caller completes the statement in place. */
+  statement(statement: Statement): void {
+    this.addApart(this.statements, statement);
+  }
+
+  nameConnection(host: string): string {
+    const number = (this.connections.get(host) ?? 0) + 1;
+    this.connections.set(host, number);
+    return `${host}#${number}`;
   }
 
   listened(host: string, port: number): void {
@@ -111,6 +126,10 @@ export class Timeline {
   created(host: string, directory: string): void {
     for (const entry of this.missingPaths)
       if (`${entry}/`.startsWith(`${host}: ${directory}/`)) this.missingPaths.delete(entry);
+  }
+
+  private addApart(events: TimelineEvent[], event: TimelineEvent): void {
+    if (events.push(event) >= 2 * eventsKept) this.dropped += events.splice(0, eventsKept).length;
   }
 
   private add(event: TimelineEvent): void {
