@@ -83,6 +83,8 @@ export interface Bookie extends Server {
   /** `unknown` while the metadata cannot be read. */
   readonly registration: "writable" | "read-only" | "absent" | "unknown";
   readonly isDecommissioning: boolean;
+  /** For how long it has been registered as writable. It includes the skew of the metadata leader's clock. */
+  readonly writableForMs?: number | undefined;
 }
 
 /** The ledger fragments that have the same bookies, quorums and state. */

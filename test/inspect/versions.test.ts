@@ -96,6 +96,21 @@ describe("the status of an upgrade", () => {
     expect(codes(5)).to.deep.equal(["hold-too-late"]);
   });
 
+  it("gives old write proxies time to use a returned bookie before the next one stops", () => {
+    const quorums = { ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 2 };
+    const current = reporting(serverAt("write-proxy", "p:1"), { quorums });
+    const reasons = (proxy, writableForMs: number) => {
+      const cluster = clusterOf([bookieOf(0), { ...bookieOf(1), writableForMs }, bookieOf(2)], []);
+      const namespaces = [{ path: "/s", metadata: cluster.metadata, root: cluster.root, servers: [proxy] }];
+      return verdictOf(snapshotOf({ bookieClusters: [cluster], namespaces }), [bookieOf(0).name]).reasons;
+    };
+    for (const proxy of [old(current), reporting(current, { version: "0.1.0" })]) {
+      expect(reasons(proxy, 550).join()).to.contain("has just returned");
+      expect(reasons(proxy, 5_000)).to.deep.equal([]);
+    }
+    expect(reasons(current, 550)).to.deep.equal([]);
+  });
+
   it("waits for a broker that is rebuilding its index", () => {
     const snapshot = withServers([leader, second, reporting(third, { broker: { indexGaps: 1 } })]);
     expect(verdictOf(snapshot, ["n1"]).reasons.join()).to.contain("n2 is rebuilding");

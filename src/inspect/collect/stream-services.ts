@@ -191,12 +191,14 @@ export class StreamServices {
         (await session.run(readBookie(session.port, root, name)))?.address ??
         earlier?.find((bookie) => bookie.name === name)?.addresses[0] ??
         (/:\d+$/.test(name) ? name : undefined);
+      const registered = await session.stat(`${root}/available/${name}`);
       return {
         role: "bookie",
         name,
         addresses: address === undefined ? [] : [address],
         registration: writable.includes(name) ? "writable" : readOnly.includes(name) ? "read-only" : "absent",
         isDecommissioning: leaving.includes(name),
+        writableForMs: registered && Date.now() - registered.createdAt,
       };
     };
     const names = [...new Set([...writable, ...readOnly, ...enrolled])].sort();

@@ -1,8 +1,18 @@
 import { arrangeEnsemble, hasAckQuorums } from "../../core/ledger/client/placement.ts";
 import { type Quorums, writeSet } from "../../core/ledger/client/schedule.ts";
-import { type Bookie, type BookieCluster, isObserved, type Placement, type Server } from "../snapshot.ts";
+import {
+  type Bookie,
+  type BookieCluster,
+  isObserved,
+  type Placement,
+  type Server,
+  serverVersion,
+} from "../snapshot.ts";
 import { isWritable, underReplicated, unfitBookie } from "./condition.ts";
 import { called, counted } from "./wording.ts";
+
+/** Writers look for a returned bookie every 2 s. Those of 0.2 and 0.3 may stop looking once a second bookie is gone. */
+const rejoinTimeMs = 4_000;
 
 /** Whether a write proxy can form an ensemble. It may include absent bookies, but never lowers its quorums. */
 export function canStartSegments(quorums: Quorums, writable: number, enrolled: number): boolean {
@@ -46,6 +56,10 @@ export function* bookieObstacles(
   if (failing.length > 0) return;
   const writable = new Set(others.filter(isWritable).map(({ name }) => name));
   if (writable.size === 0) return yield `No other bookie of ${root} is writable.`;
+  if (proxies.some((proxy) => ["0.2", "0.3"].includes(serverVersion(proxy) ?? "")))
+    for (const bookie of others)
+      if (Math.abs(bookie.writableForMs ?? rejoinTimeMs) < rejoinTimeMs)
+        yield `${called(bookie)} has just returned, and write proxies before 0.4 may not use it yet.`;
   const candidates = segmentCandidates(servers);
   for (const { report } of proxies.filter((proxy) => !isObserved(proxy))) {
     const { quorums, unreachable = [] } = report ?? {};
