@@ -11,7 +11,7 @@ export const brokerDrain: Scenario = {
   roles: { broker: 3, names: 1 },
   rolesMin: { broker: 3, names: 1 },
   createService: brokersWithPlannedStops,
-  duration: 20 * second,
+  duration: 40 * second,
   budget: "recoverable",
   workload: noWorkload,
   faults: {

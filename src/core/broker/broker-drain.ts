@@ -18,8 +18,6 @@ export interface BrokerDrainOptions {
   register(): void;
 }
 
-/** How long a transfer waits for the writes in flight, whose outcome it would make unknown. */
-const settleTimeMax: Micros = 500 * millisecond;
 const transferTimeMax: Micros = 4 * second;
 /** The head start of the successor's registration. */
 const registrationLead: Micros = 100 * millisecond;
@@ -68,7 +66,8 @@ export class BrokerDrain implements Drainable {
   private *transfer(group: BrokerGroup): Task<void> {
     const { clock, broker } = this.options;
     broker.isHandingOver = true;
-    yield* waitWhile(clock, settleTimeMax, () => broker.isWriting);
+    // A transfer would make the outcome of the writes in flight unknown. New requests are held meanwhile.
+    yield* waitWhile(clock, holdTimeMax, () => broker.isWriting);
     let isPending = true;
     group.handOver(() => {
       isPending = false;

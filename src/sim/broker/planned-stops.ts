@@ -1,6 +1,7 @@
 import { type Task, wait } from "../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { defaultCapacity } from "../../core/broker/capacity.ts";
+import { responseCodes } from "../../core/broker/protocol/codes.ts";
 import type { MachineAddress } from "../scenario.ts";
 import type { CreateService, ServiceWorld } from "../service.ts";
 import { BrokerGroups } from "./brokers.ts";
@@ -11,6 +12,7 @@ import { produceWithCachedRoute, routeCacheTime, type SendResult } from "./workl
 import { BrokerClient } from "./workload/client.ts";
 
 const latencyMax: Micros = second;
+const slowSyncs = { "disk.syncMin": 350 * millisecond, "disk.syncMax": 600 * millisecond };
 const slowPause: Micros = 1_200 * millisecond;
 /** How long a broker may stay after its last send, plus three of its producers' pauses, and when its whole group stops. */
 const lingerMax: Micros = 3 * second;
@@ -20,7 +22,7 @@ const recoveryTime: Micros = 1_500 * millisecond;
 
 /**
  * An operator restarts brokers under producers that cache their routes. There are no other faults, so every send must
- * succeed promptly, except just after a kill or a stop of the whole group.
+ * succeed promptly, except with slow disks, and just after a kill or a stop of the whole group.
  */
 class PlannedStops extends BrokerGroups {
   private readonly world: ServiceWorld;
@@ -32,6 +34,8 @@ class PlannedStops extends BrokerGroups {
   private availableFrom: Micros = Number.POSITIVE_INFINITY;
   /** Producers send without pauses while leadership moves. */
   private busyUntil: Micros = 0;
+  /** Sends from this time on may be refused or late, but a broker knows their outcome. */
+  private slowStopFrom: Micros = Number.POSITIVE_INFINITY;
   private isOperating = true;
   readonly restWithin: Micros = 30 * second;
 
@@ -72,6 +76,8 @@ class PlannedStops extends BrokerGroups {
     const completed = ({ sequence, sentAt, response }: SendResult): void => {
       const [send, latency] = [`send ${sequence} to ${topic}`, world.now() - sentAt];
       if (response.fields["quorumlogForwarded"] !== undefined) world.world.count("send-forwarded");
+      if (sentAt >= this.slowStopFrom && response.code === responseCodes.systemError)
+        this.fail(`${send} has an unknown outcome after a planned stop with slow disks`);
       if (sentAt < this.availableFrom) return;
       if (response.code !== 0) this.fail(`${send} fails with ${codeName(response.code)}`);
       else if (latency > latencyMax) this.fail(`${send} takes ${Math.round(latency / millisecond)} ms`);
@@ -107,9 +113,10 @@ class PlannedStops extends BrokerGroups {
       this.busyUntil = world.now() + 500 * millisecond;
       yield* operator.pause(300 * millisecond);
       const leader = this.machines.find(({ node }) => this.run.brokers.get(node)?.isServing());
-      const action = round === 0 ? "leader" : operator.dice.pick(["leader", "leader", "any", "kill", "all"]);
+      const action = round === 0 ? "leader" : operator.dice.pick(["slow", "slow", "any", "kill", "all"]);
       if (leader === undefined) this.fail("the group has no leader");
       else if (action === "all") yield* this.stopAll();
+      else if (action === "slow") yield* this.restartWithSlowDisks(leader);
       else if (action === "kill") yield* this.kill(leader);
       else yield* this.restart(action === "leader" ? leader : operator.dice.pick(this.machines));
       yield* operator.pause(500 * millisecond);
@@ -152,6 +159,23 @@ class PlannedStops extends BrokerGroups {
       this.fail(`${machine.node} stays in the route while it stops`);
     if (exitedAt > Math.max(from, lastSendAt) + lingerMax + 3 * (this.longestPause.get(address) ?? 0))
       this.fail(`${machine.node} stays after its clients have left`);
+  }
+
+  private *restartWithSlowDisks(machine: MachineAddress): Task<void> {
+    const { world, operator } = this;
+    const { settings } = world.world;
+    const usual = { "disk.syncMin": settings["disk.syncMin"], "disk.syncMax": settings["disk.syncMax"] };
+    this.availableFrom = Number.POSITIVE_INFINITY;
+    Object.assign(settings, slowSyncs);
+    // Until the leader has measured the other disks, it may blame its own and hand over.
+    yield* operator.pause(2 * second);
+    this.slowStopFrom = world.now();
+    yield* operator.pause(second);
+    yield* this.cycle([machine]);
+    this.slowStopFrom = Number.POSITIVE_INFINITY;
+    Object.assign(settings, usual);
+    yield* operator.pause(2 * recoveryTime);
+    this.availableFrom = world.now();
   }
 
   private *stopAll(): Task<void> {

@@ -407,7 +407,7 @@ export class BookieNode {
     const clients = [...this.connections];
     return {
       stopAccepting: () => {
-        for (const { connection } of clients) connection.pause();
+        for (const client of clients) client.stopReading();
       },
       isBusy: () => clients.some(({ addsInFlight }) => addsInFlight > 0),
     };

@@ -40,6 +40,7 @@ export class BookieConnection implements AcceptedEvents {
   /** The outstanding requests that add an entry. */
   addsInFlight = 0;
   private isV2 = false;
+  private isDraining = false;
   private open = true;
   /** The client has half-closed the connection and is waiting for its responses. */
   private ending = false;
@@ -133,6 +134,12 @@ export class BookieConnection implements AcceptedEvents {
     this.unsent.push(frame);
   }
 
+  /** The bookie is stopping. The requests that were read are still answered. */
+  stopReading(): void {
+    this.isDraining = true;
+    this.connection.pause();
+  }
+
   drained(): void {
     let sent = 0;
     for (const frame of this.unsent) {
@@ -141,7 +148,7 @@ export class BookieConnection implements AcceptedEvents {
     }
     this.unsent.splice(0, sent);
     if (this.unsent.length > 0) return;
-    this.connection.resume();
+    if (!this.isDraining) this.connection.resume();
     this.reads.advance();
     if (this.ending) this.endWhenAnswered();
   }
