@@ -44,7 +44,6 @@ interface Holder extends Znode {
 export interface StreamLocksOptions {
   readonly ports: StreamPorts;
   readonly metadata: Metadata;
-  readonly namespace: string;
   /** This proxy's address for clients: `host:port`. */
   readonly self: string;
   /** Called after this proxy has deleted the lock of an owner that a client could not reach. */
@@ -104,7 +103,7 @@ export class StreamLocks {
 
   private *create(stream: string, mark: string, isRetry: boolean): Task<string> {
     const { metadata, ports, self } = this.options;
-    const [parent, prefix] = [`${this.partitionPath(stream)}/lock`, lockPrefix(self) + mark];
+    const [parent, prefix] = [`${ports.store.pathOf(stream)}/lock`, lockPrefix(self) + mark];
     if (isRetry) {
       // A lock whose response was lost would keep Apache's writers out for as long as this session lasts.
       yield* ports.store.sync();
@@ -118,17 +117,13 @@ export class StreamLocks {
     );
   }
 
-  private partitionPath(stream: string): string {
-    return `${this.options.namespace}/${stream}/<default>`;
-  }
-
   private *read(path: string): Task<Znode> {
     return yield* wait<Znode>((done) => this.options.metadata.get(path, done));
   }
 
   /** @returns the oldest lock; undefined if that is `own`. */
   private *findHolder(own: StreamLock): Task<Holder | undefined> {
-    const parent = `${this.partitionPath(own.stream)}/lock`;
+    const parent = `${this.options.ports.store.pathOf(own.stream)}/lock`;
     const names = yield* wait<readonly string[]>((done) => this.options.metadata.children(parent, done));
     const [oldest] = names.toSorted((a, b) => (a.slice(-sequenceDigits) < b.slice(-sequenceDigits) ? -1 : 1));
     if (oldest === undefined) throw lostLockFault(own.stream);
@@ -148,7 +143,7 @@ export class StreamLocks {
     const { stream } = own;
     if ((yield* this.hasTenure(own, holder)) && (yield* this.isResponsive(holder))) return false;
     // Also change the version of the segment list, so that an owner that is alive cannot race with the recovery.
-    const path = `${this.partitionPath(stream)}/ledgers`;
+    const path = `${ports.store.pathOf(stream)}/ledgers`;
     const { data, stat } = yield* this.read(path);
     yield* wait((done) =>
       metadata.multi(

@@ -160,14 +160,13 @@ export class ProxyServer {
       await wait.forMetadata(cluster.metadata, cluster.servers);
       await this.waitForBinding();
       const ports = await wait.until("waiting for the metadata servers of the bookies", () => cluster.open());
-      const { metadata, namespace, turns } = cluster;
+      const { metadata, turns } = cluster;
       const self = joinAddress(host, proxyOptions.port);
       const contained = logContained(this.logger);
       const report = (error: unknown): void => contained(error, "the write proxy's gRPC service");
       const proxy = new WriteProxy({
         ports: { ...ports, tasks: this.monitor.tasks },
         metadata,
-        namespace,
         config,
         limits,
         self,

@@ -43,7 +43,7 @@ class ProxyMachine implements SimNode {
     const { metadata } = stream;
     const { config, proxy: limits } = run.settings;
     const onTakeover = (name: string, owner: string): void => run.onDeposed?.(name, owner);
-    this.proxy = new WriteProxy({ ports: stream, metadata, namespace, config, limits, self, onTakeover });
+    this.proxy = new WriteProxy({ ports: stream, metadata, config, limits, self, onTakeover });
     this.monitor = new ProxyMonitor(stream, self, this.proxy, calmSince);
     metadata.onSession((state) => {
       if (state !== "expired") return;
