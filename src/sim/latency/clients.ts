@@ -44,7 +44,7 @@ export function* useLog(
   let delivered: Done<void> | undefined;
   connect().tail(
     first + 1,
-    {},
+    { target: "follower" },
     {
       entries: ({ length }) => length > 0 && delivered?.(undefined, undefined),
       failed: (error) => delivered?.(error, undefined),

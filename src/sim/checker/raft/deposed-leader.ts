@@ -10,6 +10,8 @@ import type { ClusterModel, Member } from "../model/cluster-model.ts";
  * in flight: a nemesis delays a transfer request by up to 2.5 s.
  */
 const deposedWithin: Micros = 4 * second;
+/** The documented limit of what measured delays add to a timeout. */
+const extensionMax: Micros = 3 * second;
 
 /**
  * A leader steps down within a bounded time after a majority has moved to newer terms, even if it hears
@@ -82,7 +84,8 @@ export class DeposedStepsDown implements Checker {
   private failOverdue(at: Micros): void {
     for (const [member, since] of this.deposed) {
       const { node, term, group } = member;
-      const extra = (this.extensions.get(member) ?? 0) + (this.configured.get(node) ?? 0);
+      const extra =
+        Math.min(this.extensions.get(member) ?? 0, extensionMax) + (this.configured.get(node) ?? 0);
       if (at - since <= deposedWithin + extra) continue;
       this.report.fail({
         checker: this.name,

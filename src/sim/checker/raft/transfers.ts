@@ -1,10 +1,12 @@
 import type { NodeId } from "../../../core/base/brand.ts";
-import type { Micros } from "../../../core/base/units.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
 import type { AppendEvent, RoleEvent, TraceEvent, TraceKind, TransferEvent } from "../../../core/io/trace.ts";
 import { simulatedLimits } from "../../log/core-node.ts";
 import type { Checker, Report } from "../checker.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
+/** A node extends its transfer timeout for slow syncs, but never beyond this. */
+const timeoutMax: Micros = 20 * second;
 /** The transfer timeout on the slowest clock, plus time for a heartbeat to notice that it has expired. */
 const openMax = ({ timeout }: OpenTransfer): Micros => timeout * 1.2 + 2 * simulatedLimits.heartbeatInterval;
 
@@ -73,7 +75,14 @@ export class ValidTransfer implements Checker {
     if (event.change === "begun") {
       if (open?.termEnded === true) this.failUnreported(member, open);
       const { to, term, timeout = simulatedLimits.transferTimeout } = event;
-      this.open.set(member, { to, term, timeout, since: at, sent: false, termEnded: false });
+      this.open.set(member, {
+        to,
+        term,
+        timeout: Math.min(timeout, timeoutMax),
+        since: at,
+        sent: false,
+        termEnded: false,
+      });
     } else if (event.change === "sent") {
       if (open !== undefined) open.sent = true;
       const target = member.group.member(event.to);
