@@ -12,12 +12,25 @@ export const nodeFlags: readonly string[] = [
   "--no-flush-bytecode",
   // Compiling and collecting on other threads costs more CPU time, which other seeds could use.
   "--single-threaded",
-  // The young generation would soon grow to this size, after many small collections.
-  "--min-semi-space-size=16",
-  // A process that soon restarts is then collected before it has been copied to the old generation.
-  "--max-semi-space-size=64",
-  "--initial-old-space-size=256",
+  ...generationFlags(Number.POSITIVE_INFINITY),
 ];
+
+/** Overrides `nodeFlags` for a limited heap. */
+export function heapFlags(heapMiB: number): readonly string[] {
+  return [`--max-old-space-size=${heapMiB}`, ...generationFlags(heapMiB)];
+}
+
+/** The sizes stay well below the limit, or the engine could reach it before it has collected the garbage. */
+function generationFlags(heapMiB: number): readonly string[] {
+  const youngMiB = Math.min(64, Math.floor(heapMiB / 16));
+  return [
+    // The young generation would soon grow to this size, after many small collections.
+    `--min-semi-space-size=${Math.min(16, youngMiB)}`,
+    // A process that soon restarts is then collected before it has been copied to the old generation.
+    `--max-semi-space-size=${youngMiB}`,
+    `--initial-old-space-size=${4 * youngMiB}`,
+  ];
+}
 
 /** The engine reads the locale once per process, so guests cannot have their own. */
 export const nodeEnvironment: Readonly<Record<string, string>> = { TZ: "UTC", LC_ALL: "en_US.UTF-8" };

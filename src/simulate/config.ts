@@ -1,5 +1,6 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
+import { heapFlags } from "../guest/launch.ts";
 import type { Plan, Queries } from "../guest/protocol.ts";
 import { seedsMax } from "./environment.ts";
 import { parseFaults } from "./faults.ts";
@@ -68,8 +69,7 @@ export async function parseOptions(value: unknown, file: string): Promise<Config
     keepsRegressions: flagOf("regressions", options["regressions"] ?? true),
     checkDeterminism: flagOf("checkDeterminism", options["checkDeterminism"] ?? false),
     turnMsMax: Math.floor(secondsOf("watchdogSeconds", options["watchdogSeconds"] ?? 10, daySeconds) / 1_000),
-    flags:
-      heapMiB === undefined ? [] : [`--max-old-space-size=${integerOf("heapMiB", heapMiB, 64, 1_048_576)}`],
+    flags: heapMiB === undefined ? [] : heapFlags(integerOf("heapMiB", heapMiB, 64, 1_048_576)),
     signal: signal as AbortSignal,
     plan: await planOf(options, file),
   };
