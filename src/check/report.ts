@@ -16,7 +16,9 @@ export class Report {
     this.count(outcome);
     if (outcome.failed === 0) return;
     const replay = `FAILED ${name}\n  ${replayCommand(action)}`;
-    this.replays.push(replay);
+    // CI services often keep only the end of a long log.
+    const error = /\b\w*Error\b.{0,200}/.exec(outcome.output)?.[0];
+    this.replays.push(error === undefined ? replay : `${replay}\n  ${error}`);
     console.log(`\n${replay}\n${outcome.output.trim()}\n`);
   }
 
