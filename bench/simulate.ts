@@ -1,6 +1,8 @@
 import * as os from "node:os";
 import { parseArgs } from "node:util";
 import { realRate, restartMs, simulatedRate, tutorialSeconds } from "./simulate/measurements.ts";
+import { findPostgres } from "#simulate/databases/postgres-installation";
+import { transfersBugSeconds, transfersSeedCost } from "./simulate/transfers.ts";
 import { median, round } from "./support/figures.ts";
 import { table } from "./support/table.ts";
 
@@ -39,7 +41,7 @@ export async function benchmark(args: readonly string[]): Promise<number> {
     return 0;
   }
   const [restarts, requests] = options.short ? [10, 500] : [200, 10_000];
-  const measurements: readonly (readonly [name: string, unit: string, measure: () => Promise<number>])[] = [
+  const measurements: (readonly [name: string, unit: string, measure: () => Promise<number>])[] = [
     ["restart and one request", "ms of CPU", () => restartMs(restarts)],
     ["fetch, simulated", "requests per CPU-second", () => simulatedRate("fetch", requests)],
     ["fetch, real", "requests per CPU-second", () => realRate("fetch", requests)],
@@ -47,6 +49,13 @@ export async function benchmark(args: readonly string[]): Promise<number> {
     ["node:http, real", "requests per CPU-second", () => realRate("http", requests)],
     ["tutorial: find and shrink", "s", tutorialSeconds],
   ];
+  if (!process.env["QUORUMLOG_POSTGRES_BIN"] && findPostgres() === undefined)
+    process.stderr.write("Skipping the PostgreSQL tutorial, because no server is installed.\n");
+  else {
+    measurements.push(["PostgreSQL tutorial: one seed", "s of CPU", () => transfersSeedCost(options.short ? 1 : 20)]);
+    for (const bug of options.short ? [] : (["lost update", "repeated payment"] as const))
+      measurements.push([`PostgreSQL tutorial: find and shrink the ${bug}`, "s", () => transfersBugSeconds(bug)]);
+  }
   const [load = 0] = os.loadavg();
   const rows = measurements.map(([name, unit, measure]) => ({
     name,

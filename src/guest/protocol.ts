@@ -65,7 +65,11 @@ export interface Plan {
   readonly nemesis: NemesisPlan;
   /** The hosts of the faults that name some. */
   readonly targets?: { readonly [fault in NemesisFault]?: readonly string[] };
+  /** Probabilities above 0. */
+  readonly databaseFaults?: { readonly [fault in DatabaseFault]?: number };
 }
+
+export type DatabaseFault = "postgres.resetAfterCommit" | "postgres.tooManyConnections";
 
 /** One run. The optional fields are those of the shrinker's `Attempt`. */
 export interface RunRequest {

@@ -1,9 +1,9 @@
 import { millisecond, second } from "../core/base/units.ts";
-import type { HostPlan, Plan } from "../guest/protocol.ts";
+import type { DatabaseFault, HostPlan, Plan } from "../guest/protocol.ts";
 import type { NemesisFault } from "../sim/nemesis/catalogue.ts";
 import type { NemesisPlan } from "../sim/nemesis/plan.ts";
 import { type FaultRanges, type KnobPath, knobPaths, knobs, parseKnob } from "../sim/settings.ts";
-import { fieldsOf, invalid, listOf, OptionError } from "./values.ts";
+import { type Fields, fieldsOf, invalid, listOf, OptionError } from "./values.ts";
 
 /** Simulated time, such as `"250ms"` or `"3s"`. */
 export type Duration = `${number}${"us" | "ms" | "s" | "m" | "h"}` | 0;
@@ -102,20 +102,30 @@ export interface Faults
   extends RepeatedFaults,
     Settings<typeof randomFaults | typeof shares | typeof counts, number>,
     Settings<typeof times, Duration>,
-    Settings<typeof sizes, Size> {}
+    Settings<typeof sizes, Size> {
+  /** The probability that PostgreSQL commits a transaction, and the connection breaks before the response. */
+  readonly "postgres.resetAfterCommit"?: number;
+  /** The probability that PostgreSQL rejects a new connection with error 53300. */
+  readonly "postgres.tooManyConnections"?: number;
+}
+
+const databaseFaultNames: readonly DatabaseFault[] = [
+  "postgres.resetAfterCommit",
+  "postgres.tooManyConnections",
+];
 
 /** With these, each fault has an effect on its own, and hosts are up most of the time. */
 const defaults: FaultRanges = { "disk.survive": [0, 1], "process.downMax": 500 * millisecond };
 const clockJumpMax = 10 * second;
 
 /** A host or a metadata server. */
-type Machine = Pick<HostPlan, "name" | "isSpared">;
+type Machine = Pick<HostPlan, "name" | "isSpared" | "database">;
 
 /** @throws OptionError */
 export function parseFaults(
   value: unknown,
   all: readonly Machine[],
-): Pick<Plan, "faults" | "nemesis" | "targets"> {
+): Pick<Plan, "faults" | "nemesis" | "targets" | "databaseFaults"> {
   const given = fieldsOf("faults", value);
   const foreign = knobPaths.find((path) => path in given && !settings.includes(path));
   if (foreign !== undefined) {
@@ -124,11 +134,11 @@ export function parseFaults(
     throw new OptionError(`faults["${foreign}"] is not available here${why}.`);
   }
   for (const [group, nested] of Object.entries(given)) {
-    if (!settings.some((path) => path.startsWith(`${group}.`))) continue;
+    if (![...settings, ...databaseFaultNames].some((path) => path.startsWith(`${group}.`))) continue;
     const [key = "…"] = Object.keys(Object(nested));
     throw new OptionError(`Settings in faults are not nested: write "${group}.${key}" as one key.`);
   }
-  fieldsOf("faults", given, [...Object.keys(repeated), ...settings]);
+  fieldsOf("faults", given, [...Object.keys(repeated), ...settings, ...databaseFaultNames]);
   const nemesis: NemesisPlan = {};
   const targets: { [fault in NemesisFault]?: readonly string[] } = {};
   // In a fixed order, so that reordering the options does not change the runs.
@@ -154,7 +164,24 @@ export function parseFaults(
     given[path] === undefined ? [] : [[path, rangeOf(path, given[path])]],
   );
   const jumps = "clockJump" in nemesis ? { "clock.jumpMax": clockJumpMax } : {};
-  return { faults: { ...defaults, ...jumps, ...Object.fromEntries(ranges) }, nemesis, targets };
+  return {
+    faults: { ...defaults, ...jumps, ...Object.fromEntries(ranges) },
+    nemesis,
+    targets,
+    ...parseDatabaseFaults(given, all),
+  };
+}
+
+function parseDatabaseFaults(given: Fields, machines: readonly Machine[]): Pick<Plan, "databaseFaults"> {
+  const enabled = databaseFaultNames.flatMap((name) => {
+    // Any setting whose unit is a probability serves to parse it.
+    const probability = knobOf(`faults["${name}"]`, "network.reset", given[name] ?? 0);
+    if (probability === 0) return [];
+    if (machines.some(({ database, isSpared }) => database?.kind === "postgres" && !isSpared))
+      return [[name, probability]];
+    throw new OptionError(`faults["${name}"] needs a postgres() host that does not have \`faults: false\`.`);
+  });
+  return enabled.length === 0 ? {} : { databaseFaults: Object.fromEntries(enabled) };
 }
 
 function parseSchedule(
@@ -178,8 +205,11 @@ function parseSchedule(
 }
 
 /** Whether the plan asks for any fault. */
-export function hasFaults({ faults, nemesis }: Plan): boolean {
-  return Object.keys(nemesis).length > 0 || randomFaults.some((path) => (faults[path] ?? 0) !== 0);
+export function hasFaults({ faults, nemesis, databaseFaults }: Plan): boolean {
+  return (
+    Object.keys({ ...nemesis, ...databaseFaults }).length > 0 ||
+    randomFaults.some((path) => (faults[path] ?? 0) !== 0)
+  );
 }
 
 function detailsOf(fault: NemesisFault, machines: number): object {

@@ -1,6 +1,18 @@
 /** What to do about each feature that is not simulated. The first pattern that matches its name applies. */
 const remedies: readonly (readonly [feature: RegExp, remedy: string])[] = [
   [
+    /^the real clock in PostgreSQL/,
+    "A result holds the real time. Write now() instead of passing the string 'now', also in SQL that a function assembles.",
+  ],
+  [/^the invalid .* in PostgreSQL/, "Use a number of milliseconds, or a duration such as '5s'."],
+  [/lock_timeout .* in PostgreSQL/, "Use SET LOCAL and handle the error in the service, or use NOWAIT."],
+  [/^ALTER SYSTEM/, "Pass the parameter in the option `settings` of postgres()."],
+  [/^COPY with/, "Use COPY FROM STDIN or COPY TO STDOUT."],
+  [
+    / in PostgreSQL$/,
+    "It depends on real time, real randomness or the outside world, so a seed could not repeat it. Skip it in a simulation, for example with a variable in `env`.",
+  ],
+  [
     /native addon/,
     "Native code cannot run in a simulation. Use the package's JavaScript or WebAssembly backend, or a package that has one, such as bcryptjs for bcrypt.",
   ],

@@ -77,9 +77,17 @@ export async function replaySaved(
 }
 
 /** Adding a stand-in or changing an interval does not make a saved run invalid. */
-function setupHash({ hosts, metadata, faults, nemesis, targets }: Plan): string {
+function setupHash({ hosts, metadata, faults, nemesis, targets, databaseFaults }: Plan): string {
   const exposed = hosts.filter(({ isSpared }) => isSpared !== true).map(({ name }) => name);
-  return hash(JSON.stringify([exposed.sort(), metadata, faults, Object.keys(nemesis), targets]));
+  return hash(
+    JSON.stringify([
+      exposed.sort(),
+      metadata,
+      faults,
+      Object.keys({ ...nemesis, ...databaseFaults }),
+      targets,
+    ]),
+  );
 }
 
 /** Without stack frames, which change with every edit. */

@@ -68,6 +68,7 @@ const runElsewhere = [
   "docs/SIMULATE.md", // test/simulate/tutorial.test.ts
   "docs/SIMULATE-DATABASES.md", // the tests of each database in test/simulate
   "docs/TUTORIAL.md", // test/simulate/tutorial.test.ts
+  "docs/TUTORIAL-POSTGRES.md", // test/databases/postgres-tutorial.test.ts
   "docs/SCALE.md", // test/interop/bookkeeper/apache-servers.test.ts
 ];
 

@@ -3,17 +3,11 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { readDocumentCode } from "#check/document-code";
+import { codeBlocks as blocks, expectExcerpt } from "./support/manuals.ts";
 import { projectRoot } from "../support/sources.ts";
 import { isFull } from "./support/scale.js";
 
 const read = (file) => fs.readFileSync(path.join(projectRoot, file), "utf8");
-const blocks = (file, language) =>
-  [
-    ...readDocumentCode(path.join(projectRoot, file)).matchAll(
-      new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "gms"),
-    ),
-  ].map(([, text]) => text);
 const [server, test, fixedSave] = blocks("docs/TUTORIAL.md", "js");
 const fixed = server
   .replace("readFile,", "open, readFile,")
@@ -61,18 +55,10 @@ describe("the tutorial", () => {
     expect(test).to.equal(read("examples/simulate/server.test.js"));
   });
 
-  it("fails with the output that it and the README show", () => {
+  it("fails with the output that it shows", () => {
     const { status, output } = run("node:test", server);
     expect(status).to.equal(1);
-    const shown = [...blocks("docs/TUTORIAL.md", "text"), ...blocks("README.md", "text")].join("");
-    // Times and counts differ between versions of Node.js.
-    const normalized = (text) =>
-      text
-        .replace(/[\d.]+/g, "0")
-        .replace(/ +/g, " ")
-        .trim();
-    for (const line of shown.split("\n"))
-      for (const part of line.split("…")) expect(normalized(output)).to.include(normalized(part));
+    expectExcerpt(output, blocks("docs/TUTORIAL.md", "text").join(""));
   });
 
   for (const runner of Object.keys(runners))

@@ -22,6 +22,9 @@ const sentences: { readonly [fault: string]: (place: FaultSite) => string } = {
   late: ({ from, to, lasts }) => `a message from ${from} to ${to} is delayed by ${lasts}`,
   refuse: ({ from, to }) => `${to} refuses a connection from ${from}`,
   "half-open": ({ from, to }) => `${to} does not notice that its connection with ${from} broke`,
+  "postgres.resetAfterCommit": ({ from, to }) =>
+    `${to} commits, and the connection from ${from} breaks before the response`,
+  "postgres.tooManyConnections": ({ from, to }) => `${to} has no free connection for ${from}`,
   "slow-disk-operation": ({ node, lasts }) => `${node}'s disk takes ${lasts} longer than usual`,
   "stalled-disk": ({ node, lasts }) => `${node}'s disk stalls for ${lasts}`,
   "io-error": ({ node }) => `a disk operation fails on ${node}`,

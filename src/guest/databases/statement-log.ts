@@ -15,7 +15,7 @@ export class StatementLog {
   /** The host and the number of its connection, such as `app#2`. */
   readonly connection: string;
   private readonly timeline: Timeline;
-  private readonly host: string;
+  readonly host: string;
   private readonly to: string;
 
   /** @param to a database host, or the name of a database file. */

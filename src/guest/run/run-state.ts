@@ -32,6 +32,7 @@ export class RunState {
   /** Whether each `sometimes` has been reached. */
   readonly sometimes: Map<string, boolean> = new Map();
   starts = 0;
+  isOver = false;
   /** The process that ran last. */
   current: GuestProcess | undefined;
   /** These are set while the run is constructed, before its first event. */
@@ -80,11 +81,12 @@ export class RunState {
   }
 
   eventsOf(host: string, events: Omit<GuestEvents, "refused">): GuestEvents {
-    const refused = (feature: string, detail: string): void => {
-      const message = `${host} uses ${feature}, which is not simulated`;
-      this.failure ??= { kind: "refused", host, message, detail, at: this.now, feature };
-    };
-    return { ...events, refused };
+    return { ...events, refused: (feature, detail) => this.refuse(host, feature, detail) };
+  }
+
+  refuse(host: string, feature: string, detail: string): void {
+    const message = `${host} uses ${feature}, which is not simulated`;
+    this.failure ??= { kind: "refused", host, message, detail, at: this.now, feature };
   }
 
   spawn(host: Host, clock: Clock, events: GuestEvents): GuestProcess {
@@ -115,6 +117,7 @@ export class RunState {
   }
 
   disposeAll(): void {
+    this.isOver = true;
     for (const guest of this.running) this.retire(guest);
     this.disposeRetired();
     this.current = undefined;

@@ -1,0 +1,194 @@
+import {
+  decodeReport,
+  errorResponse,
+  FieldReader,
+  integer,
+  type Message,
+  message,
+  type Report,
+} from "../messages.ts";
+import { type Effect, type Instant, Refusal, type SessionId } from "../protocol.ts";
+import type { Backend } from "../server/backend.ts";
+import { callCode } from "../sql/catalog.ts";
+import type { Trait } from "../sql/rewrite.ts";
+import { storedName, timeoutNames } from "../sql/timeouts.ts";
+import { canceled, timeoutErrors } from "./errors.ts";
+import { Outbox } from "./outbox.ts";
+import { showsRealClock } from "./real-clock.ts";
+import { Recorder } from "./recorder.ts";
+import { type Request, RequestQueue, untilReady } from "./requests.ts";
+import { SessionTimers } from "./session-timers.ts";
+
+export interface ConversationContext {
+  readonly now: Instant;
+  readonly traits: Set<Trait>;
+  /** 0 for a process that is not a session's. */
+  simulatedPid(realPid: number): SessionId;
+}
+
+/** Each message of the extended protocol gets exactly one of these, unless it fails. */
+const finalReplies = "123TnCIs";
+
+/** Follows the protocol between a client and its backend, and removes from it what differs between two runs. */
+export class Conversation {
+  readonly requests: RequestQueue = new RequestQueue();
+  readonly outbox: Outbox = new Outbox();
+  readonly timers: SessionTimers = new SessionTimers();
+  readonly recorder: Recorder;
+  /** From the latest ReadyForQuery: idle, in a transaction block, or in a failed one. */
+  status = "I";
+  /** Whether nothing has been sent since then. */
+  isReady = false;
+  hasListened = false;
+  statementAt: Instant;
+  transactionAt: Instant | undefined;
+  /** The call of `quorumlog_ask` that the backend waits in. */
+  call: Report | undefined;
+  /** Replaces the error of a statement that the simulation has canceled. */
+  cancelReason: Report | undefined;
+  private readonly backend: Backend;
+  private readonly context: ConversationContext;
+  private request: Request = { messages: [], replies: untilReady };
+  private repliesDue = untilReady;
+  /** The type of the next reply to something that the client did not send. */
+  private hiddenType = "";
+  private areTimeoutsStale = true;
+  private mayTimeoutsRevert = false;
+
+  constructor(backend: Backend, context: ConversationContext, emit: (effect: Effect) => void) {
+    this.backend = backend;
+    this.context = context;
+    this.recorder = new Recorder(emit);
+    this.statementAt = context.now;
+  }
+
+  get isComplete(): boolean {
+    return this.repliesDue === 0;
+  }
+
+  /** The request has arrived. A commit is sent only later. */
+  begin(request: Request): void {
+    const { now, traits } = this.context;
+    this.request = request;
+    this.recorder.begin(request);
+    this.timers.stop("idle_session_timeout", "idle_in_transaction_session_timeout");
+    if (request.statement === undefined) return;
+    for (const trait of request.statement.traits) traits.add(trait);
+    if (request.statement.setsTimeout) this.areTimeoutsStale = this.mayTimeoutsRevert = true;
+    if (this.transactionAt === undefined) this.timers.start(now.monotonic, "transaction_timeout");
+    this.transactionAt ??= now;
+    this.statementAt = now;
+  }
+
+  send(): void {
+    const { messages, replies, statement } = this.request;
+    if (statement !== undefined) this.timers.start(this.context.now.monotonic, "statement_timeout");
+    this.isReady &&= replies === 0;
+    this.repliesDue = replies;
+    this.backend.send(replies === untilReady ? messages : [...messages, message("H")]);
+  }
+
+  /** Processes what the backend has sent so far. @throws Refusal */
+  receive(): void {
+    for (const received of this.backend.take()) {
+      const { type } = received;
+      const isHidden = type === this.hiddenType;
+      if (isHidden) this.hiddenType = "";
+      if (finalReplies.includes(type)) this.repliesDue -= 1;
+      const shown = this.translate(received);
+      if (shown === undefined || isHidden || (this.request.isConverted && "12n".includes(type))) continue;
+      this.recorder.observe(shown);
+      this.outbox.add(shown);
+    }
+  }
+
+  /** Call it once the request is complete. */
+  async finish(): Promise<void> {
+    this.cancelReason = undefined;
+    if (this.request.isFlushed) this.outbox.flush();
+    if (this.requests.copy === undefined) this.timers.stop("statement_timeout");
+    if (!this.isReady || !this.areTimeoutsStale || this.status === "E") return;
+    // SHOW takes no snapshot, so it does not affect the transaction.
+    const rows = await this.backend.queryAside(timeoutNames.map((name) => `show ${storedName(name)}`));
+    this.timers.configure(rows.flat(), this.recorder.sql);
+    this.areTimeoutsStale = false;
+    this.mayTimeoutsRevert = this.status !== "I";
+  }
+
+  private translate(received: Message): Message | undefined {
+    const { type, body } = received;
+    if (type === "E") return this.onError(received);
+    if (type === "N") return this.onNotice(received);
+    if (type === "K" || type === "A") {
+      const pid = integer(4, this.context.simulatedPid(body.readUInt32BE(0)));
+      // The id also serves as the key for canceling.
+      return message(type, pid, type === "K" ? pid : body.subarray(4));
+    }
+    if (type === "Z") this.onReady(body.toString());
+    else if (type === "C") this.onCommandComplete(new FieldReader(body).text());
+    else if (type === "G") {
+      this.requests.copy = this.request.messages.some((sent) => sent.type === "E") ? "extended" : "simple";
+      this.repliesDue = 0;
+    } else if ((type === "D" || type === "d") && showsRealClock(body))
+      throw new Refusal("the real clock", this.recorder.sql);
+    return received;
+  }
+
+  private onReady(status: string): void {
+    this.status = status;
+    this.isReady = true;
+    this.repliesDue = 0;
+    const idleTimeout = status === "I" ? "idle_session_timeout" : "idle_in_transaction_session_timeout";
+    this.timers.start(this.context.now.monotonic, idleTimeout);
+    if (status !== "I") return;
+    this.transactionAt = undefined;
+    this.timers.stop("transaction_timeout");
+    this.areTimeoutsStale ||= this.mayTimeoutsRevert;
+  }
+
+  private onCommandComplete(tag: string): void {
+    const { now } = this.context;
+    this.timers.start(now.monotonic, "statement_timeout");
+    this.hasListened ||= tag === "LISTEN";
+    this.areTimeoutsStale ||=
+      /^(RESET|DISCARD)/.test(tag) || (this.mayTimeoutsRevert && /^(ROLLBACK|COMMIT)/.test(tag));
+    if (tag !== "COMMIT") return;
+    // Another transaction may follow without a ReadyForQuery.
+    this.transactionAt = now;
+    this.timers.start(now.monotonic, "transaction_timeout");
+  }
+
+  private onNotice(notice: Message): Message | undefined {
+    const report = decodeReport(notice.body);
+    if (report.C !== callCode) return notice;
+    if (report.M !== "timeouts") this.call = report;
+    else {
+      this.timers.configure(report.D?.split("|") ?? [], this.recorder.sql);
+      this.areTimeoutsStale = this.mayTimeoutsRevert = true;
+      if (report.H === "true") this.hiddenType = "C";
+    }
+    return undefined;
+  }
+
+  private onError(error: Message): Message {
+    let report = decodeReport(error.body);
+    if (this.repliesDue !== untilReady) {
+      // The server reports an error before it releases its locks. Only ReadyForQuery shows that it has.
+      if (report.V === "ERROR") this.backend.send([message("S")]);
+      this.repliesDue = untilReady;
+      this.hiddenType = "Z";
+      this.requests.skipToSync();
+    }
+    if (report.C === canceled.C && this.cancelReason !== undefined) {
+      const mayBeCaught = this.context.traits.has("catches-lock-timeout") && report.W?.includes("PL/pgSQL");
+      if (this.cancelReason === timeoutErrors.lock_timeout && mayBeCaught)
+        throw new Refusal("a handler for lock_timeout inside a function", this.recorder.sql);
+      report = this.cancelReason;
+    } else if (report.C !== timeoutErrors.deadlock_timeout.C) return error;
+    const detail = report.D?.replace(
+      /(?<=process )\d+/gi,
+      (pid) => `${this.context.simulatedPid(Number(pid))}`,
+    );
+    return errorResponse("ERROR", detail === undefined ? report : { ...report, D: detail });
+  }
+}

@@ -1,0 +1,167 @@
+import { rejects } from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import * as fs from "node:fs";
+import { expect } from "chai";
+import { retry } from "#bench/support/processes";
+import { hasExited } from "#prod/base/platform";
+import { postgres } from "#simulate/simulate";
+import { program, schema, withPostgres } from "../simulate/support/postgres.ts";
+import { isFull } from "../simulate/support/scale.js";
+
+/** Leaves one backend suspended, and one in an endless statement that first writes all process ids to the file `pids`. */
+const stuck = `import { postgres, simulate } from "quorumlog/simulate";
+const controller = new AbortController();
+process.on("SIGUSR2", () => controller.abort());
+await simulate({ hosts: { db: postgres() }, signal: controller.signal, async client(sim) {
+  for (const _ of [1, 2]) sim.query("db", "select pg_advisory_lock(1), pg_sleep(100)");
+  await sim.query("db", "select lo_export(lo_from_bytea(0, string_agg(pid::text, ' ')::bytea), 'pids') from pg_stat_get_activity(null);" +
+    "do 'begin loop null; end loop; end'");
+} });`;
+
+describe("a PostgreSQL host @slow", function () {
+  this.timeout(180_000);
+  const { run, failing } = withPostgres({
+    "migrations/2_table/migration.sql":
+      "\\restrict abc\ncreate table m (n int);\n-- migrate:down\ndrop table m;",
+    "migrations/10_index.up.sql": "insert into m values (1); create index concurrently on m (n);",
+    "migrations/10_index.down.sql": "drop table m;",
+    "broken.sql": "select 1;\n\nselect missing;",
+    "stuck.mjs": stuck,
+  });
+  const data = program("sessions.js");
+
+  it("starts every run of every job from the schema, and lets check query it", async () => {
+    const seen: unknown[] = [];
+    await run({
+      hosts: {
+        db: postgres({ schema: ["migrations", "insert into m values (10)"], database: "shop" }),
+        other: postgres(),
+      },
+      seeds: 3,
+      jobs: 2,
+      client: (sim) => sim.query("db", `create role again; insert into m values (${100 * sim.seed})`),
+      async check(_, { query, seed }) {
+        [seen[seed - 1]] = await query("db", "select sum(n), current_database() as name from m");
+        await rejects(query("other", "table m"), { code: "42P01" });
+        await rejects(query("app", "table m"), /"app" is not a database host. The databases are db, other/);
+        await rejects(query("db", "begin"), /BEGIN and COMMIT in the same call/);
+      },
+    });
+    expect(seen).to.deep.equal([111, 211, 311].map((sum) => ({ sum, name: "shop" })));
+  });
+
+  it("converts parameters and results, and ignores partitions and abandoned locks", async () => {
+    const values = [true, 2 ** 40, new Date(1e12), { a: [1] }, [['"', null]], Buffer.from([0, 255]), null];
+    const types = ["bool", "int8", "timestamptz", "jsonb", "text[]", "bytea", "uuid"];
+    const sql = `select ${types.map((type, i) => `$${i + 1}::${type}`)}`;
+    await run({
+      data: { sessions: data, sql, values },
+      async client({ data, query, partition }) {
+        const session = await (await import(data.sessions)).connect();
+        await session("begin; truncate t");
+        partition(["client"]);
+        return query("db", data.sql, data.values);
+      },
+      async check([row], { query }) {
+        expect(Object.values(row)).to.deep.equal(values);
+        expect(await query("db", "select pg_sleep(60); select count(*) from t")).to.deep.equal([
+          { count: 2 },
+        ]);
+      },
+    });
+  });
+
+  it("loses the response to a commit, rejects connections, and shuts down", async () => {
+    const client = async (sim) => {
+      const { connect } = await import(sim.data);
+      const session = await connect().catch((error) => error);
+      if (session.code !== undefined) return session.code;
+      const second = await connect().catch((error) => error.code);
+      await session("begin; update t set n = 1");
+      await session("commit");
+      return [second, await session.lost, await sim.query("db", "select sum(n) from t")];
+    };
+    const hosts = { db: postgres({ schema, settings: { max_connections: 1 } }) };
+    const result = async (faults) => (await run({ hosts, client, data, faults })).runs[0].value;
+    expect(await result({ "postgres.resetAfterCommit": 1 })).to.deep.equal([
+      "53300",
+      "ECONNRESET",
+      [{ sum: 2 }],
+    ]);
+    expect(await result({ gracefulRestart: "400ms" })).to.deep.equal(["53300", "57P01", [{ sum: 2 }]]);
+    expect(await result({ "postgres.tooManyConnections": 1 })).to.equal("53300");
+  });
+
+  it("refuses by name what a seed could not repeat", async () => {
+    const cases = {
+      "the real clock": [
+        "select $1::timestamptz + n * interval '1 us' from generate_series(0, 1) as n",
+        ["now"],
+      ],
+      "EXPLAIN ANALYZE": ["explain analyze table t"],
+      "pg_current_wal_lsn()": ["select pg_current_wal_lsn()"],
+      "the extension dblink": ["create extension dblink"],
+    };
+    for (const [feature, query] of Object.entries(cases)) {
+      const { message } = await failing({
+        data: query,
+        client: (sim) => sim.query("db", ...sim.data).catch(() => 0),
+      });
+      expect(message).to.include(`client uses ${feature} in PostgreSQL, which is not simulated`);
+    }
+  });
+
+  it("says what is wrong with its options", async () => {
+    const cases = [
+      [{ bin: "." }, /no PostgreSQL server was found in \..*apt install postgresql/],
+      [{ schema: "missing.sql" }, /"missing.sql", does not exist/],
+      [{ shema: "" }, /Unknown key "shema" in hosts.db/],
+      [{ schema: "broken.sql" }, /hosts.db: broken.sql, line 3: column "missing" does not exist/],
+      [{ settings: { autovacuum: true } }, /autovacuum is fixed/],
+    ] as const;
+    for (const [options, message] of cases) await rejects(run({ hosts: { db: postgres(options) } }), message);
+    await rejects(
+      run({ hosts: { a: "counter.cjs" }, faults: { "postgres.resetAfterCommit": 1 } }),
+      /needs a postgres/,
+    );
+  });
+
+  const endings = {
+    "Ctrl-C": "SIGINT",
+    ...(isFull && { SIGKILL: "SIGKILL", "a timeout": "SIGUSR2" }),
+  };
+  for (const [name, signal] of Object.entries(endings)) {
+    it(`leaves no process or file behind after ${name}`, async () => {
+      const TMPDIR = fs.mkdtempSync("/tmp/ql-");
+      fs.chmodSync(TMPDIR, 0o755);
+      const test = spawn(process.execPath, ["stuck.mjs"], {
+        env: { ...process.env, TMPDIR },
+        detached: true,
+        stdio: "inherit",
+      });
+      let pids: number[] = [];
+      try {
+        await retry(
+          "the endless statement",
+          async () => {
+            const read = (file) =>
+              fs.readFileSync(`${TMPDIR}/${fs.readdirSync(TMPDIR)[0]}/0/${file}`, "utf8");
+            pids = [...read("pids").split(" "), read("postmaster.pid")].map((text) =>
+              Number.parseInt(text, 10),
+            );
+            expect(pids.length).to.be.above(4);
+          },
+          120_000,
+        );
+      } finally {
+        process.kill(signal === "SIGUSR2" ? test.pid : -test.pid, signal);
+      }
+      await once(test, "exit");
+      await retry("the clean-up", async () => {
+        expect([...pids.filter((pid) => !hasExited(pid)), ...fs.readdirSync(TMPDIR)]).to.deep.equal([]);
+      });
+      fs.rmdirSync(TMPDIR);
+    });
+  }
+});
