@@ -1,7 +1,7 @@
 import * as os from "node:os";
 import { parseArgs } from "node:util";
-import { realRate, restartMs, simulatedRate, tutorialSeconds } from "./simulate/measurements.ts";
 import { findPostgres } from "#simulate/databases/postgres-installation";
+import { realRate, restartMs, simulatedRate, tutorialSeconds } from "./simulate/measurements.ts";
 import { transfersBugSeconds, transfersSeedCost } from "./simulate/transfers.ts";
 import { median, round } from "./support/figures.ts";
 import { table } from "./support/table.ts";
@@ -52,9 +52,17 @@ export async function benchmark(args: readonly string[]): Promise<number> {
   if (!process.env["QUORUMLOG_POSTGRES_BIN"] && findPostgres() === undefined)
     process.stderr.write("Skipping the PostgreSQL tutorial, because no server is installed.\n");
   else {
-    measurements.push(["PostgreSQL tutorial: one seed", "s of CPU", () => transfersSeedCost(options.short ? 1 : 20)]);
+    measurements.push([
+      "PostgreSQL tutorial: one seed",
+      "s of CPU",
+      () => transfersSeedCost(options.short ? 1 : 20),
+    ]);
     for (const bug of options.short ? [] : (["lost update", "repeated payment"] as const))
-      measurements.push([`PostgreSQL tutorial: find and shrink the ${bug}`, "s", () => transfersBugSeconds(bug)]);
+      measurements.push([
+        `PostgreSQL tutorial: find and shrink the ${bug}`,
+        "s",
+        () => transfersBugSeconds(bug),
+      ]);
   }
   const [load = 0] = os.loadavg();
   const rows = measurements.map(([name, unit, measure]) => ({

@@ -13,7 +13,8 @@ function createTransfersProject(diffs: number): string {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-transfers-"));
   for (const name of transferFiles) {
     let text = read(`examples/simulate/transfers/${name}`);
-    for (const [, removed = "", added = ""] of edits) text = text.replace(removed, () => added.replace(/^\+/gm, ""));
+    for (const [, removed = "", added = ""] of edits)
+      text = text.replace(removed, () => added.replace(/^\+/gm, ""));
     fs.writeFileSync(path.join(directory, name), text);
   }
   fs.writeFileSync(path.join(directory, "package.json"), '{ "type": "module" }');
@@ -48,7 +49,9 @@ export async function transfersSeedCost(seeds: number): Promise<number> {
 /** The wall-clock time from the command to the shrunk report. */
 export async function transfersBugSeconds(bug: "lost update" | "repeated payment"): Promise<number> {
   const [diffs, report] =
-    bug === "lost update" ? [0, /total stays the same.*needs no random fault/s] : [1, /db commits, and.*faults to 1 /s];
+    bug === "lost update"
+      ? [0, /total stays the same.*needs no random fault/s]
+      : [1, /db commits, and.*faults to 1 /s];
   const begun = performance.now();
   const output = await runTransfers(diffs, 20);
   if (!report.test(output)) throw new Error(`the ${bug} was not found and shrunk:\n${output}`);

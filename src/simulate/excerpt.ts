@@ -1,6 +1,7 @@
 /** Reduces the steps of a run to about one screen. */
 import { seconds } from "../explain/page/text.ts";
 import { count, timeHead } from "../explain/story/lines.ts";
+import { relatedStatements } from "./databases/related-statements.ts";
 import type { Step } from "./steps.ts";
 import { truncated } from "./text.ts";
 
@@ -8,6 +9,8 @@ const linesMax = 26;
 /** The last lines are shown whatever else there is. */
 const lastLines = 6;
 const lineCharsMax = 140;
+/** Leaves room for the result after a long statement. */
+const statementCharsMax = 190;
 /** A key that more steps mention does not single out any of them. */
 const mentionsMax = 8;
 
@@ -21,7 +24,8 @@ interface Line {
 export function excerpt(steps: readonly Step[], key = ""): string[] {
   const word = new RegExp(`(?<!\\w)${key.replace(/\W/g, "\\$&")}(?!\\w)`);
   const mentions = key === "" ? [] : steps.filter(({ text }) => word.test(text));
-  const involved = new Set(mentions.length > mentionsMax ? [] : mentions);
+  const singled = mentions.length > mentionsMax ? [] : mentions;
+  const involved = new Set([...singled, ...relatedStatements(steps, singled)]);
   const lines = collapsed(steps, involved);
   const shown = selected(lines, involved);
   const text: string[] = [];
@@ -36,7 +40,7 @@ export function excerpt(steps: readonly Step[], key = ""): string[] {
     const last = repeats.at(-1);
     const more = last === undefined ? "" : `  (and ${repeats.length} similar until ${seconds(last.at)} s)`;
     text.push(
-      `${timeHead(step.at)}${step.kind === "fault" ? "! " : "  "}${truncated(step.text, lineCharsMax)}${more}`,
+      `${timeHead(step.at)}${step.kind === "fault" ? "! " : "  "}${truncated(step.text, step.kind === "statement" ? statementCharsMax : lineCharsMax)}${more}`,
     );
   });
   return text;

@@ -3,23 +3,29 @@ import * as fs from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect } from "chai";
 import { simulate } from "../../dist/simulate/simulate.js";
-import { compiledNest, stacks } from "./stacks.ts";
+import { compiledNest, prismaClient, stacks } from "./stacks.ts";
 
 const root = fileURLToPath(new URL(".", import.meta.url));
 
-/** Compiles NestJS, and creates the database that PGlite starts from. Another version of Node.js may do so too. */
-async function prepare(): Promise<void> {
+/** Compiles NestJS, and generates Prisma's client. Another version of Node.js may do so too. */
+function prepare(): void {
   execFileSync(
     process.execPath,
     ["node_modules/typescript/bin/tsc", "-p", "services/nest", "--outDir", compiledNest],
     { cwd: root },
   );
-  const image = `${root}.cache/pglite.tar`;
-  if (fs.existsSync(image)) return;
-  const database = await (await import("@electric-sql/pglite")).PGlite.create();
-  fs.writeFileSync(`${image}.${process.pid}`, await (await database.dumpDataDir("none")).bytes());
-  fs.renameSync(`${image}.${process.pid}`, image);
-  await database.close();
+  // Generating needs no schema engine, but would download one unless this variable names a file.
+  const env = {
+    ...process.env,
+    PRISMA_OUTPUT: root + prismaClient,
+    PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
+    CHECKPOINT_DISABLE: "1",
+  };
+  execFileSync(
+    process.execPath,
+    ["node_modules/prisma/build/index.js", "generate", "--no-hints", "--schema=services/schema.prisma"],
+    { cwd: root, env },
+  );
 }
 
 describe("common backends in a simulation", () => {
@@ -28,7 +34,7 @@ describe("common backends in a simulation", () => {
       Number.parseInt(process.versions.node, 10),
       "the version of Node.js that these packages need",
     ).to.be.at.least(22);
-    return prepare();
+    prepare();
   });
 
   for (const [name, { hosts, faults = { crashNode: "2s" }, failure, ...probe }] of Object.entries(stacks)) {

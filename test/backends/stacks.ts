@@ -3,16 +3,22 @@
  * "ok". A stack that cannot run has `failure` instead, which its report must match.
  */
 import { generateKeyPairSync } from "node:crypto";
+import { postgres } from "../../dist/simulate/simulate.js";
 
 const app = (entry, env = {}, rest = {}) => ({ app: { entry: `services/${entry}`, env, ...rest } });
 const installed = (entry, args, rest = {}) => ({ app: { entry: `node_modules/${entry}`, args, ...rest } });
 export const compiledNest = `.cache/nest-${process.version}`;
 const api = "services/mock.js";
-// These stand-ins keep nothing on disk, so they are not crashed.
+export const prismaClient = `.cache/prisma-${process.version}`;
+const schema =
+  "create table visits (id serial primary key, at timestamptz default now(), tag uuid default gen_random_uuid())";
+// Some drivers let a broken connection end the process.
 const sql = (DRIVER) => ({
-  faults: {},
-  hosts: { db: "services/pglite-host.js", ...app("sql.js", { DRIVER }) },
+  faults: { crashNode: { every: "2s", hosts: ["db"] }, "postgres.resetAfterCommit": 0.02 },
+  hosts: { db: postgres({ schema }), ...app("sql.js", { DRIVER, PRISMA: prismaClient }, { restart: true }) },
+  expect: /^ok .*"[\da-f-]{36}"/,
 });
+// This stand-in keeps nothing on disk, so it is not crashed.
 const redis = (CLIENT) => ({
   faults: {},
   hosts: { cache: "services/redis-host.js", ...app("redis.js", { CLIENT }) },
@@ -50,6 +56,9 @@ export const stacks = {
   Knex: sql("knex"),
   Drizzle: sql("drizzle"),
   Kysely: sql("kysely"),
+  TypeORM: sql("typeorm"),
+  Prisma: sql("prisma"),
+  "pg-boss": sql("boss"),
   ioredis: redis("ioredis"),
   "node-redis": redis("redis"),
   BullMQ: redis("bullmq"),

@@ -15,8 +15,8 @@ const controller = new AbortController();
 process.on("SIGUSR2", () => controller.abort());
 await simulate({ hosts: { db: postgres() }, signal: controller.signal, async client(sim) {
   for (const _ of [1, 2]) sim.query("db", "select pg_advisory_lock(1), pg_sleep(100)");
-  await sim.query("db", "select lo_export(lo_from_bytea(0, string_agg(pid::text, ' ')::bytea), 'pids') from pg_stat_get_activity(null);" +
-    "do 'begin loop null; end loop; end'");
+  await sim.query("db", "select lo_from_bytea(1, string_agg(pid::text, ' ')::bytea) from pg_stat_get_activity(null);" +
+    "select lo_export(1, 'pids'); do 'begin loop null; end loop; end'");
 } });`;
 
 describe("a PostgreSQL host @slow", function () {
@@ -93,6 +93,28 @@ describe("a PostgreSQL host @slow", function () {
     expect(await result({ "postgres.tooManyConnections": 1 })).to.equal("53300");
   });
 
+  it("reports who waited for whose lock, even among many similar statements", async () => {
+    const { message, page } = await failing({
+      data,
+      async client(sim) {
+        const { connect } = await import(sim.data);
+        const [a, b] = [await connect(), await connect()];
+        for (let n = 0; n < 20; n++) {
+          await a("begin");
+          await a("update t set n = $1", [n]);
+          if (n === 5) sim.query("db", "update t set n = 0");
+          if (n === 9) b("delete from t where id <> $1", [1]);
+          await sim.sleep(10);
+          await a("commit");
+        }
+      },
+      check: () => false,
+    });
+    expect(message).to.include("client#1 > db: update t set n = $1 [9] -> UPDATE 2");
+    expect(message).to.match(/client#2 > db: delete .* \[1\] -> waits \d+ ms for client#1 -> DELETE 1/);
+    expect(fs.readFileSync(page, "utf8")).to.match(/set n = 0 \S+ waits \d+ ms for client#1/);
+  });
+
   it("refuses by name what a seed could not repeat", async () => {
     const cases = {
       "the real clock": [
@@ -138,7 +160,7 @@ describe("a PostgreSQL host @slow", function () {
       const test = spawn(process.execPath, ["stuck.mjs"], {
         env: { ...process.env, TMPDIR },
         detached: true,
-        stdio: "inherit",
+        stdio: "ignore",
       });
       let pids: number[] = [];
       try {

@@ -13,14 +13,16 @@ describe("the PostgreSQL tutorial @slow", function () {
   const blocks = (language) => codeBlocks("docs/TUTORIAL-POSTGRES.md", language);
 
   it("shows the files of the example", () => {
-    const read = (name) => fs.readFileSync(path.join(projectRoot, "examples/simulate/transfers", name), "utf8");
+    const read = (name) =>
+      fs.readFileSync(path.join(projectRoot, "examples/simulate/transfers", name), "utf8");
     expect(blocks("(?:sql|js)")).to.deep.equal(transferFiles.map(read));
   });
 
   it("finds the lost update, as it and the README show", async () =>
     expectExcerpt(await runTransfers(0, 20), blocks("text")[0] + codeBlocks("README.md", "text")[0]));
 
-  it("then finds the repeated payment", async () => expectExcerpt(await runTransfers(1, 20), blocks("text")[1]));
+  it("then finds the repeated payment", async () =>
+    expectExcerpt(await runTransfers(1, 20), blocks("text")[1]));
 
   it("passes once both are fixed", async () => {
     expect(await runTransfers(3, isFull ? 20 : 1)).to.match(/ pass 1\b/);

@@ -23,5 +23,4 @@ describe("PostgreSQL in a simulation @slow", function () {
       });
     }
   });
-
 });

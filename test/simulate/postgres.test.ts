@@ -1,6 +1,6 @@
 import { expect } from "chai";
-import { isFull } from "./support/scale.js";
 import { program, withPostgres } from "./support/postgres.ts";
+import { isFull } from "./support/scale.js";
 
 // test/databases has the tests that do not depend on the version of Node.js.
 describe("PostgreSQL in a simulation", () => {

@@ -3,8 +3,8 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { codeBlocks as blocks, expectExcerpt } from "./support/manuals.ts";
 import { projectRoot } from "../support/sources.ts";
+import { codeBlocks as blocks, expectExcerpt } from "./support/manuals.ts";
 import { isFull } from "./support/scale.js";
 
 const read = (file) => fs.readFileSync(path.join(projectRoot, file), "utf8");

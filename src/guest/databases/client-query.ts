@@ -24,15 +24,14 @@ export function createQuery(run: RunState, client: Guest): Queries["query"] {
         const stack = failure.stack?.replace(/.*/, () => `Error: ${result.error.message}`);
         reject(Object.assign(failure, result.error, { stack }));
       });
-      run.after(0, () =>
-        queryDatabase(query, (result) => {
-          if ("value" in result) log.succeeded(entry, formatValue(result.value));
-          else log.failed(entry, result.error.message);
-          client.witness(
-            JSON.stringify(result, (_, value) => (typeof value === "bigint" ? `${value}` : value)),
-          );
-          client.later(queryMicros, () => settle(result));
-        }),
-      );
+      const onResult = (result: QueryResult): void => {
+        if ("value" in result) log.succeeded(entry, formatValue(result.value));
+        else log.failed(entry, result.error.message);
+        client.witness(
+          JSON.stringify(result, (_, value) => (typeof value === "bigint" ? `${value}` : value)),
+        );
+        client.later(queryMicros, () => settle(result));
+      };
+      run.after(0, () => queryDatabase(query, onResult, (blockers) => log.waits(entry, blockers)));
     });
 }

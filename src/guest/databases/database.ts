@@ -4,6 +4,9 @@ import type { Guest } from "../guest.ts";
 import type { HostPlan, Query, QueryResult } from "../protocol.ts";
 import type { RunState } from "../run/run-state.ts";
 
+/** Receives the connections whose locks a query waits for. */
+export type WaitListener = (blockers: readonly string[]) => void;
+
 /** One host's data during one run. It outlives the host's processes, and the run itself until `check` has returned. */
 export interface Database {
   /** Begins to listen. Called in a turn of each new process, with the exports of its main module. */
@@ -11,7 +14,7 @@ export interface Database {
   /** The process is gone. This may happen in the middle of its turn. It is not called when the run ends. */
   ended(how: CrashKind): void;
   /** Called between two turns, even while the host is down. After the run, no process is alive and no timer fires. */
-  query(query: Query, done: (result: QueryResult) => void): void;
+  query(query: Query, done: (result: QueryResult) => void, onWait?: WaitListener): void;
 }
 
 export interface DatabaseModule {
@@ -40,12 +43,16 @@ export function findDatabase(host: string): Database | undefined {
 }
 
 /** Serves `query`, both in the client and in `check`. */
-export function queryDatabase(query: Query, done: (result: QueryResult) => void): void {
+export function queryDatabase(
+  query: Query,
+  done: (result: QueryResult) => void,
+  onWait?: WaitListener,
+): void {
   const database = databases.get(query.host);
   const known = databases.size === 0 ? "" : ` The databases are ${[...databases.keys()].join(", ")}.`;
   if (database === undefined)
     done({ error: { message: `query: ${JSON.stringify(query.host)} is not a database host.${known}` } });
   else if (typeof query.statement !== "string" || !Array.isArray(query.parameters))
     done({ error: { message: "query: pass a host, a statement as a string, and an array of parameters." } });
-  else database.query(query, done);
+  else database.query(query, done, onWait);
 }

@@ -14,7 +14,7 @@ export interface Manifest {
 
 /** Servers that are not Node.js programs, and the packages that connect to them. */
 const clientsByServer: Readonly<Record<string, readonly string[]>> = {
-  PostgreSQL: ["pg", "postgres", "pg-promise", "pg-boss"],
+  PostgreSQL: ["pg", "postgres", "pg-promise", "pg-boss", "graphile-worker", "@prisma/adapter-pg"],
   MySQL: ["mysql", "mysql2", "mariadb"],
   Redis: ["redis", "ioredis", "bullmq", "bull"],
   MongoDB: ["mongodb", "mongoose"],

@@ -70,7 +70,8 @@ export function scanSources(entry: string, root: string): Scan {
         files.add(findModule([path.resolve(file, "..", specifier)]) ?? file);
       else if (!packages.has(name)) {
         const [server, directory] = [serverNeededBy(name), findPackage(name, path.dirname(file))];
-        if (server !== undefined) add(`a ${server} server, for ${name}`, index, serverRemedy);
+        if (server !== undefined)
+          add(`a ${server} server, for ${name}`, index, builtInRemedies[server] ?? serverRemedy);
         if (directory === undefined)
           files.add(findModule(aliasTargets(specifier, [path.dirname(entry), root])) ?? file);
         else
@@ -82,6 +83,12 @@ export function scanSources(entry: string, root: string): Scan {
   return scan;
 }
 
+const postgresRemedy =
+  '`db: postgres({ schema: "./schema.sql" })` to `hosts`, with `postgres` from quorumlog/simulate, and give the service the URL postgres://app@db/app in `env`.';
+const builtInRemedies: Readonly<Record<string, string>> = {
+  PostgreSQL: `Add ${postgresRemedy}`,
+  database: `If it is PostgreSQL, add ${postgresRemedy}`,
+};
 const serverRemedy =
   "Only Node.js programs run. Add a host with a server written in JavaScript, or configure the service to use files or memory.";
 

@@ -27,6 +27,37 @@ const drivers = {
     const db = new Kysely({ dialect: new PostgresDialect({ pool: await pool() }) });
     return () => db.insertInto("visits").defaultValues().returningAll().execute();
   },
+  async typeorm() {
+    const { DataSource, EntitySchema } = await import("typeorm");
+    const columns = {
+      id: { type: "uuid", primary: true, generated: "uuid" },
+      at: { type: "timestamptz", createDate: true },
+    };
+    const Call = new EntitySchema({ name: "call", columns });
+    const db = await new DataSource({
+      type: "postgres",
+      url,
+      entities: [Call],
+      synchronize: true,
+    }).initialize();
+    return () => db.transaction("SERIALIZABLE", (manager) => manager.save(Call, {}));
+  },
+  async prisma() {
+    const { PrismaPg } = await import("@prisma/adapter-pg");
+    const { PrismaClient } = await import(`../${process.env.PRISMA}/client.ts`);
+    const db = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }) });
+    return () => db.$transaction((tx) => tx.visits.create({ data: {} }));
+  },
+  async boss() {
+    const boss = new (await import("pg-boss")).PgBoss(url).on("error", console.error);
+    let worked;
+    await boss.start();
+    await boss.createQueue("visits");
+    await boss.work("visits", async ([job]) => {
+      worked = job.id;
+    });
+    return () => boss.send("visits").then(() => worked);
+  },
 };
 const insert = await drivers[process.env.DRIVER]();
 serve(async () => `ok ${JSON.stringify(await insert())}`);

@@ -7,7 +7,8 @@ const sum = "select sum(n)::int from t";
 /** Both rows start at 10. `occurred` gets the results of the committed transactions, and the final sum. */
 const anomalies = {
   "dirty read": {
-    work: async (sql, id) => (id === 1 ? [await sql("update t set n = -1"), await sql("update t set n = 0")] : sql(read(1))),
+    work: async (sql, id) =>
+      id === 1 ? [await sql("update t set n = -1"), await sql("update t set n = 0")] : sql(read(1)),
     occurred: (results) => results.includes(-1),
   },
   "lost update": {
@@ -16,7 +17,9 @@ const anomalies = {
   },
   "read skew": {
     work: async (sql, id) =>
-      id === 1 ? sql("update t set n = n + 2 * id - 3 returning 20") : (await sql(read(1))) + (await sql(read(2))),
+      id === 1
+        ? sql("update t set n = n + 2 * id - 3 returning 20")
+        : (await sql(read(1))) + (await sql(read(2))),
     occurred: (results) => results.some((seen) => seen !== 20),
   },
   "write skew": {

@@ -81,8 +81,13 @@ export const behaviours = {
       for (const statement of before) await session(statement);
       equal(await timed(session(prefix + add(1))), expected);
     }
-    const results = await b.client.query("set statement_timeout = 1; select count(*) from generate_series(1, 99999)");
-    equal(results.map(({ command }) => command), ["SET", "SELECT"]);
+    const results = await b.client.query(
+      "set statement_timeout = 1; select count(*) from generate_series(1, 99999)",
+    );
+    equal(
+      results.map(({ command }) => command),
+      ["SET", "SELECT"],
+    );
     await b("set idle_in_transaction_session_timeout = 9000");
     equal(await b("show idle_in_transaction_session_timeout"), "9s");
     await b("begin");
@@ -93,9 +98,21 @@ export const behaviours = {
     await a(`create table times (at timestamptz default current_timestamp(3));
       create function f() returns timestamptz language plpgsql as 'begin return CURRENT_TIMESTAMP; end'`);
     await sim.sleep(5_000);
-    const clocks = ["now()", "pg_catalog.now()", "localtimestamp", "f()", "'now'::timestamptz", "timestamp 'now'",
-      "current_date + current_time", "timeofday()::timestamptz", "('now'::text)::timestamp(3)"];
-    for (const sql of [...clocks.map((clock) => `select ${clock}`), "insert into times default values returning at"]) {
+    const clocks = [
+      "now()",
+      "pg_catalog.now()",
+      "localtimestamp",
+      "f()",
+      "'now'::timestamptz",
+      "timestamp 'now'",
+      "current_date + current_time",
+      "timeofday()::timestamptz",
+      "('now'::text)::timestamp(3)",
+    ];
+    for (const sql of [
+      ...clocks.map((clock) => `select ${clock}`),
+      "insert into times default values returning at",
+    ]) {
       const time = await a(sql);
       ok(Math.abs(time - Date.now()) < 50, `${sql}: ${time}`);
     }
@@ -108,8 +125,17 @@ export const behaviours = {
 
   async "derives random values, ids and process ids from the seed"(_, a, b) {
     await a(`create extension pgcrypto; create extension "uuid-ossp"; create type mood as enum ('ok')`);
-    const values = ["random()", "gen_random_uuid()", "uuid_generate_v4()", "uuid_generate_v1()", "txid_current()",
-      "gen_random_bytes(20)::text", "crypt('x', gen_salt('bf', 4))", "gen_salt('md5')", "pg_backend_pid()"];
+    const values = [
+      "random()",
+      "gen_random_uuid()",
+      "uuid_generate_v4()",
+      "uuid_generate_v1()",
+      "txid_current()",
+      "gen_random_bytes(20)::text",
+      "crypt('x', gen_salt('bf', 4))",
+      "gen_salt('md5')",
+      "pg_backend_pid()",
+    ];
     if ((await a("show server_version_num")) >= 180_000) values.push("uuidv7()");
     for (const value of values) notEqual(await a(`select ${value}`), await b(`select ${value}`), value);
     match(await a("select gen_random_uuid()"), /^.{14}4.{4}[89ab].{16}$/);
@@ -127,7 +153,10 @@ export const behaviours = {
     await b("commit");
     await sim.query("db", "select pg_notify('news', $1)", ["second"]);
     await sim.sleep(10);
-    equal(received, [["first", b.client.processID], ["second", 1003]]);
+    equal(received, [
+      ["first", b.client.processID],
+      ["second", 1003],
+    ]);
   },
 
   async "copies in and out"(_, a) {
@@ -173,9 +202,14 @@ export const behaviours = {
     equal(await a("select query from pg_stat_activity where wait_event_type = 'Lock'"), add(1));
     equal(await a("select pg_blocking_pids($1)", [processID]), [a.client.processID]);
     const views = [await sim.query("db", "table pg_locks"), await sim.query("db", "table pg_stat_activity")];
-    net.connect(5432, "db").end(Buffer.from(new Int32Array([16, 80_877_102, processID, secretKey]).buffer).swap32());
+    net
+      .connect(5432, "db")
+      .end(Buffer.from(new Int32Array([16, 80_877_102, processID, secretKey]).buffer).swap32());
     equal(await waiting, "57014");
-    for (const [verb, code] of [["cancel", "57014"], ["terminate", "57P01"]]) {
+    for (const [verb, code] of [
+      ["cancel", "57014"],
+      ["terminate", "57P01"],
+    ]) {
       waiting = b(add(1));
       await sim.sleep(50);
       equal([await a(`select pg_${verb}_backend($1)`, [processID]), await waiting], [true, code]);

@@ -15,7 +15,12 @@ export default async function client(sim) {
   const sessions = [];
   const open = async () => {
     const options = `-c deadlock_timeout=20 -c lock_timeout=${pick(30, 200)}`;
-    const session = await connect({ options, ssl: pick(true, false), connectionTimeoutMillis: 500, query_timeout: 2_000 });
+    const session = await connect({
+      options,
+      ssl: pick(true, false),
+      connectionTimeoutMillis: 500,
+      query_timeout: 2_000,
+    });
     session.client.on("notification", () => sim.sometimes(true, "a notification arrives"));
     await session("listen news");
     return session;

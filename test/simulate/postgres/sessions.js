@@ -12,7 +12,9 @@ export async function connect(options = {}) {
       },
     );
   session.client = client;
-  session.lost = new Promise((resolve) => client.on("error", (error) => resolve(error.code ?? error.message)));
+  session.lost = new Promise((resolve) =>
+    client.on("error", (error) => resolve(error.code ?? error.message)),
+  );
   await client.connect();
   return session;
 }

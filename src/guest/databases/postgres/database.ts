@@ -5,7 +5,7 @@ import { epoch } from "../../../sim/world/world.ts";
 import type { Guest } from "../../guest.ts";
 import type { DatabaseFault, HostPlan, Query, QueryResult } from "../../protocol.ts";
 import type { RunState } from "../../run/run-state.ts";
-import { type Database, DatabaseSetupError } from "../database.ts";
+import { type Database, DatabaseSetupError, type WaitListener } from "../database.ts";
 import { DirectSession } from "./direct-session.ts";
 import { describeFailure, Link, type LinkFailure } from "./link.ts";
 import { Listener } from "./listener.ts";
@@ -71,15 +71,17 @@ class PostgresHost implements Database {
     this.listener = this.guest = undefined;
   }
 
-  query(query: Query, done: (result: QueryResult) => void): void {
+  query(query: Query, done: (result: QueryResult) => void, onWait?: WaitListener): void {
     const { run, link, plan } = this;
     if (run.isOver) return done(this.queryAfterRun(query));
     if (this.runningQueries >= directConnectionsMax)
-      return void this.queuedQueries.push(() => this.query(query, done));
+      return void this.queuedQueries.push(() => this.query(query, done, onWait));
     this.runningQueries += 1;
     const spare = this.spareSession?.isClosed ? undefined : this.spareSession;
     this.spareSession = undefined;
-    const session = spare ?? new DirectSession(link, plan, (at, act) => run.after(Math.max(0, at - run.now), act));
+    const session =
+      spare ?? new DirectSession(link, plan, (at, act) => run.after(Math.max(0, at - run.now), act));
+    session.onWait = onWait;
     session.query(query.statement, query.parameters, (result) => {
       done(conclude(session, result));
       if (session.isInTransaction || !/^\s*select\b/i.test(query.statement)) session.close();

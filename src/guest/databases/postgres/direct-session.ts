@@ -1,6 +1,7 @@
 import type { Micros } from "../../../core/base/units.ts";
 import type { QueryResult } from "../../protocol.ts";
 import { clientName } from "../../run/timeline.ts";
+import type { WaitListener } from "../database.ts";
 import type { Link, Peer } from "./link.ts";
 import {
   type Column,
@@ -32,6 +33,7 @@ export class DirectSession implements Peer {
   readonly connection: string = clientName;
   isInTransaction = false;
   isClosed = false;
+  onWait: WaitListener | undefined;
   private readonly link: Link;
   private readonly id: SessionId;
   private readonly schedule: Schedule;
@@ -74,6 +76,7 @@ export class DirectSession implements Peer {
     const { link, id: session } = this;
     if (effect.type === "output")
       for (const received of this.reader.push(effect.bytes)) this.receive(received);
+    else if (effect.type === "waits") this.onWait?.(link.connectionNames(effect.blockers));
     else if (effect.type === "sync") link.send({ type: "synced", session });
     else if (effect.type === "timer" && Number.isFinite(effect.at))
       this.schedule(effect.at, () => link.send({ type: "timer", session }));

@@ -38,6 +38,10 @@ export class Link {
     return this.lastSession;
   }
 
+  connectionNames(sessions: readonly SessionId[]): string[] {
+    return sessions.map((session) => this.peers.get(session)?.connection ?? "a prepared transaction");
+  }
+
   open(session: SessionId, startup: Startup): void {
     this.send({ type: "open", session, startup, seed: this.ports.seed(session) });
   }

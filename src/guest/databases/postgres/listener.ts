@@ -87,10 +87,7 @@ export class Listener {
       if (effect.type === "closed") this.sessions.delete(session);
       if (effect.type === "statement") statement = log.begin(effect.text, effect.parameters);
       else if (effect.type === "waits" && statement !== undefined)
-        log.waits(
-          statement,
-          effect.blockers.map((id) => link.peers.get(id)?.connection ?? "a prepared transaction"),
-        );
+        log.waits(statement, link.connectionNames(effect.blockers));
       else if (effect.type === "result" && statement !== undefined)
         log[effect.isError ? "failed" : "succeeded"](statement, effect.text);
       // The cause may be `sim.query`, which runs outside this process's turns.
