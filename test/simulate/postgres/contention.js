@@ -13,8 +13,8 @@ const statement = () =>
 
 export default async function client(sim) {
   const sessions = [];
-  const open = async () => {
-    const options = `-c deadlock_timeout=20 -c lock_timeout=${pick(30, 200)}`;
+  const open = async (client) => {
+    const options = `-c deadlock_timeout=4 -c lock_timeout=${client % 2 === 0 ? 8 : 200}`;
     const session = await connect({
       options,
       ssl: pick(true, false),
@@ -26,7 +26,7 @@ export default async function client(sim) {
     return session;
   };
   const step = async ({ client }) => {
-    sessions[client] ??= await open().catch(() => undefined);
+    sessions[client] ??= await open(client).catch(() => undefined);
     const session = sessions[client];
     if (session === undefined) return;
     const begin = `begin isolation level ${pick("read committed", "read committed", "serializable")}`;
