@@ -51,3 +51,13 @@ export function removeCompilerOutput(pid: number | undefined): void {
     // A leftover temporary directory must not hide why the process ended.
   }
 }
+
+/** The packages that a project installs in order to simulate a database, and their tested versions. */
+export const databasePackages = {
+  sqlite: { name: "@sqlite.org/sqlite-wasm", version: "3.54.1-build1" },
+} as const;
+
+export function installCommand(database: keyof typeof databasePackages): string {
+  const { name, version } = databasePackages[database];
+  return `npm install --save-dev --save-exact ${name}@${version}`;
+}

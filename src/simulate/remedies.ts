@@ -1,3 +1,5 @@
+import { installCommand } from "../guest/launch.ts";
+
 /** What to do about each feature that is not simulated. The first pattern that matches its name applies. */
 const remedies: readonly (readonly [feature: RegExp, remedy: string])[] = [
   [
@@ -21,7 +23,12 @@ const remedies: readonly (readonly [feature: RegExp, remedy: string])[] = [
     "A host runs one process. Give the other program, or each worker of node:cluster, a host of its own, or disable the call with a variable in `env`.",
   ],
   [/^node:worker_threads|^Atomics\./, "A process has one thread. Call the worker's function directly."],
-  [/^node:sqlite/, "Use a WebAssembly build of SQLite that writes through node:fs."],
+  [/^SQLite without/, `Install it: \`${installCommand("sqlite")}\`.`],
+  [
+    /^SQLite extensions|^SQLite virtual/,
+    "Use ordinary tables, and define functions with `function` or `aggregate`.",
+  ],
+  [/^SQLite on/, "Open the database by its path."],
   [/^node:wasi/, "Use a build of the WebAssembly module that does not need node:wasi."],
   [/^node:test/, "Keep tests outside the simulation. Hosts and the client can use node:assert."],
   [/^UDP|^node:dgram/, "Use TCP, or disable the component that sends datagrams, such as a StatsD client."],

@@ -23,6 +23,7 @@ const redis = (CLIENT) => ({
   faults: {},
   hosts: { cache: "services/redis-host.js", ...app("redis.js", { CLIENT }) },
 });
+const sqlite = (DRIVER) => ({ hosts: app("sqlite.js", { DRIVER }), expect: /^ok \d/ });
 const fastify = (LOGGER) => ({ hosts: app("fastify.js", { LOGGER, BIND: "0.0.0.0" }) });
 const auth = (KIND, KEY?) => ({ hosts: app("auth.js", { KIND, KEY }) });
 const privateKey = (type) =>
@@ -59,6 +60,11 @@ export const stacks = {
   TypeORM: sql("typeorm"),
   Prisma: sql("prisma"),
   "pg-boss": sql("boss"),
+  "node:sqlite": sqlite("node"),
+  "better-sqlite3": sqlite("better"),
+  "Knex on SQLite": sqlite("knex"),
+  "Drizzle on SQLite": sqlite("drizzle"),
+  "Kysely on SQLite": sqlite("kysely"),
   ioredis: redis("ioredis"),
   "node-redis": redis("redis"),
   BullMQ: redis("bullmq"),
@@ -114,13 +120,11 @@ export const stacks = {
   "Fastify on localhost": { hosts: app("fastify.js", { LOGGER: "default" }), failure: /of localhost only/ },
   "dotenv without cwd": { hosts: app("dotenv/main.js"), failure: /`cwd:\s"services\/dotenv"`/ },
   bcrypt: { ...auth("bcrypt"), failure: /native addon/ },
-  "better-sqlite3": { hosts: app("sqlite.js", { DRIVER: "better" }), failure: /uses the native addon/ },
   "PouchDB Server on LevelDB": { ...pouchdb(), failure: /uses the native addon .*leveldown/ },
   "y-websocket": {
     hosts: installed("@y/websocket-server/src/server.js", []),
     failure: /uses the native addon .*leveldown/,
   },
-  "node:sqlite": { hosts: app("sqlite.js", { DRIVER: "node" }), failure: /uses node:sqlite.*WebAssembly/s },
   "node:cluster": { hosts: app("cluster.js"), failure: /uses node:child_process.*A host runs one process/s },
   "a worker thread": { hosts: app("worker.js"), failure: /uses node:worker_threads.*one thread/s },
 };

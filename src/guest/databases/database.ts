@@ -3,6 +3,7 @@ import type { CrashKind } from "../../sim/machines.ts";
 import type { Guest } from "../guest.ts";
 import type { HostPlan, Query, QueryResult } from "../protocol.ts";
 import type { RunState } from "../run/run-state.ts";
+import { findSqliteFile, sqliteFiles } from "./sqlite/query.ts";
 
 /** Receives the connections whose locks a query waits for. */
 export type WaitListener = (blockers: readonly string[]) => void;
@@ -30,6 +31,7 @@ const databases = new Map<string, Database>();
 
 export async function openDatabases(run: RunState): Promise<void> {
   databases.clear();
+  sqliteFiles.clear();
   for (const host of run.plan.hosts) {
     if (host.database === undefined) continue;
     const { openDatabase }: DatabaseModule = await import(`./${host.database.kind}/database.js`);
@@ -48,10 +50,15 @@ export function queryDatabase(
   done: (result: QueryResult) => void,
   onWait?: WaitListener,
 ): void {
-  const database = databases.get(query.host);
+  const database: Pick<Database, "query"> | undefined =
+    databases.get(query.host) ?? findSqliteFile(String(query.host));
   const known = databases.size === 0 ? "" : ` The databases are ${[...databases.keys()].join(", ")}.`;
   if (database === undefined)
-    done({ error: { message: `query: ${JSON.stringify(query.host)} is not a database host.${known}` } });
+    done({
+      error: {
+        message: `query: ${JSON.stringify(query.host)} is not a database host, and has opened no SQLite file.${known}`,
+      },
+    });
   else if (typeof query.statement !== "string" || !Array.isArray(query.parameters))
     done({ error: { message: "query: pass a host, a statement as a string, and an array of parameters." } });
   else database.query(query, done, onWait);

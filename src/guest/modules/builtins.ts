@@ -6,7 +6,7 @@ import { skipHooks } from "./hooks.ts";
 import { isPublicBuiltin } from "./resolve.ts";
 
 /** Modules that are useless in a simulation. Others, such as `child_process`, refuse only when they are used. */
-const refusedModules = new Set(["repl", "sqlite", "test", "test/reporters", "trace_events", "wasi"]);
+const refusedModules = new Set(["repl", "test", "test/reporters", "trace_events", "wasi"]);
 
 const refusedFunctions = ["findPackageJSON", "runMain", "stripTypeScriptTypes"];
 const ignoredFunctions = ["_initPaths", "findSourceMap", "flushCompileCache", "getCompileCacheDir"];

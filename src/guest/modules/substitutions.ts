@@ -11,6 +11,13 @@ interface Substitution {
 }
 
 const substitutions: readonly Substitution[] = [
+  { specifier: /^node:sqlite$/, substitute: "node-sqlite" },
+  { specifier: /\bbetter_sqlite3\.node$/, substitute: "better-sqlite3" },
+  {
+    specifier: /^\.\/binding$|\/prebuilds\/.*\.node$/,
+    importer: /\/better-sqlite3\//,
+    substitute: "better-sqlite3",
+  },
   { specifier: /^thread-stream$/, substitute: "thread-stream" },
   {
     specifier: /^(node:)?worker_threads$/,

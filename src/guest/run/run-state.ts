@@ -7,6 +7,7 @@ import type { ServiceWorld } from "../../sim/service.ts";
 import type { DiskWorld } from "../../sim/world/disk.ts";
 import type { SimProcess } from "../../sim/world/process.ts";
 import type { World } from "../../sim/world/world.ts";
+import { createSqliteServices, sqliteKey } from "../databases/sqlite/services.ts";
 import { prepareDisk } from "../files/binding.ts";
 import type { GuestEvents, Host } from "../guest.ts";
 import { GuestProcess } from "../process/guest-process.ts";
@@ -95,6 +96,7 @@ export class RunState {
       this.onTurn(host.name, this.now);
     });
     Object.defineProperty(guest.realm.global, assertionsKey, { value: createAssertions(this, guest) });
+    Object.defineProperty(guest.realm.global, sqliteKey, { value: createSqliteServices(this.plan, guest) });
     guest.realm.onCompile = (source) => {
       for (const name of declaredNames(source))
         if (!this.sometimes.has(name)) this.sometimes.set(name, false);

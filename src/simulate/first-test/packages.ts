@@ -49,6 +49,8 @@ export function nativePackages(name: string, directory: string): string[] {
   const names = new Map([[directory, name]]);
   const native: string[] = [];
   for (const [current, currentName] of names) {
+    // Its addon is replaced.
+    if (currentName === "better-sqlite3") continue;
     const { dependencies = {}, napi } = readManifest(current);
     const signs = ["binding.gyp", "src/binding.gyp", "prebuilds"];
     if (napi !== undefined || signs.some((sign) => fs.existsSync(path.join(current, sign))))

@@ -26,9 +26,7 @@ export interface Scan {
 
 /** For each built-in module, the feature that is refused, and the use that it takes, if an import is not enough. */
 const refusals: readonly (readonly [module: string, feature: string, use?: RegExp])[] = [
-  ...["child_process", "repl", "sqlite", "test", "trace_events", "wasi"].map(
-    (name) => [name, `node:${name}`] as const,
-  ),
+  ...["child_process", "repl", "test", "trace_events", "wasi"].map((name) => [name, `node:${name}`] as const),
   ["dgram", "UDP (node:dgram)"],
   ["cluster", "node:cluster", /\bfork\(/],
   ["worker_threads", "node:worker_threads", /\bnew [\w.]*Worker\(/],

@@ -1,0 +1,25 @@
+/** Replaces `node:sqlite`. */
+import { nodeMajor } from "../databases/sqlite/node/checks.ts";
+import { backup, DatabaseSync } from "../databases/sqlite/node/database.ts";
+import { Session } from "../databases/sqlite/node/session.ts";
+import { StatementSync } from "../databases/sqlite/node/statement.ts";
+
+function numbered(prefix: string, first: number, names: string): object {
+  return Object.fromEntries(names.split(/\s+/).map((name, index) => [prefix + name, first + index]));
+}
+
+const actions = `COPY CREATE_INDEX CREATE_TABLE CREATE_TEMP_INDEX CREATE_TEMP_TABLE CREATE_TEMP_TRIGGER
+  CREATE_TEMP_VIEW CREATE_TRIGGER CREATE_VIEW DELETE DROP_INDEX DROP_TABLE DROP_TEMP_INDEX DROP_TEMP_TABLE
+  DROP_TEMP_TRIGGER DROP_TEMP_VIEW DROP_TRIGGER DROP_VIEW INSERT PRAGMA READ SELECT TRANSACTION UPDATE ATTACH
+  DETACH ALTER_TABLE REINDEX ANALYZE CREATE_VTABLE DROP_VTABLE FUNCTION SAVEPOINT RECURSIVE`;
+
+const constants: object = {
+  ...numbered("SQLITE_CHANGESET_", 0, "OMIT REPLACE ABORT"),
+  ...numbered("SQLITE_CHANGESET_", 1, "DATA NOTFOUND CONFLICT CONSTRAINT FOREIGN_KEY"),
+  ...(nodeMajor >= 24 && { ...numbered("SQLITE_", 0, "OK DENY IGNORE"), ...numbered("SQLITE_", 0, actions) }),
+};
+const sqlite: object = { DatabaseSync, StatementSync, Session, constants, backup };
+
+// biome-ignore lint/style/noDefaultExport: every built-in module has one.
+export default sqlite;
+export { backup, constants, DatabaseSync, Session, StatementSync, sqlite as "module.exports" };
