@@ -54,6 +54,7 @@ export function removeCompilerOutput(pid: number | undefined): void {
 
 /** The packages that a project installs in order to simulate a database, and their tested versions. */
 export const databasePackages = {
+  redis: { name: "js-redis-server", version: "0.3.0" },
   sqlite: { name: "@sqlite.org/sqlite-wasm", version: "3.54.1-build1" },
 } as const;
 

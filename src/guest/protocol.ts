@@ -260,7 +260,7 @@ export interface Assertions {
 }
 
 export interface Queries {
-  /** Asks a database host directly, unaffected by network faults. @returns PostgreSQL's rows, or Redis's reply. */
+  /** Asks a database host or a host's SQLite file, unaffected by network faults. @returns rows, or Redis's reply. */
   query<Result = Record<string, unknown>[]>(
     host: string,
     statement: string,

@@ -23,6 +23,10 @@ const remedies: readonly (readonly [feature: RegExp, remedy: string])[] = [
     "A host runs one process. Give the other program, or each worker of node:cluster, a host of its own, or disable the call with a variable in `env`.",
   ],
   [/^node:worker_threads|^Atomics\./, "A process has one thread. Call the worker's function directly."],
+  [
+    /^the Redis command/,
+    "Avoid this command in a simulation. docs/SIMULATE-DATABASES.md lists what the Redis host lacks.",
+  ],
   [/^SQLite without/, `Install it: \`${installCommand("sqlite")}\`.`],
   [
     /^SQLite extensions|^SQLite virtual/,

@@ -16,6 +16,7 @@ export type { History, HistoryOptions, Model, Operation } from "../guest/history
 export type { HttpExchange, Simulation, Statement, TimelineEvent } from "../guest/protocol.ts";
 export type { DatabaseHost } from "./databases/hosts.ts";
 export { type PostgresOptions, postgres } from "./databases/postgres.ts";
+export { type RedisOptions, redis } from "./databases/redis.ts";
 export type { Duration, Faults } from "./faults.ts";
 export type {
   Client,

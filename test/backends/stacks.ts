@@ -3,7 +3,7 @@
  * "ok". A stack that cannot run has `failure` instead, which its report must match.
  */
 import { generateKeyPairSync } from "node:crypto";
-import { postgres } from "../../dist/simulate/simulate.js";
+import { postgres, redis } from "../../dist/simulate/simulate.js";
 
 const app = (entry, env = {}, rest = {}) => ({ app: { entry: `services/${entry}`, env, ...rest } });
 const installed = (entry, args, rest = {}) => ({ app: { entry: `node_modules/${entry}`, args, ...rest } });
@@ -18,11 +18,7 @@ const sql = (DRIVER) => ({
   hosts: { db: postgres({ schema }), ...app("sql.js", { DRIVER, PRISMA: prismaClient }, { restart: true }) },
   expect: /^ok .*"[\da-f-]{36}"/,
 });
-// This stand-in keeps nothing on disk, so it is not crashed.
-const redis = (CLIENT) => ({
-  faults: {},
-  hosts: { cache: "services/redis-host.js", ...app("redis.js", { CLIENT }) },
-});
+const cached = (CLIENT) => ({ hosts: { cache: redis(), ...app("redis.js", { CLIENT }) } });
 const sqlite = (DRIVER) => ({ hosts: app("sqlite.js", { DRIVER }), expect: /^ok \d/ });
 const fastify = (LOGGER) => ({ hosts: app("fastify.js", { LOGGER, BIND: "0.0.0.0" }) });
 const auth = (KIND, KEY?) => ({ hosts: app("auth.js", { KIND, KEY }) });
@@ -65,9 +61,10 @@ export const stacks = {
   "Knex on SQLite": sqlite("knex"),
   "Drizzle on SQLite": sqlite("drizzle"),
   "Kysely on SQLite": sqlite("kysely"),
-  ioredis: redis("ioredis"),
-  "node-redis": redis("redis"),
-  BullMQ: redis("bullmq"),
+  ioredis: cached("ioredis"),
+  "node-redis": cached("redis"),
+  BullMQ: cached("bullmq"),
+  Redlock: cached("redlock"),
   "fetch over HTTPS": thirdParty("fetch", "https"),
   "Stripe over HTTPS": thirdParty("stripe", "https"),
   "axios over HTTP": thirdParty("axios", "http"),

@@ -3,6 +3,7 @@ import type { HostPlan } from "../../guest/protocol.ts";
 import type { Project } from "../programs.ts";
 import { type Fields, fieldsOf, flagOf, invalid } from "../values.ts";
 import { postgresKind } from "./postgres.ts";
+import { redisKind } from "./redis.ts";
 
 export interface DatabaseOptions {
   /** False spares the host all faults that do not name it. Default: true. */
@@ -27,7 +28,7 @@ export interface DatabaseKind {
 }
 
 /** By the name of their folder in `src/guest/databases`. */
-const kinds: Readonly<Record<string, DatabaseKind>> = { postgres: postgresKind };
+const kinds: Readonly<Record<string, DatabaseKind>> = { postgres: postgresKind, redis: redisKind };
 
 export function isDatabaseHost(value: unknown): value is DatabaseHost {
   return "builtIn" in Object(value);

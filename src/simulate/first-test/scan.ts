@@ -85,7 +85,9 @@ const postgresRemedy =
   '`db: postgres({ schema: "./schema.sql" })` to `hosts`, with `postgres` from quorumlog/simulate, and give the service the URL postgres://app@db/app in `env`.';
 const builtInRemedies: Readonly<Record<string, string>> = {
   PostgreSQL: `Add ${postgresRemedy}`,
-  database: `If it is PostgreSQL, add ${postgresRemedy}`,
+  Redis:
+    "Add `cache: redis()` to `hosts`, with `redis` from quorumlog/simulate, and give the service the URL redis://cache in `env`.",
+  database: `SQLite needs none. If it is PostgreSQL, add ${postgresRemedy}`,
 };
 const serverRemedy =
   "Only Node.js programs run. Add a host with a server written in JavaScript, or configure the service to use files or memory.";

@@ -13,6 +13,11 @@ const clients = {
       .connect();
     return () => redis.incr("visits");
   },
+  async redlock() {
+    const redis = new (await import("ioredis")).Redis({ host }).on("error", console.error);
+    const redlock = new (await import("redlock")).default([redis]);
+    return () => redlock.using(["lock"], 1_000, () => redis.incr("visits"));
+  },
   async bullmq() {
     const { Queue, QueueEvents, Worker } = await import("bullmq");
     const options = { connection: { host } };

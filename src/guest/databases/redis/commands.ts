@@ -1,0 +1,82 @@
+/** Completes and corrects the commands of js-redis-server. */
+import { inRealm } from "../../run/in-realm.ts";
+import { corrections } from "./corrections.ts";
+import type { Library } from "./library.ts";
+import type { Context, Executor, Plan, Result, ResultStream, Session } from "./library-types.ts";
+
+/** Redis 8.0 has these, so an error reply would mislead. Names with a dot belong to its modules. */
+const unsupported = new RegExp(
+  `^(${[
+    "bgrewriteaof|bgsave|debug|dump|failover|hp?expiretime|latency|lcs|memory|migrate|module|monitor|object",
+    "p?sync|replicaof|restore|role|save|shutdown|slaveof|swapdb|wait|waitaof",
+    "client (pause|reply|tracking|unblock|unpause)",
+    "v(add|card|dim|emb|[gs]etattr|info|links|randmember|rem|sim)",
+    "(bf|cf|cms|ft|json|tdigest|topk|ts)\\.\\w+",
+  ].join("|")})$`,
+);
+/** Redis has allowed these in scripts since version 5. */
+const random = /^(spop|srandmember|hrandfield)$/;
+
+function createPlan(
+  name: string,
+  flags: readonly string[],
+  run: (context: Context) => Result | Promise<Result>,
+): Plan {
+  return { flags, definition: { name, flags, execute: (_, context) => run(context) } };
+}
+
+/** A subscription to several channels is confirmed for each. This runs `inRealm`. */
+async function replyInParts(stream: ResultStream, { pushQueue }: Session): Promise<Result> {
+  const parts = [];
+  for await (const part of stream.frames()) parts.push(part);
+  pushQueue.push(...parts.slice(1));
+  return parts[0] as Result;
+}
+
+/** @param refuse called with the name of a command that is not simulated. */
+export function createExecutor({ core, realm }: Library, refuse: (name: string) => void): Executor {
+  const { RedisResult, RedisCommandError, WrongNumberOfArgumentsError } = core;
+  const executor = core.createRedisCommandExecutor();
+  const parse = executor.plan.bind(executor);
+
+  const execute = (name: string, args: readonly Buffer[], context: Context): Result | Promise<Result> => {
+    const correction = corrections[name];
+    const correct = (result: Result): Result =>
+      correction === undefined ? result : RedisResult.create(correction(result.value, args, context));
+    try {
+      const plan = parse(name, args);
+      const result = plan.definition.execute(plan.args, context);
+      if ("frames" in result) return inRealm(realm, replyInParts)(result, context.session);
+      return "then" in result ? result.then(realm.own(correct)) : correct(result);
+    } catch (error) {
+      if (!(error instanceof RedisCommandError)) throw error;
+      return correct(RedisResult.error(error.message, error.code));
+    }
+  };
+
+  executor.plan = (command, args) => {
+    const name = `${command}`.toLowerCase();
+    const fullName = name === "client" ? `${name} ${args[0]}`.toLowerCase() : name;
+    if (unsupported.test(fullName)) {
+      refuse(fullName.toUpperCase());
+      throw new RedisCommandError(`${fullName} is not simulated`);
+    }
+    if (name === "echo") {
+      if (args.length !== 1) throw new WrongNumberOfArgumentsError(name);
+      return createPlan(name, [], () => RedisResult.create({ kind: "bulk-string", value: args[0] ?? null }));
+    }
+    if (name === "brpoplpush")
+      return executor.plan("blmove", args.toSpliced(2, 0, Buffer.from("right"), Buffer.from("left")));
+    // Only an unknown name or a wrong number of arguments aborts a transaction. Other errors occur in EXEC, where
+    // the remaining commands still apply, and from which a time to live counts. So a command is parsed twice.
+    const definition = executor.getCommandDefinition(name);
+    try {
+      parse(command, args);
+    } catch (error) {
+      if (definition === undefined || error instanceof WrongNumberOfArgumentsError) throw error;
+    }
+    const flags = definition?.flags.filter((flag) => flag !== "noscript" || !random.test(name)) ?? [];
+    return createPlan(name, flags, (context) => execute(name, args, context));
+  };
+  return executor;
+}

@@ -1,0 +1,103 @@
+/** Connects a server to the sockets of the host's process. */
+import type * as Net from "node:net";
+import type * as Tls from "node:tls";
+import type { Guest } from "../../guest.ts";
+import { formatValue, StatementLog } from "../statement-log.ts";
+import type { Core, Result } from "./library-types.ts";
+import { commandText, errorText, plainReply } from "./replies.ts";
+import type { RedisServer } from "./server.ts";
+
+const port = 6_379;
+const tlsHandshake = 0x16;
+/** Redis's default `hz` is 10. */
+const tickMs = 100;
+/** Clients send these on each connection, which would crowd the report. */
+const greeting = /^(HELLO \d|INFO|CLIENT (SETINFO|MAINT_NOTIFICATIONS) .*)$/i;
+
+export class Listener {
+  readonly #guest: Guest;
+  readonly #core: Core;
+  readonly #server: RedisServer;
+  readonly #beforeCommands: () => void;
+  /** Sockets are used only after the server has returned, so a crash never interrupts a command. */
+  readonly #output: (() => void)[] = [];
+
+  constructor(guest: Guest, core: Core, server: RedisServer, beforeCommands: () => void) {
+    this.#guest = guest;
+    this.#core = core;
+    this.#server = server;
+    this.#beforeCommands = beforeCommands;
+    guest
+      .builtin<typeof Net>("net")
+      .createServer((socket) => this.#accept(socket))
+      .listen(port);
+    guest.realm.global.setInterval(() => {
+      server.tick();
+      this.#flush();
+    }, tickMs);
+  }
+
+  /** Sends what a query has caused, such as a published message. */
+  flushSoon(): void {
+    if (this.#guest.alive && this.#output.length > 0) this.#guest.later(0, () => this.#flush());
+  }
+
+  #flush(): void {
+    if (this.#output.length === 0) return;
+    this.#guest.crashPoint();
+    for (const act of this.#output.splice(0)) act();
+  }
+
+  #accept(socket: Net.Socket): void {
+    const log = StatementLog.accepted(this.#guest.host, socket.remoteAddress);
+    socket.on("error", () => socket.destroy());
+    socket.once("data", (first) => {
+      socket.pause().unshift(first);
+      if (first[0] !== tlsHandshake) this.#serve(socket.resume(), log);
+      else
+        this.#guest
+          .builtin<typeof Tls>("tls")
+          .createServer((secure) => this.#serve(secure, log))
+          .emit("connection", socket);
+    });
+  }
+
+  #serve(socket: Net.Socket, log: StatementLog): void {
+    const core = this.#core;
+    const server = this.#server;
+    const send = (result: Result): void => {
+      const bytes = core.encodeRedisResult(result, { version: client.session.protocolVersion });
+      this.#output.push(() => socket.writable && socket.write(bytes));
+    };
+    const client = server.connect({
+      address: `${socket.remoteAddress?.replace("::ffff:", "")}:${socket.remotePort}`,
+      canBlock: true,
+      push: send,
+      close: () => this.#output.push(() => socket.end()),
+    });
+    const decoder = new core.Resp2CommandDecoder();
+    for (const event of ["end", "error", "close"]) socket.on(event, () => server.disconnect(client));
+    socket.on("data", (bytes) => {
+      const { frames, error } = decoder.push(bytes);
+      this.#beforeCommands();
+      for (const frame of frames) {
+        const text = commandText(frame);
+        const entry = greeting.test(text) ? undefined : log.begin(text);
+        const done = (result: Result, refused: string | undefined): void => {
+          if (refused !== undefined)
+            this.#output.push(() => this.#guest.refuse(`the Redis command ${refused}`));
+          send(result);
+          if (entry === undefined) return;
+          if (result.value.kind === "error") log.failed(entry, errorText(result.value));
+          else log.succeeded(entry, formatValue(plainReply(result.value)));
+        };
+        server.submit(client, { ...frame, done });
+      }
+      if (error !== undefined) {
+        send(core.RedisResult.error(error.message, "ERR"));
+        server.disconnect(client);
+      }
+      this.#flush();
+    });
+  }
+}

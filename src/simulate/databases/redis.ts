@@ -1,0 +1,28 @@
+import type { RedisSettings } from "../../guest/databases/redis/database.ts";
+import { checkedString, invalid } from "../values.ts";
+import type { DatabaseHost, DatabaseKind, DatabaseOptions } from "./hosts.ts";
+
+export interface RedisOptions extends DatabaseOptions {
+  /** A crash keeps everything (`always`, the default), loses up to a second (`everysec`), or loses all (`none`). */
+  readonly persistence?: "always" | "everysec" | "none";
+  /** The password of the user `default`. Default: none. */
+  readonly password?: string;
+}
+
+/** A Redis server on port 6379, as a value in `hosts`. */
+export function redis(options: RedisOptions = {}): DatabaseHost {
+  return { builtIn: "redis", options };
+}
+
+export const redisKind: DatabaseKind = {
+  keys: ["persistence", "password"],
+  parse(option, { persistence = "always", password }) {
+    if (persistence !== "always" && persistence !== "everysec" && persistence !== "none")
+      throw invalid(`${option}.persistence`, '"always", "everysec" or "none"', persistence);
+    const settings: RedisSettings = {
+      persistence,
+      password: password === undefined ? undefined : checkedString(`${option}.password`, password),
+    };
+    return { settings };
+  },
+};
