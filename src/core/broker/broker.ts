@@ -24,6 +24,7 @@ import { DiskGuard } from "./disk-guard.ts";
 import { Forwarder } from "./forward/forwarder.ts";
 import { forwardedCodes } from "./forward/frames.ts";
 import type { ForwardingHost } from "./forward/host.ts";
+import type { Origin } from "./forward/leader-link.ts";
 import { ProducerActivity } from "./forward/producer-activity.ts";
 import { ForwardReceiver } from "./forward/receiver.ts";
 import { MessageIndex } from "./index/message-index.ts";
@@ -213,6 +214,7 @@ export class Broker {
     const checkRole = (): void => {
       this.roleTimer?.cancel();
       this.roleTimer = clock.at(clock.monotonic() + roleCheckInterval, checkRole);
+      this.forwarder.checkContact();
       this.checkRole();
     };
     const checkDisk = (): void => {
@@ -338,11 +340,12 @@ export class Broker {
       groupId: () => group()?.cluster ?? "",
       hasTopic: (topic) => state.topics.has(topic),
     });
-    return new RemotingConnection(connection, {
+    const origin: Origin = { acceptedAt: clock.monotonic(), disconnect: () => remoting.ended() };
+    const remoting = new RemotingConnection(connection, {
       addressee,
       rules: brokerRules,
       authenticate: (request) => this.options.access?.authenticate(request, connection.remote.host),
-      handle: (request, reply) => this.handle(connection, request, reply),
+      handle: (request, reply) => this.handle(connection, origin, request, reply),
       onResponse: (response) => this.context.clients.responded(connection, response),
       onClosed: () => {
         this.producers.closed(connection);
@@ -352,6 +355,7 @@ export class Broker {
         this.context.clients.closed(connection);
       },
     });
+    return remoting;
   }
 
   /** The broker that received the request has checked that it is meant for this group. */
@@ -364,12 +368,12 @@ export class Broker {
     });
   }
 
-  private handle(connection: WireConnection, request: RemotingCommand, reply: Reply): void {
+  private handle(connection: WireConnection, origin: Origin, request: RemotingCommand, reply: Reply): void {
     if (forwardedCodes.has(request.code)) {
       // Only our own clients name a group by its id.
       this.producers.sent(connection, request.fields[groupIdFields.id] === undefined);
       if (this.forwarder.isBypassed) return this.serve(connection, request, reply);
-      return this.forwarder.submit(connection.remote, request, reply);
+      return this.forwarder.submit(connection.remote, origin, request, reply);
     }
     if (request.code === requests.getBrokerRuntimeInfo)
       return reply({ body: toJson({ table: this.options.about(request.fields) }) });

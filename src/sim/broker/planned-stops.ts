@@ -2,6 +2,7 @@ import { type Task, wait } from "../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { defaultCapacity } from "../../core/broker/capacity.ts";
 import { responseCodes } from "../../core/broker/protocol/codes.ts";
+import type { FaultControls } from "../nemesis/fault-controls.ts";
 import type { MachineAddress } from "../scenario.ts";
 import type { CreateService, ServiceWorld } from "../service.ts";
 import { BrokerGroups } from "./brokers.ts";
@@ -9,10 +10,12 @@ import { aboutGroup, codeName, groupName } from "./describe.ts";
 import { brokerPort, servicePort } from "./machines.ts";
 import { failureReporter } from "./monitor/violations.ts";
 import { produceWithCachedRoute, routeCacheTime, type SendResult } from "./workload/cached-routes.ts";
-import { BrokerClient } from "./workload/client.ts";
+import { BrokerClient, noResponse } from "./workload/client.ts";
 
 const latencyMax: Micros = second;
 const slowSyncs = { "disk.syncMin": 350 * millisecond, "disk.syncMax": 600 * millisecond };
+/** Longer than the timeout of a send. */
+const pauseTime: Micros = 4 * second;
 const slowPause: Micros = 1_200 * millisecond;
 /** How long a broker may stay after its last send, plus three of its producers' pauses, and when its whole group stops. */
 const lingerMax: Micros = 3 * second;
@@ -22,7 +25,7 @@ const recoveryTime: Micros = 1_500 * millisecond;
 
 /**
  * An operator restarts brokers under producers that cache their routes. There are no other faults, so every send must
- * succeed promptly, except with slow disks, and just after a kill or a stop of the whole group.
+ * succeed promptly, except with slow disks, and just after a kill, a pause or a stop of the whole group.
  */
 class PlannedStops extends BrokerGroups {
   private readonly world: ServiceWorld;
@@ -36,6 +39,10 @@ class PlannedStops extends BrokerGroups {
   private busyUntil: Micros = 0;
   /** Sends from this time on may be refused or late, but a broker knows their outcome. */
   private slowStopFrom: Micros = Number.POSITIVE_INFINITY;
+  /** The sends, by topic and sequence, that have timed out at a paused broker. */
+  private readonly abandoned = new Set<string>();
+  private isPausing = false;
+  private faults: FaultControls | undefined;
   private isOperating = true;
   readonly restWithin: Micros = 30 * second;
 
@@ -63,8 +70,16 @@ class PlannedStops extends BrokerGroups {
     // Together they stay below the simulated log's limit on pending appends.
     for (const topic of ["first", "second"]) this.produce(topic, topic === "first" ? 3 : 2, brief, cacheTime);
     this.produce("slow", 1, () => slowPause, routeCacheTime);
+    this.run.forwarding.onExecuted = ({ fields, body }) => {
+      const send = `send ${new TextDecoder().decode(body)} to ${fields["b"]}`;
+      if (this.abandoned.has(send)) this.fail(`${send} is forwarded after its producer has timed out`);
+    };
     this.operator.fork(this.operate());
     this.operator.repeat(10, () => this.checkRoute());
+  }
+
+  injectFaults(faults: FaultControls): void {
+    this.faults = faults;
   }
 
   private fail(problem: string): void {
@@ -76,6 +91,7 @@ class PlannedStops extends BrokerGroups {
     const completed = ({ sequence, sentAt, response }: SendResult): void => {
       const [send, latency] = [`send ${sequence} to ${topic}`, world.now() - sentAt];
       if (response.fields["quorumlogForwarded"] !== undefined) world.world.count("send-forwarded");
+      if (this.isPausing && response === noResponse) this.abandoned.add(send);
       if (sentAt >= this.slowStopFrom && response.code === responseCodes.systemError)
         this.fail(`${send} has an unknown outcome after a planned stop with slow disks`);
       if (sentAt < this.availableFrom) return;
@@ -113,10 +129,11 @@ class PlannedStops extends BrokerGroups {
       this.busyUntil = world.now() + 500 * millisecond;
       yield* operator.pause(300 * millisecond);
       const leader = this.machines.find(({ node }) => this.run.brokers.get(node)?.isServing());
-      const action = round === 0 ? "leader" : operator.dice.pick(["slow", "slow", "any", "kill", "all"]);
+      const action = round === 0 ? "leader" : operator.dice.pick(["slow", "pause", "any", "kill", "all"]);
       if (leader === undefined) this.fail("the group has no leader");
       else if (action === "all") yield* this.stopAll();
       else if (action === "slow") yield* this.restartWithSlowDisks(leader);
+      else if (action === "pause") yield* this.pause(leader);
       else if (action === "kill") yield* this.kill(leader);
       else yield* this.restart(action === "leader" ? leader : operator.dice.pick(this.machines));
       yield* operator.pause(500 * millisecond);
@@ -129,6 +146,19 @@ class PlannedStops extends BrokerGroups {
     this.availableFrom = world.now() + recoveryTime;
     world.at(world.now(), () => world.restart(node));
     yield* this.operator.pause(recoveryTime);
+  }
+
+  private *pause({ node }: MachineAddress): Task<void> {
+    const { world } = this;
+    const recoveredAfter = pauseTime + routeCacheTime + recoveryTime;
+    this.availableFrom = world.now() + recoveredAfter;
+    this.isPausing = true;
+    world.at(world.now(), () => this.faults?.pause(node));
+    world.at(world.now() + pauseTime, () => {
+      this.isPausing = false;
+      this.faults?.resume(node);
+    });
+    yield* this.operator.pause(recoveredAfter);
   }
 
   /** Stops the brokers, and starts them again a moment after the last has exited. @returns when that was. */

@@ -5,8 +5,9 @@ import type { RemoteEnd } from "../../io/wire.ts";
 import { notLeader } from "../context.ts";
 import { decodeCommand, encodeCommand, type RemotingCommand } from "../protocol/remoting.ts";
 import { InvalidRequest } from "../protocol/shapes.ts";
+import { GroupContact } from "./group-contact.ts";
 import { executeAsClient, type ForwardingHost } from "./host.ts";
-import { type HeldRequest, LeaderLink } from "./leader-link.ts";
+import { type HeldRequest, LeaderLink, type Origin } from "./leader-link.ts";
 import { RequestQueue } from "./request-queue.ts";
 
 const requestBytesMax = frameBytesMax - kibibyte;
@@ -20,6 +21,7 @@ export class Forwarder {
   count = 0;
   private readonly host: ForwardingHost;
   private readonly queue: RequestQueue<HeldRequest>;
+  private readonly contact: GroupContact;
   private link: LeaderLink | undefined;
   private backoff:
     | { readonly term: number; readonly until: Micros; readonly isRejected: boolean }
@@ -28,6 +30,7 @@ export class Forwarder {
 
   constructor(host: ForwardingHost) {
     this.host = host;
+    this.contact = new GroupContact(host.clock);
     this.queue = new RequestQueue(host.clock, {
       dispatch: (request) => this.dispatch(request),
       refuse: ({ reply }) => reply(notLeader),
@@ -56,13 +59,17 @@ export class Forwarder {
   }
 
   /** @throws InvalidRequest */
-  submit(client: RemoteEnd, request: RemotingCommand, reply: HeldRequest["reply"]): void {
+  submit(client: RemoteEnd, origin: Origin, request: RemotingCommand, reply: HeldRequest["reply"]): void {
     if (!this.isAccepting) return reply(notLeader);
     // The leader responds to a one-way request too, so that it can return it.
     const frame = encodeCommand({ ...request, isOneWay: false });
     if (frame.length > requestBytesMax)
       throw new InvalidRequest(`the request has ${frame.length} bytes, which is too large for a message`);
-    this.queue.add({ client, frame, reply, since: this.host.clock.monotonic() });
+    this.queue.add({ client, origin, frame, reply, since: this.host.clock.monotonic() });
+  }
+
+  checkContact(): void {
+    this.contact.update(Boolean(this.host.group()?.leader));
   }
 
   roleChanged(): void {
@@ -75,7 +82,12 @@ export class Forwarder {
   private dispatch(request: HeldRequest): boolean {
     const { host, link } = this;
     const { leader = "", term = 0 } = host.group() ?? {};
-    if (link !== undefined) {
+    this.checkContact();
+    if (this.contact.mayBeStale(request.origin.acceptedAt)) {
+      request.reply(notLeader);
+      // That discards the rest of its backlog. The requests on the client's next connection are recent.
+      host.clock.soon(() => request.origin.disconnect());
+    } else if (link !== undefined) {
       // Until it closes, it may return earlier requests.
       if (link.term !== term) link.retire();
       if (leader === "" || !link.send(request)) return false;

@@ -8,7 +8,14 @@ import { outcomeUnknown, type RemotingResponse } from "../protocol/remoting-serv
 import { type ClientRequest, decodeResponse, forwardedField, requestHeader } from "./frames.ts";
 import type { Queued } from "./request-queue.ts";
 
+/** The connection on which a producer's request has arrived. */
+export interface Origin {
+  readonly acceptedAt: Micros;
+  disconnect(): void;
+}
+
 export interface HeldRequest extends ClientRequest, Queued {
+  readonly origin: Origin;
   reply(response: RemotingResponse): void;
 }
 

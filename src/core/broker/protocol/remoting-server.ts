@@ -207,6 +207,7 @@ export class RemotingConnection implements AcceptedEvents {
 
   /** No event follows our own `close`. */
   ended(): void {
+    if (!this.isOpen) return;
     this.connection.close();
     this.closed();
   }

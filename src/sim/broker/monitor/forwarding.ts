@@ -25,6 +25,8 @@ const requestKey = (link: MonitoredLink, { opaque }: Frame): string => `${client
 
 /** Follows each request that a broker holds or forwards to the broker that executes it, and its response back. */
 export class ForwardingModel {
+  /** Observes each held or forwarded request when it is executed. */
+  onExecuted: ((request: Frame) => void) | undefined;
   private readonly diverted = new Map<string, Diverted>();
   /** For each client connection, its latest request that was executed. */
   private readonly latest = new Map<string, { readonly opaque: number; readonly term: number }>();
@@ -65,6 +67,7 @@ export class ForwardingModel {
     if (diverted === undefined) return "was not sent from that address";
     if (diverted.state !== "waiting") return `is executed, although it has already been ${diverted.state}`;
     diverted.state = "executed";
+    this.onExecuted?.(request);
     const change = difference("request", { ...request, flag: 0 }, { ...diverted.request, flag: 0 });
     return change && `has changed: ${change}`;
   }
