@@ -71,6 +71,33 @@ describe("the routes of a gRPC proxy", function () {
   const known = [{ name: "RaftNode00", leader, queues: 4, perm: 6 }];
   const faultOf = (result: Promise<unknown>) => result.catch((error: unknown) => error);
 
+  it("end a long poll at a silent broker once it has been replaced @slow", async () => {
+    const successor = await serve((_, reply) => reply({ fields: { from: "successor" } }));
+    const broker = new RemotingClient();
+    ends.push(() => broker.close());
+    const paused = await serve(() => {
+      const fields = {
+        brokerName: "RaftNode00",
+        brokerAddr: successor.address,
+        clusterName: "RaftCluster",
+        brokerId: "0",
+      };
+      void broker.send(names.address, requests.registerBroker, fields, topicsOf("orders"));
+    });
+    const names = await nameServer(paused.address);
+    const routes = routesOf(names);
+    const fields = { topic: "orders", consumerGroup: "g", maxMsgNums: "1", invisibleTime: "10000" };
+    const pop = () =>
+      routes.sendToLeader(
+        "orders",
+        routeNamed(undefined),
+        { code: requests.popMessage, fields },
+        { msMax: 600_000, responseMsMax: 600_000 },
+      );
+    expect((await pop()).code).to.equal(responseCodes.pullNotFound);
+    expect((await pop()).fields.from).to.equal("successor");
+  });
+
   it("outlive the name servers @slow", async () => {
     const names = await nameServer(leader);
     const routes = routesOf(names);

@@ -3,13 +3,14 @@ import { LogError } from "../../../core/base/errors.ts";
 import { proxyFields } from "../../../core/broker/access/signatures.ts";
 import { forwardedField } from "../../../core/broker/forward/frames.ts";
 import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
-import { type Fields, noBody, type RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
+import type { Fields, RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
 import { isOutcomeUnknown } from "../../../core/broker/protocol/remoting-server.ts";
 import type { WireTls } from "../../wire/wire-tcp.ts";
 import type { FromCaller } from "../access/grpc-access.ts";
 import { addressedTo } from "../addressees.ts";
 import { isWritable, queryRoutes, type TopicRoute } from "../name-servers.ts";
 import { RemotingClient } from "../remoting-client.ts";
+import { LongPolls } from "./long-polls.ts";
 
 /** Selects the group with this name, or any group if no name is given. */
 export const routeNamed =
@@ -32,8 +33,6 @@ const retryMs = 50;
 const firstLookUpMsMax = 2_800;
 /** Once one name server has responded, how long a lookup waits for a better response from the others. */
 const stragglerMsMax = 1_000;
-/** Lets the responses arrive whose messages a broker has already taken. */
-const pollGraceMs = 200;
 /** How long a broker group may be missing from the name servers before its message groups move to others. */
 const missingMsMax = 60_000;
 
@@ -62,8 +61,7 @@ export class BrokerRoutes {
   private readonly client: RemotingClient;
   private readonly services: readonly string[];
   private isClosed = false;
-  /** Each ends a long poll without a message. */
-  private readonly polls = new Set<() => void>();
+  private readonly polls = new LongPolls((topic) => this.routes(topic, true));
   private readonly cached = new Map<
     string,
     { readonly routes: readonly CachedRoute[]; readonly at: number }
@@ -188,7 +186,7 @@ export class BrokerRoutes {
           const { code, body, caller = { [proxyFields.client]: "unknown" } } = request;
           const fields = { ...request.fields, ...caller, ...addressedTo(route.name, route.groupId) };
           const sent = this.client.send(leader, code, fields, body, responseMsMax);
-          const answer = await (isPoll(code) ? this.interruptible(sent, fields) : sent);
+          const answer = await (isPoll(code) ? this.polls.wait(sent, { topic, route, fields }) : sent);
           why = answer.remark ?? why;
           const isForwarded = forwardedField in answer.fields;
           if (answer.code === responseCodes.notServing || isForwarded)
@@ -231,23 +229,9 @@ export class BrokerRoutes {
     return writable.length > 0 && writable.every((route) => route.name !== name);
   }
 
-  private interruptible(
-    poll: Promise<RemotingCommand>,
-    { queueOffset = "0" }: Fields,
-  ): Promise<RemotingCommand> {
-    return new Promise((resolve, reject) => {
-      const head = { code: responseCodes.pullNotFound, opaque: 0, isResponse: true, isOneWay: false };
-      const end = (): void => resolve({ ...head, fields: { nextBeginOffset: queueOffset }, body: noBody });
-      this.polls.add(end);
-      void poll.then(resolve, reject).finally(() => this.polls.delete(end));
-    });
-  }
-
   /** Ends the waiting pops and pulls as if their time were up. */
   endPolls(): void {
-    setTimeout(() => {
-      for (const end of this.polls) end();
-    }, pollGraceMs).unref();
+    this.polls.endAll();
   }
 
   close(): Promise<void> {
