@@ -7,8 +7,10 @@ import { utf8 } from "../../core/base/utf8.ts";
 import { Client } from "../../core/client/client.ts";
 import { clientConfig } from "../../core/client/client-config.ts";
 import { type Metadata, MetadataFault } from "../../core/io/metadata.ts";
+import { EntryStream } from "../../core/ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../../core/ledger/client/ledger-reader.ts";
 import type { LedgerWriter } from "../../core/ledger/client/ledger-writer.ts";
+import { defaultLedgerClientLimits } from "../../core/ledger/client/limits.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
 import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
@@ -92,6 +94,13 @@ export function useNamespace(clients: MetadataClients): void {
 
 /** A ledger fits on the bookies that remain after one has failed. */
 const quorums = { ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 2 };
+/** Each tail polls one bookie, so it takes several to meet the one that fails. */
+const tailedLedgers = 4;
+
+interface TailedLedger {
+  readonly writer: LedgerWriter;
+  readonly entries: EntryStream;
+}
 
 export function useLedgers(clients: MetadataClients, cluster: LedgerCluster): void {
   const { meter, world } = clients;
@@ -113,6 +122,25 @@ export function useLedgers(clients: MetadataClients, cluster: LedgerCluster): vo
     steady ??= yield* call<LedgerWriter>("creation", 3, (done) => ledgers.create(options, done));
     yield* call("append", 1, (done) => steady?.append(body, done));
   });
+  const readerHost = world.client();
+  const reading = cluster.ledgers(readerHost, connectToMetadata(clients, readerHost));
+  function* startTail(): Task<TailedLedger> {
+    const writer = yield* call<LedgerWriter>("creation", 3, (done) => ledgers.create(options, done));
+    const reader = yield* call<LedgerReader>("open", 3, (done) =>
+      reading.open(writer.ledgerId, { password, recover: false }, done),
+    );
+    const range = { from: 0, to: Number.MAX_SAFE_INTEGER, follow: true };
+    return { writer, entries: new EntryStream(reader, defaultLedgerClientLimits, range) };
+  }
+  for (let count = 0; count < tailedLedgers; count++) {
+    let tailed: TailedLedger | undefined;
+    meter.repeat(function* () {
+      tailed ??= yield* startTail();
+      const { writer, entries } = tailed;
+      yield* call("append", 1, (done) => writer.append(body, done));
+      yield* call("delivery", 1, (done) => entries.next(done));
+    });
+  }
   let rounds = 0;
   meter.repeat(function* () {
     const writer = yield* call<LedgerWriter>("creation", 3, (done) => ledgers.create(options, done));

@@ -22,6 +22,8 @@ interface SingleFault {
   readonly name: string;
   /** What it may add to an operation. */
   readonly cost: Micros;
+  /** It would not affect a bookie. */
+  readonly needsPeers?: true;
   inject(faults: FaultControls, node: NodeId, peers: readonly NodeId[]): void;
 }
 
@@ -48,6 +50,7 @@ const singleFaults: readonly SingleFault[] = [
   {
     name: "is partitioned from its peers",
     cost: 4 * second,
+    needsPeers: true,
     inject: (faults, node, peers) => {
       for (const cut of [faults.cut([node], peers), faults.cut(peers, [node])])
         faults.after(absence, () => cut.heal());
@@ -99,9 +102,10 @@ export const withSingleFaults: CreateService = (world) => {
           "the faults take turns",
         );
         const logNode = strike(faults, fault, "log", logGroup);
-        const other = dice.oneIn(4)
-          ? strike(faults, fault, "bookie")
-          : strike(faults, fault, "metadata", metadataGroup);
+        const other =
+          !fault.needsPeers && n % 3 === 0
+            ? strike(faults, fault, "bookie")
+            : strike(faults, fault, "metadata", metadataGroup);
         meter.allow({ why: `each of ${logNode} and ${other} ${fault.name}`, perWrite, extra: fault.cost });
       });
     },

@@ -33,6 +33,7 @@ export class Bookies {
   private readonly limits: LedgerClientLimits;
   private readonly links = new Map<BookieId, BookieLink>();
   private readonly suspectedAt = new Map<BookieId, Micros>();
+  private readonly slowAt = new Map<BookieId, Micros>();
   private draws = 0;
   private isStopped = false;
 
@@ -73,8 +74,22 @@ export class Bookies {
 
   /** Avoids the bookie for a while, if there are alternatives. */
   suspect(bookie: BookieId): void {
+    this.noteSlow(bookie);
     this.suspectedAt.set(bookie, this.ports.clock.monotonic());
     if (!this.isStopped) this.ports.suspected?.(bookie);
+  }
+
+  /** Reads prefer other bookies for a while. */
+  noteSlow(bookie: BookieId): void {
+    this.slowAt.set(bookie, this.ports.clock.monotonic());
+  }
+
+  /** Moves the slow ones to the end. The latest is last, because the others have had time to recover. */
+  inReadOrder(bookies: readonly BookieId[]): readonly BookieId[] {
+    if (this.slowAt.size === 0) return bookies;
+    const since = this.ports.clock.monotonic() - this.limits.suspicionTime;
+    const slowAt = (bookie: BookieId): Micros => Math.max(since, this.slowAt.get(bookie) ?? since);
+    return bookies.toSorted((a, b) => slowAt(a) - slowAt(b));
   }
 
   isSuspect(bookie: BookieId): boolean {

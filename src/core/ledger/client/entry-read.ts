@@ -22,8 +22,7 @@ export function bookiesFor(bookies: Bookies, metadata: LedgerMetadata, entryId: 
   const first = Math.floor(entryId / runLength) % ensembleSize;
   const distance = (index: number): number => (index - first + ensembleSize) % ensembleSize;
   const indexes = [...writeSet(metadata, entryId)].sort((a, b) => distance(a) - distance(b));
-  const set = indexes.map((index) => ensemble[index] as BookieId);
-  return [...set.filter((id) => !bookies.isSuspect(id)), ...set.filter((id) => bookies.isSuspect(id))];
+  return bookies.inReadOrder(indexes.map((index) => ensemble[index] as BookieId));
 }
 
 /**
@@ -87,9 +86,10 @@ class EntryRead {
     });
     this.speculativeTimer?.cancel();
     if (this.sent < this.bookies.length)
-      this.speculativeTimer = clock.at(clock.monotonic() + limits.speculativeReadDelay, () =>
-        this.tryNextBookie(),
-      );
+      this.speculativeTimer = clock.at(clock.monotonic() + limits.speculativeReadDelay, () => {
+        bookies.noteSlow(bookie);
+        this.tryNextBookie();
+      });
   }
 
   private handleResponse(bookie: BookieId, response: BookieResponse | undefined): void {

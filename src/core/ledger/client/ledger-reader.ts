@@ -16,6 +16,8 @@ import { coversAckQuorums } from "./schedule.ts";
 /** Backoff between polls of bookies that do not know the ledger yet, and therefore respond immediately. */
 const emptyDelayMin: Micros = 10 * millisecond;
 const emptyDelayMax: Micros = second;
+/** A bookie that responds this much later than the timeout of its poll may be paused. */
+const pollGrace: Micros = second / 2;
 const refreshDelay: Micros = second;
 
 export interface ReaderOptions {
@@ -271,15 +273,19 @@ export class LedgerReader {
    */
   *awaitEntry(entryId: number): Task<Entry | undefined> {
     let delay = emptyDelayMin;
-    for (let turn = 0; !this.isEnded && entryId > this.confirmed && !isClosed(this.metadata); turn++) {
+    // All bookies take turns, because the writer may have left any of them.
+    let polled: BookieId[] = [];
+    while (!this.isEnded && entryId > this.confirmed && !isClosed(this.metadata)) {
       if (this.fatalFault !== undefined) throw this.fatalFault;
       this.refreshInBackground();
       const bookies = bookiesFor(this.context.bookies, this.metadata, entryId);
       const { lacSource, current } = this;
       this.lacSource = undefined;
-      const bookie =
-        lacSource !== undefined && bookies.includes(lacSource) ? lacSource : bookies[turn % bookies.length];
-      const response = yield* this.poll(bookie as BookieId, entryId);
+      if (bookies.every((id) => polled.includes(id))) polled = [];
+      const bookie = (bookies.find((id) => id === lacSource) ??
+        bookies.find((id) => !polled.includes(id))) as BookieId;
+      polled.push(bookie);
+      const response = yield* this.poll(bookie, entryId);
       const found =
         response?.type === "read" && response.status === "EOK" ? this.foundIn(response, entryId) : undefined;
       if (entryId <= this.confirmed) this.lacSource = bookie;
@@ -291,9 +297,9 @@ export class LedgerReader {
     return undefined;
   }
 
-  /** @returns the response; undefined if none arrived, or the metadata changed in the meantime. */
+  /** @returns the response; undefined if none arrived in time, or the metadata changed in the meantime. */
   private *poll(bookie: BookieId, entryId: number): Task<BookieResponse | undefined> {
-    const { bookies, limits } = this.context;
+    const { bookies, clock, limits } = this.context;
     const timeoutMs = Math.ceil(limits.longPollTimeout / millisecond);
     const request = {
       type: "read" as const,
@@ -304,9 +310,21 @@ export class LedgerReader {
       flag: "ENTRY_PIGGYBACK" as const,
     };
     return yield* wait<BookieResponse | undefined>((done) =>
-      this.unlessWoken(done, (answered) =>
-        bookies.sendRequest(bookie, request, limits.longPollTimeout + limits.readTimeout, answered),
-      ),
+      this.unlessWoken(done, (answered) => {
+        let isOverdue = false;
+        const timer = clock.at(clock.monotonic() + limits.longPollTimeout + pollGrace, () => {
+          isOverdue = true;
+          bookies.noteSlow(bookie);
+          answered(undefined);
+        });
+        bookies.sendRequest(bookie, request, limits.longPollTimeout + limits.readTimeout, (response) => {
+          timer.cancel();
+          // On a slow link, every response may be late.
+          if (isOverdue && response?.type === "read" && response.status === "EOK")
+            this.advanceLac(response.maxLac ?? -1);
+          answered(response);
+        });
+      }),
     );
   }
 
