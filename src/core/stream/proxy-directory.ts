@@ -35,9 +35,14 @@ export class ProxyDirectory {
     for (const [address, { at, isUnreachable }] of this.failures)
       if (now - at >= (isUnreachable ? demotionTime : redialTime)) this.failures.delete(address);
     const failedAt = (address: string): Micros => this.failures.get(address)?.at ?? now - demotionTime;
-    const weight = (address: string): number => crc32(new TextEncoder().encode(`${stream} ${address}`));
     return this.addresses
       .filter((address) => isSuitable(address) && !this.isUnreachable(address))
-      .sort((a, b) => failedAt(a) - failedAt(b) || weight(b) - weight(a))[0];
+      .sort((a, b) => failedAt(a) - failedAt(b) || weight(stream, b) - weight(stream, a))[0];
   }
+}
+
+/** A CRC is linear: without the final mix, similar addresses would get unequal shares of the streams. */
+function weight(stream: string, address: string): number {
+  const checksum = crc32(new TextEncoder().encode(`${stream} ${address}`));
+  return Math.imul(checksum ^ (checksum >>> 16), 0x85ebca6b);
 }

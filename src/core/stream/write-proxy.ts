@@ -1,7 +1,8 @@
 import { ConcurrencyLimit } from "../base/concurrency-limit.ts";
-import { type Done, runTask, type Task, wait } from "../base/task.ts";
-import { type Micros, second } from "../base/units.ts";
+import { type Done, runSteps, runTask, type Task, wait } from "../base/task.ts";
+import { type Micros, millisecond, second } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
+import { pause } from "../io/pause.ts";
 import { isFatal } from "../wire/containment.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault, type StreamFaultCode, streamFaultOf } from "./fault.ts";
@@ -60,6 +61,11 @@ const sweepsPerIdleTimeout = 4;
 const ownershipLostCodes: readonly StreamFaultCode[] = ["stream-taken", "outcome-unknown", "closed"];
 /** Maximum number of records queued while the proxy acquires a stream. */
 const waitingMax = 10_000;
+/** A stopping proxy releases its streams in up to this many batches, which fit into the time limit of a drain. */
+const handOverBatchesMax = 30;
+const handOverInterval: Micros = 100 * millisecond;
+/** The smallest batch, as a share of the streams that a proxy opens at a time. */
+const handOverBatchShare = 1 / 32;
 
 /** Writes to streams on behalf of clients. One proxy owns each stream, and the others redirect to it. */
 export class WriteProxy {
@@ -69,8 +75,10 @@ export class WriteProxy {
   private readonly writerPorts: StreamPorts;
   private readonly opening: ConcurrencyLimit;
   private readonly idleTimeout: Micros | undefined;
+  private readonly handOverBatchMin: number;
   private sweeper: Timer | undefined;
-  private closed = false;
+  /** It opens no more streams. */
+  private isStopping = false;
   private readonly unsubscribe: () => void;
 
   constructor(options: WriteProxyOptions) {
@@ -78,6 +86,7 @@ export class WriteProxy {
     this.locks = new StreamLocks(options);
     const { idleTimeout, concurrentStreamsMax } = options.limits ?? defaultWriteProxyLimits;
     this.idleTimeout = idleTimeout;
+    this.handOverBatchMin = concurrentStreamsMax * handOverBatchShare;
     this.opening = new ConcurrencyLimit(concurrentStreamsMax);
     this.writerPorts = { ...options.ports, segmentChanges: new ConcurrencyLimit(concurrentStreamsMax) };
     // The locks expired with the session. The next proxy to take a stream will fence this one.
@@ -98,7 +107,6 @@ export class WriteProxy {
     done: Done<Written>,
     context: WriteContext = {},
   ): void {
-    if (this.closed) return this.refuse(done, new StreamFault("closed", "the proxy is stopping"));
     const invalid = writeFault(stream, payload) ?? (context.origin && originFault(context.origin));
     if (invalid !== undefined) return this.refuse(done, invalid);
     const write = { payload, txid, done, context };
@@ -115,6 +123,7 @@ export class WriteProxy {
   }
 
   private open(stream: string, waiting: Write[]): void {
+    if (this.isStopping) return this.refuseAsStopping(waiting);
     const lastWriteAt = this.options.ports.clock.monotonic();
     const owned: Owned = { writer: undefined, lock: { stream, path: "" }, waiting, lastWriteAt };
     this.owned.set(stream, owned);
@@ -135,6 +144,10 @@ export class WriteProxy {
 
   private refuse(done: Done<Written>, fault: StreamFault): void {
     this.options.ports.clock.soon(() => done(fault, undefined as never));
+  }
+
+  private refuseAsStopping(writes: readonly Write[]): void {
+    for (const { done } of writes) this.refuse(done, new StreamFault("closed", "the proxy is stopping"));
   }
 
   private append(stream: string, writer: StreamWriter, { payload, txid, done, context }: Write): void {
@@ -244,10 +257,24 @@ export class WriteProxy {
 
   /** Completes the segments of its streams and releases their locks, starting with the most recently written. */
   close(done: () => void): void {
-    this.closed = true;
-    this.unsubscribe();
+    this.isStopping = true;
     this.sweeper?.cancel();
-    const writers = [...this.owned.values()].sort((a, b) => b.lastWriteAt - a.lastWriteAt);
+    runSteps(this.releaseInBatches(), () => this.closeRemaining(done));
+  }
+
+  /** The other streams are served meanwhile. If all moved at once, each would wait for all to be opened. */
+  private *releaseInBatches(): Task<void> {
+    const streams = [...this.owned].sort(([, a], [, b]) => b.lastWriteAt - a.lastWriteAt);
+    const batchSize = Math.ceil(Math.max(this.handOverBatchMin, streams.length / handOverBatchesMax));
+    while (streams.length > batchSize) {
+      for (const [stream] of streams.splice(0, batchSize)) this.release(stream);
+      yield* pause(this.options.ports.clock, handOverInterval);
+    }
+  }
+
+  private closeRemaining(done: () => void): void {
+    this.unsubscribe();
+    const writers = [...this.owned.values()];
     this.owned.clear();
     let left = writers.length;
     if (left === 0) return this.options.ports.clock.soon(done);
@@ -257,8 +284,7 @@ export class WriteProxy {
     };
     for (const owned of writers) {
       // Queued records have not been written. Report that now, while the client is still connected.
-      for (const write of owned.waiting.splice(0))
-        this.refuse(write.done, new StreamFault("closed", "the proxy is stopping"));
+      this.refuseAsStopping(owned.waiting.splice(0));
       if (owned.onReleased !== undefined) owned.onReleased = onClosed;
       else if (owned.writer === undefined) this.options.ports.clock.soon(onClosed);
       else owned.writer.close(() => this.unlockInBackground(owned, onClosed));

@@ -99,7 +99,7 @@ function ifLost(server: Server, { groups, namespaces }: Snapshot): string {
   if (role === "broker-proxy") return "If it is gone for good, this clears within 10 minutes.";
   if (role === "write-proxy") {
     const hasOthers = namespaces.find(isIn)?.servers.some(mayServe) === true;
-    return hasOthers ? "Other proxies take over its streams when its session expires." : "";
+    return hasOthers ? "Other proxies take over its streams." : "";
   }
   const group = groups.find(isIn);
   if (group !== undefined && !hasQuorum(group))
