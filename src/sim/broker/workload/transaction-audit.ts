@@ -36,6 +36,7 @@ const isCommitted = ({ intent, confirmed }: Payment): boolean =>
 export class TransactionAudit {
   /** By key. It stands for the database that the producers share. */
   readonly payments: Map<string, Payment> = new Map();
+  sendsInFlight = 0;
   private readonly client: BrokerClient;
   private readonly next = new Map<string, number>();
 
@@ -63,7 +64,7 @@ export class TransactionAudit {
 
   /** Whether the producers and the consumer are still needed. */
   get isOpen(): boolean {
-    return !this.client.clients.isFinished || this.unsettled() !== undefined;
+    return !this.client.clients.isFinished || this.sendsInFlight > 0 || this.unsettled() !== undefined;
   }
 
   confirm(payment: Payment, decision: "commit" | "rollback"): void {

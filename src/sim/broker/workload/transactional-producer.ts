@@ -83,11 +83,13 @@ export class TransactionalProducer {
       ...(dice.oneIn(30) && { DELAY: "1" }),
     };
     this.audit.payments.set(payment.key, payment);
+    this.audit.sendsInFlight += 1;
     const { code, fields } = yield* client.send({
       code: requests.sendMessageV2,
       fields: { b: topic, c: "TBW102", d: 1, e: 0, f: dice.pick([4, 5, 0]), i: propertiesText(properties) },
       body: utf8(payment.key),
     });
+    this.audit.sendsInFlight -= 1;
     if (code !== 0) return;
     const offset = Number.parseInt(fields["msgId"]?.slice(16) ?? "", 16);
     payment.offset = offset;
