@@ -16,7 +16,7 @@ describe("PostgreSQL in a simulation", () => {
         "postgres.resetAfterCommit": 0.02,
         "network.reset": 0.002,
       },
-      seeds: isFull ? 100 : 1,
+      seeds: isFull ? 100 : 2,
       checkDeterminism: true,
     });
     expect(warnings).to.deep.equal([]);

@@ -1,0 +1,15 @@
+// Runs an unmodified PostgreSQL until this process is killed. Prints the path of its socket.
+import { once } from "node:events";
+import { Workspace } from "../../../dist/guest/databases/postgres/server/workspace.js";
+import { findPostgres, serverDirectory } from "../../../dist/simulate/databases/postgres-installation.js";
+
+const bin = serverDirectory(process.env.QUORUMLOG_POSTGRES_BIN ?? findPostgres());
+const workspace = new Workspace();
+const data = `${workspace.directory}/data`;
+await once(
+  workspace.spawn(`${bin}/initdb`, ["-D", data, "-U", "postgres", "--auth=trust", "--no-sync"]),
+  "exit",
+);
+workspace.spawn(`${bin}/postgres`, ["-D", data, "-k", data, "-h", "", "-F"]).stderr.on("data", (text) => {
+  if (text.includes("ready to accept connections")) console.log(`${data}/.s.PGSQL.5432`);
+});
