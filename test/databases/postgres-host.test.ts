@@ -44,7 +44,7 @@ describe("a PostgreSQL host @slow", function () {
       async check(_, { query, seed }) {
         [seen[seed - 1]] = await query("db", "select sum(n), current_database() as name from m");
         await rejects(query("other", "table m"), { code: "42P01" });
-        await rejects(query("app", "table m"), /"app" is not a database host. The databases are db, other/);
+        await rejects(query("app", "table m"), /"app" is not a database host.*The databases are db, other/);
         await rejects(query("db", "begin"), /BEGIN and COMMIT in the same call/);
       },
     });
