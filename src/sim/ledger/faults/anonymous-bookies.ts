@@ -20,8 +20,8 @@ const ids = ["a", "b", "c"];
 const ports = [3181, 3182, 3183];
 /** Ample time for a client to learn of a changed registration. */
 const settleTime: Micros = 200 * millisecond;
-/** Network faults may fail a few requests in a row. */
-const attemptsMax = 5;
+/** Network faults may fail a few requests in a row. With their pauses, these outlast a burst of resets. */
+const attemptsMax = 7;
 
 /**
  * A separate cluster of bookies that do not state their identity, like Apache's. They stop, with or without
@@ -141,6 +141,7 @@ export class AnonymousBookies {
       if (responder !== undefined)
         return this.fail("safety", id, `a response of bookie ${responder} counts for`);
       if (!this.isReachable(id)) return;
+      if (attempt > 0) yield* this.pause(settleTime);
     }
     this.fail("liveness", id, "a client does not use the registered address of");
   }
