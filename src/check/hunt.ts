@@ -39,12 +39,13 @@ export async function hunt({ root, minutes, seed, filters, jobs, signal }: HuntO
   console.error(`${targets.length} scenarios and test files per round, starting with --seed ${seed}`);
   const secondsLeft = (): number => Math.max(0, Math.ceil((endsAt - performance.now()) / 1_000));
   const progress = new ProgressLine(() => `${runs} runs, ${report.failed} failed, ${secondsLeft()} s left`);
-  await inParallel(jobs, async (number) => {
+  const goesOn = (): boolean => (secondsLeft() > 0 || runs === 0) && !signal.aborted;
+  async function runUntilHang(number: number): Promise<void> {
     const hung = new AbortController();
     const options = { checkout, number, signal: AbortSignal.any([signal, hung.signal]) };
     // Each keeps its process warm while the other one works.
     const [tests, simulations] = [new Runner(options), new Runner(options)];
-    while ((secondsLeft() > 0 || runs === 0) && !options.signal.aborted) {
+    while (goesOn() && !hung.signal.aborted) {
       const step = queue.next().value;
       const timer = setTimeout(() => hung.abort(), runMsMax);
       const outcome = await (step.action.type === "test" ? tests : simulations).run(step);
@@ -54,6 +55,9 @@ export async function hunt({ root, minutes, seed, filters, jobs, signal }: HuntO
       report.add(step, hung.signal.aborted ? { ...outcome, failed: 1, output: "The run hung." } : outcome);
     }
     await Promise.all([tests.close(), simulations.close()]);
+  }
+  await inParallel(jobs, async (number) => {
+    while (goesOn()) await runUntilHang(number);
   });
   progress.stop();
   return report.finish(`${runs} runs, or ${(runs / targets.length).toFixed(1)} rounds, from --seed ${seed}.`);
