@@ -16,6 +16,7 @@ export const producerRequests: readonly number[] = [
 
 interface Diverted {
   readonly request: Frame;
+  readonly receivedOn: MonitoredLink;
   state: "waiting" | "executed" | "refused";
   response?: Frame;
 }
@@ -28,11 +29,11 @@ export class ForwardingModel {
   /** Observes each held or forwarded request when it is executed. */
   onExecuted: ((request: Frame) => void) | undefined;
   private readonly diverted = new Map<string, Diverted>();
-  /** For each client connection, its latest request that was executed. */
-  private readonly latest = new Map<string, { readonly opaque: number; readonly term: number }>();
+  /** For each client connection, its latest request that was executed. Connections to two brokers may share a port. */
+  private readonly latest = new WeakMap<MonitoredLink, { readonly opaque: number; readonly term: number }>();
 
   divert(context: MonitorContext, link: MonitoredLink, request: Frame): Pending {
-    const diverted: Diverted = { request, state: "waiting" };
+    const diverted: Diverted = { request, receivedOn: link, state: "waiting" };
     this.diverted.set(requestKey(link, request), diverted);
     // The time in the queue, and the silence after which a link is closed.
     let ticksLeft = context.ticksFor(14 * second);
@@ -73,10 +74,11 @@ export class ForwardingModel {
   }
 
   /** A deposed leader may execute a request late, because its entry cannot follow those of a later term. */
-  private order(link: MonitoredLink, { opaque }: Frame, term: number): string | undefined {
-    const latest = this.latest.get(clientAddress(link));
-    if (latest === undefined || opaque > latest.opaque)
-      this.latest.set(clientAddress(link), { opaque, term });
+  private order(link: MonitoredLink, request: Frame, term: number): string | undefined {
+    const { opaque } = request;
+    const connection = this.diverted.get(requestKey(link, request))?.receivedOn ?? link;
+    const latest = this.latest.get(connection);
+    if (latest === undefined || opaque > latest.opaque) this.latest.set(connection, { opaque, term });
     else if (term >= latest.term) return `is executed after request ${latest.opaque} of its connection`;
     return undefined;
   }

@@ -58,12 +58,14 @@ export function expectSendBack(context: MonitorContext, fields: Fields): Pending
       : (context.state().poppable(receipt)?.message.commitLogOffset ?? -1);
   const { failures } = log;
   const missing = receipt === undefined ? { code: 1 } : staleReceipt;
+  // The limit at the arrival applies, even if it changes while the message is read.
+  const { retryMaxTimes } = settingsOf(context, fields["group"] ?? "");
   const plan = (): Command | Expected => {
     const [state, message] = [context.state(), history.messages.get(commitLogOffset)];
     if (message === undefined) return missing;
     if (receipt === undefined && (message.sysFlag & 0xc) === 4) return { code: 1 };
     const level = Number(fields["delayLevel"] ?? 0);
-    const { retryMaxTimes, retryQueueNums } = settingsOf(context, fields["group"] ?? "");
+    const { retryQueueNums } = settingsOf(context, fields["group"] ?? "");
     const isDead =
       receipt !== undefined ||
       level < 0 ||
