@@ -91,6 +91,7 @@ describe("ledger recovery under faults", function () {
           if (appended < 120) pace.at(pace.monotonic() + 2_000, append);
         };
         append();
+        let lastError: unknown;
         const open = (): boolean => {
           const client = cluster.client({ readTimeout: 500_000, addTimeout: 500_000 });
           try {
@@ -98,6 +99,7 @@ describe("ledger recovery under faults", function () {
             return true;
           } catch (error) {
             expect(error).property("retry", "later");
+            lastError = error;
             return false;
           }
         };
@@ -109,7 +111,10 @@ describe("ledger recovery under faults", function () {
           else if (what !== "restart" && hit?.machine.up === true) hit.crash(what);
         }
         for (const bookie of cluster.bookies) if (!bookie.machine.up) bookie.restart();
-        while (!open()) cluster.pass(1_000_000);
+        for (let attempts = 1; !open(); attempts++) {
+          expect(attempts, `the recovery keeps failing: ${lastError}`).below(60);
+          cluster.pass(1_000_000);
+        }
         cluster.calm();
 
         const closed = cluster.stored(writer);
@@ -123,7 +128,8 @@ describe("ledger recovery under faults", function () {
         expect(acknowledged).deep.equal(acknowledged.map((_, at) => at));
         kept += acknowledged.length;
       }),
-      { numRuns: 30 },
+      // With an ack quorum of 1, every bookie must respond despite the resets.
+      { numRuns: 30, examples: [[{ ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 1 }, [], 517]] },
     );
     expect(kept, "entries that were acknowledged in all runs").greaterThan(100);
   });

@@ -16,8 +16,10 @@ import { denialsToProveAbsence, writeSet } from "./schedule.ts";
 const aheadMax = 64;
 /** The same limit in bytes, estimated from recent entries. */
 const aheadBytesMax: number = 16 * mebibyte;
-/** Delay before retrying an overloaded bookie. */
+/** Delay before retrying an overloaded bookie or a broken connection. */
 const busyDelay: Micros = 50 * millisecond;
+/** A reset fails the whole window, and the next recovery would start from the same entry. */
+const reconnectsMax = 3;
 
 export interface FoundEntry {
   readonly entry: Entry;
@@ -93,10 +95,13 @@ export class RecoveryReads {
     const { clock, limits } = this.context;
     const retryUntil = clock.monotonic() + limits.readTimeout;
     // The window alone may exceed a bookie's limit on requests, and then every new recovery would fail too.
-    const send = (bookie: BookieId): void =>
+    const send = (bookie: BookieId, reconnects = 0): void =>
       this.context.bookies.sendRequest(bookie, request, limits.readTimeout, (response) => {
-        const retries = response?.status === "ETOOMANYREQUESTS" && left > 0 && clock.monotonic() < retryUntil;
-        if (retries) clock.at(clock.monotonic() + busyDelay, () => send(bookie));
+        const isBroken = response === undefined && reconnects < reconnectsMax;
+        const retries =
+          (isBroken || response?.status === "ETOOMANYREQUESTS") && left > 0 && clock.monotonic() < retryUntil;
+        if (retries)
+          clock.at(clock.monotonic() + busyDelay, () => send(bookie, reconnects + Number(isBroken)));
         else onResponse(response);
       });
     for (const bookie of bookies) send(bookie);
