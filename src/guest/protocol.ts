@@ -110,7 +110,7 @@ export type ChildMessage =
   | { readonly type: "outcome"; readonly outcome: RunOutcome }
   | { readonly type: "answer"; readonly result: QueryResult }
   /** The request was not run, because a database cannot start. */
-  | { readonly type: "setup"; readonly message: string }
+  | { readonly type: "setup"; readonly message: string; readonly feature: string | undefined }
   | { readonly type: "error"; readonly detail: string };
 
 /** Whose turn it is in the child process. */

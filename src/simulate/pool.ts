@@ -1,10 +1,12 @@
 /** The child processes of all `simulate` calls. Idle ones are reused, and exit with this process. */
+
 import * as os from "node:os";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { ChildRequest, Query } from "../guest/protocol.ts";
 import { WorkerPool } from "../prod/base/worker-pool.ts";
 import { Child, type Reply } from "./child.ts";
 import { selfTestFailure, untestedVersion } from "./node-version.ts";
+import { remedyFor } from "./remedies.ts";
 import { OptionError } from "./values.ts";
 
 export interface Launch {
@@ -57,7 +59,10 @@ export async function runInChild<Verdict extends object>(
         if (!child.isTested) await awaitSelfTest(child, signal);
         const reply = await child.reply(request, signal);
         if (!isReusable(reply)) child.kill();
-        if (reply.type === "setup") throw new OptionError(reply.message);
+        if (reply.type === "setup")
+          throw new OptionError(
+            reply.feature === undefined ? reply.message : `${reply.message}. ${remedyFor(reply.feature)}`,
+          );
         slowJudge = setTimeout(vacate, judgeCountsForMs);
         return reply.type === "stale" ? undefined : await judge(reply, (query) => child.reply(query, signal));
       } finally {

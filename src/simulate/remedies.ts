@@ -2,9 +2,18 @@ import { installCommand } from "../guest/launch.ts";
 
 /** What to do about each feature that is not simulated. The first pattern that matches its name applies. */
 const remedies: readonly (readonly [feature: RegExp, remedy: string])[] = [
+  [/^the real clock in PostgreSQL/, "A result holds the real time. Use now() in the code that produced it."],
   [
-    /^the real clock in PostgreSQL/,
-    "A result holds the real time. Write now() instead of passing the string 'now', also in SQL that a function assembles.",
+    /^synchronous_commit = off/,
+    "A real server can lose acknowledged commits here. Leave synchronous_commit on, or, if that loss is acceptable, crash only other hosts.",
+  ],
+  [
+    /^ANALYZE of/,
+    "The sample differs in every run. In `settings` of postgres(), set default_statistics_target to at least the number of rows divided by 300, or skip ANALYZE.",
+  ],
+  [
+    /^the unknown extension/,
+    "It may use real time or randomness. To run it anyway, add it to `allowExtensions` of postgres(), and verify it with `checkDeterminism`.",
   ],
   [/^the invalid .* in PostgreSQL/, "Use a number of milliseconds, or a duration such as '5s'."],
   [/lock_timeout .* in PostgreSQL/, "Use SET LOCAL and handle the error in the service, or use NOWAIT."],

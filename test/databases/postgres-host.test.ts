@@ -19,6 +19,21 @@ await simulate({ hosts: { db: postgres() }, signal: controller.signal, async cli
     "select lo_export(1, 'pids'); do 'begin loop null; end loop; end'");
 } });`;
 
+const dump = String.raw`\restrict abc
+CREATE DATABASE shop WITH TEMPLATE = template0;
+\connect shop
+CREATE EXTENSION pg_visibility;
+CREATE TABLE public.notes (body text);
+ALTER TABLE public.notes OWNER TO "Owner";
+GRANT SELECT ON public.notes TO reader, auditor;
+COPY public.notes (body) FROM stdin;
+\.
+COPY public.notes (body) FROM stdin;
+it's; /* é
+\N
+\.
+INSERT INTO public.notes VALUES ('last');`;
+
 describe("a PostgreSQL host @slow", function () {
   this.timeout(180_000);
   const { run, failing } = withPostgres({
@@ -27,6 +42,9 @@ describe("a PostgreSQL host @slow", function () {
     "migrations/10_index.up.sql": "insert into m values (1); create index concurrently on m (n);",
     "migrations/10_index.down.sql": "drop table m;",
     "broken.sql": "select 1;\n\nselect missing;",
+    "migrations/U2__table.sql": "drop table m;",
+    "dump.sql": Buffer.from(`\ufeff${dump.replaceAll("\n", "\r\n")}`, "utf16le"),
+    "archive.dump": "PGDMP\0",
     "stuck.mjs": stuck,
   });
   const data = program("sessions.js");
@@ -49,6 +67,50 @@ describe("a PostgreSQL host @slow", function () {
       },
     });
     expect(seen).to.deep.equal([111, 211, 311].map((sum) => ({ sum, name: "shop" })));
+  });
+
+  it("loads the output of pg_dump, with its data and roles", async () => {
+    const options = {
+      schema: "dump.sql",
+      database: "shop",
+      allowExtensions: ["pg_visibility"],
+      settings: { port: 6543 },
+    };
+    const { runs } = await run({
+      hosts: { db: postgres(options) },
+      data,
+      async client(sim) {
+        const { connect } = await import(sim.data);
+        const reader = await connect({ user: "reader", database: "shop", port: 6543 });
+        const owner = await connect({ user: "Owner", database: "shop", port: 6543 });
+        return [
+          await reader("select array(table notes)"),
+          await reader("delete from notes"),
+          await owner("create table more (); select 1"),
+        ];
+      },
+    });
+    expect(runs[0].value).to.deep.equal([["it's; /* é", null, "last"], "42501", 1]);
+  });
+
+  it("fails a run in which a real crash could lose commits", async () => {
+    const cases = [
+      [{ options: "-c synchronous_commit=0" }, "delete from t"],
+      [{}, "begin; delete from t; set local synchronous_commit to off; commit"],
+      [{}, "delete from t returning set_config('synchronous_commit', 'off', true)"],
+    ];
+    for (const [options, sql] of cases) {
+      const { message } = await failing({
+        data: { sessions: data, options, sql },
+        async client({ data, crash }) {
+          await (await (await import(data.sessions)).connect(data.options))(data.sql);
+          await crash("db");
+        },
+      });
+      expect(message).to.match(
+        /synchronous_commit = off just before a crash.*can lose acknowledged commits/s,
+      );
+    }
   });
 
   it("converts parameters and results, and ignores partitions and abandoned locks", async () => {
@@ -82,7 +144,9 @@ describe("a PostgreSQL host @slow", function () {
       await session("commit");
       return [second, await session.lost, await sim.query("db", "select sum(n) from t")];
     };
-    const hosts = { db: postgres({ schema, settings: { max_connections: 1 } }) };
+    const hosts = {
+      db: postgres({ schema: [schema, "alter table t set unlogged"], settings: { max_connections: 1 } }),
+    };
     const result = async (faults) => (await run({ hosts, client, data, faults })).runs[0].value;
     expect(await result({ "postgres.resetAfterCommit": 1 })).to.deep.equal([
       "53300",
@@ -118,8 +182,10 @@ describe("a PostgreSQL host @slow", function () {
   it("refuses by name what a seed could not repeat", async () => {
     const cases = {
       "the real clock": [
-        "select $1::timestamptz + n * interval '1 us' from generate_series(0, 1) as n",
-        ["now"],
+        "select query_to_xml('select current_timestamp + generate_series(0, 1) * make_interval(secs => 1e-6)', true, true, '')",
+      ],
+      'ANALYZE of a random sample of "t"': [
+        "set default_statistics_target = 1; insert into t select generate_series(3, 301); do $$ begin execute 'analyze t'; end $$",
       ],
       "EXPLAIN ANALYZE": ["explain analyze table t"],
       "pg_current_wal_lsn()": ["select pg_current_wal_lsn()"],
@@ -140,6 +206,10 @@ describe("a PostgreSQL host @slow", function () {
       [{ schema: "missing.sql" }, /"missing.sql", does not exist/],
       [{ shema: "" }, /Unknown key "shema" in hosts.db/],
       [{ schema: "broken.sql" }, /hosts.db: broken.sql, line 3: column "missing" does not exist/],
+      [{ schema: "archive.dump" }, /not UTF-8 text.*--format=plain/],
+      [{ schema: "\\c shop" }, /Pass `database: "shop"`/],
+      [{ schema: "select 1;\n\\i other" }, /line 2: \\i is a command of psql/],
+      [{ schema: "create extension pg_visibility" }, /unknown extension pg_visibility.*`allowExtensions`/],
       [{ settings: { autovacuum: true } }, /autovacuum is fixed/],
     ] as const;
     for (const [options, message] of cases) await rejects(run({ hosts: { db: postgres(options) } }), message);

@@ -25,7 +25,8 @@ async function run({ request, turnMsMax }: ChildRequest): Promise<void> {
   try {
     send({ type: "outcome", outcome: await runPlan(request, (host, at) => watchdog.onTurn(host, at)) });
   } catch (error) {
-    if (error instanceof DatabaseSetupError) send({ type: "setup", message: error.message });
+    if (error instanceof DatabaseSetupError)
+      send({ type: "setup", message: error.message, feature: error.feature });
     else send({ type: "error", detail: inspect(error) });
   }
   watchdog.limit(0);

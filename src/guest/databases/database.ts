@@ -24,7 +24,10 @@ export interface DatabaseModule {
 }
 
 /** A database cannot start, whatever the seed. The message says what to install or to correct. */
-export class DatabaseSetupError extends Error {}
+export class DatabaseSetupError extends Error {
+  /** Set if the cause is a feature that is not simulated. */
+  feature: string | undefined;
+}
 
 /** Those of the latest run. */
 const databases = new Map<string, Database>();

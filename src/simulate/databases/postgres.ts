@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import type { PostgresPlan } from "../../guest/databases/postgres/protocol.ts";
@@ -15,6 +16,8 @@ export interface PostgresOptions extends DatabaseOptions {
   readonly database?: string;
   /** Parameters of the server, such as `max_connections` and `statement_timeout`. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
+  /** Extensions to run although they are not known to be deterministic. */
+  readonly allowExtensions?: readonly string[];
   /** Decides how text is sorted. Default: `C`. */
   readonly locale?: string;
   /** The directory of `postgres` and `initdb`. Default: QUORUMLOG_POSTGRES_BIN, the PATH, or a usual place. */
@@ -27,14 +30,16 @@ export function postgres(options: PostgresOptions = {}): DatabaseHost {
 }
 
 const connectionsMax = 1_000;
-/** Where dbmate, goose and node-pg-migrate begin the part of a file that reverts it. */
-const downSection = /^--\s*(migrate:down|\+goose down|down migration)\b.*/ims;
-/** pg_dump writes these commands of psql. */
-const psqlGuard = /^\\(un)?restrict \w+/gm;
+/** Where dbmate, goose, sql-migrate and node-pg-migrate begin the part of a file that reverts it. */
+const downSection = /^--\s*(migrate:down|\+(goose|migrate) down|down migration)\b.*/ims;
 
 export const postgresKind: DatabaseKind = {
-  keys: ["schema", "database", "settings", "locale", "bin"],
-  parse(option, { schema = [], database, settings = {}, locale = "C", bin }, { bases }) {
+  keys: ["schema", "database", "settings", "allowExtensions", "locale", "bin"],
+  parse(
+    option,
+    { schema = [], database, settings = {}, allowExtensions = [], locale = "C", bin },
+    { bases },
+  ) {
     const read = (name: string, value: unknown) => readSchema(name, value, bases);
     const plan: PostgresPlan = {
       schema: Array.isArray(schema)
@@ -42,6 +47,7 @@ export const postgresKind: DatabaseKind = {
         : read(`${option}.schema`, schema),
       database: database === undefined ? undefined : checkedString(`${option}.database`, database),
       settings: parseSettings(`${option}.settings`, settings),
+      allowExtensions: listOf(`${option}.allowExtensions`, allowExtensions, checkedString),
       locale: checkedString(`${option}.locale`, locale),
       bin: locateServer(option, bin),
     };
@@ -69,6 +75,7 @@ function parseSettings(option: string, value: unknown): Record<string, string> {
     if (!["string", "number", "boolean"].includes(typeof setting))
       throw invalid(`${option}.${key}`, "a string, a number or a boolean", setting);
     if (name === "max_connections") integerOf(`${option}.${key}`, Number(setting), 1, connectionsMax);
+    if (name === "port") integerOf(`${option}.${key}`, Number(setting), 1, 65_535);
     return [name, String(setting)];
   });
   return Object.fromEntries(settings);
@@ -82,7 +89,7 @@ function readSchema(option: string, value: unknown, bases: readonly string[]): P
   const found = candidates.find((candidate) => fs.existsSync(candidate));
   if (found === undefined) {
     const isSql = given === value && /\s/.test(given) && !/^(\.|\/\w|.*\.sql$)/.test(given);
-    if (isSql) return [{ name: option.replace(/.*\./, ""), text: given.replace(psqlGuard, "") }];
+    if (isSql) return [{ name: option.replace(/.*\./, ""), text: given }];
     throw new OptionError(`${option}, "${given}", does not exist. Looked for ${candidates.join(" and ")}.`);
   }
   const files = isDirectory(found) ? migrationFiles(found) : [found];
@@ -92,18 +99,28 @@ function readSchema(option: string, value: unknown, bases: readonly string[]): P
     );
   return files.map((file) => ({
     name: shortPath(file),
-    text: fs
-      .readFileSync(file, "utf8")
-      .replace(/^\ufeff/, "")
-      .replace(downSection, "")
-      .replace(psqlGuard, ""),
+    text: readScript(option, file).replace(downSection, ""),
   }));
 }
 
-function migrationFiles(directory: string): string[] {
+/** PowerShell redirects output as UTF-16. */
+function readScript(option: string, file: string): string {
+  const bytes = fs.readFileSync(file);
+  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[bytes.toString("hex", 0, 2)];
+  if (encoding !== undefined || (isUtf8(bytes) && !bytes.includes(0)))
+    return new TextDecoder(encoding).decode(bytes);
+  throw new OptionError(
+    `${option}: ${shortPath(file)} is not UTF-8 text. Convert it, or create it with \`pg_dump --format=plain --encoding=UTF8\`.`,
+  );
+}
+
+/** Flyway names undo migrations `U1__`, and runs the repeatable ones, `R__`, last. */
+export function migrationFiles(directory: string): string[] {
+  const { compare } = new Intl.Collator("en", { numeric: true });
+  const rank = (name: string): number => Number(/\bR__/.test(name));
   return fs
     .readdirSync(directory, { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".sql") && !/\bdown\.sql$|\.undo\./.test(name))
-    .sort(new Intl.Collator("en", { numeric: true }).compare)
+    .filter((name) => /\.sql$/i.test(name) && !/(\b|\d_)down\.sql$|\.undo\.|\bU[\d._]+__|(^|\/)\./.test(name))
+    .sort((a, b) => rank(a) - rank(b) || compare(a, b))
     .map((name) => path.join(directory, name));
 }

@@ -123,6 +123,71 @@ export const behaviours = {
     equal(await a("select $$current_date$$ || 'now' as current_date"), "current_datenow");
   },
 
+  async "reads 'now' and 'today' from the simulated clock, wherever they come from"(sim, a) {
+    await a("create table days (day date default 'today', at timestamptz(0), word text)");
+    await sim.sleep(60_000);
+    const at = await a("insert into days values ('Tomorrow', $1, 'now') returning at", ["NOW()"]);
+    ok(Math.abs(at - Date.now()) < 1_000 && at.getMilliseconds() === 0, `${at}`);
+    equal(
+      await a("select concat_ws(' ', day, word, word::date) from days where word > 'now' is false"),
+      "2023-11-15 now 2023-11-14",
+    );
+    equal(await a("select $1::timestamp[]::text", [["yesterday 10:00"]]), '{"2023-11-13 10:00:00"}');
+    await a("set timezone = 'Asia/Kolkata'; set datestyle = 'ISO, DMY'");
+    equal(await a("select '[today,)'::daterange::text"), "[2023-11-15,)");
+    equal(
+      await a("select ('now', 'now', 'now', 'now') = (now(), localtimestamp, localtime, current_time)"),
+      true,
+    );
+    // As on a real server, the default was evaluated when the table was created.
+    equal(await a("insert into days default values returning day::text"), "2023-11-14");
+    equal(await a("select 'unknown'::date"), "22007");
+  },
+
+  async "follows the simulated clock in dynamic SQL"(_, a) {
+    await a(`create function days(sql text) returns setof text stable language plpgsql as $$
+      declare day text; found refcursor;
+      begin
+        EXECUTE sql || ' where $1' INTO day USING true; return next day;
+        for day in execute(sql)loop return next day; end loop;
+        open found for execute max(sql) from t; fetch found into day; return next day;
+        return query execute format('%s', sql);
+      end $$`);
+    equal(
+      await a("select array(select days($1))", ["select current_date || ' é current_date'"]),
+      Array(4).fill("2023-11-14 é current_date"),
+    );
+  },
+
+  async "analyzes a large table without a random sample"(_, a) {
+    const notices = [];
+    a.client.on("notice", ({ message }) => notices.push(message));
+    await a("create table large as select generate_series(1, 40000) as n");
+    for (const sql of [
+      "ANALYZE large",
+      "analyze (skip_locked) t",
+      "analyze verbose t",
+      "vacuum full analyze t",
+      "vacuum (analyze) t",
+    ])
+      equal(await a(sql), undefined, sql);
+    equal(notices, []);
+    return a("select histogram_bounds::text from pg_stats where tablename = 'large'");
+  },
+
+  async "empties unlogged tables in a crash, and keeps an old asynchronous commit"(sim, a) {
+    await a("create database other");
+    for (const session of [a, await connect({ database: "other" })])
+      await session('create unlogged table "Cache" as select 1');
+    await a(`begin; set local synchronous_commit = off; ${add(1)}; commit`);
+    await sim.sleep(700);
+    await a(add(1));
+    await sim.restart("db");
+    for (const database of ["postgres", "other"])
+      equal(await (await connect({ database }))('select count(*) from "Cache"'), "0");
+    equal(await sim.query("db", "select sum(n) from t"), [{ sum: 2 }]);
+  },
+
   async "derives random values, ids and process ids from the seed"(_, a, b) {
     await a(`create extension pgcrypto; create extension "uuid-ossp"; create type mood as enum ('ok')`);
     const values = [

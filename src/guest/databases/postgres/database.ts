@@ -1,4 +1,5 @@
 /** A host that runs the machine's real PostgreSQL in lock step with the simulation. */
+
 import type { Micros } from "../../../core/base/units.ts";
 import type { Site } from "../../../sim/world/decisions.ts";
 import { epoch } from "../../../sim/world/world.ts";
@@ -9,10 +10,15 @@ import { type Database, DatabaseSetupError, type WaitListener } from "../databas
 import { DirectSession } from "./direct-session.ts";
 import { describeFailure, Link, type LinkFailure } from "./link.ts";
 import { Listener } from "./listener.ts";
-import { applySchema, OfflineSession } from "./offline.ts";
+import { OfflineSession } from "./offline.ts";
 import type { Instant, PostgresPlan } from "./protocol.ts";
+import { applySchema } from "./schema.ts";
 import { directConnectionsMax } from "./server/settings.ts";
 import { callThread } from "./thread-call.ts";
+
+const resetUnlogged = `set transaction isolation level read committed, read write;
+  select quorumlog_reset_unlogged() as tables, array(select datname from pg_database
+    where datallowconn and not datistemplate and datname <> current_database()) as others`;
 
 export function openDatabase(run: RunState, host: HostPlan): Database {
   const plan = host.database?.settings as PostgresPlan;
@@ -27,7 +33,8 @@ export function openDatabase(run: RunState, host: HostPlan): Database {
     });
     // The watchdog would take a long schema for a hang.
     const failure = applySchema(link, plan, () => run.onTurn(host.name, 0));
-    if (failure !== undefined) throw setupError(failure);
+    const feature = link.failure?.type === "refused" ? link.failure.feature : undefined;
+    if (failure !== undefined) throw Object.assign(setupError(failure), { feature });
     reply = callThread({ type: "save-template", server });
   }
   if (reply.type === "failed") throw setupError(reply.message);
@@ -67,20 +74,22 @@ class PostgresHost implements Database {
   }
 
   ended(): void {
+    const isCrash = this.listener?.isStopping === false;
     this.listener?.terminateSessions();
     this.listener = this.guest = undefined;
+    if (!isCrash) return;
+    this.link.send({ type: "crash" });
+    this.resetUnloggedTables();
   }
 
   query(query: Query, done: (result: QueryResult) => void, onWait?: WaitListener): void {
-    const { run, link, plan } = this;
-    if (run.isOver) return done(this.queryAfterRun(query));
+    if (this.run.isOver) return done(this.queryAfterRun(query));
     if (this.runningQueries >= directConnectionsMax)
       return void this.queuedQueries.push(() => this.query(query, done, onWait));
     this.runningQueries += 1;
     const spare = this.spareSession?.isClosed ? undefined : this.spareSession;
     this.spareSession = undefined;
-    const session =
-      spare ?? new DirectSession(link, plan, (at, act) => run.after(Math.max(0, at - run.now), act));
+    const session = spare ?? this.openSession(this.plan.database);
     session.onWait = onWait;
     session.query(query.statement, query.parameters, (result) => {
       done(conclude(session, result));
@@ -88,6 +97,32 @@ class PostgresHost implements Database {
       else session.query("discard all", [], () => this.keepSpare(session));
       this.runningQueries -= 1;
       this.queuedQueries.shift()?.();
+    });
+  }
+
+  private openSession(database: string | undefined): DirectSession {
+    const { run, link, plan } = this;
+    return new DirectSession(link, { ...plan, database }, (at, act) =>
+      run.after(Math.max(0, at - run.now), act),
+    );
+  }
+
+  /** Visits the databases in turn. */
+  private resetUnloggedTables(database = this.plan.database, remaining?: readonly string[]): void {
+    const { run, host } = this;
+    const session = this.openSession(database);
+    session.query(resetUnlogged, [], (result) => {
+      session.close();
+      if ("error" in result)
+        return this.fail(
+          { type: "failed", message: `Cannot empty the unlogged tables: ${result.error.message}` },
+          host.name,
+        );
+      const [{ tables, others }] = result.value as [{ tables: string[]; others: string[] }];
+      if (tables.length > 0)
+        run.timeline.note(host.name, `loses the rows of its unlogged tables: ${tables.join(", ")}`);
+      const [next, ...rest] = remaining ?? others;
+      if (next !== undefined) this.resetUnloggedTables(next, rest);
     });
   }
 

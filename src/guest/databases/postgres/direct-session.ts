@@ -34,6 +34,8 @@ export class DirectSession implements Peer {
   isInTransaction = false;
   isClosed = false;
   onWait: WaitListener | undefined;
+  /** The input of COPY FROM STDIN. */
+  copyData: string | undefined;
   private readonly link: Link;
   private readonly id: SessionId;
   private readonly schedule: Schedule;
@@ -106,7 +108,12 @@ export class DirectSession implements Peer {
     } else if (type === "E") {
       const { C = "", M = "" } = decodeReport(body);
       this.result = { error: { code: C, message: M } };
-    } else if (type === "G") this.send([message("f", "use INSERT here, as pg_dump --inserts does")]);
+    } else if (type === "G")
+      this.send(
+        this.copyData === undefined
+          ? [message("f", "a query has no input, so use INSERT")]
+          : [message("d", Buffer.from(this.copyData)), message("c")],
+      );
     else if (type === "Z") {
       this.isInTransaction = body.toString() !== "I";
       if (!this.isStarting) this.complete();

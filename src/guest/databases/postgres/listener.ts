@@ -27,7 +27,7 @@ export class Listener {
   private readonly sessions = new Set<SessionId>();
   /** Commits that wait for the disk. One sync serves all that arrived before it began. */
   private readonly commits: SessionId[] = [];
-  private isStopping = false;
+  isStopping = false;
 
   constructor(guest: Guest, link: Link, plan: PostgresPlan, occurs: FaultOracle) {
     this.guest = guest;
@@ -42,7 +42,7 @@ export class Listener {
         canceled: (session) => link.send({ type: "cancel", session }),
       });
     });
-    server.listen(port);
+    server.listen(Number(plan.settings["port"] ?? port));
     guest.process.on("SIGTERM", () => {
       server.close();
       this.terminateSessions();

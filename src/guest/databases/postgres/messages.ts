@@ -6,8 +6,8 @@ export interface Message {
   readonly body: Buffer;
 }
 
-/** The fields of an error or a notice: `C` is the code, `M` the message, `D` the detail, `W` the context. */
-export type Report = Partial<Record<"S" | "V" | "C" | "M" | "D" | "H" | "W", string>>;
+/** The fields of an error or a notice: `C` is the code, `M` the message, `D` the detail, `W` the context, `F` the source file. */
+export type Report = Partial<Record<"S" | "V" | "C" | "M" | "D" | "H" | "W" | "F", string>>;
 
 export const protocolVersion = 0x3_0000;
 const headerBytes = 5;

@@ -2,7 +2,6 @@ import type { QueryResult } from "../../protocol.ts";
 import { DirectSession } from "./direct-session.ts";
 import { describeFailure, type Link } from "./link.ts";
 import type { Instant, PostgresPlan } from "./protocol.ts";
-import { splitStatements, tokenize } from "./sql/tokens.ts";
 
 /** The only session before or after a run. Nothing else can happen, so its clock jumps to each timer. */
 export class OfflineSession {
@@ -19,7 +18,7 @@ export class OfflineSession {
     });
   }
 
-  query(sql: string, parameters: readonly unknown[]): QueryResult {
+  query(sql: string, parameters: readonly unknown[] = []): QueryResult {
     let result: QueryResult = { error: { message: "The statement would wait forever." } };
     this.session.query(sql, parameters, (answer) => {
       result = answer;
@@ -27,21 +26,4 @@ export class OfflineSession {
     const { failure } = this.link;
     return failure === undefined ? result : { error: { message: describeFailure(failure) } };
   }
-}
-
-/** Runs each script as psql does: in a session of its own, one statement at a time. @returns what failed. */
-export function applySchema(link: Link, plan: PostgresPlan, onStatement: () => void): string | undefined {
-  for (const { name, text } of plan.schema) {
-    const offline = new OfflineSession(link, plan);
-    for (const tokens of splitStatements(tokenize(text))) {
-      onStatement();
-      const start = tokens[0]?.start;
-      const result = offline.query(text.slice(start, tokens.at(-1)?.end), []);
-      if ("error" in result)
-        return `${name}, line ${text.slice(0, start).split("\n").length}: ${result.error.message}`;
-    }
-    if (offline.session.isInTransaction) return `${name} ends in a transaction. Add COMMIT.`;
-    offline.session.close();
-  }
-  return undefined;
 }

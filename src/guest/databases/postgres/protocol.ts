@@ -9,6 +9,7 @@ export interface PostgresPlan {
   /** Undefined if every unknown name leads to the database `postgres`. */
   readonly database: string | undefined;
   readonly settings: Readonly<Record<string, string>>;
+  readonly allowExtensions: readonly string[];
   readonly schema: readonly { readonly name: string; readonly text: string }[];
 }
 
@@ -33,7 +34,7 @@ export type SessionEvent = { readonly session: SessionId } & (
 
 export type ServerEvent =
   | SessionEvent
-  | { readonly type: "start" }
+  | { readonly type: "start" | "crash" }
   | { readonly type: "terminate"; readonly sessions: readonly SessionId[] };
 
 export type Effect =

@@ -1,4 +1,5 @@
 /** The thread that owns the real servers. The simulation's thread is blocked while a command runs here. */
+
 import { createHash } from "node:crypto";
 import { workerData } from "node:worker_threads";
 import { required } from "../../../core/base/assert.ts";
@@ -9,6 +10,7 @@ import { Cluster, monitorDatabase } from "./server/cluster.ts";
 import type { Image } from "./server/data-directory.ts";
 import { Workspace } from "./server/workspace.ts";
 import type { Trait } from "./sql/rewrite.ts";
+import { quoteName } from "./sql/tokens.ts";
 import type { ThreadData } from "./thread-call.ts";
 
 const templatesMax = 16;
@@ -39,7 +41,7 @@ async function reset(server: number, cluster: Cluster, plan: PostgresPlan): Prom
   const admin = await cluster.administer(monitorDatabase);
   const { database = "postgres" } = plan;
   if (template === undefined && database !== "postgres")
-    await admin.query(`create database "${database.replaceAll('"', '""')}"`);
+    await admin.query(`create database ${quoteName(database)}`);
   runs.set(server, new LockStep(plan, cluster, await Monitor.open(admin), template?.traits ?? []));
   return template === undefined ? { type: "no-template" } : { type: "done", effects: [] };
 }

@@ -11,7 +11,7 @@ import { type Effect, type Instant, Refusal, type SessionId } from "../protocol.
 import type { Backend } from "../server/backend.ts";
 import { callCode } from "../sql/catalog.ts";
 import type { Trait } from "../sql/rewrite.ts";
-import { storedName, timeoutNames } from "../sql/timeouts.ts";
+import { observedSettings, storedName } from "../sql/timeouts.ts";
 import { canceled, timeoutErrors } from "./errors.ts";
 import { Outbox } from "./outbox.ts";
 import { showsRealClock } from "./real-clock.ts";
@@ -22,12 +22,18 @@ import { SessionTimers } from "./session-timers.ts";
 export interface ConversationContext {
   readonly now: Instant;
   readonly traits: Set<Trait>;
+  /** The latest commit that a real server would have acknowledged before its sync. */
+  asynchronousCommitAt: Instant | undefined;
   /** 0 for a process that is not a session's. */
   simulatedPid(realPid: number): SessionId;
 }
 
 /** Each message of the extended protocol gets exactly one of these, unless it fails. */
 const finalReplies = "123TnCIs";
+/** The output of VERBOSE is dropped, because it includes real durations. */
+const maintenanceSources = /^(analyze|vacuum|cluster|index)/;
+const sampleReport =
+  /^(".*"): scanned (\d+) of (\d+) pages, containing (\d+) live rows.* (\d+) rows in sample/;
 
 /** Follows the protocol between a client and its backend, and removes from it what differs between two runs. */
 export class Conversation {
@@ -52,8 +58,9 @@ export class Conversation {
   private repliesDue = untilReady;
   /** The type of the next reply to something that the client did not send. */
   private hiddenType = "";
-  private areTimeoutsStale = true;
-  private mayTimeoutsRevert = false;
+  private areSettingsStale = true;
+  private maySettingsRevert = false;
+  private commitsAsynchronously = false;
 
   constructor(backend: Backend, context: ConversationContext, emit: (effect: Effect) => void) {
     this.backend = backend;
@@ -74,7 +81,7 @@ export class Conversation {
     this.timers.stop("idle_session_timeout", "idle_in_transaction_session_timeout");
     if (request.statement === undefined) return;
     for (const trait of request.statement.traits) traits.add(trait);
-    if (request.statement.setsTimeout) this.areTimeoutsStale = this.mayTimeoutsRevert = true;
+    if (request.statement.changesSetting) this.areSettingsStale = this.maySettingsRevert = true;
     if (this.transactionAt === undefined) this.timers.start(now.monotonic, "transaction_timeout");
     this.transactionAt ??= now;
     this.statementAt = now;
@@ -98,7 +105,8 @@ export class Conversation {
       const shown = this.translate(received);
       if (shown === undefined || isHidden || (this.request.isConverted && "12n".includes(type))) continue;
       this.recorder.observe(shown);
-      this.outbox.add(shown);
+      const isCommit = this.outbox.add(shown);
+      if (isCommit && this.commitsAsynchronously) this.context.asynchronousCommitAt = this.context.now;
     }
   }
 
@@ -107,12 +115,18 @@ export class Conversation {
     this.cancelReason = undefined;
     if (this.request.isFlushed) this.outbox.flush();
     if (this.requests.copy === undefined) this.timers.stop("statement_timeout");
-    if (!this.isReady || !this.areTimeoutsStale || this.status === "E") return;
+    if (!this.isReady || !this.areSettingsStale || this.status === "E") return;
     // SHOW takes no snapshot, so it does not affect the transaction.
-    const rows = await this.backend.queryAside(timeoutNames.map((name) => `show ${storedName(name)}`));
-    this.timers.configure(rows.flat(), this.recorder.sql);
-    this.areTimeoutsStale = false;
-    this.mayTimeoutsRevert = this.status !== "I";
+    const rows = await this.backend.queryAside(observedSettings.map((name) => `show ${storedName(name)}`));
+    this.configure(rows.flat());
+    this.areSettingsStale = false;
+    this.maySettingsRevert = this.status !== "I";
+  }
+
+  /** Takes the values of `observedSettings`. */
+  private configure([synchronousCommit, ...timeouts]: readonly string[]): void {
+    this.commitsAsynchronously = synchronousCommit === "off";
+    this.timers.configure(timeouts, this.recorder.sql);
   }
 
   private translate(received: Message): Message | undefined {
@@ -143,15 +157,15 @@ export class Conversation {
     if (status !== "I") return;
     this.transactionAt = undefined;
     this.timers.stop("transaction_timeout");
-    this.areTimeoutsStale ||= this.mayTimeoutsRevert;
+    this.areSettingsStale ||= this.maySettingsRevert;
   }
 
   private onCommandComplete(tag: string): void {
     const { now } = this.context;
     this.timers.start(now.monotonic, "statement_timeout");
     this.hasListened ||= tag === "LISTEN";
-    this.areTimeoutsStale ||=
-      /^(RESET|DISCARD)/.test(tag) || (this.mayTimeoutsRevert && /^(ROLLBACK|COMMIT)/.test(tag));
+    this.areSettingsStale ||=
+      /^(RESET|DISCARD)/.test(tag) || (this.maySettingsRevert && /^(ROLLBACK|COMMIT)/.test(tag));
     if (tag !== "COMMIT") return;
     // Another transaction may follow without a ReadyForQuery.
     this.transactionAt = now;
@@ -160,11 +174,16 @@ export class Conversation {
 
   private onNotice(notice: Message): Message | undefined {
     const report = decodeReport(notice.body);
+    if (report.V === "INFO" && maintenanceSources.test(report.F ?? "")) {
+      const [, table, scanned, pages, rows, sampled] = sampleReport.exec(report.M ?? "") ?? [];
+      if (scanned === pages && rows === sampled) return undefined;
+      throw new Refusal(`ANALYZE of a random sample of ${table}`, this.recorder.sql);
+    }
     if (report.C !== callCode) return notice;
-    if (report.M !== "timeouts") this.call = report;
+    if (report.M !== "settings") this.call = report;
     else {
-      this.timers.configure(report.D?.split("|") ?? [], this.recorder.sql);
-      this.areTimeoutsStale = this.mayTimeoutsRevert = true;
+      this.configure(report.D?.split("|") ?? []);
+      this.areSettingsStale = this.maySettingsRevert = true;
       if (report.H === "true") this.hiddenType = "C";
     }
     return undefined;

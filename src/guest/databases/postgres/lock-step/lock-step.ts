@@ -10,7 +10,7 @@ import {
 import type { Cluster } from "../server/cluster.ts";
 import { superuser } from "../server/settings.ts";
 import type { Trait } from "../sql/rewrite.ts";
-import { storedName } from "../sql/timeouts.ts";
+import { parseDuration, storedName } from "../sql/timeouts.ts";
 import { canceled, terminated } from "./errors.ts";
 import { Mailbox } from "./mailbox.ts";
 import type { Monitor } from "./monitor.ts";
@@ -24,6 +24,7 @@ export class LockStep implements SessionContext {
   now: Instant = { monotonic: 0, wall: 0 };
   startedAt: Instant = this.now;
   active: Session | undefined;
+  asynchronousCommitAt: Instant | undefined;
   readonly plan: PostgresPlan;
   readonly monitor: Monitor;
   readonly mailbox: Mailbox;
@@ -72,7 +73,10 @@ export class LockStep implements SessionContext {
     switch (event.type) {
       case "start":
         this.startedAt = this.now;
+        this.asynchronousCommitAt = undefined;
         return;
+      case "crash":
+        return this.refuseLostCommits();
       case "terminate":
         for (const id of event.sessions) await this.sessions.get(id)?.terminate(terminated);
         return;
@@ -96,6 +100,14 @@ export class LockStep implements SessionContext {
       case "cancel":
         return session?.cancel(canceled);
     }
+  }
+
+  /** Commits cannot be undone here. Source of the window: PostgreSQL's manual, "Asynchronous Commit". */
+  private refuseLostCommits(): void {
+    const { asynchronousCommitAt, now, plan } = this;
+    const riskWindow = 3 * parseDuration(plan.settings["wal_writer_delay"] ?? "200", "ms");
+    if (asynchronousCommitAt !== undefined && now.monotonic - asynchronousCommitAt.monotonic < riskWindow)
+      throw new Refusal("synchronous_commit = off just before a crash", "");
   }
 
   /** @returns false if no session can run. */

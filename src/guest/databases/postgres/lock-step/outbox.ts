@@ -12,14 +12,17 @@ export class Outbox {
   private lastTag = "";
   private hasCommitted = false;
 
-  add(added: Message): void {
+  /** @returns whether the message acknowledges a commit. */
+  add(added: Message): boolean {
     const { type, body } = added;
     this.messages.push(added);
     if (type === "C") this.lastTag = new FieldReader(body).text();
     const isIdle = type === "Z" && body.toString() === "I";
-    this.hasCommitted ||= this.lastTag === "COMMIT" || (isIdle && !commitsNothing.test(this.lastTag));
+    const isCommit = this.lastTag === "COMMIT" || (isIdle && !commitsNothing.test(this.lastTag));
+    this.hasCommitted ||= isCommit;
     if (type === "E" || type === "Z") this.lastTag = "";
     if (flushingTypes.includes(type)) this.flush();
+    return isCommit;
   }
 
   flush(): void {

@@ -1,9 +1,18 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Micros, second } from "../../../../core/base/units.ts";
 import { errorResponse, type Report } from "../messages.ts";
-import { type Effect, type Effects, type Instant, Refusal, type SessionId } from "../protocol.ts";
+import {
+  type Effect,
+  type Effects,
+  type Instant,
+  type PostgresPlan,
+  Refusal,
+  type SessionId,
+} from "../protocol.ts";
 import type { Backend } from "../server/backend.ts";
 import { realDeadlockCheckMs } from "../server/settings.ts";
+import { checkExtension } from "../sql/extensions.ts";
+import { rewrite } from "../sql/rewrite.ts";
 import { Conversation, type ConversationContext } from "./conversation.ts";
 import { type Deadlock, findDeadlock } from "./deadlocks.ts";
 import { canceled, terminated, timeoutErrors } from "./errors.ts";
@@ -12,6 +21,7 @@ import type { Monitor } from "./monitor.ts";
 
 /** What the sessions of one server share. */
 export interface SessionContext extends ConversationContext {
+  readonly plan: PostgresPlan;
   readonly startedAt: Instant;
   readonly monitor: Monitor;
   readonly mailbox: Mailbox;
@@ -242,6 +252,9 @@ export class Session {
     const target = open.find(({ id }) => id === Number(argument));
     let answer = `${target !== undefined}`;
     if (verb === "sessions") answer = JSON.stringify(open.map((session) => session.describe()));
+    else if (verb === "rewrite") answer = rewrite(argument, "dynamic", context.traits).sql;
+    else if (verb === "extension")
+      checkExtension(argument, context.plan.allowExtensions, conversation.recorder.sql);
     else if (verb === "terminate") await target?.terminate(terminated);
     else if (target !== this) await target?.cancel(canceled);
     else [answer, conversation.cancelReason] = ["cancel", canceled];

@@ -45,7 +45,7 @@ export function connectionsMax({ settings }: Pick<PostgresPlan, "settings">): nu
 export function serverArguments(
   directory: string,
   version: number,
-  settings: PostgresPlan["settings"],
+  { port: _simulatedPort, ...settings }: PostgresPlan["settings"],
 ): string[] {
   for (const [name, value] of Object.entries(settings)) {
     if (storedName(name) in fixed || (reserved.test(name) && !name.includes(".")))
@@ -59,6 +59,8 @@ export function serverArguments(
     shared_buffers: "32MB",
     timezone: "UTC",
     jit: "off",
+    // ANALYZE reads 300 times as many rows before it resorts to a random sample.
+    default_statistics_target: "1000",
     ...settings,
     max_connections: connectionsMax({ settings }) + 2 * directConnectionsMax,
   };

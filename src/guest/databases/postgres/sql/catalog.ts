@@ -3,7 +3,8 @@
  * its id, so each is renamed to `real_NAME`, and a new one in `pg_catalog` takes its name under any search path.
  * `lock-step/mailbox.ts` is the other side of `quorumlog_state` and `quorumlog_ask`.
  */
-import { timeoutNames } from "./timeouts.ts";
+import { notableSql } from "./rewrite.ts";
+import { observedSettings, storedName, timeoutNames } from "./timeouts.ts";
 
 /** Marks the notices that are meant for the simulator. */
 export const callCode = "QL000";
@@ -23,9 +24,6 @@ const replaced = list(`now transaction_timestamp statement_timestamp clock_times
 const refusedFunctions = list(`array_shuffle array_sample pg_current_wal_lsn pg_current_wal_insert_lsn
   pg_current_wal_flush_lsn pg_xact_commit_timestamp pg_last_committed_xact pg_control_system pg_control_checkpoint
   pg_reload_conf`);
-const refusedExtensions =
-  list(`dblink postgres_fdw file_fdw http pg_net pg_cron pg_background timescaledb citus
-  plpython3u plperlu pltclu`);
 
 const calls = `
 create function quorumlog_state(field int) returns text stable security definer
@@ -43,7 +41,9 @@ begin
     -- After one round the loop reads no more catalog pages, so it can run beside another session.
     if polls = 1 then raise info using errcode = '${callCode}', message = verb, detail = argument; end if;
   end loop;
-end $$;`;
+end $$;
+create function quorumlog_rewrite(sql text) returns text
+  return case when sql collate "C" ~* '${notableSql}' then quorumlog_ask('rewrite', sql) else sql end;`;
 
 const clockKeywords = Object.entries({
   current_timestamp: "timestamptz",
@@ -61,7 +61,7 @@ create function quorumlog_cache_now() returns text stable
   return real_set_config('quorumlog.now', ${state("transaction")}, true);
 -- A filter calls it for every row, so it reads the file only once in a transaction.
 create function now() returns timestamptz stable
-  return coalesce(nullif(current_setting('quorumlog.now', true), ''), quorumlog_cache_now())::timestamptz;
+  return timestamptz_in(textout(coalesce(nullif(current_setting('quorumlog.now', true), ''), quorumlog_cache_now())), 0, -1);
 create function transaction_timestamp() returns timestamptz stable return now();
 create function statement_timestamp() returns timestamptz stable return ${state("statement")}::timestamptz;
 create function clock_timestamp() returns timestamptz security definer return ${state("clock")}::timestamptz;
@@ -79,10 +79,48 @@ create function pg_sleep_until(timestamptz) returns void strict language plpgsql
 create function pg_sleep_for(interval) returns void strict language plpgsql
   as $$ begin perform pg_sleep_until(clock_timestamp() + $1); end $$;`;
 
+const clockWords = "now|today|tomorrow|yesterday";
+const inputFunctions = ["timestamptz", "timestamp", "timetz", "time", "date"].map(
+  (type) => `
+create function quorumlog_${type}_in(quorumlog_cstring, oid, int) returns ${type} stable strict language plpgsql as $$ begin
+  return ${type}_in(textout(case when $1::text collate "C" ~* '${clockWords}'
+    then quorumlog_resolve_clock($1::text) else $1::text end)${type === "date" ? "" : ", $2, $3"});
+end $$;
+update pg_type set typinput = 'quorumlog_${type}_in'::regproc where oid = '${type}'::regtype;`,
+);
+
+/**
+ * A string such as 'now' reads the clock in its type's input function, whether it is a literal, a parameter or data.
+ * PL/pgSQL does not accept a `cstring`, so the replacements take a type with the same representation.
+ */
+const clockStrings = `
+create type quorumlog_cstring;
+create function quorumlog_cstring_in(cstring) returns quorumlog_cstring immutable strict language internal as 'cstring_in';
+create function quorumlog_cstring_out(quorumlog_cstring) returns cstring immutable strict language internal as 'cstring_out';
+create type quorumlog_cstring (input = quorumlog_cstring_in, output = quorumlog_cstring_out, like = cstring);
+create function quorumlog_resolve_clock(string text) returns text stable language plpgsql as $$
+declare word text := substring(lower(string) from '(?<![a-z])(${clockWords})(?![a-z])');
+begin
+  return coalesce(regexp_replace(string, word, case word
+    when 'now' then to_char(now(), ' YYYY-MM-DD HH24:MI:SS.US TZH:TZM ')
+    else to_char(now()::date + array_position('{yesterday,today,tomorrow}', word) - 2, ' YYYY-MM-DD ') end, 'i'), string);
+end $$;
+${inputFunctions.join("")}`;
+
+/** What recovery does after a crash. Returns the names of the tables. */
+const unloggedTables = `
+create function quorumlog_reset_unlogged() returns text[] set session_replication_role = replica language plpgsql as $$
+declare tables text[] := array(select oid::regclass::text from pg_class where relpersistence = 'u' and relkind = 'r' order by 1);
+begin
+  if tables <> '{}' then execute 'truncate only ' || array_to_string(tables, ', only '); end if;
+  perform setval(seqrelid, seqstart, false) from pg_sequence join pg_class on oid = seqrelid where relpersistence = 'u';
+  return tables;
+end $$;`;
+
 const timeoutSettings = `
-create procedure quorumlog_report_timeouts(is_hidden bool) language plpgsql as $$ begin
-  raise info using errcode = '${callCode}', message = 'timeouts', hint = is_hidden::text,
-    detail = concat_ws('|', ${timeoutNames.map((name) => `current_setting('quorumlog.${name}')`)});
+create procedure quorumlog_report_settings(is_hidden bool) language plpgsql as $$ begin
+  raise info using errcode = '${callCode}', message = 'settings', hint = is_hidden::text,
+    detail = concat_ws('|', ${observedSettings.map((name) => `current_setting('${storedName(name)}')`)});
 end $$;
 create function quorumlog_timeout(name text, missing_ok bool default false) returns text stable return (
   select case ms when 0 then '0' else ms / size || unit end
@@ -90,11 +128,14 @@ create function quorumlog_timeout(name text, missing_ok bool default false) retu
     int8(1000 * extract(epoch from setting::interval)) as ms,
     (values (1, 'ms'), (1000, 's'), (60000, 'min'), (3600000, 'h'), (86400000, 'd')) as units(size, unit)
   where ms % size = 0 order by size desc limit 1);
-create function set_config(text, text, bool) returns text language plpgsql as $$ begin
-  if lower($1) <> all(${timeouts}) then return real_set_config($1, $2, $3); end if;
-  perform real_set_config('quorumlog.' || $1, $2, $3);
-  call quorumlog_report_timeouts(false);
-  return quorumlog_timeout($1);
+create function set_config(text, text, bool) returns text language plpgsql as $$
+declare
+  is_timeout bool := lower($1) = any(${timeouts});
+  result text := real_set_config(case when is_timeout then 'quorumlog.' || $1 else $1 end, $2, $3);
+begin
+  if lower($1) = any(${list(observedSettings.join(" "))}) then call quorumlog_report_settings(false); end if;
+  if is_timeout then return quorumlog_timeout($1); end if;
+  return result;
 end $$;`;
 
 /** Each session seeds `random()`. The turn keeps the values distinct if a program seeds it again. */
@@ -171,9 +212,9 @@ end $$;
 create function quorumlog_adapt_extensions() returns event_trigger security definer language plpgsql as $$
 declare original pg_proc;
 begin
-  perform quorumlog_ask('refuse', 'the extension ' || extname) from pg_extension where extname = any(${refusedExtensions});
-  for original in select * from pg_proc where probin ~ '(pgcrypto|uuid-ossp|moddatetime)$'
-      and proname ~ '^(gen_|uuid_generate_v[14]|pgp_..._encrypt|moddatetime)' order by oid loop
+  perform quorumlog_ask('extension', extname) from pg_extension;
+  for original in select * from pg_proc where probin ~ '(pgcrypto|uuid-ossp|moddatetime|tablefunc)$'
+      and proname ~ '^(gen_|uuid_generate_v[14]|pgp_..._encrypt|moddatetime|normal_rand)' order by oid loop
     if original.proname = 'gen_salt' then
       execute format('create or replace function pg_catalog.quorumlog_gen_salt(%s) returns text strict language c as %L, %L',
         pg_get_function_arguments(original.oid), original.probin, original.prosrc);
@@ -199,4 +240,4 @@ set search_path = pg_catalog;
 set allow_system_table_mods = on;
 update pg_proc set proname = 'real_' || proname
   where proname = any(${replaced}) or oid = any('{age(timestamp),age(timestamptz)}'::regprocedure[]);
-${[calls, clocks, timeoutSettings, randomValues, sessions, refusalsAndExtensions].join("\n")}`;
+${[calls, clocks, clockStrings, unloggedTables, timeoutSettings, randomValues, sessions, refusalsAndExtensions].join("\n")}`;

@@ -1,7 +1,7 @@
 /** Redirects the syntax that reaches the real clock or its timers. Functions are replaced in `catalog.ts`. */
 import { Refusal } from "../protocol.ts";
-import { isTimeout, storedName } from "./timeouts.ts";
-import { mapString, splitStatements, type Token, tokenize } from "./tokens.ts";
+import { isTimeout, observedSettings, storedName } from "./timeouts.ts";
+import { mapString, splitStatements, type Token, tokenize, unquoteName } from "./tokens.ts";
 
 /** What the code of a function may do that its caller's statement does not show. */
 export type Trait = "listens" | "catches-deadlock" | "catches-lock-timeout";
@@ -12,17 +12,16 @@ export interface Rewritten {
   readonly commands: readonly string[];
   /** Such as `$1`. */
   readonly hasPlaceholder: boolean;
-  readonly setsTimeout: boolean;
+  /** One of `observedSettings`. */
+  readonly changesSetting: boolean;
   readonly traits: ReadonlySet<Trait>;
 }
 
-/** `body` is the code of a function, and `dynamic` a string that it executes, which may be only a fragment. */
+/** `body` is the code of a function, and `dynamic` a string that it is about to execute. */
 type Level = "query" | "body" | "dynamic";
 
 const clockKeyword = /^(current_(timestamp|date|time)|localtime(stamp)?)$/;
-const clockLiteral = /^'(now|today|tomorrow|yesterday)(?:\(\))?'$/i;
-const dayOffsets: Readonly<Record<string, number>> = { yesterday: -1, today: 0, tomorrow: 1 };
-const timeType = /^(timestamp(tz)?|date|time(tz)?)$/;
+const analyze = /^analy[sz]e$/;
 const startsStatement = /^(|begin|then|else|loop)$/;
 const neverWaits = /^(set|reset|show|begin|start|commit|end|rollback|abort|savepoint|release)$/;
 const traitsByWord = new Map<string, Trait>([
@@ -50,16 +49,20 @@ const refusals: readonly (readonly [pattern: RegExp, feature: string])[] = [
   ],
 ];
 
+/** Matches at least all SQL in which `rewrite` finds anything. The server applies it to dynamic SQL. */
+export const notableSql =
+  "current_(time|date)|localtime|_timeout|synchronous_commit|analy[sz]e|tablesample|\\m(listen|exception|execute|copy)\\M|create\\s+subscription";
+
 /** @throws Refusal */
 export function rewrite(sql: string, level: Level = "query", traits: Set<Trait> = new Set()): Rewritten {
-  const statements = splitStatements(tokenize(sql));
+  const statements = [...splitStatements(tokenize(sql))];
   let output = "";
   let copied = 0;
   const replace = (start: number, end: number, text: string): void => {
     output += sql.slice(copied, start) + text;
     copied = end;
   };
-  let setsTimeout = false;
+  let changesSetting = false;
   let isReportDue = false;
   for (const tokens of statements) {
     const words = tokens.map(({ text }) => text);
@@ -68,70 +71,58 @@ export function rewrite(sql: string, level: Level = "query", traits: Set<Trait> 
     const [, refused] = refusals.find(([pattern]) => pattern.test(outline)) ?? [];
     if (refused !== undefined) throw new Refusal(refused, sql.slice(start, end));
 
-    // A statement that waits cannot be asked for its timeouts, so they are reported before it.
-    if (isReportDue && !neverWaits.test(command))
-      replace(start, start, "call quorumlog_report_timeouts(true);");
+    // A statement that waits or commits cannot be asked for its settings, so they are reported before it.
+    if (isReportDue && (!neverWaits.test(command) || command === "commit" || command === "end"))
+      replace(start, start, "call quorumlog_report_settings(true);");
     let isSetting = false;
+    let dynamicEnd = -1;
     for (const [i, token] of tokens.entries()) {
       const at: Neighbour = (offset) => words[i + offset] ?? "";
       const trait = level === "query" ? undefined : traitsByWord.get(token.text);
       if (trait !== undefined) traits.add(trait);
-      let text = clockReplacement(at) ?? timeoutReading(at) ?? token.text;
-      const name = unquoted(token.text);
-      if (isTimeout(name) && isAssigned(at, outline)) {
+      let text = clockReplacement(at) ?? timeoutReading(at) ?? verboseAnalyze(at, command) ?? token.text;
+      const name = unquoteName(token.text).toLowerCase();
+      if (observedSettings.includes(name) && isAssigned(at, outline)) {
         text = storedName(name);
         isSetting = true;
-      } else if (isCode(at, command, level)) {
-        const isDynamic = at(-1) === "execute" || at(-2) === "format";
-        text = mapString(text, (code) => {
-          const inner = rewrite(code, isDynamic ? "dynamic" : "body", traits);
-          isSetting ||= isDynamic && inner.setsTimeout;
-          return inner.sql;
-        });
+      } else if (isCode(at, command)) text = mapString(text, (code) => rewrite(code, "body", traits).sql);
+      else if (level === "body" && executesString(at)) {
+        text = "execute quorumlog_rewrite((select ";
+        dynamicEnd = expressionEnd(words, i + 1);
       }
       if (text !== token.text) replace(token.start, token.end, text);
+      if (i === dynamicEnd) replace(token.end, token.end, ")::text)");
     }
-    if (isSetting && level === "body") replace(end, end, ";call quorumlog_report_timeouts(false)");
-    setsTimeout ||= isSetting;
-    isReportDue = level === "query" && setsTimeout && neverWaits.test(command);
+    if (isSetting && level !== "query") replace(end, end, ";call quorumlog_report_settings(false)");
+    changesSetting ||= isSetting;
+    isReportDue = level === "query" && changesSetting && neverWaits.test(command);
   }
   const commands = statements.map(([first]) => first?.text ?? "");
   const hasPlaceholder = statements.some((tokens) => tokens.some(({ text }) => text === "$"));
-  return { sql: output + sql.slice(copied), commands, hasPlaceholder, setsTimeout, traits };
+  return { sql: output + sql.slice(copied), commands, hasPlaceholder, changesSetting, traits };
 }
 
 /** The text of a token, by its distance from the current one. Empty outside the statement. */
 type Neighbour = (offset: number) => string;
 
-function unquoted(identifier: string): string {
-  return identifier.startsWith('"') ? identifier.slice(1, -1) : identifier;
-}
-
 function clockReplacement(at: Neighbour): string | undefined {
   // A function of the same name gives the column the same name.
   if (clockKeyword.test(at(0)) && at(-1) !== "." && at(-1) !== "as")
     return ` "${at(0)}"${at(1) === "(" ? "" : "()"}`;
-  if (timeType.test(at(0)) && clockLiteral.test(at(1))) return "";
-  // The four words of `timestamp with time zone 'now'`.
-  if ([1, 2, 3, 4].some((n) => at(n - 1) === "zone" && timeType.test(at(n - 4)) && clockLiteral.test(at(n))))
-    return "";
-  const [, word] = clockLiteral.exec(at(0)) ?? [];
-  if (word === undefined) return undefined;
-  const days = dayOffsets[word.toLowerCase()];
-  const value = days === undefined ? " now()" : `("current_date"() + ${days})`;
-  if (timeType.test(at(-1))) return `${value}::${at(-1)}`;
-  if (at(-1) === "zone" && timeType.test(at(-4)))
-    return `${value}::${at(-4)}${at(-3) === "with" ? "tz" : ""}`;
-  const isCast = (offset: number): boolean =>
-    (at(offset) === "::" || (at(offset) === "as" && at(-2) === "cast")) && timeType.test(at(offset + 1));
-  // TypeORM and old dumps write ('now'::text)::date.
-  const isCastLater = at(2) === "text" && isCast(at(3) === ")" ? 4 : 3);
-  return isCast(1) || isCastLater || /^[<>]=?$/.test(at(-1)) ? value : undefined;
+  return undefined;
+}
+
+/** Only with VERBOSE does the server report whether it took a random sample. */
+function verboseAnalyze(at: Neighbour, command: string): string | undefined {
+  if (at(0) === "(" && analyze.test(at(-1)) && startsStatement.test(at(-2))) return "(verbose,";
+  if (!analyze.test(at(0)) || at(-1) === "verbose" || at(1) === "verbose") return undefined;
+  if (command === "vacuum") return at(-1) === "(" || at(-1) === "," ? "verbose, analyze" : "verbose analyze";
+  return startsStatement.test(at(-1)) && at(1) !== "(" ? "analyze verbose" : undefined;
 }
 
 function timeoutReading(at: Neighbour): string | undefined {
-  if (at(0) === "show" && at(-1) === "" && isTimeout(unquoted(at(1))))
-    return `select quorumlog_timeout('${unquoted(at(1))}') as`;
+  if (at(0) === "show" && at(-1) === "" && isTimeout(unquoteName(at(1))))
+    return `select quorumlog_timeout('${unquoteName(at(1))}') as`;
   return at(0) === "current_setting" && isTimeout(at(2).slice(1, -1)) ? "quorumlog_timeout" : undefined;
 }
 
@@ -146,7 +137,23 @@ function isAssigned(at: Neighbour, outline: string): boolean {
 }
 
 /** Whether a string in this position holds code, not data. */
-function isCode(at: Neighbour, command: string, level: Level): boolean {
-  if (at(-1) === "do" || at(-1) === "as" || (command === "do" && at(-2) === "language")) return true;
-  return level !== "query" && (at(-1) === "execute" || (at(-2) === "format" && at(-3) === "execute"));
+function isCode(at: Neighbour, command: string): boolean {
+  return at(-1) === "do" || at(-1) === "as" || (command === "do" && at(-2) === "language");
+}
+
+/** EXECUTE of PL/pgSQL, as opposed to that of a trigger or a privilege. */
+function executesString(at: Neighbour): boolean {
+  return (
+    at(0) === "execute" && at(1) !== "on" && (startsStatement.test(at(-1)) || /^(query|in|for)$/.test(at(-1)))
+  );
+}
+
+/** The index of the last word of the expression that EXECUTE takes. */
+function expressionEnd(words: readonly string[], start: number): number {
+  let depth = 0;
+  for (const [i, word] of words.slice(start).entries()) {
+    if (word === "(" || word === ")") depth += word === "(" ? 1 : -1;
+    else if (depth === 0 && /^(into|using|loop)$/.test(word)) return start + i - 1;
+  }
+  return words.length - 1;
 }

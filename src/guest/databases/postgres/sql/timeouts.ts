@@ -15,6 +15,9 @@ export const timeoutNames = [
 
 export type TimeoutName = (typeof timeoutNames)[number];
 
+/** The parameters that the simulation follows in each session. */
+export const observedSettings: readonly string[] = ["synchronous_commit", ...timeoutNames];
+
 const units: Readonly<Record<string, Micros>> = {
   us: 1,
   ms: millisecond,

@@ -7,25 +7,24 @@ export interface Token {
 }
 
 const tokenPattern =
-  /--[^\n]*|\/\*|e'[^'\\]*(?:(?:\\.|'')[^'\\]*)*'|(?:'[^']*')+|(?:"[^"]*")+|\$(?:[a-z_\x80-\uffff][\w\x80-\uffff]*)?\$|[\w\x80-\uffff][\w$\x80-\uffff]*|::|[-#]>>?|<>|=>|[<>]=|\S/gis;
+  /--[^\r\n]*|\/\*|e'[^'\\]*(?:(?:\\.|'')[^'\\]*)*'|(?:'[^']*')+|(?:"[^"]*")+|\$(?:[a-z_\x80-\uffff][\w\x80-\uffff]*)?\$|[\w\x80-\uffff][\w$\x80-\uffff]*|::|[-#]>>?|<>|=>|[<>]=|\S/gis;
 const commentMark = /\/\*|\*\//g;
 
-export function tokenize(sql: string): Token[] {
-  const tokens: Token[] = [];
-  tokenPattern.lastIndex = 0;
-  for (let match = tokenPattern.exec(sql); match !== null; match = tokenPattern.exec(sql)) {
+export function* tokenize(sql: string, from = 0): Generator<Token> {
+  for (let end = from; ; ) {
+    tokenPattern.lastIndex = end;
+    const match = tokenPattern.exec(sql);
+    if (match === null) return;
     const { 0: text, index: start } = match;
-    let end = start + text.length;
+    end = start + text.length;
     if (text === "/*") end = commentEnd(sql, end);
     else if (text.length > 1 && text.startsWith("$")) {
       const closing = sql.indexOf(text, end);
       end = closing < 0 ? sql.length : closing + text.length;
-      tokens.push({ start, end, text: sql.slice(start, end) });
+      yield { start, end, text: sql.slice(start, end) };
     } else if (!text.startsWith("--"))
-      tokens.push({ start, end, text: /^e?['"]/i.test(text) ? text : text.toLowerCase() });
-    tokenPattern.lastIndex = end;
+      yield { start, end, text: /^e?['"]/i.test(text) ? text : text.toLowerCase() };
   }
-  return tokens;
 }
 
 /** Block comments nest. */
@@ -40,19 +39,27 @@ function commentEnd(sql: string, from: number): number {
 }
 
 /** Without the semicolons between them. Those in parentheses or in `BEGIN ATOMIC` do not end a statement. */
-export function splitStatements(tokens: readonly Token[]): Token[][] {
-  const statements: Token[][] = [[]];
+export function* splitStatements(tokens: Iterable<Token>): Generator<Token[]> {
+  const statement: Token[] = [];
   let parentheses = 0;
   let blocks = 0;
-  for (const [i, token] of tokens.entries()) {
+  for (const token of tokens) {
     const { text } = token;
     if (text === "(" || text === ")") parentheses += text === "(" ? 1 : -1;
-    else if (text === "atomic" && tokens[i - 1]?.text === "begin") blocks += 1;
+    else if (text === "atomic" && statement.at(-1)?.text === "begin") blocks += 1;
     else if (blocks > 0 && (text === "case" || text === "end")) blocks += text === "case" ? 1 : -1;
-    if (text === ";" && parentheses <= 0 && blocks === 0) statements.push([]);
-    else statements.at(-1)?.push(token);
+    if (text !== ";" || parentheses > 0 || blocks > 0) statement.push(token);
+    else if (statement.length > 0) yield statement.splice(0);
   }
-  return statements.filter(({ length }) => length > 0);
+  if (statement.length > 0) yield statement;
+}
+
+export function quoteName(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`;
+}
+
+export function unquoteName(identifier: string): string {
+  return identifier.startsWith('"') ? identifier.slice(1, -1).replaceAll('""', '"') : identifier;
 }
 
 /** Applies `change` to the contents of a string constant. Any other token is returned as it is. */
