@@ -103,7 +103,7 @@ export async function simInitCommand(argv: readonly string[]): Promise<number> {
   }
 }
 
-function surveyText({ obstacles, standIns, url, otherPorts }: Survey): string {
+function surveyText({ obstacles, databases, standIns, url, otherPorts }: Survey): string {
   const items = [...new Set(obstacles.map(({ feature }) => feature))].map((name) => {
     const uses = obstacles.filter(({ feature }) => feature === name);
     return `- ${name} (${uses.map(({ place }) => place).join(", ")})\n  ${uses[0]?.remedy}\n`;
@@ -117,6 +117,10 @@ function surveyText({ obstacles, standIns, url, otherPorts }: Survey): string {
       ? "The service was not reached, so the test's address is a guess. Apply the remedies, and run this again with --force."
       : `The service is at ${url}`,
     ...(otherPorts.length === 0 ? [] : [`It also listens on ${otherPorts.join(", ")}.`]),
+    ...databases.map(
+      ({ host, servers, env }) =>
+        `The test runs ${servers[0]} on the host ${host}, and sets ${Object.keys(env).join(", ")}.`,
+    ),
     ...(standIns.length === 0 ? [] : [`The test has stand-ins for ${standIns.join(", ")}.`]),
   ].join("\n");
 }

@@ -1,4 +1,5 @@
 /** Starts a service in a simulation without faults, to learn what a first test needs. */
+
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseOptions } from "../config.ts";
@@ -6,8 +7,10 @@ import type { Client, HostOptions } from "../options.ts";
 import { isHostName } from "../programs.ts";
 import { shortPath, userFrames } from "../text.ts";
 import { runTrial, type Trial } from "../trial.ts";
+import { OptionError } from "../values.ts";
+import { chooseDatabases, type DatabaseChoice } from "./databases.ts";
 import { type Obstacle, scanSources } from "./scan.ts";
-import { configuredHosts } from "./start-up.ts";
+import { configuredHosts, configuredVariables } from "./start-up.ts";
 
 export interface Service extends HostOptions {
   readonly entry: string;
@@ -16,6 +19,7 @@ export interface Service extends HostOptions {
 export interface Survey {
   readonly service: Service;
   readonly obstacles: readonly Obstacle[];
+  readonly databases: readonly DatabaseChoice[];
   /** Outside hosts that the service names or calls. */
   readonly standIns: readonly string[];
   /** Where other hosts can reach the service. Its scheme is `tcp` if no HTTP request was answered. */
@@ -62,12 +66,22 @@ export async function survey(
   given: Service,
   { root, route, signal }: { root: string; route: string | undefined; signal: AbortSignal },
 ): Promise<Survey> {
-  const { obstacles, hostNames, paths } = scanSources(given.entry, root);
+  const scan = scanSources(given.entry, root);
+  const { hostNames, paths } = scan;
+  let databases = chooseDatabases(scan, configuredVariables(given, root), root);
+  const provided = databases.flatMap(({ servers }) => servers);
+  const obstacles = scan.obstacles.filter(
+    ({ feature }) => !provided.some((server) => feature.startsWith(`a ${server} server`)),
+  );
   for (const name of configuredHosts(given, root)) hostNames.add(name);
   const standIns = (): string[] =>
     [...hostNames].filter((name) => name.includes(".") && isHostName(name)).slice(-standInsMax);
   const run = async (app: Service, client: unknown, data?: unknown): Promise<Trial> => {
-    const hosts = { app, ...Object.fromEntries(standIns().map((name) => [name, () => ({})])) };
+    const hosts = {
+      app,
+      ...Object.fromEntries(databases.map(({ host, builtIn, options }) => [host, { builtIn, options }])),
+      ...Object.fromEntries(standIns().map((name) => [name, () => ({})])),
+    };
     const options = { hosts, client, data, root, signal, timeoutSeconds: 3_600, watchdogSeconds: 60 };
     const trial = await runTrial(await parseOptions(options, path.join(root, "probe.js")), { seed: 1 });
     const known = standIns().length;
@@ -75,10 +89,29 @@ export async function survey(
     return standIns().length > known ? run(app, client, data) : trial;
   };
 
-  let service = given;
-  let trial = await run(service, awaitStart);
+  let service: Service = { ...given, env: Object.assign({}, given.env, ...databases.map(({ env }) => env)) };
+  let trial: Trial;
+  try {
+    trial = await run(service, awaitStart);
+  } catch (error) {
+    if (!(error instanceof OptionError) || databases.length === 0) throw error;
+    obstacles.push({ feature: "a database cannot start", place: "in a trial run", remedy: error.message });
+    return {
+      service,
+      obstacles,
+      databases,
+      standIns: standIns(),
+      url: undefined,
+      needsHtml: false,
+      otherPorts: [],
+    };
+  }
+  if (createsSchemaItself(trial)) {
+    databases = databases.map((database) => ({ ...database, options: {} }));
+    trial = await run(service, awaitStart);
+  }
   if (trial.problem === undefined && reachablePorts(trial).length === 0) {
-    const exposed = { ...given, env: { HOST: "0.0.0.0", PORT: "8080", ...given.env } };
+    const exposed = { ...given, env: { HOST: "0.0.0.0", PORT: "8080", ...service.env } };
     const again = await run(exposed, awaitStart);
     if (reachablePorts(again).length > 0) [service, trial] = [exposed, again];
   }
@@ -97,7 +130,22 @@ export async function survey(
   );
   const otherPorts = ports.filter((port) => !`${url}/`.includes(`//app:${port}/`));
   const needsHtml = answer?.[2] === "text/html";
-  return { service, obstacles: [...obstacles, ...found], standIns: standIns(), url, needsHtml, otherPorts };
+  return {
+    service,
+    obstacles: [...obstacles, ...found],
+    databases,
+    standIns: standIns(),
+    url,
+    needsHtml,
+    otherPorts,
+  };
+}
+
+/** The codes are PostgreSQL's for a table, a schema, a function or another object that already exists. */
+function createsSchemaItself({ outcome }: Trial): boolean {
+  return (outcome?.timeline ?? []).some(
+    (event) => event.kind === "statement" && /^ERROR 42(P07|P06|723|710)/.test(event.end?.result ?? ""),
+  );
 }
 
 /** A scan names the package of an addon, and a run names its file. */

@@ -22,6 +22,10 @@ export interface Scan {
   readonly hostNames: Set<string>;
   /** Of the GET routes without parameters. */
   readonly paths: Set<string>;
+  /** The environment variables that the code reads. */
+  readonly variables: Set<string>;
+  /** Those whose client is imported and installed. */
+  readonly servers: Set<string>;
 }
 
 /** For each built-in module, the feature that is refused, and the use that it takes, if an import is not enough. */
@@ -41,10 +45,17 @@ const imported =
   /(?:(?<!\.)\bfrom\s*|\bimport\s*\(?\s*|\b(?:require|getBuiltinModule)\s*\(\s*)["']([^"'\s]+)["']/g;
 const url = /["'`]https?:\/\/(?!www\.w3\.org|json-schema\.org)((?:[a-z\d]+(?:-+[a-z\d]+)*\.)+[a-z]+)[/?"'`]/g;
 const route = /\.(?:get|use|route)\(\s*["'`](\/[\w/.-]*)["'`]|\b(?:url|pathname) ===? ["'](\/[\w/.-]*)["']/g;
+const variable = /\benv(?:\.|\[["'])(\w+)/g;
 const controller = /@(?:Controller|Get)\(\s*["']\/?([\w/.-]+)["']/g;
 
 export function scanSources(entry: string, root: string): Scan {
-  const scan: Scan = { obstacles: [], hostNames: new Set(), paths: new Set() };
+  const scan: Scan = {
+    obstacles: [],
+    hostNames: new Set(),
+    paths: new Set(),
+    variables: new Set(),
+    servers: new Set(),
+  };
   const files = new Set([entry]);
   const packages = new Set<string>();
   for (const file of files) {
@@ -56,6 +67,7 @@ export function scanSources(entry: string, root: string): Scan {
       if (offset >= 0) scan.obstacles.push({ feature, place, remedy });
     };
     for (const [, name = ""] of code.matchAll(url)) scan.hostNames.add(name);
+    for (const [, name = ""] of code.matchAll(variable)) scan.variables.add(name);
     for (const [, routed, compared = ""] of code.matchAll(route)) scan.paths.add(routed ?? compared);
     for (const [, name] of code.matchAll(controller)) scan.paths.add(`/${name}`);
     for (const { 1: specifier = "", index } of code.matchAll(imported)) {
@@ -70,6 +82,7 @@ export function scanSources(entry: string, root: string): Scan {
         const [server, directory] = [serverNeededBy(name), findPackage(name, path.dirname(file))];
         if (server !== undefined)
           add(`a ${server} server, for ${name}`, index, builtInRemedies[server] ?? serverRemedy);
+        if (server !== undefined && directory !== undefined) scan.servers.add(server);
         if (directory === undefined)
           files.add(findModule(aliasTargets(specifier, [path.dirname(entry), root])) ?? file);
         else

@@ -47,12 +47,19 @@ export function scriptSettings(
   return { env: {}, execArgv: [] };
 }
 
-/** The hosts of the URLs in the service's environment files, variables and arguments. */
-export function configuredHosts({ env = {}, args = [], execArgv = [] }: HostOptions, root: string): string[] {
+/** The service's variables, including those of its environment files. */
+export function configuredVariables(
+  { env = {}, execArgv = [] }: HostOptions,
+  root: string,
+): Record<string, unknown> {
   const named = execArgv.flatMap((option) => /^--env-file[\w-]*=(.*)/.exec(option)?.[1] ?? []);
   const files = [".env", ...named].map((name) => path.resolve(root, name)).filter(isFile);
-  const variables = Object.assign({}, ...files.map((file) => parseEnv(fs.readFileSync(file, "utf8"))), env);
-  return [...Object.values(variables), ...args].flatMap(
+  return Object.assign({}, ...files.map((file) => parseEnv(fs.readFileSync(file, "utf8"))), env);
+}
+
+/** The hosts of the URLs in the service's variables and arguments. */
+export function configuredHosts(service: HostOptions, root: string): string[] {
+  return [...Object.values(configuredVariables(service, root)), ...(service.args ?? [])].flatMap(
     (value) => /\bhttps?:\/\/([\w.-]+)(?:[/?]|$)/.exec(String(value))?.[1] ?? [],
   );
 }

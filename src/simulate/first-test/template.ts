@@ -36,16 +36,21 @@ export function projectRunner(root: string): Runner {
 
 /** @param file where the test will be written. */
 export function firstTest(
-  { service, standIns, needsHtml, url = "http://app:8080/" }: Survey,
+  { service, databases, standIns, needsHtml, url = "http://app:8080/" }: Survey,
   { header }: Runner,
   file: string,
 ): string {
-  const entry = posixPath(path.relative(path.dirname(file), service.entry)).replace(/^(?![./])/, "./");
-  const fields = Object.entries({ ...service, entry })
+  const relative = (target: string): string =>
+    posixPath(path.relative(path.dirname(file), target)).replace(/^(?![./])/, "./");
+  const fields = Object.entries({ ...service, entry: relative(service.entry) })
     .filter(([, value]) => Object.keys(value).length > 0)
     .map(([name, value]) => `${name}: ${JSON.stringify(value)}`);
   const hosts = [
     `app: { ${fields.join(", ")} },`,
+    ...databases.map(
+      ({ host, builtIn, options: { schema } }) =>
+        `${host}: ${builtIn}(${schema === undefined ? "" : `{ schema: ${JSON.stringify(relative(schema))} }`}),`,
+    ),
     ...(standIns.length === 0
       ? []
       : [
@@ -62,7 +67,8 @@ export function firstTest(
           socket.once("data", resolve).once("data", () => socket.end()).write("hello\\r\\n");
         });`
     : `const request = (signal) => fetch("${url}", { ${needsHtml ? 'headers: { accept: "text/html" }, ' : ""}signal });`;
-  return `${header}
+  const imported = [...databases.map(({ builtIn }) => builtIn), "simulate"];
+  return `${header.replace("{ simulate }", `{ ${imported.join(", ")} }`)}
 
 it("recovers from crashes, power losses and partitions", () =>
   simulate({
