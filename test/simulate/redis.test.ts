@@ -105,9 +105,9 @@ describe("Redis in a simulation", () => {
           .and.have.length(Number(await query("cache", "get count")));
       },
     });
-    expect(statementsIn(runs).some(({ text, end }) => text === "EXEC" && end?.result === "null")).to.equal(
-      true,
-    );
+    expect(
+      statementsIn(runs.slice(0, 20)).some(({ text, end }) => text === "EXEC" && end?.result === "null"),
+    ).to.equal(true);
   });
 
   describe("in another project", () => {

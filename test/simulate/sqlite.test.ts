@@ -85,7 +85,7 @@ describe("SQLite in a simulation", () => {
         checkDeterminism: true,
         check: async (...result) => expect(await lostTransfers(...result)).to.deep.equal([]),
       });
-      expect(statementsIn(runs).some(({ blockers }) => blockers)).to.equal(true);
+      expect(statementsIn(runs.slice(0, 20)).some(({ blockers }) => blockers)).to.equal(true);
     });
 
   it("records statements with their parameters, their results and the holder of a lock", async () => {

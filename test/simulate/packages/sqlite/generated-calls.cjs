@@ -8,7 +8,7 @@ const sqlite = require(driver);
 let state = Number(seed);
 const below = (limit) => {
   state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-  return Math.floor((state / 2 ** 32) * limit);
+  return Math.floor(((Math.imul(state ^ (state >>> 15), 0x2c1b3c6d) >>> 0) / 2 ** 32) * limit);
 };
 const pick = (choices) => choices[below(choices.length)];
 const show = (value) =>

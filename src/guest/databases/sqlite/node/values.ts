@@ -43,7 +43,7 @@ function toSql(value: unknown): SqlValue | undefined {
 }
 
 export function resultToSql(value: unknown): SqlValue {
-  const converted = toSql(value ?? null);
+  const converted = typeof value === "boolean" ? undefined : toSql(widen(value) ?? null);
   if (converted !== undefined) return converted;
   let message = "Returned JavaScript value cannot be converted to a SQLite value";
   if (typeof value === "bigint") message = "BigInt value is too large for SQLite";
@@ -51,7 +51,7 @@ export function resultToSql(value: unknown): SqlValue {
   throw Object.assign(nodeError("SQLITE_ERROR", message), { errcode: 1, errstr: "SQL logic error" });
 }
 
-/** The further types that Node.js 26 binds. */
+/** The further types that Node.js 26 accepts. */
 function widen(value: unknown): unknown {
   if (nodeMajor < 26) return value;
   if (typeof value === "boolean") return BigInt(value);
