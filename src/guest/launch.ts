@@ -12,6 +12,8 @@ export const nodeFlags: readonly string[] = [
   "--no-flush-bytecode",
   // Compiling and collecting on other threads costs more CPU time, which other seeds could use.
   "--single-threaded",
+  // Unused hidden classes would keep the realms of finished runs for two more full collections.
+  "--retain-maps-for-n-gc=0",
   ...generationFlags(Number.POSITIVE_INFINITY),
 ];
 

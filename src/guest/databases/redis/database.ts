@@ -28,6 +28,7 @@ export async function openDatabase(run: RunState, host: HostPlan): Promise<Datab
   let database: RedisDatabase | undefined;
   const library = await loadLibrary(
     directory,
+    run.plan.hosts.indexOf(host),
     () => Math.floor((database?.guest?.clock.wall() ?? 0) / millisecond),
     () => ((database?.guest?.draw() ?? 0) >>> 0) / 2 ** 32,
   );

@@ -21,8 +21,39 @@ export interface Library {
 /** By file name. */
 const sources = new Map<string, FunctionSource>();
 
+interface HostSources {
+  nowMs(): number;
+  random(): number;
+}
+
+/** By the index of the host. With a new realm for each run, Node.js 26 keeps the finished runs in memory. */
+const slots: { readonly realm: GuestRealm; host: HostSources }[] = [];
+
+function unused(): never {
+  throw new Error("js-redis-server does not use Atomics");
+}
+
+function claimRealm(hostIndex: number, host: HostSources): GuestRealm {
+  const slot: (typeof slots)[number] = slots[hostIndex] ?? {
+    host,
+    realm: new GuestRealm({
+      wallMs: () => slot.host.nowMs(),
+      random: () => slot.host.random(),
+      block: unused,
+      refuse: unused,
+    }),
+  };
+  slots[hostIndex] = slot;
+  // These belong to the previous run.
+  slot.realm.runMicrotasks();
+  slot.host = host;
+  return slot.realm;
+}
+
+/** Evaluates the package again, so none of its state passes from one run to the next. */
 export async function loadLibrary(
   directory: string,
+  hostIndex: number,
   nowMs: () => number,
   random: () => number,
 ): Promise<Library> {
@@ -30,10 +61,7 @@ export async function loadLibrary(
   const parameters = ["module", "require", "Buffer", "AbortController"];
   const source = sources.get(filename) ?? { filename, parameters, body: readFileSync(filename, "utf8") };
   sources.set(filename, source);
-  const unused = (): never => {
-    throw new Error("js-redis-server does not use Atomics");
-  };
-  const realm = new GuestRealm({ wallMs: nowMs, random, block: unused, refuse: unused });
+  const realm = claimRealm(hostIndex, { nowMs, random });
   const require = createRequire(filename);
   const module = { exports: {} as Core };
   realm.compile(source)(module, require, Buffer, AbortController);
