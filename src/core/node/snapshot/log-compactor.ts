@@ -122,7 +122,7 @@ export class LogCompactor {
     const now = { end: commitLog.appliedEnd, at: clock.wall() };
     const snapshots = store.snapshots.all;
     const expired = this.policy
-      .expired(snapshots, now)
+      .expired(snapshots, now, commitLog.start.index >= 0 && this.base === undefined)
       .filter(({ end }) => end.index > commitLog.start.index);
     const needed = this.options.neededFrom(expired.map(({ end }) => end.index + 1));
     const unneeded = expired.findLast(({ end }) => end.index < needed);

@@ -71,8 +71,16 @@ export class RetentionPolicy {
     );
   }
 
-  /** The snapshots up to which all entries have expired. @param snapshots in log order. */
-  expired(snapshots: readonly RetentionPoint[], now: RetentionPoint): readonly RetentionPoint[] {
+  /**
+   * The snapshots up to which all entries have expired.
+   * @param snapshots in log order.
+   * @param isBaseLost the one before them is missing, so the time of the first cannot be compared with it.
+   */
+  expired(
+    snapshots: readonly RetentionPoint[],
+    now: RetentionPoint,
+    isBaseLost = false,
+  ): readonly RetentionPoint[] {
     const { ageMax = Number.POSITIVE_INFINITY, bytesMax = Number.POSITIVE_INFINITY } = this.retention;
     let [count, latest] = [0, Number.NEGATIVE_INFINITY];
     for (const [position, { at, end }] of snapshots.entries()) {
@@ -80,7 +88,8 @@ export class RetentionPolicy {
       // future is wrong itself, and says nothing about later snapshots.
       const isOld = at >= latest && now.at - at >= ageMax;
       if (at <= now.at) latest = Math.max(latest, at);
-      if (isOld || now.end.pos - end.pos >= bytesMax) count = position + 1;
+      if ((isOld && !(isBaseLost && position === 0)) || now.end.pos - end.pos >= bytesMax)
+        count = position + 1;
     }
     return snapshots.slice(0, count);
   }
