@@ -2,6 +2,7 @@ import type { NodeId } from "../../core/base/brand.ts";
 import { millisecond, second } from "../../core/base/units.ts";
 import { spanOfName } from "../../core/broker/index/run-format.ts";
 import type { BrokerService } from "../../core/broker/service.ts";
+import type { Report } from "../checker/checker.ts";
 import { inheritedNames } from "../checker/files/file-rules.ts";
 import { brokenPrecondition } from "../checker/precondition.ts";
 import { type Dice, worldDice } from "../dice.ts";
@@ -58,8 +59,13 @@ export class IndexAccidents {
   /** Checks each change of a broker's index files. @returns what to call once this process has started. */
   watch(node: NodeId, base: number, replica: ReplicaModel): () => void {
     const { world, replicas } = this;
+    // After a failed flush, the checkpoint continues and the broker reports the error in the same turn.
+    const fail: Report["fail"] = (violation) =>
+      world.at(world.now(), () => {
+        if (!this.faulty.has(node)) world.fail(violation);
+      });
     if (!replicas.has(node))
-      watchIndexFiles(world, world.diskOf(node), {
+      watchIndexFiles({ fail }, world.diskOf(node), {
         base,
         expired: () => Math.max(this.expired, ...[...replicas.values()].map(({ model }) => model.expired)),
         deletedUpTo: () => this.deletedUpTo.get(node) ?? -1,

@@ -4,6 +4,8 @@ import { type Checker, groupsOf, type Report, type Topology } from "../checker.t
 
 /** Matches a failed write or sync, of a file or a directory. */
 const failurePattern = /^(write|sync) ([^/ ]+)/;
+/** A checkpoint and a broker's index do not affect durability, because both can be rebuilt from the log. */
+const derivedPattern = /\/checkpoint$|\/index(\/|$)/;
 
 /**
  * After a failed write or sync, a node reports nothing as durable until it restarts. The kernel marks the
@@ -39,8 +41,7 @@ export class FailedIsSilent implements Checker {
 
   private onFault({ node, fault, detail }: FaultEvent): void {
     if (fault === "crash") this.failed.delete(node);
-    // A checkpoint does not affect durability: without it, the whole log is read.
-    if (fault !== "io-failed" || detail.endsWith("/checkpoint")) return;
+    if (fault !== "io-failed" || derivedPattern.test(detail)) return;
     const group = failurePattern.exec(detail)?.[2] as GroupId | undefined;
     if (group === undefined || !this.groups.has(group)) return;
     const groups = this.failed.get(node) ?? new Map<GroupId, string>();
