@@ -23,6 +23,7 @@ export class RetentionModel implements Checker {
   trimmedBefore = 0;
   /** The largest first index that only a trim request justifies. */
   reachedByTrim = 0;
+  readonly dataIndexes: Set<number> = new Set();
   private readonly group: GroupId;
   private readonly retention: Retention;
   private readonly report: Report;
@@ -43,7 +44,10 @@ export class RetentionModel implements Checker {
     if (event.kind === "fault" || event.group !== this.group) return;
     if (event.kind === "append") for (const { index } of event.entries) this.appendedAt[index] ??= at;
     else if (event.kind === "apply") {
-      for (const { index, pos, size } of event.entries) this.ends[index] = pos + size;
+      for (const { index, pos, size, kind } of event.entries) {
+        this.ends[index] = pos + size;
+        if (kind === "data") this.dataIndexes.add(index);
+      }
       this.next = this.ends.length;
     } else if (event.kind === "snapshot" && event.change === "written")
       this.writers.set(event.index, (this.writers.get(event.index) ?? new Set<string>()).add(event.node));

@@ -25,6 +25,7 @@ const retentions: readonly Retention[] = [
 const wrongClockAt: Micros = 20 * second;
 const appendEveryMax: Micros = 60 * millisecond;
 const bodyBytesMax = 2 * kibibyte;
+const tailPauseMax: Micros = 800 * millisecond;
 const trimEveryMax: Micros = 5 * second;
 const timeout: Micros = 8 * second;
 /** A node may skip the snapshots that fall due while it writes one, and the start moves only to a snapshot. */
@@ -85,6 +86,7 @@ class RetentionService implements SimService {
 
   start(): void {
     this.append();
+    this.tailSlowly();
     this.later(trimEveryMax, () => this.trim());
     this.later(trimEveryMax, () => this.addInvalidMember());
   }
@@ -104,6 +106,26 @@ class RetentionService implements SimService {
       if (this.draw(4) === 0) this.read();
       this.later(appendEveryMax, () => this.append());
     });
+  }
+
+  /** Retention overtakes this reader. Its tail must then fail, and not skip entries. */
+  private tailSlowly(): void {
+    let expected: number | undefined;
+    const tail = this.client.tail(
+      "first",
+      { entriesMax: 8 },
+      {
+        entries: (batch, next) => {
+          for (let index = expected ?? next; index < next; index++)
+            if (this.model.dataIndexes.has(index) && !batch.some((entry) => entry.index === index))
+              return this.fail("valid-log-start", `a tail skips entry ${index} without an error`);
+          expected = next;
+          tail.pause();
+          this.later(tailPauseMax, () => tail.resume());
+        },
+        failed: () => this.later(appendEveryMax, () => this.tailSlowly()),
+      },
+    );
   }
 
   /** Reads on either side of the start. A node that lags may still serve a deleted entry. */
