@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 
 const installed = fileURLToPath(new URL("../../../.cache/redis/bin/redis-server", import.meta.url));
 
-/** Runs a private Redis 8 on a Unix socket while `use` runs. `.ci/install` installs one; otherwise it must be on the PATH. */
+/** Runs a private Redis 8 on a Unix socket while `use` runs. It comes from `.ci/install --release`, or the PATH. */
 export async function withRealRedis(use) {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-redis-"));
   const socket = path.join(directory, "socket");
