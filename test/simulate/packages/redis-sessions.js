@@ -3,7 +3,11 @@
 export const expected = {
   messages: ["b 1", "b* b 1", "a 2", "b 1", "b* b 1", "a 2"],
   leftAfterScans: [0, 0],
+  sparseScans: Array(4).fill({ found: ["7"], hasEmptyPage: true }),
+  afterExpiry: { sinceWatch: [null, null, null], beforeWatch: [] },
+  afterSort: ["2", "3", "1"],
   deliveries: 2,
+  afterGroupDeletion: ["NOGROUP", "NOGROUP"],
   afterInvalidArgument: "1",
   fromLua: ["6963200000503813", "1700000000123"],
 };
@@ -28,9 +32,60 @@ export default async function client({ data: address }, ioredis = import("ioredi
   for await (const page of redis.hscanStream("hash")) await redis.hdel("hash", "none", ...page);
   const leftAfterScans = [(await redis.keys("key*")).length, await redis.hlen("hash")];
 
+  const names = Array.from({ length: 1_100 }, (_, n) => n);
+  const twice = names.flatMap((n) => [n, n]);
+  await redis.multi().mset(twice).hset("h", twice).sadd("s", names).zadd("z", twice).exec();
+  const sparseScans = [];
+  for (const [command, ...key] of [["scan"], ["hscan", "h"], ["sscan", "s"], ["zscan", "z"]]) {
+    const pages = await redis[`${command}Stream`](...key, { match: "7", count: 100 }).toArray();
+    sparseScans.push({
+      found: [...new Set(pages.flat())],
+      hasEmptyPage: pages.some(({ length }) => length === 0),
+    });
+  }
+
+  const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+  const afterExpiry = { sinceWatch: [] };
+  // The periodic expiry may remove the key first, but not every time.
+  while (afterExpiry.sinceWatch.length < 3) {
+    await redis.pipeline().set("lock", 1, "PX", 50).watch("lock").exec();
+    await sleep(55);
+    afterExpiry.sinceWatch.push(await redis.multi().exec());
+  }
+  await redis.set("lock", 1, "PX", 1);
+  await sleep(5);
+  await redis.pipeline().watch("lock").get("lock").exec();
+  afterExpiry.beforeWatch = await redis.multi().exec();
+
+  await redis
+    .multi()
+    .rpush("list", 2, 3, 1)
+    .sort("list")
+    .sort("list", "alpha", "desc")
+    .copy("list", "copy")
+    .lpop("copy")
+    .exec();
+  const afterSort = await redis.lrange("list", 0, -1);
+
   await redis.multi().xadd("stream", "*", "a", 1).xgroup("create", "stream", "g", 0).exec();
   for (const id of [">", 0]) await redis.xreadgroup("group", "g", "ann", "streams", "stream", id);
   const [[, , , deliveries]] = await redis.xpending("stream", "g", "-", "+", 1);
+
+  const reader = new Redis(address);
+  const afterGroupDeletion = [];
+  for (const deletion of [
+    ["xgroup", "destroy", "stream", "brief"],
+    ["del", "stream"],
+  ]) {
+    await reader.xgroup("create", "stream", "brief", "$");
+    const read = reader
+      .xreadgroup("group", "brief", "ann", "block", 0, "streams", "stream", ">")
+      .catch(({ message }) => message.split(" ")[0]);
+    await sleep(50);
+    await redis.call(...deletion);
+    afterGroupDeletion.push(await read);
+  }
+  await reader.quit();
 
   await redis.multi().incrby("a", "many").incr("a").exec();
   await redis.eval(
@@ -39,5 +94,15 @@ export default async function client({ data: address }, ioredis = import("ioredi
   );
   const [afterInvalidArgument, ...fromLua] = await redis.mget("a", "b", "c");
   await redis.quit();
-  return { messages, leftAfterScans, deliveries, afterInvalidArgument, fromLua };
+  return {
+    messages,
+    leftAfterScans,
+    sparseScans,
+    afterExpiry,
+    afterSort,
+    deliveries,
+    afterGroupDeletion,
+    afterInvalidArgument,
+    fromLua,
+  };
 }

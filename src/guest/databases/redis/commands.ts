@@ -2,7 +2,8 @@
 import { inRealm } from "../../run/in-realm.ts";
 import { corrections } from "./corrections.ts";
 import type { Library } from "./library.ts";
-import type { Context, Executor, Plan, Result, ResultStream, Session } from "./library-types.ts";
+import type { Context, Executor, Keyspace, Plan, Result, ResultStream, Session } from "./library-types.ts";
+import { scan } from "./scan.ts";
 
 /** Redis 8.0 has these, so an error reply would mislead. Names with a dot belong to its modules. */
 const unsupported = new RegExp(
@@ -16,6 +17,16 @@ const unsupported = new RegExp(
 );
 /** Redis has allowed these in scripts since version 5. */
 const random = /^(spop|srandmember|hrandfield)$/;
+
+const watchedKeys = new WeakMap<Session, { db: Keyspace; key: Buffer }[]>();
+
+/** EXEC fails if a key has expired since WATCH. The library notices an expiry only when it looks the key up. */
+function expireWatchedKeys(name: string, args: readonly Buffer[], { session, db }: Context): void {
+  if (!/^(watch|unwatch|exec|discard)$/.test(name)) return;
+  const keys = [...(watchedKeys.get(session) ?? []), ...args.map((key) => ({ db, key }))];
+  for (const watched of keys) watched.db.getType(watched.key);
+  watchedKeys.set(session, name === "watch" ? keys : []);
+}
 
 function createPlan(
   name: string,
@@ -45,6 +56,8 @@ export function createExecutor({ core, realm }: Library, refuse: (name: string) 
       correction === undefined ? result : RedisResult.create(correction(result.value, args, context));
     try {
       const plan = parse(name, args);
+      if (/^[hsz]?scan$/.test(name)) return RedisResult.create(scan(plan, context));
+      expireWatchedKeys(name, args, context);
       const result = plan.definition.execute(plan.args, context);
       if ("frames" in result) return inRealm(realm, replyInParts)(result, context.session);
       return "then" in result ? result.then(realm.own(correct)) : correct(result);

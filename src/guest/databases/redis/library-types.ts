@@ -27,7 +27,12 @@ export interface Command {
 
 export interface Entry {
   readonly key: Buffer;
-  readonly value: { readonly type: string };
+  readonly value: {
+    readonly type: string;
+    readonly fields?: ReadonlyMap<string, unknown>;
+    readonly groups?: ReadonlyMap<string, unknown>;
+    readonly members?: ReadonlyMap<string, unknown>;
+  };
   readonly expiresAt?: number;
 }
 
@@ -36,6 +41,12 @@ export interface Keyspace {
   /** Names the events of keyspace notifications. */
   activeNotifyCommand: string | null;
   readonly mutations: { emit(event: { readonly value?: Entry["value"] }): void };
+  readonly keyspace: {
+    readonly entries: ReadonlyMap<string, Entry>;
+    get(key: Buffer): Entry["value"] | null;
+    getLiveEntry(key: Buffer): Entry | null;
+  };
+  updateHash(key: Buffer, use: (hash: { getField(name: Buffer): object | undefined }) => unknown): unknown;
   getString(key: Buffer): Buffer | null;
   persist(key: Buffer): void;
   getType(key: Buffer): string | null;

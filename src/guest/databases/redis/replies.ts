@@ -3,6 +3,10 @@ import type { Command, Reply } from "./library-types.ts";
 const wordCharsMax = 60;
 const wordsMax = 30;
 
+export function bulkString(value: string | number): Reply {
+  return { kind: "bulk-string", value: Buffer.from(`${value}`) };
+}
+
 export function errorText({ code, message }: Extract<Reply, { kind: "error" }>): string {
   return code === undefined ? message : `${code} ${message}`;
 }

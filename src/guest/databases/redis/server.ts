@@ -1,7 +1,8 @@
 /** One start of a Redis server, without I/O. It orders the commands of its clients as Redis does. */
 import { createExecutor } from "./commands.ts";
+import { groupReads } from "./corrections.ts";
 import type { Library } from "./library.ts";
-import type { Command, Entry, Executor, Result, Session, State } from "./library-types.ts";
+import type { Command, Entry, Executor, Keyspace, Result, Session, State } from "./library-types.ts";
 
 export interface SavedData {
   readonly databases: readonly (readonly Entry[])[];
@@ -54,10 +55,7 @@ export class RedisServer {
     });
     state.getLuaRuntime = () => library.lua;
     for (const [index, keyspace] of state.databases.entries()) {
-      // Each write would copy the whole value for each listener, although they read only its type.
-      const emit = keyspace.mutations.emit.bind(keyspace.mutations);
-      keyspace.mutations.emit = (event) =>
-        emit(event.value ? { ...event, value: withoutContent(event.value) } : event);
+      avoidCopies(keyspace);
       for (const entry of saved?.databases[index] ?? []) keyspace.set(entry.key, entry.value, entry);
     }
     for (const functions of saved?.functions ?? []) state.functionRegistry.load(functions);
@@ -145,7 +143,9 @@ export class RedisServer {
     for (const [{ session, requests }, wait] of this.#blocked) {
       const { command, args } = requests[0] as Request;
       const name = `${command}`.toLowerCase();
-      const isReady = wait.isKeyWritten && args.some((key) => session.db.getType(key) === awaitedType(name));
+      const isReady =
+        (wait.isKeyWritten && args.some((key) => session.db.getType(key) === awaitedType(name))) ||
+        (name === "xreadgroup" && isGroupMissing(session.db, args));
       if (!isReady && wait.deadlineMs > this.#library.nowMs()) continue;
       session.db.activeNotifyCommand = name;
       wait.resume(isReady || null);
@@ -186,6 +186,20 @@ export class RedisServer {
 function awaitedType(blockingCommand: string): string {
   if (blockingCommand.startsWith("x")) return "stream";
   return blockingCommand.startsWith("bz") ? "zset" : "list";
+}
+
+/** A blocked XREADGROUP fails when its group or its stream is deleted. */
+function isGroupMissing({ keyspace }: Keyspace, args: readonly Buffer[]): boolean {
+  const group = args[1]?.toString("hex") ?? "";
+  return groupReads(args).some(({ key }) => !keyspace.get(key)?.groups?.has(group));
+}
+
+function avoidCopies({ mutations, keyspace }: Keyspace): void {
+  // Each write would copy the whole value for each listener, although they read only its type.
+  const emit = mutations.emit.bind(mutations);
+  mutations.emit = (event) => emit(event.value ? { ...event, value: withoutContent(event.value) } : event);
+  // Each read would copy it too, even for one element.
+  keyspace.get = (key) => keyspace.getLiveEntry(key)?.value ?? null;
 }
 
 function withoutContent<Value extends object>(value: Value): Value {
