@@ -16,6 +16,7 @@ class Group {
   actual = { leader: "n1", term: 1 };
   known = this.actual;
   isReady = true;
+  closedClients = 0;
   isEarlierRelease = false;
   readonly executed: number[] = [];
   readonly codes: (number | undefined)[] = [];
@@ -61,10 +62,11 @@ class Group {
     return { send: sender(far), close };
   }
 
-  send(bytes = 1): void {
+  send(bytes = 1, acceptedAt = 0): void {
     const opaque = this.codes.push(undefined) - 1;
     this.forwarder.submit(
       client,
+      { acceptedAt, disconnect: () => this.closedClients++ },
       { code: 310, opaque, fields: {}, body: new Uint8Array(bytes) },
       ({ code }) => {
         expect(this.codes[opaque], "an earlier response").to.equal(undefined);
@@ -120,6 +122,17 @@ describe("forwarding to the leader", () => {
     group.send();
     group.clock.pass(second);
     expect(group.executed).to.deep.equal([2]);
+  });
+
+  it("forwards nothing from a connection that was open during a pause", () => {
+    const group = new Group();
+    group.forwarder.checkContact();
+    group.clock.pass(5 * second);
+    group.send();
+    group.clock.pass(second);
+    group.send(1, group.clock.monotonic());
+    group.clock.pass(second);
+    expect([group.codes, group.executed, group.closedClients]).to.deep.equal([[14, 0], [1], 1]);
   });
 
   it("does not wait for a leader that runs an earlier release", () => {
