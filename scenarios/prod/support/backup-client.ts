@@ -1,5 +1,7 @@
 /** The client of `prod-backup`. */
 
+import { type IncomingMessage, request } from "node:http";
+import { text } from "node:stream/consumers";
 import { LogClient } from "#prod/client/log-client";
 import type { Simulation } from "#simulate/simulate";
 import { type Append, History, ignoreFault, type Stored, stored } from "./history.ts";
@@ -72,9 +74,13 @@ export default async function run(sim: Sim): Promise<BackupResult> {
 /** @returns the command's exit code, or undefined if its machine failed. */
 async function post(args: readonly string[], signal: AbortSignal | null = null): Promise<number | undefined> {
   try {
-    // An idle connection would not notice a power loss.
-    const request = { method: "POST", headers: { connection: "close" }, body: JSON.stringify(args), signal };
-    return Number(await (await fetch(`http://${host}/`, request)).text());
+    // An idle connection would not notice a power loss, and `fetch` opens one after an abort.
+    const response = await new Promise<IncomingMessage>((resolve, reject) =>
+      request({ host, method: "POST", agent: false, ...(signal && { signal }) }, resolve)
+        .on("error", reject)
+        .end(JSON.stringify(args)),
+    );
+    return Number(await text(response));
   } catch {
     return undefined;
   }
