@@ -101,7 +101,9 @@ export class LogCompactor {
   }
 
   private check(): void {
-    this.checkedAtPos = this.options.commitLog.appliedEnd.pos;
+    const { commitLog, store, clock } = this.options;
+    this.checkedAtPos = commitLog.appliedEnd.pos;
+    this.policy.observe(store.snapshots.all, clock.monotonic());
     if (this.options.isReadyLeader() && !this.proposing && !this.stopped) this.decide();
   }
 
@@ -122,7 +124,7 @@ export class LogCompactor {
     const now = { end: commitLog.appliedEnd, at: clock.wall() };
     const snapshots = store.snapshots.all;
     const expired = this.policy
-      .expired(snapshots, now, commitLog.start.index >= 0 && this.base === undefined)
+      .expired(snapshots, now, commitLog.start.index)
       .filter(({ end }) => end.index > commitLog.start.index);
     const needed = this.options.neededFrom(expired.map(({ end }) => end.index + 1));
     const unneeded = expired.findLast(({ end }) => end.index < needed);

@@ -30,6 +30,9 @@ export interface RetentionPoint {
 /** The leader's retention decisions, based on its own clock. */
 export class RetentionPolicy {
   private readonly retention: Retention;
+  /** By the snapshot's index, on the monotonic clock. */
+  private firstSeenAt: ReadonlyMap<number, Micros> = new Map();
+  private observedAt: Micros = 0;
 
   constructor(retention: Retention) {
     this.retention = retention;
@@ -71,25 +74,30 @@ export class RetentionPolicy {
     );
   }
 
+  /** Records how long this node has had each snapshot. Its entries are at least that old, whatever any wall clock says. */
+  observe(snapshots: readonly RetentionPoint[], monotonic: Micros): void {
+    this.observedAt = monotonic;
+    this.firstSeenAt = new Map(snapshots.map(({ end }) => [end.index, this.firstSeenAt.get(end.index) ?? monotonic]));
+  }
+
   /**
    * The snapshots up to which all entries have expired.
    * @param snapshots in log order.
-   * @param isBaseLost the one before them is missing, so the time of the first cannot be compared with it.
+   * @param startIndex the index before the log's first entry.
    */
-  expired(
-    snapshots: readonly RetentionPoint[],
-    now: RetentionPoint,
-    isBaseLost = false,
-  ): readonly RetentionPoint[] {
+  expired(snapshots: readonly RetentionPoint[], now: RetentionPoint, startIndex: number): readonly RetentionPoint[] {
     const { ageMax = Number.POSITIVE_INFINITY, bytesMax = Number.POSITIVE_INFINITY } = this.retention;
-    let [count, latest] = [0, Number.NEGATIVE_INFINITY];
+    // A time before that of an earlier snapshot proves no age: the clock may have been behind. If the snapshot at the
+    // log's start is lost, that may be true of any time.
+    const hasBase = startIndex < 0 || snapshots.some(({ end }) => end.index <= startIndex);
+    let latest = hasBase ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+    let count = 0;
     for (const [position, { at, end }] of snapshots.entries()) {
-      // A time before that of an earlier snapshot proves no age: the clock may have been behind. A time in the
-      // future is wrong itself, and says nothing about later snapshots.
-      const isOld = at >= latest && now.at - at >= ageMax;
+      const observedAge = this.observedAt - (this.firstSeenAt.get(end.index) ?? this.observedAt);
+      const isOld = observedAge >= ageMax || (at >= latest && now.at - at >= ageMax);
+      // A time in the future is wrong itself, and says nothing about later snapshots.
       if (at <= now.at) latest = Math.max(latest, at);
-      if ((isOld && !(isBaseLost && position === 0)) || now.end.pos - end.pos >= bytesMax)
-        count = position + 1;
+      if (isOld || now.end.pos - end.pos >= bytesMax) count = position + 1;
     }
     return snapshots.slice(0, count);
   }

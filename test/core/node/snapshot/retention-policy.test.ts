@@ -3,16 +3,22 @@ import { RetentionPolicy } from "#core/node/snapshot/retention";
 
 describe("retention by age", () => {
   const point = (at: number, index: number) => ({ at, end: { index, term: 1, pos: index } });
-  const countExpired = (times: number[], now: number, isBaseLost = false): number =>
-    new RetentionPolicy({ ageMax: 100 }).expired(times.map(point), point(now, times.length), isBaseLost)
+  const countExpired = (times: number[], now: number): number =>
+    new RetentionPolicy({ ageMax: 100 }).expired(times.map(point), point(now, times.length), -1)
       .length;
 
   it("deletes nothing early because one snapshot has a time in the past", () => {
     expect([1_050, 1_100, 1_120].map((now) => countExpired([1_000, 5, 1_020], now))).to.deep.equal([0, 1, 3]);
   });
 
-  it("does not trust a snapshot's time after the one before it is lost", () => {
-    expect([1_100, 1_120].map((now) => countExpired([5, 1_020], now, true))).to.deep.equal([0, 2]);
+  it("counts only the age that it has observed after the snapshot at the log's start is lost", () => {
+    const policy = new RetentionPolicy({ ageMax: 100 });
+    const snapshots = [point(5, 10), point(6, 11), point(1_020, 12)];
+    const counts = [0, 99, 100].map((elapsed) => {
+      policy.observe(snapshots, elapsed);
+      return policy.expired(snapshots, point(1_030 + elapsed, 13), 9).length;
+    });
+    expect(counts).to.deep.equal([0, 0, 3]);
   });
 
   it("is not stopped by a snapshot with a time in the future", () => {
