@@ -48,8 +48,8 @@ groups:
         annotations:
           summary: The certificate of {{ $labels.instance }}, or its CA, expires within 30 days.
           description: >-
-            Run "quorumlog certs --renew", then do a rolling restart. If the CA expires, replace it on all
-            servers.
+            Run "quorumlog certs --renew", and copy the files to the server, which reloads them. If the CA
+            expires, rotate it as SECURITY.md describes.
       - alert: QuorumlogBackgroundTaskFailing
         expr: quorumlog_task_failing == 1
         for: 5m

@@ -1,11 +1,11 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { createServer as createSecureServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import type { Sources } from "../inspect/collect/collector.ts";
 import type { TailEvent } from "../page/console/api.ts";
 import { joinAddress, originOf } from "../prod/base/address.ts";
 import { CommandFault, commandFaultOf } from "../prod/base/command-fault.ts";
+import { createHttpsServer } from "../prod/tls/https-server.ts";
 import { readAssets } from "./assets.ts";
 import { BrowserClients } from "./browse/clients.ts";
 import type { Visit } from "./browse/pages.ts";
@@ -54,10 +54,10 @@ export class ConsoleServer {
     this.server =
       https === undefined
         ? createServer(limits, serve)
-        : createSecureServer({ ...limits, ...https, minVersion: "TLSv1.2", handshakeTimeout: 10_000 }, serve);
+        : createHttpsServer(https, { ...limits, handshakeTimeout: 10_000 }, serve);
     this.server.maxConnections = connectionsMax;
     this.scheme = https === undefined ? "http" : "https";
-    this.gate = new Gate({ cert: https?.cert, users });
+    this.gate = new Gate({ https, users });
     this.clients = new BrowserClients(sources.credentials);
     this.watcher = new ClusterWatcher(sources, reportBug);
   }
@@ -85,6 +85,10 @@ export class ConsoleServer {
     if (asset !== undefined) return send(response, 200, asset.type, asset.body);
     const left = new AbortController();
     response.once("close", () => left.abort());
+    response.once(
+      "close",
+      this.gate.watchLogin(request.headers, () => response.destroy()),
+    );
     try {
       await this.api(path, Object.fromEntries(new URLSearchParams(query)), left.signal, response);
     } catch (error) {

@@ -2,6 +2,7 @@ import { createHash, timingSafeEqual, X509Certificate } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
 import { isLoopback } from "../prod/base/address.ts";
+import { latest, sourceOf } from "../prod/base/watched-files.ts";
 
 export interface Refusal {
   readonly status: number;
@@ -10,7 +11,7 @@ export interface Refusal {
 
 export interface GateOptions {
   /** The PEM certificate, if the console uses HTTPS. It is then reachable under the names in that certificate. */
-  readonly cert: string | undefined;
+  readonly https: { readonly cert: string } | undefined;
   /** Passwords by user, if the console requires a login. */
   readonly users: ReadonlyMap<string, string> | undefined;
 }
@@ -19,12 +20,20 @@ const digestOf = (bytes: string | Buffer): Buffer => createHash("sha256").update
 
 /** Decides which requests the console answers. It holds the cluster's credentials, so other web pages must not use it. */
 export class Gate {
-  private readonly certificate: X509Certificate | undefined;
-  private readonly logins: readonly Buffer[] | undefined;
+  private readonly https: GateOptions["https"];
+  private readonly users: GateOptions["users"];
 
-  constructor({ cert, users }: GateOptions) {
-    this.certificate = cert === undefined ? undefined : new X509Certificate(cert);
-    this.logins = users && [...users].map(([user, password]) => digestOf(`${user}:${password}`));
+  constructor({ https, users }: GateOptions) {
+    this.https = https;
+    this.users = users;
+  }
+
+  /** Calls `revoke` if the login of a request in progress becomes invalid. @returns a function that stops watching. */
+  watchLogin({ authorization = "" }: IncomingHttpHeaders, revoke: () => void): () => void {
+    return (
+      sourceOf(this.users)?.watch({ changed: () => this.admits(authorization) || revoke() }) ??
+      (() => undefined)
+    );
   }
 
   /** @param isPage whether it asks for the start page, to which other sites may link. */
@@ -32,10 +41,10 @@ export class Gate {
     const { host = "", origin, authorization = "", "sec-fetch-site": site = "none" } = headers;
     // A foreign name that resolves to this address would make the attacker's page same-origin (DNS rebinding).
     if (!this.isOwnHost(host)) {
-      const names = this.certificate === undefined ? "localhost or 127.0.0.1" : "a name in its certificate";
+      const names = this.https === undefined ? "localhost or 127.0.0.1" : "a name in its certificate";
       return { status: 403, text: `The console does not answer to this host name. Use ${names}.` };
     }
-    const own = `${this.certificate === undefined ? "http" : "https"}://${host}`.toLowerCase();
+    const own = `${this.https === undefined ? "http" : "https"}://${host}`.toLowerCase();
     const isForeign =
       (origin !== undefined && origin !== own) || (!isPage && site !== "same-origin" && site !== "none");
     if (isForeign) return { status: 403, text: "The console does not answer requests from other sites." };
@@ -52,14 +61,14 @@ export class Gate {
     const host = bracketed ?? plain;
     if (host === undefined) return false;
     if (isLoopback(host)) return true;
-    return (
-      (isIP(host) === 0 ? this.certificate?.checkHost(host) : this.certificate?.checkIP(host)) !== undefined
-    );
+    const certificate = this.https && new X509Certificate(latest(this.https).cert);
+    return (isIP(host) === 0 ? certificate?.checkHost(host) : certificate?.checkIP(host)) !== undefined;
   }
 
   private admits(authorization: string): boolean {
-    if (this.logins === undefined) return true;
+    if (this.users === undefined) return true;
     const given = digestOf(Buffer.from(/^basic +(\S+)$/i.exec(authorization)?.[1] ?? "", "base64"));
-    return this.logins.filter((login) => timingSafeEqual(login, given)).length > 0;
+    const logins = [...latest(this.users)].map(([user, password]) => digestOf(`${user}:${password}`));
+    return logins.filter((login) => timingSafeEqual(login, given)).length > 0;
   }
 }

@@ -7,7 +7,7 @@ import { trafficBetween } from "#console/history";
 import { serverAt, snapshotOf } from "../inspect/snapshots.ts";
 
 describe("the console's gate", () => {
-  const open = new Gate({ cert: undefined, users: undefined });
+  const open = new Gate({ https: undefined, users: undefined });
   const status = (headers: object, { gate = open, method = "GET", isPage = false } = {}): number =>
     gate.refusal(method, { host: "127.0.0.1:8090", ...headers }, isPage)?.status ?? 200;
 
@@ -36,7 +36,7 @@ describe("the console's gate", () => {
 
   it("requires the password of a user, if there are users", () => {
     const gate = new Gate({
-      cert: undefined,
+      https: undefined,
       users: new Map([
         ["a", "ä:1"],
         ["b", "2"],

@@ -3,7 +3,8 @@ import * as tls from "node:tls";
 import { expect } from "chai";
 import { Turns } from "#prod/base/turn";
 import { TcpNetwork } from "#prod/service/network";
-import { contextOf, type TlsMaterial } from "#prod/tls/tls-files";
+import { contextOf } from "#prod/tls/tls-context";
+import type { TlsMaterial } from "#prod/tls/tls-files";
 import { type Action, type Authorise, authoriseByRole, type Identity } from "#prod/tls/tls-identity";
 import { Authority, future, past, selfSigned, tomorrow, yesterday } from "./support/authority.ts";
 import {

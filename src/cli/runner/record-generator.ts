@@ -12,7 +12,7 @@ import { ZookeeperMetadata } from "../../prod/metadata/client/zookeeper-metadata
 import { SystemClock } from "../../prod/ports/clock.ts";
 import { HostRandom } from "../../prod/ports/random.ts";
 import { GrpcProxies } from "../../prod/stream/grpc-proxies.ts";
-import { contextOf } from "../../prod/tls/tls-files.ts";
+import { contextOf } from "../../prod/tls/tls-context.ts";
 import { Interrupt } from "../command/interrupt.ts";
 
 const rateMax = 1_000_000;

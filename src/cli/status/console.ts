@@ -1,11 +1,13 @@
 import { createSecureContext } from "node:tls";
 import { Command } from "commander";
 import { type ConsoleOptions, ConsoleServer } from "../../console/console-server.ts";
+import { LogError } from "../../core/base/errors.ts";
 import { isLoopback } from "../../prod/base/address.ts";
-import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
+import { commandFaultOf } from "../../prod/base/command-fault.ts";
 import { defaultConsolePort } from "../../prod/base/defaults.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { readSmallFile, whyUnreadable } from "../../prod/base/read-file.ts";
+import { readWatched } from "../../prod/base/watched-files.ts";
 import { readUsers } from "../../prod/tls/jaas.ts";
 import { matching, runCommander, wholeNumber } from "../command/commander.ts";
 import { faultExitCode, faultReport } from "../command/fault.ts";
@@ -71,15 +73,24 @@ export async function consoleCommand(args: readonly string[]): Promise<number> {
   return exitCode;
 }
 
-/** @throws CommandFault, LogError: bad-configuration. */
+const refuse = (text: string): LogError => new LogError("bad-configuration", text);
+
+/** @throws LogError bad-configuration. */
 function protectionOf({ host, httpsCert, httpsKey, users }: Values): Omit<ConsoleOptions, "sources"> {
-  const refuse = (text: string): CommandFault => new CommandFault("bad-configuration", text);
   if ((httpsCert === undefined) !== (httpsKey === undefined))
     throw refuse("--https-cert and --https-key must be given together.");
   if (!isLoopback(host) && (httpsCert === undefined || users === undefined))
     throw refuse(
       `Refusing to listen on ${host} without encryption and a login.\nPass --https-cert, --https-key and --users, or reach the console through an SSH tunnel.`,
     );
+  const https =
+    httpsCert === undefined || httpsKey === undefined
+      ? undefined
+      : readWatched({ httpsCert, httpsKey }, () => readKeyPair(httpsCert, httpsKey));
+  return { https, users: users === undefined ? undefined : readUsers(users, "Server") };
+}
+
+function readKeyPair(certFile: string, keyFile: string): NonNullable<ConsoleOptions["https"]> {
   const read = (flag: string, file: string): string => {
     try {
       return readSmallFile(file, pemBytesMax).toString();
@@ -87,17 +98,14 @@ function protectionOf({ host, httpsCert, httpsKey, users }: Values): Omit<Consol
       throw refuse(`${flag} is ${JSON.stringify(file)}: ${whyUnreadable(error as Error)}`);
     }
   };
-  const https =
-    httpsCert === undefined || httpsKey === undefined
-      ? undefined
-      : { cert: read("--https-cert", httpsCert), key: read("--https-key", httpsKey) };
+  const https = { cert: read("--https-cert", certFile), key: read("--https-key", keyFile) };
   try {
-    if (https?.cert.trim() === "" || https?.key.trim() === "") throw new Error("a file is empty");
-    if (https !== undefined) createSecureContext(https);
+    if (https.cert.trim() === "" || https.key.trim() === "") throw new Error("a file is empty");
+    createSecureContext(https);
   } catch (error) {
     throw refuse(
       `--https-cert and --https-key are not a PEM certificate and its key: ${(error as Error).message}`,
     );
   }
-  return { https, users: users === undefined ? undefined : readUsers(users, "Server") };
+  return https;
 }

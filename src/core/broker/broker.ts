@@ -344,10 +344,11 @@ export class Broker {
     const remoting = new RemotingConnection(connection, {
       addressee,
       rules: brokerRules,
-      authenticate: (request) => this.options.access?.authenticate(request, connection.remote.host),
+      authenticate: (request) => this.options.access?.authenticate(request, connection.remote.host, origin),
       handle: (request, reply) => this.handle(connection, origin, request, reply),
       onResponse: (response) => this.context.clients.responded(connection, response),
       onClosed: () => {
+        this.options.access?.closed(origin);
         this.producers.closed(connection);
         this.pulls.gone(connection);
         this.pops.gone(connection);

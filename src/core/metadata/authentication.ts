@@ -17,7 +17,7 @@ const kerberosTag = 0x60;
 /** Who may log in to a server, and who must. */
 export interface AuthenticationPolicy {
   readonly schemes: readonly ProvidedScheme[];
-  /** The SASL users. */
+  /** The SASL users. They may change while the server runs. */
   readonly passwords: ReadonlyMap<string, string>;
   /** The users whom ACLs do not restrict. */
   readonly superUsers: readonly Identity[];
@@ -66,6 +66,14 @@ export class Authenticator {
     const { required } = this.policy;
     if (required.length === 0 || this.identities.some(({ scheme }) => required.includes(scheme))) return true;
     return this.refuse(`it must authenticate with ${required.join(" or ")}`);
+  }
+
+  /** Whether every SASL user of the connection still exists. */
+  isCurrent(): boolean {
+    const removed = this.identities.find(
+      ({ scheme, id }) => scheme === "sasl" && !this.policy.passwords.has(id),
+    );
+    return removed === undefined || this.refuse(`its user ${removed.id} was removed`);
   }
 
   /** Handles an auth request. @returns whether it succeeded. */

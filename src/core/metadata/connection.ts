@@ -73,7 +73,7 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
   lastXid = 0;
   readonly responses: ResponseQueue;
   private readonly server: MetadataServer;
-  private readonly authenticator: Authenticator;
+  readonly authenticator: Authenticator;
   private phase: "greeting" | "connecting" | "open" | "leaving" | "closed" = "greeting";
   isDraining = false;
   private readOnlyFlag = false;

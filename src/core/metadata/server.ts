@@ -221,6 +221,7 @@ export class MetadataServer implements StateListener {
     for (const connection of [...this.connections])
       if (connection.attachment === undefined && this.now - connection.openedAt > this.limits.greetingTimeout)
         connection.refuse("handshake", "it has not opened a session in time");
+      else if (!connection.authenticator.isCurrent()) connection.end();
     // A connection that has sent nothing yet may bring a four-letter word, which needs no leader.
     if (this.sessionTracker.isLeaderlessTooLong)
       for (const connection of [...this.connections])

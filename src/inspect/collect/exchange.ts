@@ -1,10 +1,10 @@
 import * as http2 from "node:http2";
 import * as net from "node:net";
-import * as tls from "node:tls";
 import type { CloseReason } from "../../core/io/network.ts";
 import type { WireProtocol } from "../../core/io/wire.ts";
 import { splitAddress } from "../../prod/base/address.ts";
 import { Turns } from "../../prod/base/turn.ts";
+import type { TlsContext } from "../../prod/tls/tls-context.ts";
 import { DialNetwork } from "../../prod/wire/dial-network.ts";
 import { closeReasonOf } from "../../prod/wire/dialled.ts";
 import { hostTlsOptions, whyDistrusted } from "../../prod/wire/tls-dial.ts";
@@ -14,7 +14,7 @@ import type { Failure } from "../snapshot.ts";
 /** One request on a connection of its own, so that no earlier state can pass for a response. */
 export interface Exchange {
   readonly address: string;
-  readonly context: tls.SecureContext | undefined;
+  readonly context: TlsContext | undefined;
   readonly timeoutMs: number;
 }
 
@@ -70,7 +70,7 @@ function dial(to: Exchange, end: (failure: Failure) => void, protocols?: string[
   const socket =
     to.context === undefined
       ? net.connect(at)
-      : tls.connect({ ...at, ...hostTlsOptions(to.context, at.host), ALPNProtocols: protocols });
+      : to.context.connect({ ...at, ...hostTlsOptions(at.host), ALPNProtocols: protocols });
   return socket.on("error", (error) => {
     const why = whyDistrusted(error, to.address);
     end(why === undefined ? failureOf(closeReasonOf(error), to) : handshakeFailure(why, error));

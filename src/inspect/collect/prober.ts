@@ -1,4 +1,3 @@
-import type { SecureContext } from "node:tls";
 import { LogError } from "../../core/base/errors.ts";
 import { type AccessKeys, signedFields } from "../../core/broker/access/signatures.ts";
 import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
@@ -23,7 +22,7 @@ import { hmac } from "../../prod/broker/access/hmac.ts";
 import type { Cluster } from "../../prod/broker/admin-responses.ts";
 import { type ClusterAccess, tlsTo } from "../../prod/client/cluster-access.ts";
 import { parseReport, reportField, reportPath, type ServerReport } from "../../prod/report/report.ts";
-import { wireContextOf } from "../../prod/wire/tls-dial.ts";
+import { type TlsContext, wireContextOf } from "../../prod/tls/tls-context.ts";
 import { canonical, type Failure, type RegisteredBroker } from "../snapshot.ts";
 import { callGrpc, type Exchange, noReport, otherServer, sendFrame, sendWord } from "./exchange.ts";
 import { observed, observeGrpc, observeMetadata } from "./observations.ts";
@@ -62,7 +61,7 @@ export function onlyFrom(answer: Answer, isExpected: (report: ServerReport) => b
 export class Prober {
   readonly credentials: Credentials;
   readonly timeoutMs: number;
-  private readonly context: SecureContext | undefined;
+  private readonly context: TlsContext | undefined;
   /** The addresses that have given a report. */
   private readonly reporting = new Set<string>();
   private readonly raftGroups = new Set<string>();

@@ -10,7 +10,7 @@ import { bytesText, called, counted } from "./wording.ts";
 const severities = ["critical", "warning", "note"] as const;
 const diskShareMax = 0.85;
 const certificateDaysMin = 30;
-const renewAdvice = "Run `quorumlog certs --renew`, and restart the servers one at a time.";
+const renewAdvice = "Run `quorumlog certs --renew`, and copy the files to the servers, which reload them.";
 
 /** What is wrong with a cluster, the most severe first. */
 export function problemsOf(snapshot: Snapshot): readonly Problem[] {

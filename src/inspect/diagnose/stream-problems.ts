@@ -101,12 +101,7 @@ export function* namespaceProblems(
   // Such a proxy keeps its session, so no other takes over its streams.
   for (const proxy of servers.filter(rejectsConnections)) {
     const text = `The streams that ${called(proxy)} owns accept no records from new clients.`;
-    yield critical(
-      "no-writes",
-      text,
-      "Restart it, after you have renewed its certificate or raised ulimit -n.",
-      proxy,
-    );
+    yield critical("no-writes", text, "Renew its certificate, or restart it with a higher ulimit -n.", proxy);
   }
   const bookies = bookiesOf(namespace, clusters)?.servers;
   if (bookies === undefined || bookies.some(({ registration }) => registration === "unknown")) return;

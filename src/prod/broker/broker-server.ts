@@ -141,7 +141,7 @@ export class BrokerServer {
       notReady: () => this.notReady(),
     });
     const { clock, contained, metrics, monitor } = this.raft;
-    this.acl = settings.acl && new WatchedAcl(settings.acl, logger);
+    this.acl = settings.acl && new WatchedAcl(settings.acl);
     this.acl?.defineMetrics(metrics.registry);
     this.service = new BrokerService({
       access: this.acl?.control,
@@ -223,7 +223,7 @@ export class BrokerServer {
   /** @throws LogError when the directory or a port cannot be used. */
   async start(): Promise<void> {
     try {
-      this.acl?.start();
+      this.acl?.start(this.raft.monitor);
       await this.raft.start();
       this.service.state.initialize();
       await this.measure();
@@ -242,7 +242,6 @@ export class BrokerServer {
     clearInterval(this.diskTimer);
     this.unwatch();
     await this.raft.stop(() => this.service.stop(), this.service.drain, this.settings.drainSeconds);
-    this.acl?.stop();
     this.legacy?.stop();
   }
 

@@ -1,5 +1,6 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { Login } from "../../core/metadata/digest-md5.ts";
+import { latest, type NamedFiles, sourceOf } from "../base/watched-files.ts";
 import { readLogin } from "../tls/jaas.ts";
 import { readTls, type TlsMaterial } from "../tls/tls-files.ts";
 import { checkedObject, checkedSwitch, checkedTls, shown } from "./client-input.ts";
@@ -81,6 +82,19 @@ function loginOf(login: ClusterOptions["login"]): Login | undefined {
 
 /** The same credentials, as options of the library's clients. */
 export function optionsOf({ tls, login, ...rest }: ClusterAccess): ClusterOptions {
-  const own = tls?.cert !== undefined && tls.key !== undefined && { cert: tls.cert, key: tls.key };
-  return { ...rest, ...(tls && { tls: { ca: tls.ca, ...own } }), ...(login && { login }) };
+  return {
+    ...rest,
+    ...(tls && { tls: { ...tlsOptionsOf(latest(tls)), ...validFilesOf(tls) } }),
+    ...(login && { login: latest(login), ...validFilesOf(login) }),
+  };
+}
+
+function tlsOptionsOf({ ca, cert, key }: TlsMaterial): TlsOptions {
+  return cert === undefined || key === undefined ? { ca } : { ca, cert, key };
+}
+
+/** A client reloads only what it is given as a path. */
+function validFilesOf(value: object): NamedFiles | undefined {
+  const source = sourceOf(value);
+  return source?.fault === undefined ? source?.files : undefined;
 }

@@ -1,10 +1,10 @@
-import type { SecureContext } from "node:tls";
 import { type NodeId, nodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { ClientPeer } from "../../core/client/client-config.ts";
 import type { Address } from "../../core/io/network.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
-import { contextOf, readTls, type TlsSettings } from "../tls/tls-files.ts";
+import { contextOf, type TlsContext } from "../tls/tls-context.ts";
+import { readTls, type TlsSettings } from "../tls/tls-files.ts";
 import type { TlsDial } from "../wire/tls-dial.ts";
 import type { TlsOptions } from "./client-options.ts";
 
@@ -29,7 +29,7 @@ export function dialOf(
 }
 
 /** @throws LogError bad-configuration. */
-export function contextFor(tls: TlsOptions | undefined): SecureContext | undefined {
+export function contextFor(tls: TlsOptions | undefined): TlsContext | undefined {
   if (tls === undefined) return undefined;
   return contextOf(readTls(settingsOf(tls, (name) => ({ key: `tls.${name}`, origin: "options" }))));
 }

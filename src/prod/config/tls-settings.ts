@@ -56,8 +56,7 @@ export function readServerTls(
   const own = { cert: config.setting("tlsCert"), key: config.setting("tlsKey") };
   const files = { ca: config.setting("tlsCa"), own };
   try {
-    const [material = readTls(files)] = owners.map((owner) => readTls(files, owner));
-    return { material, clientAuth: config.get("tlsClientAuth") };
+    return { material: readTls(files, ...owners), clientAuth: config.get("tlsClientAuth") };
   } catch (error) {
     if (!(error instanceof LogError)) throw error;
     config.report(error);

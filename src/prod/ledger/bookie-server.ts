@@ -179,6 +179,7 @@ export class BookieServer {
     for (const warning of warnings) logger.warn(warning);
     await fs.promises.mkdir(ledgerDirectory, { recursive: true });
     try {
+      this.monitor.follow("login-reload", this.settings.access.login);
       await this.monitor.start();
       const settings = await wait.until(`waiting for a metadata server at ${zkServers}`, () =>
         withOwnCluster(this.settings),

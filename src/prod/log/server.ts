@@ -15,7 +15,7 @@ import { trafficOf } from "../report/own-report.ts";
 import type { NetworkOptions } from "../service/network.ts";
 import { RaftNode } from "../service/raft-node.ts";
 import { AccessControl } from "../tls/access-control.ts";
-import { contextOf } from "../tls/tls-files.ts";
+import { contextOf } from "../tls/tls-context.ts";
 import { type Authorise, authoriseByRole } from "../tls/tls-identity.ts";
 import { clientsMax } from "../wire/port-guard.ts";
 import type { ServerConfig } from "./config.ts";

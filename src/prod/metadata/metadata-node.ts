@@ -10,6 +10,7 @@ import { MetadataService } from "../../core/metadata/service.ts";
 import { defaultLimits, type PeerAddress } from "../../core/node/config.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
 import { version } from "../base/version.ts";
+import { latest } from "../base/watched-files.ts";
 import { peersOnly } from "../service/peers-only.ts";
 import { RaftNode } from "../service/raft-node.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
@@ -94,7 +95,12 @@ export class MetadataNode {
       serverId: config.serverId,
       extendedTypes: config.extendedTypes,
       superDigest: config.superDigest,
-      authentication: config.authentication,
+      authentication: {
+        ...config.authentication,
+        get passwords() {
+          return latest(config.authentication.passwords);
+        },
+      },
       onUnauthenticated: (host, why) => refusalLog.unauthenticated(host, why),
       words: config.words,
       about: environment(),
@@ -131,6 +137,7 @@ export class MetadataNode {
   async start(): Promise<void> {
     refuseUnaccountedData(this.config);
     try {
+      this.raft.monitor.follow("account-reload", this.config.authentication.passwords);
       await this.raft.start();
       await this.raft.step((done) => this.service.start(done));
       this.isListening = true;

@@ -2,6 +2,7 @@ import * as fs from "node:fs/promises";
 import type { TaskHealth } from "../../core/io/task-health.ts";
 import { commit } from "../base/commit.ts";
 import { descriptorDirectory, descriptorsMax } from "../base/platform.ts";
+import { latest } from "../base/watched-files.ts";
 import { expiryOf, type TlsMaterial } from "../tls/tls-files.ts";
 import { LoopDelay } from "./loop-delay.ts";
 import { MetricRegistry } from "./metric-registry.ts";
@@ -67,8 +68,8 @@ function defineProcess(
   registry.collect("quorumlog_build_info", (add) =>
     add(1, { version, commit, node_version: process.version }),
   );
-  const expiry = tls && expiryOf(tls);
   registry.collect("quorumlog_certificate_expiry_timestamp_seconds", (add) => {
+    const expiry = tls && expiryOf(latest(tls));
     if (expiry !== undefined) add(expiry / 1_000);
   });
   if (directory !== undefined)

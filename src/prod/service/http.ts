@@ -1,10 +1,10 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { createServer as createSecureServer } from "node:https";
 import type * as net from "node:net";
 import { LogError } from "../../core/base/errors.ts";
 import { joinAddress } from "../base/address.ts";
 import { descriptorsKept } from "../base/descriptors.ts";
 import { descriptorsMax } from "../base/platform.ts";
+import { createHttpsServer } from "../tls/https-server.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
 
 /** The data behind the HTTP endpoints. */
@@ -67,16 +67,7 @@ export class HttpServer {
     this.server =
       tls === undefined
         ? createServer(options, serve)
-        : createSecureServer(
-            {
-              ...options,
-              cert: tls.cert,
-              key: tls.key,
-              minVersion: "TLSv1.2",
-              handshakeTimeout: headersMsMax,
-            },
-            serve,
-          );
+        : createHttpsServer(tls, { ...options, handshakeTimeout: headersMsMax }, serve);
     this.server.on("connection", (socket: net.Socket) => this.admit(socket));
   }
 

@@ -5,6 +5,7 @@ import type { Clock } from "../../core/io/clock.ts";
 import { type Drainable, drain } from "../../core/io/drain.ts";
 import { TaskHealth } from "../../core/io/task-health.ts";
 import { isLoopback, originOf } from "../base/address.ts";
+import { sourceOf } from "../base/watched-files.ts";
 import type { ProcessMetrics } from "../metrics/process-metrics.ts";
 import { ownReport } from "../report/own-report.ts";
 import type { NotReadyCode, NotReadyReason, ServiceFacts } from "../report/report.ts";
@@ -43,8 +44,8 @@ export class Monitor {
   private http: HttpServer | undefined;
   private metrics: ProcessMetrics | undefined;
   readonly instance: string = randomUUID();
-  private readonly validity: Validity | undefined;
-  private unwatch = (): void => undefined;
+  private validity: Validity | undefined;
+  private readonly stopWatching: (() => void)[] = [];
   private isStopping = false;
 
   constructor(options: MonitorOptions) {
@@ -100,11 +101,13 @@ export class Monitor {
 
   /** Call it first, so that probes are answered during a long startup. @throws LogError unavailable. */
   async start(): Promise<void> {
-    const { httpHost: host, httpPort: port } = this.options;
+    const { httpHost: host, httpPort: port, tls, logger } = this.options;
     this.reserve.start();
-    const { validity } = this;
-    if (validity !== undefined)
-      this.unwatch = logDependency(() => whyNotValid(validity), this.options.logger);
+    this.follow("certificate-reload", tls, (current) => {
+      this.validity = validityOf(current);
+    });
+    if (tls !== undefined)
+      this.stopWatching.push(logDependency(() => this.validity && whyNotValid(this.validity), logger));
     if (port === 0) return;
     const metrics = await this.options.metrics();
     this.metrics = metrics;
@@ -119,6 +122,21 @@ export class Monitor {
     await this.http.listen({ host, port });
   }
 
+  /**
+   * Reloads a value's files until the server closes. Invalid files count as a failing task.
+   * @param use receives the current version at once, and then each new one.
+   */
+  follow<T extends object>(task: string, initial: T | undefined, use?: (current: T) => void): void {
+    const source = sourceOf(initial);
+    if (source === undefined) return;
+    use?.(source.current);
+    const changed = (current: T): void => {
+      this.options.logger.info({ task }, `reloaded ${Object.values(source.files).join(", ")}`);
+      use?.(current);
+    };
+    this.stopWatching.push(source.watch({ changed, checked: (fault) => this.tasks.record(task, fault) }));
+  }
+
   /** Begins every server's stop: reports it as not ready, and drains it. The caller then closes it. */
   drain(clock: Clock, server: Drainable, drainSeconds = 0): Promise<void> {
     this.isStopping = true;
@@ -128,7 +146,7 @@ export class Monitor {
   close(): void {
     this.http?.close();
     this.reserve.stop();
-    this.unwatch();
+    for (const stop of this.stopWatching) stop();
     this.metrics?.close();
   }
 }

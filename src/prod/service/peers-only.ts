@@ -1,7 +1,8 @@
 import type { PeerAddress } from "../../core/node/config.ts";
 import { nodesAt } from "../client/tls-options.ts";
 import { AccessControl } from "../tls/access-control.ts";
-import { contextOf, type ServerTls } from "../tls/tls-files.ts";
+import { contextOf } from "../tls/tls-context.ts";
+import type { ServerTls } from "../tls/tls-files.ts";
 import type { NetworkOptions } from "./network.ts";
 
 /**

@@ -1,6 +1,6 @@
-import type { SecureContext } from "node:tls";
 import type { ProxyLink, ProxyLinkEvents, ProxyNetwork } from "../../core/stream/proxy-protocol.ts";
 import type { Turns } from "../base/turn.ts";
+import type { TlsContext } from "../tls/tls-context.ts";
 
 /**
  * Connects to write proxies over gRPC. The library is large, so it is loaded only when a program writes to a
@@ -8,10 +8,10 @@ import type { Turns } from "../base/turn.ts";
  */
 export class GrpcProxies implements ProxyNetwork {
   readonly turns: Turns;
-  readonly tls: SecureContext | undefined;
+  readonly tls: TlsContext | undefined;
 
   /** @param tls for proxies that use TLS. */
-  constructor(turns: Turns, tls?: SecureContext) {
+  constructor(turns: Turns, tls?: TlsContext) {
     this.turns = turns;
     this.tls = tls;
   }

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { checkServerIdentity, type SecureContext } from "node:tls";
+import { checkServerIdentity } from "node:tls";
 import {
   type ChannelOptions,
   type ClientDuplexStream,
@@ -11,6 +11,8 @@ import {
 } from "@grpc/grpc-js";
 import type { ProxyLink, ProxyLinkEvents, ProxyWrite } from "../../core/stream/proxy-protocol.ts";
 import type { Turns } from "../base/turn.ts";
+import { type PeerChain, watchTrust } from "../tls/distrust.ts";
+import type { TlsContext } from "../tls/tls-context.ts";
 import {
   bytesOfWrite,
   deduplicationHeader,
@@ -35,22 +37,29 @@ const options: ChannelOptions = {
 
 interface Dialling {
   readonly turns: Turns;
-  readonly tls: SecureContext | undefined;
+  readonly tls: TlsContext | undefined;
 }
 
 type Call = ClientDuplexStream<readonly ProxyWrite[], readonly WriteResult[]>;
 
 const StreamsClient = makeGenericClientConstructor(streamsService, "Streams");
 
-function clientOf(address: string, tls: SecureContext | undefined): InstanceType<typeof StreamsClient> {
+function clientOf(
+  address: string,
+  tls: TlsContext | undefined,
+  onCertificate: (chain: PeerChain) => void,
+): InstanceType<typeof StreamsClient> {
   if (tls === undefined) return new StreamsClient(address, credentials.createInsecure(), options);
   const host = /^\[?(.*?)\]?:\d+$/.exec(address)?.[1] ?? address;
-  if (isIP(host) === 0) return new StreamsClient(address, credentials.createFromSecureContext(tls), options);
-  // SNI does not allow IP addresses (RFC 6066), so send a placeholder. The certificate must still name the address.
-  const verified = credentials.createFromSecureContext(tls, {
-    checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
+  const verified = credentials.createFromSecureContext(tls.current, {
+    checkServerIdentity: (_name, certificate) => {
+      onCertificate(certificate);
+      return checkServerIdentity(host, certificate);
+    },
   });
-  return new StreamsClient(address, verified, { ...options, "grpc.ssl_target_name_override": "write-proxy" });
+  // SNI does not allow IP addresses (RFC 6066), so send a placeholder. The certificate must still name the address.
+  const placeholder = isIP(host) !== 0 && { "grpc.ssl_target_name_override": "write-proxy" };
+  return new StreamsClient(address, verified, { ...options, ...placeholder });
 }
 
 /** A connection to one write proxy. Records that are sent together share a message. */
@@ -60,13 +69,29 @@ export function dialProxy(
   { turns, tls }: Dialling,
   namespaceId?: string,
 ): ProxyLink {
-  const client = clientOf(address, tls);
+  let peer: PeerChain = null;
+  const client = clientOf(address, tls, (chain) => {
+    peer = chain;
+  });
+  const unwatch =
+    tls &&
+    watchTrust(
+      tls.material,
+      () => peer,
+      () => lost("its CA is no longer trusted"),
+    );
   let isClosed = false;
   let waiting: ProxyWrite[] = [];
-  const lost = (reason: string, isRefused = false): void => {
+  const close = (): void => {
     if (isClosed) return;
     isClosed = true;
+    unwatch?.();
+    call.cancel();
     client.close();
+  };
+  const lost = (reason: string, isRefused = false): void => {
+    if (isClosed) return;
+    close();
     turns.enter();
     if (isRefused) events.refused(reason);
     else events.lost(reason);
@@ -119,11 +144,6 @@ export function dialProxy(
         if (error === null && !isClosed) onResponse();
       });
     },
-    close() {
-      if (isClosed) return;
-      isClosed = true;
-      call.cancel();
-      client.close();
-    },
+    close,
   };
 }

@@ -156,6 +156,7 @@ export class ProxyServer {
     const { host, streams: config, limits } = settings;
     for (const warning of settings.warnings) this.logger.warn(warning);
     try {
+      this.monitor.follow("login-reload", this.settings.access.login);
       await this.monitor.start();
       await wait.forMetadata(cluster.metadata, cluster.servers);
       await this.waitForBinding();

@@ -29,7 +29,7 @@ import { readAccess } from "../client/cluster-access.ts";
 import { clusterOptionNames } from "../client/cluster-options.ts";
 import { withPromptClose } from "../client/tail-iterator.ts";
 import { HostRandom } from "../ports/random.ts";
-import { contextOf } from "../tls/tls-files.ts";
+import { contextOf } from "../tls/tls-context.ts";
 import { GrpcProxies } from "./grpc-proxies.ts";
 import { StreamCluster } from "./stream-cluster.ts";
 import { argument, checkedPosition, checkedStart, checkedTxid, checkName } from "./stream-input.ts";

@@ -1,6 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
 import type { Login } from "../../core/metadata/digest-md5.ts";
 import { readSmallFile, whyUnreadable } from "../base/read-file.ts";
+import { readWatched } from "../base/watched-files.ts";
 
 /**
  * Java's login configuration (JAAS), in which ZooKeeper's servers and clients keep their passwords:
@@ -110,6 +111,10 @@ function optionsOf(file: string, section: string): ReadonlyMap<string, string> {
  * @throws LogError bad-configuration.
  */
 export function readUsers(file: string, section: string): ReadonlyMap<string, string> {
+  return readWatched({ users: file }, () => usersIn(file, section));
+}
+
+function usersIn(file: string, section: string): ReadonlyMap<string, string> {
   const users = [...optionsOf(file, section)]
     .filter(([key]) => /^user_./.test(key))
     .map(([key, password]): [string, string] => [key.slice("user_".length), password]);
@@ -124,8 +129,15 @@ export function readUsers(file: string, section: string): ReadonlyMap<string, st
  * @throws LogError bad-configuration.
  */
 export function readLogin(file: string): Login {
+  return readWatched<Login>({ login: file }, (previous) => loginIn(file, previous));
+}
+
+function loginIn(file: string, previous: Login | undefined): Login {
   const options = optionsOf(file, "Client");
   const [user, password] = [options.get("username"), options.get("password")];
   if (!user || !password) throw invalid(file, 'section Client needs username="NAME" and password="PASSWORD"');
+  // The ACLs of the znodes that this process has created name the user.
+  if (previous !== undefined && user !== previous.user)
+    throw invalid(file, `the user has changed from ${previous.user} to ${user}, which needs a restart`);
   return { user, password };
 }

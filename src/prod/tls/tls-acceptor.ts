@@ -1,12 +1,16 @@
 import { constants, X509Certificate } from "node:crypto";
 import type * as net from "node:net";
-import { createServer, type Server, type TLSSocket } from "node:tls";
+import { createServer, type SecureContextOptions, type Server, type TLSSocket } from "node:tls";
+import { latest, sourceOf } from "../base/watched-files.ts";
 import type { Presented } from "./access-control.ts";
 import { distinguishedName } from "./distinguished-name.ts";
+import { closeWhenDistrusted, hasLostCa } from "./distrust.ts";
 import type { TlsMaterial } from "./tls-files.ts";
 import { identityOf } from "./tls-identity.ts";
 
 const handshakeMsMax = 5_000;
+/** A client whose certificate was rejected is disconnected after this time, so that it retries with renewed files. */
+const rejectedMsMax = 5_000;
 
 /** How a port differs from the default, which suits quorumlog's own clients. */
 export interface TlsPolicy {
@@ -16,9 +20,10 @@ export interface TlsPolicy {
   readonly http2?: boolean;
   /**
    * `require` disconnects a client without a valid certificate, where the protocol cannot carry an
-   * explanation. `ignore` does not ask for one. Default: `request`, which leaves the decision to the port.
+   * explanation. `ignore` does not ask for one. `optional` serves a client with an invalid certificate like one
+   * without. Default: `request`, which leaves it to the port to explain a refusal.
    */
-  readonly certificate?: "require" | "request" | "ignore";
+  readonly certificate?: "require" | "request" | "optional" | "ignore";
 }
 
 export interface TlsAcceptorEvents {
@@ -37,17 +42,16 @@ export class TlsAcceptor {
   private readonly presented = new Map<string, Presented>();
   /** Connections with a handshake in progress, by remote address. */
   private readonly handshaking = new Map<string, net.Socket>();
+  private readonly unwatch: (() => void) | undefined;
 
-  constructor({ ca, cert, key }: TlsMaterial, events: TlsAcceptorEvents, policy: TlsPolicy = {}) {
+  constructor(material: TlsMaterial, events: TlsAcceptorEvents, policy: TlsPolicy = {}) {
     const { minVersion = "TLSv1.3", http2 = true, certificate = "request" } = policy;
+    // A session ticket would admit a client based on a certificate that was verified long ago.
+    const common: SecureContextOptions = { minVersion, secureOptions: constants.SSL_OP_NO_TICKET };
     this.server = createServer(
       {
-        ca,
-        cert,
-        key,
-        minVersion,
-        // A session ticket would admit a client based on a certificate that was verified long ago.
-        secureOptions: constants.SSL_OP_NO_TICKET,
+        ...latest(material),
+        ...common,
         requestCert: certificate !== "ignore",
         rejectUnauthorized: false,
         ...(http2 && { ALPNProtocols: ["h2"] }),
@@ -60,6 +64,11 @@ export class TlsAcceptor {
           events.failed(presented.fault ?? "no certificate was presented", socket.remoteAddress ?? "");
           return void socket.destroy();
         }
+        if (presented.identity !== undefined) closeWhenDistrusted(material, socket);
+        if (presented.fault !== undefined && certificate === "request") {
+          const timer = setTimeout(() => socket.destroy(), rejectedMsMax).unref();
+          socket.once("close", () => clearTimeout(timer));
+        }
         this.remember(socket, presented);
         events.secured(socket);
       },
@@ -68,6 +77,13 @@ export class TlsAcceptor {
       // A client that simply disconnected is not a handshake failure.
       if (error.code !== "ECONNRESET") events.failed(whyFailed(error), socket.remoteAddress ?? "");
       socket.destroy();
+    });
+    this.unwatch = sourceOf(material)?.watch({
+      changed: (current, previous) => {
+        this.server.setSecureContext({ ...current, ...common });
+        // They would still be verified with the removed CA.
+        if (hasLostCa(current, previous)) this.abortHandshakes();
+      },
     });
   }
 
@@ -88,8 +104,12 @@ export class TlsAcceptor {
     return this.handshaking.size + this.presented.size;
   }
 
-  /** Aborts the handshakes in progress. */
   close(): void {
+    this.unwatch?.();
+    this.abortHandshakes();
+  }
+
+  private abortHandshakes(): void {
     for (const socket of this.handshaking.values()) socket.destroy();
   }
 

@@ -1,8 +1,9 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import * as net from "node:net";
-import { createSecureContext, type SecureContext } from "node:tls";
+import { createSecureContext } from "node:tls";
 import { LogError } from "../../core/base/errors.ts";
 import { readSmallFile, whyUnreadable } from "../base/read-file.ts";
+import { readWatched } from "../base/watched-files.ts";
 import { describe, identityOf } from "./tls-identity.ts";
 
 /** A setting that names a file, with its origin. Bytes and PEM text are taken as the file's contents. */
@@ -42,16 +43,27 @@ export interface ServerTls {
 }
 
 const fileBytesMax = 1_024 * 1_024;
-const chainMax = 8;
+export const chainMax = 8;
 const renew = "renew it (quorumlog certs --renew), or correct this machine's clock";
 
 /**
  * Reads and validates TLS files, so that problems are reported at startup instead of during a handshake.
- * @param owner undefined for a client, whose name the nodes check.
+ * Later versions of the files must pass the same checks.
+ * @param owners each identity that the certificate must have; none for a client, whose name the nodes check.
  * @throws LogError bad-configuration, with one line per problem: key, value, origin and advice. If only
  * validity dates are wrong, `retry` is `later`, because correcting the clock may fix them.
  */
-export function readTls(settings: TlsSettings, owner?: TlsOwner): TlsMaterial {
+export function readTls(settings: TlsSettings, ...owners: readonly TlsOwner[]): TlsMaterial {
+  const files = Object.entries({ ca: settings.ca, ...settings.own }).flatMap(([name, { value }]) =>
+    typeof value === "string" && !isPem(value) ? [[name, value]] : [],
+  );
+  return readWatched(
+    Object.fromEntries(files),
+    () => owners.map((owner) => readFor(settings, owner))[0] ?? readFor(settings, undefined),
+  );
+}
+
+function readFor(settings: TlsSettings, owner: TlsOwner | undefined): TlsMaterial {
   const ca = contentsOrPath(settings.ca);
   const own = settings.own && {
     cert: contentsOrPath(settings.own.cert),
@@ -96,7 +108,7 @@ export function readTls(settings: TlsSettings, owner?: TlsOwner): TlsMaterial {
 /** A certificate may parse and still be too weak for OpenSSL to use. */
 function checkUse(setting: TlsSetting, material: TlsMaterial): void {
   try {
-    contextOf(material);
+    createSecureContext(material);
   } catch (error) {
     const why = `it cannot be used (${(error as Error).message})`;
     throw new TlsProblem(
@@ -105,11 +117,6 @@ function checkUse(setting: TlsSetting, material: TlsMaterial): void {
       "create a new one, signed with SHA-256 and a key of at least 2,048 bits",
     );
   }
-}
-
-/** Both ends run quorumlog, so we can require TLS 1.3. */
-export function contextOf({ ca, cert, key }: TlsMaterial): SecureContext {
-  return createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" });
 }
 
 class TlsProblem extends Error {
@@ -150,7 +157,7 @@ function contentsOf(setting: TlsSetting): string {
   }
 }
 
-function certificatesIn(text: string): readonly string[] {
+export function certificatesIn(text: string): readonly string[] {
   return text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
 }
 
@@ -159,6 +166,8 @@ function certificatesOf(setting: TlsSetting, what: string): readonly X509Certifi
   const blocks = certificatesIn(text);
   const advice = `specify a PEM file with the certificate ${what}`;
   if (blocks.length === 0) throw new TlsProblem(setting, "it contains no certificate", advice);
+  if (blocks.length < text.split("-----BEGIN CERTIFICATE-----").length - 1)
+    throw new TlsProblem(setting, "it contains a truncated certificate", advice);
   return blocks.map((block) => {
     try {
       return new X509Certificate(block);
@@ -294,7 +303,7 @@ export function expiryOf(material: TlsMaterial): number | undefined {
 export function whyNotValid({ from, to }: Validity): string | undefined {
   const now = Date.now();
   if (now > to)
-    return `its certificate expired at ${new Date(to).toISOString()}, so no client can connect: renew it (quorumlog certs --renew) and restart the server`;
+    return `its certificate expired at ${new Date(to).toISOString()}, so no client can connect: renew it (quorumlog certs --renew)`;
   if (now < from)
     return `its certificate is not valid before ${new Date(from).toISOString()}: correct this machine's clock`;
   return undefined;
@@ -348,7 +357,7 @@ function checkChain(
   );
 }
 
-function signs(ca: X509Certificate, below: X509Certificate): boolean {
+export function signs(ca: X509Certificate, below: X509Certificate): boolean {
   return below.checkIssued(ca) && below.verify(ca.publicKey);
 }
 

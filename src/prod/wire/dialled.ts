@@ -1,5 +1,4 @@
 import * as net from "node:net";
-import * as tls from "node:tls";
 import { LogError } from "../../core/base/errors.ts";
 import type { Address, CloseReason, Service } from "../../core/io/network.ts";
 import { splitAddress } from "../base/address.ts";
@@ -94,7 +93,9 @@ function startHandshakeTimer(stream: FrameStream): NodeJS.Timeout {
 function connected({ address, dial: secured }: DialledOptions): net.Socket {
   const to = splitAddress(address);
   const socket =
-    secured === undefined ? net.connect(to) : tls.connect({ ...to, ...tlsOptions(secured, address) });
+    secured === undefined
+      ? net.connect(to)
+      : secured.context.connect({ ...to, ...tlsOptions(secured, address) });
   // `tls.connect` in Node.js 20 and 22 ignores the `noDelay` option, and small frames would be delayed by 40
   // ms.
   return socket.once("connect", () => socket.setNoDelay(true));

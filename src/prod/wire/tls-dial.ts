@@ -3,13 +3,13 @@ import * as tls from "node:tls";
 import type { Address, Connection, ConnectionEvents } from "../../core/io/network.ts";
 import { splitAddress } from "../base/address.ts";
 import { refusalFrame } from "../tls/access-control.ts";
-import type { TlsMaterial } from "../tls/tls-files.ts";
+import type { TlsContext } from "../tls/tls-context.ts";
 import { describe, identityOf } from "../tls/tls-identity.ts";
 import type { Refused } from "./greeting.ts";
 
 /** The TLS settings for outbound connections. */
 export interface TlsDial {
-  readonly context: tls.SecureContext;
+  readonly context: TlsContext;
   /** The node that listens at an address; undefined if the configuration does not name it. */
   nodeAt(address: Address): string | undefined;
   /** Receives the node id from the certificate, if the configuration does not name the node. */
@@ -19,11 +19,10 @@ export interface TlsDial {
 /**
  * The TLS options for one address. Its certificate must have the node role, the expected id, and that host.
  */
-export function tlsOptions({ context, nodeAt, found }: TlsDial, address: Address): tls.ConnectionOptions {
+export function tlsOptions({ nodeAt, found }: TlsDial, address: Address): tls.ConnectionOptions {
   const { host } = splitAddress(address);
   const expected = nodeAt(address);
   return {
-    secureContext: context,
     // SNI does not allow IP addresses (RFC 6066), so send the node's id.
     servername: expected ?? "node",
     checkServerIdentity: (_name, certificate) => {
@@ -38,15 +37,10 @@ export function tlsOptions({ context, nodeAt, found }: TlsDial, address: Address
   };
 }
 
-/** For connections to third-party servers, which may run on a JVM without TLS 1.3. */
-export function wireContextOf({ ca, cert, key }: TlsMaterial): tls.SecureContext {
-  return tls.createSecureContext({ ca, cert, key, minVersion: "TLSv1.2" });
-}
-
-/** The TLS options for such a server. Its certificate must be for that host. */
-export function hostTlsOptions(secureContext: tls.SecureContext, host: string): tls.ConnectionOptions {
+/** The TLS options for a third-party server. Its certificate must be for that host. */
+export function hostTlsOptions(host: string): tls.ConnectionOptions {
   // SNI does not allow IP addresses (RFC 6066).
-  return { secureContext, host, rejectUnauthorized: true, ...(net.isIP(host) === 0 && { servername: host }) };
+  return { host, rejectUnauthorized: true, ...(net.isIP(host) === 0 && { servername: host }) };
 }
 
 const untrusted = /self[- ]signed certificate|unable to (get|verify)|unknown ca/i;

@@ -1,10 +1,10 @@
 import * as net from "node:net";
-import * as tls from "node:tls";
 import type { Address } from "../../core/io/network.ts";
 import type { OutboundEvents, OutboundWire, RemoteEnd, WireProtocol } from "../../core/io/wire.ts";
 import { WireStream } from "../../core/wire/wire-stream.ts";
 import { isLoopback, splitAddress } from "../base/address.ts";
 import type { Turns } from "../base/turn.ts";
+import type { TlsContext } from "../tls/tls-context.ts";
 import { closeReasonOf } from "./dialled.ts";
 import { bufferLimits } from "./frame-stream.ts";
 import { SocketPipe } from "./socket-pipe.ts";
@@ -17,7 +17,7 @@ const connectMsMax = 5_000;
 export interface WireDialOptions {
   readonly turns: Turns;
   /** With it, nothing is ever sent in plaintext. */
-  readonly context: tls.SecureContext | undefined;
+  readonly context: TlsContext | undefined;
   /** The server has no TLS, or failed verification. */
   readonly distrusted: ((why: string, cause?: Error) => void) | undefined;
 }
@@ -32,9 +32,10 @@ export function dialWire(
   const { host, port } = splitAddress(address);
   const to = { host, port, noDelay: true, allowHalfOpen: true };
   const { upgrade } = protocol;
-  const secured = context && hostTlsOptions(context, host);
   const socket =
-    secured === undefined || upgrade !== undefined ? net.connect(to) : tls.connect({ ...to, ...secured });
+    context === undefined || upgrade !== undefined
+      ? net.connect(to)
+      : context.connect({ ...to, ...hostTlsOptions(host) });
   const remote: RemoteEnd = { host, port, isLoopback: isLoopback(host) };
   const pipe = new SocketPipe(socket, turns);
   const stream = new WireStream(pipe, false, { protocol, remote, limits: bufferLimits.client });
@@ -50,12 +51,12 @@ export function dialWire(
       const why = whyDistrusted(error, address);
       if (why !== undefined) distrusted?.(why, error);
     });
-    ready.once(secured === undefined ? "connect" : "secureConnect", () => {
+    ready.once(context === undefined ? "connect" : "secureConnect", () => {
       clearTimeout(timer);
       stream.opened();
     });
   };
-  if (secured === undefined || upgrade === undefined) {
+  if (context === undefined || upgrade === undefined) {
     attach(socket);
     return stream;
   }
@@ -64,7 +65,7 @@ export function dialWire(
   socket.on("error", lost).on("close", lost);
   requestUpgrade(socket, upgrade, (isAccepted) => {
     socket.off("error", lost).off("close", lost);
-    if (isAccepted) return attach(tls.connect({ ...secured, socket }));
+    if (isAccepted) return attach(context.connect({ ...hostTlsOptions(host), socket }));
     const why = `${address} refuses to start TLS: give it tlsCert, tlsKey and tlsCa`;
     socket.destroy();
     distrusted?.(why);

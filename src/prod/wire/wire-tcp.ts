@@ -1,5 +1,4 @@
 import * as net from "node:net";
-import type { SecureContext } from "node:tls";
 import type { Done } from "../../core/base/task.ts";
 import type { Address, Listener } from "../../core/io/network.ts";
 import type {
@@ -17,11 +16,11 @@ import { joinAddress, splitAddress } from "../base/address.ts";
 import type { Turns } from "../base/turn.ts";
 import { clientRefusal } from "../tls/access-control.ts";
 import { addressOf, TlsAcceptor } from "../tls/tls-acceptor.ts";
+import { type TlsContext, wireContextOf } from "../tls/tls-context.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
 import type { Contained } from "./contained-log.ts";
 import { listenError } from "./listen-error.ts";
 import { UpgradeAcceptor } from "./start-tls.ts";
-import { wireContextOf } from "./tls-dial.ts";
 import { WireAcceptor } from "./wire-acceptor.ts";
 import { dialWire } from "./wire-dial.ts";
 
@@ -53,7 +52,7 @@ export interface WireTcpOptions {
 /** Third-party protocols over TCP, or over TLS if configured. */
 export class WireTcp implements WireNetwork {
   private readonly options: WireTcpOptions;
-  private context: SecureContext | undefined;
+  private context: TlsContext | undefined;
 
   constructor(options: WireTcpOptions) {
     this.options = options;
@@ -136,7 +135,7 @@ function tlsAcceptorOf(
     socket.destroy();
   };
   // Request a certificate even if clients need none: nodes and administrators present theirs to get their roles.
-  const certificate = clientAuth ? "require" : "request";
+  const certificate = clientAuth ? "require" : "optional";
   const handshakes = new TlsAcceptor(
     material,
     { secured, failed },

@@ -15,7 +15,6 @@ import { noBody } from "#core/broker/protocol/remoting";
 import { readAclFile } from "#prod/broker/access/acl-file";
 import { clientKeys } from "#prod/broker/access/client-keys";
 import { hmac } from "#prod/broker/access/hmac";
-import { WatchedAcl } from "#prod/broker/access/watched-acl";
 import { loadGrpcProxySettings } from "#prod/broker/port-config";
 import { FakeClock } from "../../core/metadata/support/fake-clock.ts";
 import { InProcessCluster, messageOf, receiveOf, validCalls } from "./support/in-process-cluster.ts";
@@ -150,22 +149,6 @@ describe("access control of brokers", () => {
     }
     for (const name of ["conf/plain_acl.yml", "conf/acl/team.yml"]) write(accounts, name);
     expect(load).to.throw("several ACL files");
-  });
-
-  it("reloads a file once it has stopped changing, and keeps the last valid version", async () => {
-    const file = write(accounts);
-    const errors: string[] = [];
-    const logger = { info: () => undefined, error: (text) => errors.push(text) };
-    const watched = new WatchedAcl({ file, initial: () => readAclFile(file) }, logger);
-    const polled = async (): Promise<string> => {
-      await watched.poll();
-      return [...watched.control.acl.accounts.keys()].join();
-    };
-    write(accounts.replace("app", "renamed"));
-    expect([await polled(), await polled()]).to.deep.equal(["root,app", "root,renamed"]);
-    write("accounts: [");
-    expect([await polled(), await polled(), await polled()]).to.deep.equal(Array(3).fill("root,renamed"));
-    expect(errors).to.have.length(1);
   });
 
   it("gives the tools their keys from the environment, or else from tools.yml", () => {

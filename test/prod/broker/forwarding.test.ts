@@ -16,6 +16,7 @@ const accounts = `accounts:
   - { accessKey: operator, secretKey: secret-of-operator, admin: true }
   - { accessKey: producer, secretKey: secret-of-producer, topicPerms: [orders=PUB] }
   - { accessKey: visitor, secretKey: secret-of-visitor }
+  - { accessKey: former, secretKey: secret-of-former, admin: true }
 `;
 
 describe("forwarding between brokers with TLS and access control @slow", function () {
@@ -111,6 +112,22 @@ describe("forwarding between brokers with TLS and access control @slow", functio
     expect((await producer.send(address, requests.endTransaction, commit)).code).to.equal(0);
     expect(await stored("orders")).to.deep.equal(["committed"]);
     expect((await send(producer, address, "orders", "x".repeat(4_000_000))).code).to.equal(0);
+  });
+
+  it("ends the waiting pull of an account that is removed, and no other", async () => {
+    const { address } = await findLeader();
+    const [removed, kept] = [connect("admin", "former"), connect("admin", "operator")];
+    await send(removed, address, "waited", "first");
+    const fields = { consumerGroup: "g", topic: "waited", queueId: "0", queueOffset: "1", maxMsgNums: "1" };
+    const waiting = { ...fields, sysFlag: "6", subscription: "*", suspendTimeoutMillis: "30000" };
+    const pulls = [removed, kept].map((client) =>
+      client.send(address, requests.pullMessage, waiting, undefined, 60_000).catch((fault) => fault),
+    );
+    await send(removed, address, "other", "follows the pull");
+    fs.writeFileSync(files.path("plain_acl.yml"), accounts.replace(/.*former.*/, ""));
+    expect(await pulls[0]).to.be.an("error");
+    await send(kept, address, "waited", "second");
+    expect((await pulls[1]).code).to.equal(0);
   });
 
   it("stores the sends to a stopping leader once and in order, and lets it exit after the last", async () => {

@@ -10,7 +10,8 @@ import { encodeHello } from "#core/node/peers/peer-frame";
 import { Turns } from "#prod/base/turn";
 import { TcpNetwork } from "#prod/service/network";
 import { AccessControl } from "#prod/tls/access-control";
-import { contextOf, type TlsMaterial } from "#prod/tls/tls-files";
+import { contextOf } from "#prod/tls/tls-context";
+import type { TlsMaterial } from "#prod/tls/tls-files";
 import { type Authorise, authoriseByRole } from "#prod/tls/tls-identity";
 import { freePort } from "../../support/free-ports.ts";
 

@@ -66,10 +66,15 @@ function describe(need: Need): string {
   return `${need.kind === "publish" ? "PUB" : "SUB"} on the topic ${name}`;
 }
 
+interface ClientConnection {
+  disconnect(): void;
+}
+
 /** Authenticates requests and decides what their senders may do. */
 export class BrokerAcl {
-  /** Replaced when the file changes. */
-  acl: Acl;
+  private acl: Acl;
+  /** The access key that each connection used last. */
+  private readonly accessKeys = new Map<ClientConnection, string>();
   /** Requests refused since this process started. */
   readonly refused = { authentication: 0, permission: 0 };
   private readonly hmac: Hmac;
@@ -79,8 +84,23 @@ export class BrokerAcl {
     this.hmac = hmac;
   }
 
+  /** Disconnects the clients of removed accounts, which would otherwise keep their queues and their waiting pulls. */
+  replace(acl: Acl): void {
+    this.acl = acl;
+    for (const [connection, accessKey] of this.accessKeys)
+      if (!acl.accounts.has(accessKey)) connection.disconnect();
+  }
+
+  closed(connection: ClientConnection): void {
+    this.accessKeys.delete(connection);
+  }
+
   /** @param address the IP address of the connection. @returns the caller, or why it is refused. */
-  authenticate(request: Pick<RemotingCommand, "fields" | "body">, address: string): Caller | string {
+  authenticate(
+    request: Pick<RemotingCommand, "fields" | "body">,
+    address: string,
+    connection?: ClientConnection,
+  ): Caller | string {
     const { AccessKey: accessKey, [proxyFields.client]: client = address } = request.fields;
     // Anyone can claim to be a proxy, and a proxy's address must not admit its clients. So both must match.
     const admits = (patterns: readonly (AddressPattern | undefined)[]): boolean =>
@@ -96,6 +116,8 @@ export class BrokerAcl {
     }
     // The signature of a gRPC client does not cover the request, so it is worth less.
     const isGrpc = proxyFields.signedTime in request.fields;
+    // The connection of a gRPC proxy serves many accounts.
+    if (connection !== undefined && !isGrpc) this.accessKeys.set(connection, account.accessKey);
     return (needs) => {
       const missing = needs.find((need) => !permits(account, need) || (isGrpc && need.kind === "admin"));
       if (missing === undefined) return undefined;

@@ -77,7 +77,9 @@ export class RetentionPolicy {
   /** Records how long this node has had each snapshot. Its entries are at least that old, whatever any wall clock says. */
   observe(snapshots: readonly RetentionPoint[], monotonic: Micros): void {
     this.observedAt = monotonic;
-    this.firstSeenAt = new Map(snapshots.map(({ end }) => [end.index, this.firstSeenAt.get(end.index) ?? monotonic]));
+    this.firstSeenAt = new Map(
+      snapshots.map(({ end }) => [end.index, this.firstSeenAt.get(end.index) ?? monotonic]),
+    );
   }
 
   /**
@@ -85,7 +87,11 @@ export class RetentionPolicy {
    * @param snapshots in log order.
    * @param startIndex the index before the log's first entry.
    */
-  expired(snapshots: readonly RetentionPoint[], now: RetentionPoint, startIndex: number): readonly RetentionPoint[] {
+  expired(
+    snapshots: readonly RetentionPoint[],
+    now: RetentionPoint,
+    startIndex: number,
+  ): readonly RetentionPoint[] {
     const { ageMax = Number.POSITIVE_INFINITY, bytesMax = Number.POSITIVE_INFINITY } = this.retention;
     // A time before that of an earlier snapshot proves no age: the clock may have been behind. If the snapshot at the
     // log's start is lost, that may be true of any time.

@@ -3,6 +3,7 @@ import * as path from "node:path";
 import { LogError } from "../../../core/base/errors.ts";
 import type { Acl } from "../../../core/broker/access/acl.ts";
 import { namesIn } from "../../base/read-file.ts";
+import { readWatched } from "../../base/watched-files.ts";
 import type { Environment } from "../../config/environment.ts";
 import type { ReaderOf } from "../../config/reader.ts";
 import { apachePath, type Rule, trueOrFalse } from "../../config/rules.ts";
@@ -59,7 +60,7 @@ export function readAclSettings(
   const file = locate(config, configFile, environment);
   if (file === undefined) return undefined;
   try {
-    const acl = readAclFile(file);
+    const acl = readWatched({ file }, () => readAclFile(file));
     return { file, initial: () => acl };
   } catch (error) {
     if (!(error instanceof LogError)) throw error;

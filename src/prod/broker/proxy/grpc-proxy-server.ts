@@ -53,7 +53,7 @@ export class GrpcProxyServer {
       metrics: () => this.metrics(),
       notReady: () => (this.problem === undefined ? [] : [this.problem]),
     });
-    this.acl = settings.acl && new WatchedAcl(settings.acl, logger);
+    this.acl = settings.acl && new WatchedAcl(settings.acl);
     this.proxy = new GrpcProxy(
       nameServers,
       tls,
@@ -78,7 +78,7 @@ export class GrpcProxyServer {
       throw error;
     }
     this.isListening = true;
-    this.acl?.start();
+    this.acl?.start(this.monitor);
     void this.probe();
     this.unwatch = logDependency(() => this.problem, this.logger);
   }
@@ -90,7 +90,6 @@ export class GrpcProxyServer {
   async stop(): Promise<void> {
     this.isStopped = true;
     clearTimeout(this.timer);
-    this.acl?.stop();
     this.unwatch();
     await this.monitor.drain(new SystemClock(new Turns()), {
       handOver: (done) => (this.isListening ? void this.withdraw().then(done) : done()),

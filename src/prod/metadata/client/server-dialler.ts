@@ -1,10 +1,11 @@
 import * as net from "node:net";
-import * as tls from "node:tls";
 import { errors } from "../../../core/metadata/codes.ts";
 import { probeWord } from "../../../core/metadata/server-watchdog.ts";
 import { joinAddress } from "../../base/address.ts";
+import { latest } from "../../base/watched-files.ts";
 import { type ClusterAccess, tlsTo } from "../../client/cluster-access.ts";
-import { hostTlsOptions, whyDistrusted, wireContextOf } from "../../wire/tls-dial.ts";
+import { type TlsContext, wireContextOf } from "../../tls/tls-context.ts";
+import { hostTlsOptions, whyDistrusted } from "../../wire/tls-dial.ts";
 import { SaslLogin } from "./sasl-login.ts";
 
 export interface Server {
@@ -43,7 +44,7 @@ export function serversOf(connectionString: string): Server[] {
 /** Opens connections to metadata servers, with TLS and a login if configured, and remembers why they were refused. */
 export class ServerDialler {
   private readonly access: ClusterAccess;
-  private readonly context: tls.SecureContext | undefined;
+  private readonly context: TlsContext | undefined;
   private readonly serverCount: number;
   private readonly onRefusal: (why: string) => void;
   /** By address, since a server last answered a request. */
@@ -75,7 +76,7 @@ export class ServerDialler {
     const { port } = server;
     return context === undefined
       ? net.connect({ host, port })
-      : tls.connect({ ...hostTlsOptions(context, server.host), host, port });
+      : context.connect({ ...hostTlsOptions(server.host), host, port });
   }
 
   /** See `WatchedConnection.probe`. @param ip the address of the watched connection, because a name may have several. */
@@ -109,7 +110,7 @@ export class ServerDialler {
     };
     let sasl =
       login &&
-      new SaslLogin(login, {
+      new SaslLogin(latest(login), {
         send: (bytes) => void socket.write(bytes),
         done: (held) => {
           sasl = undefined;

@@ -4,8 +4,7 @@ import { RetentionPolicy } from "#core/node/snapshot/retention";
 describe("retention by age", () => {
   const point = (at: number, index: number) => ({ at, end: { index, term: 1, pos: index } });
   const countExpired = (times: number[], now: number): number =>
-    new RetentionPolicy({ ageMax: 100 }).expired(times.map(point), point(now, times.length), -1)
-      .length;
+    new RetentionPolicy({ ageMax: 100 }).expired(times.map(point), point(now, times.length), -1).length;
 
   it("deletes nothing early because one snapshot has a time in the past", () => {
     expect([1_050, 1_100, 1_120].map((now) => countExpired([1_000, 5, 1_020], now))).to.deep.equal([0, 1, 3]);
