@@ -28,6 +28,7 @@ interface Values {
   readonly servers?: readonly number[];
   readonly dryRun?: boolean;
   readonly snapshotOnly?: boolean;
+  readonly logsOnly?: boolean;
   readonly ignoreDigest?: boolean;
   readonly json?: boolean;
 }
@@ -44,6 +45,7 @@ export function importProgram(finish: Finish = () => undefined): Command {
     .option("--servers <ids>", "the N of each voter's server.N line, such as 1,2,3 (default: 1)", serverIds)
     .option("--dry-run", "verify and describe the source, and write nothing")
     .option("--snapshot-only", "accept a snapshot without its transaction logs")
+    .option("--logs-only", "accept an ensemble's transaction logs without a snapshot")
     .option("--ignore-digest", "continue if the tree does not match ZooKeeper's digest")
     .option("--json", "print the summary as one JSON object")
     .addHelpText("after", closing)
@@ -75,7 +77,13 @@ function serverIds(text: string): readonly number[] {
 
 async function run(values: Values): Promise<number> {
   const { from, fromLog = from, to, servers } = values;
-  const { dryRun = false, snapshotOnly = false, ignoreDigest = false, json = false } = values;
+  const {
+    dryRun = false,
+    snapshotOnly = false,
+    logsOnly = false,
+    ignoreDigest = false,
+    json = false,
+  } = values;
   const interrupt = new Interrupt();
   const line = new ProgressLine();
   const progress = (step: string, done: number, total: number): void => {
@@ -90,6 +98,7 @@ async function run(values: Values): Promise<number> {
       dryRun,
       servers,
       snapshotOnly,
+      logsOnly,
       ignoreDigest,
       progress,
     };

@@ -13,8 +13,8 @@ export function summaryText(summary: ImportSummary): string {
   const { snapshot, transactions, lastZxid, epoch, znodes, bytes, acls, sessions, ephemerals, digest } =
     summary;
   const rows = [
-    ["snapshot", snapshot],
-    ["transactions", `${count(transactions)} after the snapshot`],
+    ["snapshot", snapshot ?? "none"],
+    ["transactions", `${count(transactions)} ${snapshot === null ? "in the logs" : "after the snapshot"}`],
     ["epoch", epoch === null ? "none (a standalone server)" : `${epoch}`],
     ["last zxid", lastZxid],
     ["digest", digests[digest]],

@@ -10,6 +10,7 @@ import { type ErrorCode, type EventType, errors, operations, reservedXids, syncC
 import { runFourLetterWord } from "./four-letter-words.ts";
 import { checkInFlight } from "./invariants.ts";
 import { buffer, ustring } from "./jute.ts";
+import { Latencies } from "./latencies.ts";
 import { permissionOf } from "./permissions.ts";
 import { setsHardQuota } from "./quota.ts";
 import { executeRead, isRead } from "./reads.ts";
@@ -70,7 +71,9 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
   attachment: Attachment | undefined;
   readonly socket: WireConnection;
   received = 0;
-  lastXid = 0;
+  latencies: Latencies = new Latencies();
+  /** The last request that got a response. Its type is 0 until there is one. */
+  readonly last = { type: 0, xid: 0, zxid: 0, respondedAt: 0 };
   readonly responses: ResponseQueue;
   private readonly server: MetadataServer;
   readonly authenticator: Authenticator;
@@ -237,7 +240,6 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
       settle: undefined,
     };
     const { type } = call;
-    this.lastXid = call.xid;
     this.calls.push(call);
     this.callBytes += call.bytes;
     if (type !== operations.auth && type !== operations.sasl && !this.authenticator.admits())
@@ -405,13 +407,24 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
       // The Java client reads a token even from a failed login. Without one it reconnects instead of reporting AuthFailed.
       else if (call.type === operations.sasl) buffer.put(w, null);
       this.send(w.finish(), !hasLease);
-      this.server.measure(call);
+      this.measure(call, zxid);
       this.isLastResponseQueued ||= last === true;
       this.server.limitWatches();
       if (this.isClosed) return;
     }
     this.calls.splice(0, completed);
     if (this.isLastResponseQueued && hasLease) this.end();
+  }
+
+  private measure({ type, xid, since }: Call, zxid: number): void {
+    const { last, server } = this;
+    last.type = type;
+    last.respondedAt = server.now;
+    // Pings have a reserved xid, and logins have no zxid.
+    if (xid >= 0) last.xid = xid;
+    if (zxid > 0) last.zxid = zxid;
+    this.latencies.add(last.respondedAt - since);
+    server.measure(last.respondedAt - since);
   }
 
   /** It may run while an entry is applied. A read changes no replicated state, so an exception fails only the request. */

@@ -1,5 +1,5 @@
-import { mebibyte, millisecond } from "../base/units.ts";
-import { reportWord } from "./codes.ts";
+import { type Micros, mebibyte, millisecond } from "../base/units.ts";
+import { type OperationName, operations, reportWord } from "./codes.ts";
 import type { ZooKeeperConnection } from "./connection.ts";
 import { sessionText } from "./events.ts";
 import type { MetadataServer } from "./server.ts";
@@ -135,18 +135,10 @@ function version({ about }: MetadataServer): string {
   return about.get("zookeeper.version") ?? "";
 }
 
-function latencies({ counts }: MetadataServer): {
-  readonly min: number;
-  readonly avg: string;
-  readonly max: number;
-} {
-  const ms = (micros: number): number => Math.round(micros / millisecond);
-  const average = counts.answered === 0 ? 0 : counts.latencySum / counts.answered / millisecond;
-  return {
-    min: ms(counts.latencyMin),
-    avg: String(Math.round(average * 10_000) / 10_000),
-    max: ms(counts.latencyMax),
-  };
+const wholeMs = (time: Micros): number => Math.round(time / millisecond);
+
+function latencies({ latencies: { min, mean, max } }: MetadataServer): Record<"min" | "avg" | "max", number> {
+  return { min: wholeMs(min), avg: Math.round((mean / millisecond) * 10_000) / 10_000, max: wholeMs(max) };
 }
 
 function outstanding({ connections }: MetadataServer): number {
@@ -181,9 +173,38 @@ function connectionLines(server: MetadataServer, full: boolean): string[] {
   });
 }
 
-function details({ attachment, lastXid, openedAtMs }: ZooKeeperConnection): string {
-  const session = BigInt.asUintN(64, attachment?.session ?? 0n).toString(16);
-  return `sid=0x${session},est=${openedAtMs},to=${attachment?.timeoutMs},lcxid=0x${(lastXid >>> 0).toString(16)}`;
+/** ZooKeeper abbreviates every other operation to its first four letters. */
+const irregularLabels: { readonly [name in OperationName]?: string } = {
+  checkWatches: "CHKW",
+  removeWatches: "REMW",
+  multiRead: "MLTR",
+  getAllChildrenNumber: "GETACN",
+  setWatches2: "STW2",
+  whoAmI: "HOMI",
+};
+const operationLabels: ReadonlyMap<number, string> = new Map(
+  (Object.keys(operations) as OperationName[]).map((name) => [
+    operations[name],
+    irregularLabels[name] ?? name.slice(0, 4).toUpperCase(),
+  ]),
+);
+
+/** Tools skip a line unless it has all of these, in this order, with whole numbers. */
+function details({ attachment, last, latencies, openedAt, openedAtMs }: ZooKeeperConnection): string {
+  const fields = {
+    sid: `0x${BigInt.asUintN(64, attachment?.session ?? 0n).toString(16)}`,
+    lop: operationLabels.get(last.type) ?? "SESS",
+    est: openedAtMs,
+    to: attachment?.timeoutMs ?? 0,
+    lcxid: `0x${last.xid.toString(16)}`,
+    lzxid: `0x${last.zxid.toString(16)}`,
+    lresp: openedAtMs + wholeMs(Math.max(0, last.respondedAt - openedAt)),
+    llat: wholeMs(latencies.last),
+    minlat: wholeMs(latencies.min),
+    avglat: wholeMs(latencies.mean),
+    maxlat: wholeMs(latencies.max),
+  };
+  return pairs(Object.entries(fields), "=").join(",");
 }
 
 function monitored(server: MetadataServer): Pairs {

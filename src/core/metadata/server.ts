@@ -10,6 +10,7 @@ import { configPath, type EnsembleConfig } from "./ensemble-config.ts";
 import { changeEvent, sessionEvent, sessionText } from "./events.ts";
 import type { HostFacts } from "./four-letter-words.ts";
 import { checkReleased } from "./invariants.ts";
+import { Latencies } from "./latencies.ts";
 import type { MetadataLimits } from "./limits.ts";
 import { type ConnectEntry, encodeEntry, type MetadataEntry, type RequestEntry } from "./log-entry.ts";
 import type { ConnectRequest } from "./records.ts";
@@ -68,14 +69,6 @@ interface Result {
 /** Called when an entry that this server proposed is applied. */
 type Waiter = (result: Result | undefined) => void;
 
-/** Statistics for the four-letter words. Latency is measured from the request frame to the response. */
-export interface ServerCounts {
-  answered: number;
-  latencySum: Micros;
-  latencyMin: Micros;
-  latencyMax: Micros;
-}
-
 const noLeader = "this server has no leader, and read-only mode is not supported";
 
 /** A ZooKeeper-compatible server on one node of the metadata group. */
@@ -88,12 +81,7 @@ export class MetadataServer implements StateListener {
   leadingSince: Micros | undefined;
   readonly watches: Watches = new Watches();
   readonly connections: Set<ZooKeeperConnection> = new Set();
-  readonly counts: ServerCounts = {
-    answered: 0,
-    latencySum: 0,
-    latencyMin: 0,
-    latencyMax: 0,
-  };
+  latencies: Latencies = new Latencies();
   /** The requests since the start, which `resetStatistics` does not affect. */
   readonly totals: { answered: number; latencySum: Micros } = { answered: 0, latencySum: 0 };
   /** Connections by session id. */
@@ -189,13 +177,16 @@ export class MetadataServer implements StateListener {
     const { received, sent } = this.packets;
     this.closedTotals.received -= received;
     this.closedTotals.sent -= sent;
-    Object.assign(this.counts, { answered: 0, latencySum: 0, latencyMin: 0, latencyMax: 0 });
+    this.latencies = new Latencies();
   }
 
-  /** Restarts the packet counts of each connection from 0. Those of the server stay. */
+  /** Restarts the statistics of each connection from 0. Those of the server stay. */
   resetConnectionStatistics(): void {
     Object.assign(this.closedTotals, this.packets);
-    for (const connection of this.connections) [connection.received, connection.responses.sent] = [0, 0];
+    for (const connection of this.connections) {
+      [connection.received, connection.responses.sent] = [0, 0];
+      connection.latencies = new Latencies();
+    }
   }
 
   get now(): Micros {
@@ -379,13 +370,8 @@ export class MetadataServer implements StateListener {
     return this.sessionTracker.hasLease(connection);
   }
 
-  measure(call: Call): void {
-    const { counts } = this;
-    const latency = this.now - call.since;
-    counts.latencyMin = counts.answered === 0 ? latency : Math.min(counts.latencyMin, latency);
-    counts.latencyMax = Math.max(counts.latencyMax, latency);
-    counts.latencySum += latency;
-    counts.answered += 1;
+  measure(latency: Micros): void {
+    this.latencies.add(latency);
     this.totals.latencySum += latency;
     this.totals.answered += 1;
   }

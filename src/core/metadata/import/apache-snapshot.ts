@@ -32,6 +32,15 @@ export interface ApacheSnapshot {
   readonly digest: { readonly zxid: number; readonly value: bigint } | undefined;
 }
 
+/** The state of a server before its first transaction. */
+export const emptySnapshot = (): ApacheSnapshot => ({
+  tree: Tree.fresh(),
+  sessions: new Map(),
+  withoutAcl: new Set(),
+  reachedZxid: 0,
+  digest: undefined,
+});
+
 const openAclId = -1n;
 /** After a znode's data: the id of its ACL, and its stat. */
 const znodeTailBytes = 68;

@@ -38,12 +38,13 @@ const epochBytesMax = 64;
 export function findApacheFiles({ dataDir, dataLogDir }: ApacheDirectories): ApacheFiles {
   const [snapshotsAt, logsAt] = [dataDir, dataLogDir].map(innerDirectory) as [string, string];
   const snapshots = filesIn(snapshotsAt, snapshotName);
-  if (snapshots.length === 0)
+  const logs = filesIn(logsAt, logName);
+  if (snapshots.length + logs.length === 0)
     throw new LogError(
       "bad-configuration",
-      `${snapshotsAt} has no snapshot of Apache ZooKeeper. Set --from to the dataDir in its zoo.cfg`,
+      `${snapshotsAt} has no snapshot or log of Apache ZooKeeper. Set --from to the dataDir in its zoo.cfg`,
     );
-  return { snapshots, logs: filesIn(logsAt, logName), epoch: epochIn(snapshotsAt) };
+  return { snapshots, logs, epoch: epochIn(snapshotsAt) };
 }
 
 function innerDirectory(directory: string): string {

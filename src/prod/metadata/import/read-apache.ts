@@ -1,11 +1,11 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { LogError } from "../../../core/base/errors.ts";
 import { parseLog } from "../../../core/metadata/import/apache-log.ts";
-import { parseSnapshot } from "../../../core/metadata/import/apache-snapshot.ts";
+import { emptySnapshot, parseSnapshot } from "../../../core/metadata/import/apache-snapshot.ts";
 import { digestsOf } from "../../../core/metadata/import/apache-znode.ts";
 import { corrupt } from "../../../core/metadata/import/input.ts";
 import { TransactionReplay } from "../../../core/metadata/import/replay.ts";
-import { epochOf, startOfEpoch, zxidText } from "../../../core/metadata/import/zxid.ts";
+import { epochOf, follows, startOfEpoch, zxidText } from "../../../core/metadata/import/zxid.ts";
 import type { State } from "../../../core/metadata/snapshot.ts";
 import type { ApacheFile, ApacheFiles } from "./apache-files.ts";
 import { type Progress, parseFile } from "./parse-file.ts";
@@ -13,6 +13,8 @@ import { type Progress, parseFile } from "./parse-file.ts";
 export interface ReadOptions {
   /** The transaction logs may be missing. */
   readonly snapshotOnly: boolean;
+  /** Without a snapshot, the logs are trusted to be the whole history. */
+  readonly logsOnly?: boolean;
   /** A digest that differs is only a warning. */
   readonly ignoreDigest: boolean;
   readonly progress: Progress;
@@ -21,7 +23,8 @@ export interface ReadOptions {
 /** The state of a server of Apache ZooKeeper, and where it came from. */
 export interface ApacheState {
   readonly state: State;
-  readonly snapshot: string;
+  /** Null if the logs hold the whole history. */
+  readonly snapshot: string | null;
   /** The transactions after the snapshot. */
   readonly transactions: number;
   readonly lastZxid: number;
@@ -42,14 +45,17 @@ export async function readApacheState(files: ApacheFiles, options: ReadOptions):
       "there is no transaction log, so the changes after the last snapshot would be lost. " +
         "Set --from-log to the dataLogDir in zoo.cfg, or use --snapshot-only if there are no logs",
     );
-  const { replay, snapshot } = await loadSnapshot(files.snapshots, warnings, progress);
+  const { replay, snapshot } =
+    files.snapshots.length === 0
+      ? startWithoutSnapshot(files)
+      : await loadSnapshot(files.snapshots, warnings, progress);
   const logEnd = await replayLogs(files.logs, replay, warnings, progress);
-  const newest = (files.snapshots.at(-1) as ApacheFile).zxid;
+  const newest = files.snapshots.at(-1)?.zxid ?? 0;
   const ends = `the log ends at ${zxidText(logEnd)}, but there is a snapshot at ${zxidText(newest)}`;
   if (replay.zxid < newest && newest !== startOfEpoch(epochOf(newest)))
     throw corrupt(`${ends}, which is invalid`);
   // A follower that was sent a snapshot has no log for it. A standalone server always has.
-  if (logEnd < snapshot.zxid && files.epoch === undefined && !snapshotOnly)
+  if (logEnd < (snapshot?.zxid ?? 0) && files.epoch === undefined && !snapshotOnly)
     throw corrupt(`${ends}. Check --from-log, or use --snapshot-only if there are no later logs`);
   replay.checkComplete();
   const digest = await compareDigest(replay, progress);
@@ -62,8 +68,32 @@ export async function readApacheState(files: ApacheFiles, options: ReadOptions):
     warnings.push(text);
   }
   const { transactions, zxid: lastZxid } = replay;
+  // The zxids of a standalone server are consecutive. Between two epochs, only the digest reveals a gap.
+  const isWhole = files.epoch === undefined ? lastZxid > 0 && epochOf(lastZxid) === 0 : digest === "matches";
+  if (snapshot === undefined && !isWhole && options.logsOnly !== true)
+    throw new LogError(
+      "bad-configuration",
+      "there are transaction logs but no snapshot, and nothing proves that the logs hold the whole history. " +
+        "Check that --from is the dataDir in zoo.cfg, or use --logs-only if this server never wrote a snapshot",
+    );
   const state = replay.finish(Math.max(files.epoch ?? 0, epochOf(newest)));
-  return { state, snapshot: snapshot.path, transactions, lastZxid, digest, warnings };
+  return { state, snapshot: snapshot?.path ?? null, transactions, lastZxid, digest, warnings };
+}
+
+interface Start {
+  readonly replay: TransactionReplay;
+  readonly snapshot?: ApacheFile;
+}
+
+/** ZooKeeper 3.4 writes its first snapshot only after many transactions. */
+function startWithoutSnapshot({ logs }: ApacheFiles): Start {
+  const first = logs[0]?.zxid ?? 0;
+  if (follows(first, 0)) return { replay: new TransactionReplay(emptySnapshot(), 0) };
+  throw new LogError(
+    "bad-configuration",
+    `the transaction logs begin at ${zxidText(first)}, and there is no snapshot with the earlier changes. ` +
+      "Set --from to the dataDir in zoo.cfg, and --from-log to its dataLogDir",
+  );
 }
 
 /** Loads the newest valid snapshot. A server that was killed may have left an incomplete one. */
@@ -71,7 +101,7 @@ async function loadSnapshot(
   snapshots: readonly ApacheFile[],
   warnings: string[],
   progress: Progress,
-): Promise<{ readonly replay: TransactionReplay; readonly snapshot: ApacheFile }> {
+): Promise<Start> {
   const problems: string[] = [];
   for (const snapshot of snapshots.toReversed()) {
     try {

@@ -19,6 +19,8 @@ export const statusWords: readonly string[] = [
   "crst",
 ];
 export const serverVersion = "3.9.3-simulated";
+const sessionDetails =
+  /,lop=\w+,est=\d+,to=\d+,lcxid=0x\w+,lzxid=0x\w+,lresp=\d+,llat=\d+,minlat=\d+,avglat=\d+,maxlat=\d+\)$/;
 
 /** Compares the output of a four-letter word with the model. @returns the first difference. */
 export function statusDifference(server: ServerMonitor, word: string, output: string): string | undefined {
@@ -29,6 +31,8 @@ export function statusDifference(server: ServerMonitor, word: string, output: st
   const listed = lines.filter((line) => line.startsWith(" /"));
   if (listed.length !== server.connections.size)
     return `it lists ${listed.length} of ${server.connections.size} connections`;
+  const malformed = listed.find((line) => line.includes("sid=") && !sessionDetails.test(line));
+  if (malformed !== undefined) return `tools cannot parse the line "${malformed}"`;
   for (const { socket, received, model } of server.connections) {
     const { host, port } = socket.remote;
     const isAttached = model.session !== 0n;

@@ -68,6 +68,7 @@ describe("importZookeeper", () => {
   const accepted: [string, () => void, RegExp?][] = [
     ["whole files", () => undefined],
     ["purged files", () => remove("snapshot.0", "snapshot.a", "log.1", "log.b")],
+    ["logs without a snapshot", () => remove("snapshot.0", "snapshot.a", "snapshot.14")],
     ["an empty last log", () => fs.writeFileSync(inner("log.1f"), "")],
     ["transactions that were logged twice", () => fs.copyFileSync(inner("log.15"), inner("log.16"))],
     ["an invalid newest snapshot", () => flip("snapshot.14", 200), /snapshot\.14: .*an older snapshot/],
@@ -112,9 +113,9 @@ describe("importZookeeper", () => {
     ["a corrupt record", () => flip("log.15", 60), /^damaged: .*log\.15: the record at offset 16/],
     ["no logs", () => remove("log.1", "log.b", "log.15"), /^bad-configuration: .*--from-log/],
     [
-      "no snapshot",
-      () => remove("snapshot.0", "snapshot.a", "snapshot.14"),
-      /^bad-configuration: .*no snapshot/,
+      "purged logs without a snapshot",
+      () => remove("snapshot.0", "snapshot.a", "snapshot.14", "log.1"),
+      /^bad-configuration: .*logs begin at 0xb, and there is no snapshot/,
     ],
     [
       "an invalid snapshot that the log does not reach",
@@ -133,6 +134,13 @@ describe("importZookeeper", () => {
       expect(await refusal()).to.match(message);
       expect(fs.readdirSync(to)).to.deep.equal([]);
     });
+
+  it("reads an ensemble's logs that have neither a snapshot nor a digest only on request", async () => {
+    remove("snapshot.0", "snapshot.a", "snapshot.14");
+    fs.writeFileSync(inner("currentEpoch"), "3");
+    expect(await refusal({ servers: [1] })).to.match(/logs but no snapshot.*--logs-only/);
+    expect(await run({ logsOnly: true })).to.include({ snapshot: null, znodes: 33 });
+  });
 
   it("writes neither over existing data nor among the source's files", async () => {
     expect(await refusal({ to: from })).to.match(/not empty: it contains version-2/);
