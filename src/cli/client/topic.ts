@@ -1,7 +1,13 @@
 import { Argument, Command, Option } from "commander";
 import { kibibyte } from "../../core/base/units.ts";
 import { queueIdMax, queuesMax } from "../../core/broker/limits.ts";
-import { defaultTopic, propertyNames, requests, topicNameRule } from "../../core/broker/protocol/codes.ts";
+import {
+  defaultTopic,
+  fixedTopicFields,
+  propertyNames,
+  requests,
+  topicNameRule,
+} from "../../core/broker/protocol/codes.ts";
 import { propertyOf } from "../../core/broker/protocol/message.ts";
 import { CommandFault } from "../../prod/base/command-fault.ts";
 import { defaultNameServer } from "../../prod/base/defaults.ts";
@@ -141,7 +147,7 @@ async function create(
     return leaders.filter((leader) => !hosts.some(({ brokerName }) => brokerName === leader.brokerName));
   };
   const queues = String(values.queues);
-  const fields = { topic, readQueueNums: queues, writeQueueNums: queues, perm: "6" };
+  const fields = { ...fixedTopicFields, topic, readQueueNums: queues, writeQueueNums: queues, perm: "6" };
   const targets = await missing();
   for (const { address } of targets) await client.request("writes", address, requests.createTopic, fields);
   // The next command looks the topic up, so wait until the brokers have registered it.

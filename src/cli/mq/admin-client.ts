@@ -87,7 +87,6 @@ const jsonOf = <T>(body: Uint8Array): T => looseJson<T>(new TextDecoder().decode
 interface TopicGroup {
   readonly name: string;
   readonly queues: number;
-  readonly addresses: readonly string[];
   /** The leader's address. */
   readonly address: string | undefined;
 }
@@ -187,7 +186,7 @@ export class Admin {
     const datas = route?.brokerDatas ?? Object.values(await this.brokers());
     return datas.map(({ brokerName: name, brokerAddrs }) => {
       const queues = route?.queueDatas.find(({ brokerName }) => brokerName === name)?.readQueueNums ?? 8;
-      return { name, queues, addresses: Object.values(brokerAddrs), address: brokerAddrs["0"] };
+      return { name, queues, address: brokerAddrs["0"] };
     });
   }
 

@@ -4,7 +4,6 @@ import { defaultTopic, propertyNames, requests, responseCodes } from "../../core
 import {
   commitLogOffsetOf,
   decodeMessages,
-  hostOfId,
   messageId,
   propertiesOf,
   propertyOf,
@@ -181,20 +180,15 @@ async function queryById(admin: Admin, options: Options): Promise<void> {
   if (commitLogOffset === undefined)
     throw new UsageError("-i must be the id that the broker assigned: 32 hexadecimal digits");
   const topic = required(options, "t");
-  const { ip, port } = hostOfId(id);
-  const found: { readonly isOrigin: boolean; readonly messages: readonly StoredMessage[] }[] = [];
-  await admin.eachLeader(topic, async ({ address, addresses }) => {
-    const answer = await admin.client.send(address, requests.viewMessageById, {
-      offset: String(commitLogOffset),
-    });
-    const messages = answer.code === responseCodes.success ? decodeMessages(answer.body) : [];
-    const isOrigin = addresses.includes(`${ip}:${port}`);
-    found.push({ isOrigin, messages: messages.filter((message) => message.topic === topic) });
+  const seen: StoredMessage[] = [];
+  // Every group has its own offsets, and the address in the id may be out of date.
+  await admin.eachLeader(topic, async ({ address }) => {
+    const fields = { topic, offset: String(commitLogOffset) };
+    const { code, body } = await admin.client.send(address, requests.viewMessageById, fields);
+    const [message] = code === responseCodes.success ? decodeMessages(body) : [];
+    if (message?.topic === topic && messageId(message.storeHost, commitLogOffset) === id.toUpperCase())
+      seen.push(message);
   });
-  // Offsets are per group. The id names the broker that stored the message; if that broker is gone, search
-  // all groups.
-  const named = found.filter(({ isOrigin }) => isOrigin);
-  const seen = (named.length > 0 ? named : found).flatMap(({ messages }) => messages);
   if (seen.length === 0) throw new LogError("unavailable", `topic ${topic} has no message ${id}`);
   for (const message of seen) await show(message);
 }

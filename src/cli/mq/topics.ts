@@ -1,4 +1,4 @@
-import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
+import { fixedTopicFields, requests, responseCodes } from "../../core/broker/protocol/codes.ts";
 import {
   type ConsumeStats,
   type OffsetTable,
@@ -23,6 +23,7 @@ import {
 async function updateTopic(admin: Admin, options: Options): Promise<void> {
   const topic = required(options, "t");
   const fields = {
+    ...fixedTopicFields,
     topic,
     readQueueNums: options.get("r") ?? "8",
     writeQueueNums: options.get("w") ?? "8",
@@ -45,7 +46,12 @@ async function updatePermission(admin: Admin, options: Options): Promise<void> {
       name,
       String(old[name]),
     ]);
-    await admin.request(address, requests.createTopic, { ...Object.fromEntries(kept), topic, perm });
+    await admin.request(address, requests.createTopic, {
+      ...fixedTopicFields,
+      ...Object.fromEntries(kept),
+      topic,
+      perm,
+    });
     print(`update topic perm from ${old.perm} to ${perm} in ${address} success.`);
   }
 }

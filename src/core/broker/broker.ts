@@ -10,7 +10,7 @@ import type { BrokerAcl } from "./access/acl.ts";
 import { AdminRequests } from "./admin/admin-requests.ts";
 import { MessageQueries } from "./admin/message-queries.ts";
 import { Statistics } from "./admin/statistics.ts";
-import { updatedTopic } from "./admin/topic-updates.ts";
+import { topicUpdatesIn, updatedTopic } from "./admin/topic-updates.ts";
 import { ClientRegistry } from "./consume/clients.ts";
 import { Groups } from "./consume/consumer-groups.ts";
 import { type ConsumerSettings, defaultConsumerSettings } from "./consume/consumer-settings.ts";
@@ -383,7 +383,7 @@ export class Broker {
       return reply(checkFilter(this.context.messaging, request.body));
     const local = this.adminRequests.local(request);
     if (local !== undefined) return reply(local);
-    if (!this.isAccepting) return reply(notLeader);
+    if (!this.isAccepting && !this.queries.isLocal(request)) return reply(notLeader);
     this.serve(connection, request, reply);
   }
 
@@ -420,10 +420,13 @@ export class Broker {
       case requests.getMinOffset:
       case requests.getEarliestStoreTime:
       case requests.searchOffsetByTime:
+      case requests.queryConsumeQueue:
       case requests.queryMessage:
         return this.queries.handle(request, reply);
       case requests.createTopic:
-        return this.createTopic(fields, reply);
+        return this.updateTopics([fields], reply);
+      case requests.createTopics:
+        return this.updateTopics(topicUpdatesIn(request.body), reply);
       case requests.deleteTopicInBroker:
         return this.deleteTopic(fields["topic"] ?? "", reply);
       default:
@@ -451,12 +454,13 @@ export class Broker {
     });
   }
 
-  private createTopic(fields: Fields, reply: Reply): void {
+  private updateTopics(updates: readonly Fields[], reply: Reply): void {
     const { state } = this.options;
-    const topic = updatedTopic(state.topics.get(fields["topic"] ?? ""), fields);
-    if (state.format === 1 && (topic.order ?? topic.attributes) !== undefined) return reply(needsUpgrade);
-    if (!state.admitsTopic(topic.name)) return reply(tooManyTopics);
-    this.context.log.append([topicEntry(topic)], (refusal) => reply(refusal ?? {}));
+    const topics = updates.map((fields) => updatedTopic(state.topics.get(fields["topic"] ?? ""), fields));
+    if (state.format === 1 && topics.some(({ order, attributes }) => (order ?? attributes) !== undefined))
+      return reply(needsUpgrade);
+    if (!topics.every(({ name }) => state.admitsTopic(name))) return reply(tooManyTopics);
+    this.context.log.append(topics.map(topicEntry), (refusal) => reply(refusal ?? {}));
   }
 
   private deleteTopic(topic: string, reply: Reply): void {

@@ -1,7 +1,11 @@
-/** A broker's settings for filters, traces, replies and transactions. The leader's apply. */
+import { bodyBytesMax } from "./limits.ts";
+
+/** A broker's settings for sizes, filters, traces, replies and transactions. The leader's apply. */
 export interface MessagingSettings {
   readonly cluster: string;
   readonly region: string;
+  /** `maxMessageSize`: the limit for the body of a message or of a batch, as it is sent. */
+  readonly bodyBytesMax: number;
   /** Whether clients that record traces do so for this broker's messages. */
   readonly isTraceOn: boolean;
   /** Topics of one queue that each leader creates if they are missing. */
@@ -19,6 +23,7 @@ export interface MessagingSettings {
 export const defaultMessaging: MessagingSettings = {
   cluster: "DefaultCluster",
   region: "DefaultRegion",
+  bodyBytesMax,
   isTraceOn: true,
   systemTopics: [],
   isPropertyFilterEnabled: false,

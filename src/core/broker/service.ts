@@ -23,7 +23,7 @@ export interface BrokerServiceOptions extends ForwardingPorts {
   readonly cluster: string;
   /** The name of the broker group. */
   readonly name: string;
-  /** The address for clients: an IPv4 address and a port. */
+  /** The address for clients: a host and a port. */
   readonly address: Address;
   readonly nameServices: readonly Address[];
   readonly group: () => BrokerGroup | undefined;
@@ -62,19 +62,22 @@ export class BrokerService {
   /** One per name server; empty until the broker is listening. */
   registrations: readonly Registration[] = [];
   private readonly options: BrokerServiceOptions;
+  /** The address in message ids, which tools connect to. A host name is resolved when the broker listens. */
+  private readonly storeHost: { ip: string; readonly port: number };
   private listener: Listener | undefined;
   private vipListener: Listener | undefined;
 
   constructor(options: BrokerServiceOptions) {
     this.options = options;
     this.state = new BrokerState(options.old?.end, options.capacity);
-    const [ip = "", port] = options.address.split(":");
+    const [, ip = "", port] = /^(.*):(\d+)$/.exec(options.address) ?? [];
+    this.storeHost = { ip, port: Number(port) };
     const register = (): void => {
       for (const registration of this.registrations) registration.register();
     };
     this.broker = new Broker({
       ...options,
-      address: { ip, port: Number(port) },
+      address: this.storeHost,
       state: this.state,
       changed: register,
     });
@@ -94,6 +97,7 @@ export class BrokerService {
       (connection) => this.broker.accept(connection),
       (error) => {
         if (error !== undefined) return done(error);
+        this.storeHost.ip = this.listener?.ip?.() ?? this.storeHost.ip;
         this.broker.start();
         const number = Number(/\d+$/.exec(self)?.[0] ?? 0);
         this.registrations = nameServices.map(

@@ -46,6 +46,8 @@ export interface ConnectionEvents {
 }
 
 export interface Listener {
+  /** The IP address that it is bound to, if the port can tell. */
+  ip?(): string | undefined;
   close(): void;
 }
 

@@ -2,10 +2,11 @@ import {
   defaultMessaging as defaults,
   type MessagingSettings,
 } from "../../core/broker/messaging-settings.ts";
-import { topicNameRule } from "../../core/broker/protocol/codes.ts";
+import { defaultTraceTopic, topicNameRule } from "../../core/broker/protocol/codes.ts";
 import { type RulesOf, textThat, trueOrFalse, wholeNumber } from "../config/rules.ts";
 
 interface Values {
+  readonly maxMessageSize: number;
   readonly enablePropertyFilter: boolean;
   readonly traceOn: boolean;
   readonly traceTopicEnable: boolean;
@@ -19,12 +20,13 @@ interface Values {
 
 const intMax = 2 ** 31 - 1;
 
-/** RocketMQ's keys for filters, traces and transactions. */
+/** RocketMQ's keys for sizes, filters, traces and transactions. */
 export const messagingRules: RulesOf<Values> = {
+  maxMessageSize: wholeNumber(1, defaults.bodyBytesMax, defaults.bodyBytesMax),
   enablePropertyFilter: trueOrFalse(defaults.isPropertyFilterEnabled),
   traceOn: trueOrFalse(defaults.isTraceOn),
   traceTopicEnable: trueOrFalse(false),
-  msgTraceTopicName: textThat(topicNameRule, "the name of a topic", "RMQ_SYS_TRACE_TOPIC"),
+  msgTraceTopicName: textThat(topicNameRule, "the name of a topic", defaultTraceTopic),
   regionId: textThat(/^\P{Cc}{1,127}$/u, "at most 127 printable characters", defaults.region),
   rejectTransactionMessage: trueOrFalse(defaults.rejectsTransactions),
   transactionTimeOut: wholeNumber(0, intMax, defaults.transactionTimeoutMs),
@@ -41,6 +43,7 @@ export function messagingSettingsOf(
   return {
     cluster,
     region: config.get("regionId"),
+    bodyBytesMax: config.get("maxMessageSize"),
     isTraceOn: config.get("traceOn"),
     systemTopics: [`${cluster}_REPLY_TOPIC`, ...traceTopics].filter((name) => topicNameRule.test(name)),
     isPropertyFilterEnabled: config.get("enablePropertyFilter"),

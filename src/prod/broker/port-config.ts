@@ -13,6 +13,7 @@ import {
 import { readServerTls, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 import { type AclSettings, aclRules, readAclSettings } from "./access/acl-settings.ts";
+import { messagingRules } from "./messaging-config.ts";
 
 /** Where a name server or a gRPC proxy listens. */
 export interface PortSettings extends ServiceSettings {
@@ -24,6 +25,8 @@ export interface PortSettings extends ServiceSettings {
 
 export interface GrpcProxySettings extends PortSettings {
   readonly nameServers: readonly string[];
+  /** `maxMessageSize`. */
+  readonly bodyBytesMax?: number;
   readonly acl?: AclSettings | undefined;
 }
 
@@ -41,6 +44,7 @@ const grpcProxyRules = {
   grpcServerPort: wholeNumber(1, 65_535, 8_081),
   listenPort: wholeNumber(1, 65_535, 8_081),
   namesrvAddr: nameServersRule,
+  maxMessageSize: messagingRules.maxMessageSize,
   ...aclRules,
   enableACL: aclRules.aclEnable,
   ...portRules,
@@ -90,7 +94,13 @@ export function loadGrpcProxySettings(
   const config = readApacheConfig(file, grpcProxyRules, rocketmqProxyKeys, environment);
   const port = config.get(config.either("listenPort", "grpcServerPort"));
   const acl = readAclSettings(config, config.get("aclEnable") || config.get("enableACL"), file, environment);
-  const settings = { ...listening(config), port, acl, nameServers: nameServersOf(config, environment) };
+  const settings = {
+    ...listening(config),
+    port,
+    acl,
+    bodyBytesMax: config.get("maxMessageSize"),
+    nameServers: nameServersOf(config, environment),
+  };
   config.check();
   return settings;
 }

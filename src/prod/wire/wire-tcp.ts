@@ -95,6 +95,7 @@ export class WireTcp implements WireNetwork {
       done(undefined, joinAddress(splitAddress(address).host, port));
     });
     return {
+      ip: () => (server.address() as net.AddressInfo | null)?.address,
       close: () => {
         server.close();
         handshakes?.close();

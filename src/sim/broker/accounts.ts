@@ -2,6 +2,7 @@ import { crc32c } from "../../core/base/crc32c.ts";
 import { utf8 } from "../../core/base/utf8.ts";
 import { type Account, BrokerAcl, type Grant } from "../../core/broker/access/acl.ts";
 import type { Hmac } from "../../core/broker/access/signatures.ts";
+import { traceTopic } from "./workload/names.ts";
 
 /** A checksum replaces HMAC-SHA1, which would take most of a run's time. */
 export const keyedChecksum: Hmac = (secret, parts) =>
@@ -31,9 +32,12 @@ const account = (accessKey: string, rest: Partial<Account>): [string, Account] =
 ];
 
 /** The access control of the brokers in runs that enable it. */
-export function accessControl(): BrokerAcl {
+export function accessControl(areAdminsUnrestricted: boolean): BrokerAcl {
   const accounts = new Map([
-    account(adminAccount, { admin: true }),
+    account(adminAccount, {
+      admin: true,
+      topicPerms: grants(areAdminsUnrestricted ? { orders: "DENY" } : {}),
+    }),
     account("producer", { topicPerms: grants({ orders: "PUB", bulk: "PUB|SUB" }) }),
     account("consumer", {
       topicPerms: grants({ quiet: "SUB", bulk: "SUB", "%DLQ%failing": "SUB" }),
@@ -42,9 +46,9 @@ export function accessControl(): BrokerAcl {
     account("trusted", {
       defaultTopicPerm: "PUB|SUB",
       defaultGroupPerm: "SUB",
-      topicPerms: grants({ bulk: "DENY", order: "PUB" }),
+      topicPerms: grants({ bulk: "DENY", order: "PUB", [traceTopic]: "DENY" }),
       groupPerms: grants({ "pull-b": "DENY", a: "DENY" }),
     }),
   ]);
-  return new BrokerAcl({ accounts, globalWhiteRemoteAddresses: [] }, keyedChecksum);
+  return new BrokerAcl({ accounts, globalWhiteRemoteAddresses: [] }, keyedChecksum, areAdminsUnrestricted);
 }

@@ -115,7 +115,7 @@ export function brokerRole({
         capacity:
           spec.varyLimits?.(setup.capacity, ["indexCachePages", "indexFlushBytes", "chunkMessages"]) ??
           setup.capacity,
-        access: setup.hasAcl ? accessControl() : undefined,
+        access: setup.hasAcl ? accessControl(setup.areAdminsUnrestricted) : undefined,
         consumerSettings: {
           createsGroups: setup.createsGroups,
           importedGroups: imported?.groups,

@@ -1,4 +1,4 @@
-import { kibibyte, type Micros, millisecond, second } from "../../core/base/units.ts";
+import { kibibyte, type Micros, mebibyte, millisecond, second } from "../../core/base/units.ts";
 import { type Capacity, defaultCapacity } from "../../core/broker/capacity.ts";
 import type { MessagingSettings } from "../../core/broker/messaging-settings.ts";
 import type { Clock } from "../../core/io/clock.ts";
@@ -35,6 +35,8 @@ export interface Setup {
   readonly drainTime?: Micros;
   /** Whether the brokers require signatures. */
   readonly hasAcl: boolean;
+  /** `aclAdminUnrestricted`. */
+  readonly areAdminsUnrestricted: boolean;
   /** From this time, every file system exceeds its limit for a second. */
   readonly diskLimitAt: Micros | undefined;
 }
@@ -81,12 +83,15 @@ export function drawSetup(dice: Dice, fixedSpeed?: number): Setup {
       transactionTimeoutMs: dice.pick([0, 300, 1_000]) * speed,
       transactionCheckIntervalMs: dice.pick([400, 1_000]) * speed,
       transactionChecksMax: dice.pick([1, 3, 6]),
+      // Some messages have exactly this size.
+      bodyBytesMax: dice.oneIn(4) ? 17 * kibibyte - dice.below(2) : 4 * mebibyte,
     },
     backlogBytes: 0,
     hasAcl: dice.oneIn(3),
     diskLimitAt: dice.oneIn(4) ? dice.below(8_000) * millisecond : undefined,
     carriesFrom: dice.oneIn(2) ? (2_000 + dice.below(3_000)) * millisecond : 0,
     clockError: dice.pick([0, 2, 2, -2]) * speed * second,
+    areAdminsUnrestricted: dice.oneIn(2),
   };
 }
 

@@ -73,6 +73,14 @@ describe("the commands of mqadmin", () => {
     expect(await run("queryMsgByOffset -t t -b g -i 0 -o 1")).to.include("Message Body: tagged B");
   });
 
+  it("find a message by its id, but not by the id of another group's message at that offset", async () => {
+    const { msgId } = cluster.broker.send("other", "wanted").fields;
+    expect(await run(`queryMsgById -t other -i ${msgId}`)).to.include("Message Body: wanted");
+    expect(await run(`queryMsgById -t other -i 0A${msgId.slice(2)}`).catch(String)).to.include(
+      "has no message",
+    );
+  });
+
   it("change permissions and nothing else", async () => {
     await run("updateTopic -c c -t u -r 2 -w 1 -o true -a +message.type=FIFO");
     const before = cluster.broker.state.topics.get("u");

@@ -129,6 +129,26 @@ const brokerSamples: readonly Sample[] = [
   [requests.cloneOffsets, { fields: { srcGroup: "g", destGroup: "h", topic: "t" } }],
   [requests.deleteConsumerGroup, { fields: { groupName: "g", cleanOffset: "true" } }],
   [requests.createTopic, { fields: { topic: "t", readQueueNums: "2", writeQueueNums: "2", perm: "6" } }],
+  [
+    requests.createTopics,
+    {
+      body: {
+        topicConfigList: [
+          {
+            topicName: "u",
+            readQueueNums: 1,
+            writeQueueNums: 1,
+            perm: 6,
+            attributes: { "+message.type": "FIFO" },
+          },
+        ],
+      },
+    },
+  ],
+  [requests.queryConsumeQueue, { fields: { ...queue, index: "0", count: "2" } }],
+  [requests.cleanExpiredQueues, { fields: {} }],
+  [requests.cleanUnusedTopics, { fields: {} }],
+  [requests.deleteExpiredLog, { fields: {} }],
   [requests.unregisterClient, ofGroup],
   [requests.deleteTopicInBroker, { fields: { topic: "other" } }],
   [requests.sendReply, { fields: { topic: "t", properties: "REPLY_TO_CLIENT\u0001absent" } }],

@@ -6,9 +6,11 @@ import { parseConfig } from "#core/broker/admin/config-requests";
 import { Meter } from "#core/broker/admin/meter";
 import { metersMax, Statistics } from "#core/broker/admin/statistics";
 import { lagsOf } from "#core/broker/consume/consumer-progress";
+import { defaultMessaging } from "#core/broker/messaging-settings";
 import { defaultOperationSettings } from "#core/broker/operation-settings";
 import { requests } from "#core/broker/protocol/codes";
 import { looseJson } from "#core/broker/protocol/loose-json";
+import { commitLogOffsetOf } from "#core/broker/protocol/message";
 import { noBody } from "#core/broker/protocol/remoting";
 import { fromJson, toJson } from "#core/broker/state/entries";
 import { NameServer } from "#core/name-server/name-server";
@@ -61,6 +63,15 @@ describe("a broker's statistics", () => {
     expect(isCounted("new")).to.equal(false);
     clock.pass(700 * second);
     expect(isCounted("new")).to.equal(true);
+  });
+
+  it("classify the latency of the last minute's sends only", () => {
+    const clock = new FakeClock(0);
+    const statistics = new Statistics(clock);
+    statistics.put("t", 1, 1, clock.monotonic());
+    clock.pass(80 * second);
+    statistics.put("t", 1, 1, clock.monotonic() - 5_000);
+    expect(statistics.latencies.slice(0, 3)).to.deep.equal([0, 1, 0]);
   });
 
   it("report what each group received, and its lag", () => {
@@ -181,5 +192,47 @@ describe("a name server", () => {
     expect(Array.from({ length: 66 }, (_, key) => put(key)).indexOf(1)).to.equal(65);
     ask(requests.deleteValue, { namespace: "n", key: "0" });
     expect([put(65), ask(requests.getValue, { namespace: "n", key: "0" }).code]).to.deep.equal([0, 22]);
+  });
+});
+
+describe("a broker under Apache's tools", () => {
+  it("finds a message by its id as a follower, and leaves later ids to the leader", () => {
+    const broker = new InProcessBroker();
+    const offset = commitLogOffsetOf(broker.send("t", "a").fields.msgId);
+    broker.elect(nodeId("n1"));
+    const view = (at: number) => broker.ask(requests.viewMessageById, { offset: `${at}` }).code;
+    expect([view(offset), view(offset + 100)]).to.deep.equal([0, 14]);
+  });
+
+  it("accepts a body of maxMessageSize, and no larger one", () => {
+    const broker = new InProcessBroker();
+    broker.messaging = { ...defaultMessaging, bodyBytesMax: 3 };
+    broker.restart();
+    expect(["abc", "abcd"].map((body) => broker.send("t", body).code)).to.deep.equal([0, 13]);
+  });
+
+  it("lists a queue with Java's hash of each tag", () => {
+    const broker = new InProcessBroker();
+    for (const TAGS of ["first", "TagA", "last"]) broker.send("t", "a", { TAGS });
+    const listed = fromJson(
+      broker.ask(requests.queryConsumeQueue, { ...position, index: "1", count: "1" }).body,
+    );
+    expect(listed).to.include({ minQueueIndex: 0, maxQueueIndex: 3 });
+    expect(listed.queueData.map(({ tagsCode }) => tagsCode)).to.deep.equal([2_598_919]);
+  });
+
+  it("creates no topic of a list that has an invalid one", () => {
+    const broker = new InProcessBroker();
+    const create = (...types: string[]) => {
+      const config = { readQueueNums: 1, writeQueueNums: 1, perm: 6 };
+      const topicConfigList = types.map((type) => ({
+        ...config,
+        topicName: type,
+        attributes: { "+message.type": type },
+      }));
+      return broker.ask(requests.createTopics, {}, toJson({ topicConfigList })).code;
+    };
+    expect([create("NORMAL", "WRONG"), create("FIFO", "DELAY")]).to.deep.equal([1, 0]);
+    expect([...broker.state.topics.keys()]).to.deep.equal(["TBW102", "FIFO", "DELAY"]);
   });
 });

@@ -15,6 +15,7 @@ import { noBody } from "#core/broker/protocol/remoting";
 import { readAclFile } from "#prod/broker/access/acl-file";
 import { clientKeys } from "#prod/broker/access/client-keys";
 import { hmac } from "#prod/broker/access/hmac";
+import { WatchedAcl } from "#prod/broker/access/watched-acl";
 import { loadGrpcProxySettings } from "#prod/broker/port-config";
 import { FakeClock } from "../../core/metadata/support/fake-clock.ts";
 import { InProcessCluster, messageOf, receiveOf, validCalls } from "./support/in-process-cluster.ts";
@@ -85,6 +86,29 @@ describe("access control of brokers", () => {
       ...accessOf(9_999)(signed("app")),
     ])
       expect(caller([...allowed, need]), JSON.stringify(need)).to.contain("the account app needs");
+  });
+
+  it("lets an account send traces unless it is denied by name, but not read them", () => {
+    const trace = "RMQ_SYS_TRACE_TOPIC";
+    const callerOf = (text: string) => controlOf(text).authenticate(signed("app"), "10.9.9.9");
+    const caller = callerOf(accounts.replace("Perm: SUB", "Perm: DENY"));
+    expect(caller([publish(trace)])).to.equal(undefined);
+    expect(caller([subscribe(trace)])).to.contain("needs SUB");
+    expect(callerOf(accounts.replace("other", trace))([publish(trace)])).to.contain("needs PUB");
+  });
+
+  it("ignores the lists of an admin account only with aclAdminUnrestricted", () => {
+    write(accounts.replace("admin: true", "admin: true\n    topicPerms: [audit=SUB]"));
+    const allowed = (line: string) => {
+      const { control } = new WatchedAcl(
+        loadGrpcProxySettings(write(`aclEnable=true\n${line}`, "proxy.conf"), {}).acl,
+      );
+      return ["root", "app"].filter(
+        (name) => !control.authenticate(signed(name), "10.9.9.9")([publish("other")]),
+      );
+    };
+    expect(allowed("")).to.deep.equal([]);
+    expect(allowed("aclAdminUnrestricted=true")).to.deep.equal(["root"]);
   });
 
   it("admits listed addresses, through a proxy only if both the proxy and its client are listed", () => {

@@ -6,6 +6,7 @@ import fc from "fast-check";
 import { mebibyte } from "#core/base/units";
 import { requests } from "#core/broker/protocol/codes";
 import { toJson } from "#core/broker/state/entries";
+import { pollMsOf } from "#prod/broker/proxy/grpc-messages";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { mutated, mutatedSequences, mutationsOf } from "../../core/broker/support/mutations.ts";
 import { textOf } from "../../core/broker/support/own-broker.ts";
@@ -51,6 +52,20 @@ describe("RocketMQ's gRPC proxy", function () {
     cluster.isPaused = false;
     expect((await sent).status.code).to.equal(ok);
     while (proxy.calls.inFlight > 0) await sleep(5);
+  });
+
+  it("polls until shortly before the deadline, unless the client asks for less", () => {
+    const timeouts = [null, ...[0, 5, 20].map((seconds) => ({ seconds, nanos: 0 }))];
+    expect(timeouts.map((timeout) => pollMsOf(timeout, 8_000))).to.deep.equal([7_000, 0, 5_000, 7_000]);
+    expect([-1, 501, 90_000, Infinity].map((ms) => pollMsOf(null, ms))).to.deep.equal([0, 250, 30_000, 0]);
+  });
+
+  it("announces and enforces its maxMessageSize", async () => {
+    cluster.proxy.sends.bodyBytesMax = 3;
+    const [{ settings }] = await cluster.call("Telemetry", { settings: { publishing: { topics: [] } } });
+    expect(settings.publishing.maxBodySize).to.equal(3);
+    expect((await send(messageOf("abc"))).status.code).to.equal(ok);
+    expect((await send(messageOf("abcd"))).status.code).to.equal(41_301);
   });
 
   it("gives a consumer the settings of its group", async () => {

@@ -51,6 +51,7 @@ const timing = {
 };
 /** These only take effect with other keys, and are tested with those. */
 const dependent = [
+  "aclAdminUnrestricted",
   "allowInsecure",
   "tlsClientAuth",
   "secureClientPortAddress",
@@ -232,13 +233,14 @@ const servers: { readonly [server in Server]: Expected } = {
       "autoCreateTopicEnable=false": { "operation.createsTopics": false },
       "brokerPermission=4": { "operation.permission": 4 },
       "diskSpaceWarningLevelRatio=80": { diskPercentMax: 80 },
+      "maxMessageSize=65536": { "messaging.bodyBytesMax": 65_536 },
       "drainSeconds=35": { drainSeconds: 35 },
       "vipChannelEnabled=false": { vipPort: undefined },
       "transactionCheckMax=5": { "messaging.transactionChecksMax": 5 },
       ...tls,
     },
     unsafe: `enableACL=true authenticationEnabled=true authorizationEnabled=true
-      messageDelayLevel=4d maxMessageSize=1000
+      messageDelayLevel=4d maxMessageSize=8388608
       enableControllerMode=true haMasterAddress=a:1 tls.server.mode=enforcing brokerRole=SYNC_MASTER useTLS=true`,
     stock: `brokerClusterName=DefaultCluster brokerName=broker-a brokerId=0 deleteWhen=04 fileReservedTime=48
       brokerRole=ASYNC_MASTER flushDiskType=ASYNC_FLUSH aclEnable=false autoCreateTopicEnable=true
@@ -267,6 +269,7 @@ const servers: { readonly [server in Server]: Expected } = {
       "aclEnable=true": "there is no",
       "aclFile=/srv/acl.yml": "Set aclEnable=true",
       "enableACL=true": "there is no",
+      "maxMessageSize=65536": { bodyBytesMax: 65_536 },
       "grpcServerPort=4001": { port: 4_001 },
       "namesrvAddr=a:1;b:2": { nameServers: ["a:1", "b:2"] },
       "bindAddress=127.0.0.2": { host: "127.0.0.2" },

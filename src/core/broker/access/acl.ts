@@ -1,4 +1,4 @@
-import { deadLetterTopicOf, retryTopicOf } from "../protocol/codes.ts";
+import { deadLetterTopicOf, defaultTraceTopic, retryTopicOf } from "../protocol/codes.ts";
 import type { RemotingCommand } from "../protocol/remoting.ts";
 import type { AddressPattern } from "./address-pattern.ts";
 import type { Need } from "./needs.ts";
@@ -35,12 +35,14 @@ const wrongKeys = "access denied: the access key is unknown, or the signature do
 function permits(account: Account, need: Need): boolean {
   const { admin, topicPerms, groupPerms } = account;
   if (need.kind === "admin") return admin;
-  // As in RocketMQ, an admin account that lists topics or groups is bound by its permissions.
+  // As in RocketMQ before 5.1.1, an admin account that lists topics or groups is bound by its permissions.
   if (admin && topicPerms.size + groupPerms.size === 0) return true;
   const mayJoin = (group: string): boolean =>
     (groupPerms.get(group) ?? account.defaultGroupPerm).includes("SUB");
   const { kind, name } = need;
   if (kind === "group") return mayJoin(name);
+  // Clients send traces with the application's account, and do not report a refusal.
+  if (kind === "publish" && name === defaultTraceTopic) return topicPerms.get(name) !== "DENY";
   // An entry for a system topic opens its messages, except those of a topic that is denied by name.
   if (need.kind === "origin" && topicPerms.get(need.holder)?.includes("SUB"))
     return topicPerms.get(name) !== "DENY";
@@ -78,8 +80,11 @@ export class BrokerAcl {
   /** Requests refused since this process started. */
   readonly refused = { authentication: 0, permission: 0 };
   private readonly hmac: Hmac;
+  private readonly areAdminsUnrestricted: boolean;
 
-  constructor(acl: Acl, hmac: Hmac) {
+  /** @param areAdminsUnrestricted whether the topics and groups that an admin account lists are ignored. */
+  constructor(acl: Acl, hmac: Hmac, areAdminsUnrestricted = false) {
+    this.areAdminsUnrestricted = areAdminsUnrestricted;
     this.acl = acl;
     this.hmac = hmac;
   }
@@ -118,8 +123,11 @@ export class BrokerAcl {
     const isGrpc = proxyFields.signedTime in request.fields;
     // The connection of a gRPC proxy serves many accounts.
     if (connection !== undefined && !isGrpc) this.accessKeys.set(connection, account.accessKey);
+    const isBound = !(account.admin && this.areAdminsUnrestricted);
     return (needs) => {
-      const missing = needs.find((need) => !permits(account, need) || (isGrpc && need.kind === "admin"));
+      const missing = needs.find(
+        (need) => (isBound && !permits(account, need)) || (isGrpc && need.kind === "admin"),
+      );
       if (missing === undefined) return undefined;
       this.refused.permission += 1;
       if (isGrpc && missing.kind === "admin") return "access denied: gRPC clients cannot send admin requests";

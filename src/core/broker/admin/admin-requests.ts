@@ -56,6 +56,11 @@ export class AdminRequests {
         return updateConfig(operation.config, body);
       case requests.getSystemTopicsOfBroker:
         return { body: toJson({ topicList: [defaultTopic, ...messaging.systemTopics] }) };
+      // These ask RocketMQ to start a daily task early. Retention and the merging of the index run continuously.
+      case requests.cleanExpiredQueues:
+      case requests.cleanUnusedTopics:
+      case requests.deleteExpiredLog:
+        return {};
       default:
         return undefined;
     }

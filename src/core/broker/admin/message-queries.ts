@@ -11,10 +11,13 @@ import { addressOf, decodeMessage, propertiesOf } from "../protocol/message.ts";
 import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import type { Messages } from "../raft-log.ts";
+import { toJson } from "../state/entries.ts";
+import { retains } from "../state/queues.ts";
 import { offsetAtTime } from "../state/store-times.ts";
 import { respondAfter } from "../steps.ts";
 
 const foundMax = 64;
+const listedMax = 1_024;
 
 /** Finds messages by time, by id and by key. */
 export class MessageQueries {
@@ -24,10 +27,19 @@ export class MessageQueries {
     this.context = context;
   }
 
+  /**
+   * Whether a follower can serve the request. Tools send a lookup to the broker that the id names, which may no longer
+   * lead. An applied message never changes, but a follower cannot tell whether a later one exists.
+   */
+  isLocal({ code, fields }: RemotingCommand): boolean {
+    return code === requests.viewMessageById && Number(fields["offset"]) <= this.context.state.position;
+  }
+
   handle({ code, fields }: RemotingCommand, reply: Reply): void {
     if (code === requests.viewMessageById)
       return respondAfter(reply, this.view(Number(fields["offset"]), reply));
     if (code === requests.queryMessage) return respondAfter(reply, this.search(fields, reply));
+    if (code === requests.queryConsumeQueue) return respondAfter(reply, this.listQueue(fields, reply));
     const { topic = "", queueId = "0" } = fields;
     const { first, end, oldest } = this.context.state.queue(topic, Number(queueId));
     if (code === requests.getMaxOffset) reply(offsetResponse(end));
@@ -74,6 +86,26 @@ export class MessageQueries {
     return { body: readable(message, found?.offset ?? queue.end, commitLogOffset) };
   }
 
+  /** Entries of a queue, as RocketMQ's consume queue holds them. Our index has neither the size nor that hash. */
+  private *listQueue(
+    { topic = "", queueId = "0", index: from, count }: Fields,
+    reply: Reply,
+  ): Task<RemotingResponse> {
+    const { state, index } = this.context;
+    if (!state.topics.has(topic)) return noTopic(topic);
+    const queue = state.queue(topic, Number(queueId));
+    const entries = retains(queue, Number(from))
+      ? yield* index.entries(queue, Number(from), Math.min(listedMax, Number(count)))
+      : [];
+    const offsets = entries.map(({ commitLogOffset }) => commitLogOffset);
+    const messages = yield* this.read(reply, offsets, state.capacity.responseBytesMax);
+    const queueData = messages.map((message, at) => ({
+      physicOffset: offsets[at],
+      ...(message ? { physicSize: message.length, tagsCode: tagCodeOf(message) } : { msg: "unreadable" }),
+    }));
+    return { body: toJson({ minQueueIndex: queue.first, maxQueueIndex: queue.end, queueData }) };
+  }
+
   private *search(fields: Fields, reply: Reply): Task<RemotingResponse> {
     const { topic = "", key = "", maxNum, beginTimestamp, endTimestamp } = fields;
     const { state, index, clock } = this.context;
@@ -114,6 +146,12 @@ const searchResponse = (found: readonly Uint8Array[]): RemotingResponse =>
   found.length === 0
     ? refuse(responseCodes.notFound, "can not find message, maybe time range not correct")
     : { fields: { indexLastUpdateTimestamp: "0", indexLastUpdatePhyoffset: "0" }, body: concatBytes(found) };
+
+/** Java's `hashCode` of the tag. */
+function tagCodeOf(message: Uint8Array): number {
+  const tag = propertiesOf(decodeMessage(message).properties).get(propertyNames.tag) ?? "";
+  return tag.split("").reduce((hash, unit) => (31 * hash + unit.charCodeAt(0)) | 0, 0);
+}
 
 function hasKey(bytes: Uint8Array, topic: string, key: string): boolean {
   const message = decodeMessage(bytes);

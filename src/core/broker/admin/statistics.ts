@@ -51,10 +51,9 @@ export class Statistics {
   /** Reads that returned messages, and pulls that found none. */
   readonly foundRate: Rate;
   readonly missRate: Rate;
-  /** Sends by class of latency. */
-  readonly latencies: number[] = new Array(latencyBoundsMs.length + 1).fill(0);
   latencyMsMax = 0;
   private readonly clock: Clock;
+  private readonly latencyClasses = Array.from({ length: latencyBoundsMs.length + 1 }, () => new Meter());
   private readonly puts = new Meters();
   private readonly gets = new Meters();
   private readonly sendBacks = new Meters();
@@ -73,8 +72,13 @@ export class Statistics {
     const ms = (now - startedAt) / millisecond;
     let at = 0;
     while (ms >= (latencyBoundsMs[at] ?? Number.POSITIVE_INFINITY)) at += 1;
-    this.latencies[at] = (this.latencies[at] ?? 0) + 1;
+    this.latencyClasses[at]?.add(now, messages, bytes);
     this.latencyMsMax = Math.max(this.latencyMsMax, ms);
+  }
+
+  /** The sends of the last minute, by class of latency. Apache's exporter parses these as 32-bit integers. */
+  get latencies(): readonly number[] {
+    return this.latencyClasses.map((meter) => meter.over("minute", this.clock.monotonic()).requests);
   }
 
   got(topic: string, group: string, messages: number, bytes: number): void {

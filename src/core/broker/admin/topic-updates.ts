@@ -1,5 +1,16 @@
+import { queuesMax } from "../limits.ts";
 import type { Fields } from "../protocol/remoting.ts";
-import { InvalidRequest } from "../protocol/shapes.ts";
+import { name, topicName } from "../protocol/request-rules.ts";
+import {
+  boolean,
+  InvalidRequest,
+  integer,
+  jsonBody,
+  list,
+  optional,
+  record,
+  validEntries,
+} from "../protocol/shapes.ts";
 import type { Topic } from "../state/entries.ts";
 
 /** RocketMQ's topic attributes, without the values that ask for behaviour that we do not have. */
@@ -39,4 +50,32 @@ export function updatedTopic(current: Topic | undefined, fields: Fields): Topic 
     ...((order === undefined ? current?.order : order === "true") && { order: true }),
     ...(attributes.size > 0 && { attributes: Object.fromEntries(attributes) }),
   };
+}
+
+const listedTopicsMax = 1_024;
+const queueCount = integer(1, queuesMax);
+const topicList = record({
+  topicConfigList: list(
+    record({
+      topicName,
+      readQueueNums: queueCount,
+      writeQueueNums: queueCount,
+      perm: integer(0, 7),
+      order: optional(boolean),
+      attributes: optional(validEntries(name, name, 0)),
+    }),
+    listedTopicsMax,
+  ),
+});
+
+/** The body of an `updateTopicList` request, as the fields of one `updateTopic` per topic. @throws InvalidRequest */
+export function topicUpdatesIn(body: Uint8Array): readonly Fields[] {
+  return jsonBody(body, topicList).topicConfigList.map((config) => ({
+    topic: config.topicName,
+    readQueueNums: String(config.readQueueNums),
+    writeQueueNums: String(config.writeQueueNums),
+    perm: String(config.perm),
+    order: String(config.order === true),
+    attributes: [...(config.attributes ?? [])].map((change) => change.join("=")).join(","),
+  }));
 }

@@ -7,13 +7,7 @@ import { needsToRead, subscribe } from "../access/needs.ts";
 import { Rate } from "../admin/rate.ts";
 import type { Groups } from "../consume/consumer-groups.ts";
 import { type BrokerContext, noTopic, tooManyTopics } from "../context.ts";
-import {
-  batchEntryBytesMax,
-  batchMessagesMax,
-  bodyBytesMax,
-  messageEntryBytesMax,
-  propertiesBytesMax,
-} from "../limits.ts";
+import { batchEntryBytesMax, batchMessagesMax, messageEntryBytesMax, propertiesBytesMax } from "../limits.ts";
 import { aboutMessage, aboutTopic } from "../objects.ts";
 import { rememberingText } from "../protocol/buffers.ts";
 import {
@@ -141,8 +135,11 @@ export class Sends {
   /** @throws InvalidRequest */
   send(connection: WireConnection, request: RemotingCommand, reply: Reply): void {
     const fields = fieldsOf(request);
+    const { bodyBytesMax } = this.context.messaging;
     if (request.body.length > bodyBytesMax)
-      throw new InvalidRequest(`the body has ${request.body.length} bytes; the limit is ${bodyBytesMax}`);
+      throw new InvalidRequest(
+        `the body has ${request.body.length} bytes; the limit is ${bodyBytesMax} (maxMessageSize)`,
+      );
     const { clock, disk, statistics, operation } = this.context;
     if ((operation.permission & permissions.write) === 0) return reply(notWritable);
     const diskFull = disk.refusal;

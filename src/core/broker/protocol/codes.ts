@@ -6,6 +6,7 @@ export const requests = {
   queryConsumerOffset: 14,
   updateConsumerOffset: 15,
   createTopic: 17,
+  createTopics: 18,
   getAllTopicConfig: 21,
   updateBrokerConfig: 25,
   getBrokerConfig: 26,
@@ -52,6 +53,7 @@ export const requests = {
   getGroupsOfTopic: 300,
   getSystemTopicsOfNameServer: 304,
   getSystemTopicsOfBroker: 305,
+  cleanExpiredQueues: 306,
   getConsumerRunningInfo: 307,
   consumeDirectly: 309,
   sendMessageV2: 310,
@@ -60,15 +62,18 @@ export const requests = {
   getUnitSubscribedOtherTopics: 313,
   cloneOffsets: 314,
   viewStatistics: 315,
+  cleanUnusedTopics: 316,
   getAllConsumeStats: 317,
   updateNameServerConfig: 318,
   getNameServerConfig: 319,
   sendBatch: 320,
+  queryConsumeQueue: 321,
   sendReply: 324,
   sendReplyV2: 325,
   pushReply: 326,
   addWritePermission: 327,
   getAllProducers: 328,
+  deleteExpiredLog: 329,
   getTopicsOfGroup: 343,
   getSubscription: 345,
   getTopicConfig: 351,
@@ -107,6 +112,9 @@ export const responseCodes = {
 
 /** The template for topics that are created automatically when a producer first writes to them. */
 export const defaultTopic = "TBW102";
+/** Apache's brokers refuse a `createTopic` request without these fields. */
+export const fixedTopicFields = { defaultTopic: "TBW102", topicFilterType: "SINGLE_TAG" } as const;
+export const defaultTraceTopic = "RMQ_SYS_TRACE_TOPIC";
 export const retryTopicOf = (group: string): string => `%RETRY%${group}`;
 export const deadLetterTopicOf = (group: string): string => `%DLQ%${group}`;
 export const topicNameRule: RegExp = /^[%|a-zA-Z0-9_-]{1,127}$/;

@@ -243,12 +243,6 @@ export function messageId({ ip, port }: Host, commitLogOffset: number): string {
   return hex(numberOfIp(ip)) + hex(port) + hex(Math.floor(commitLogOffset / 2 ** 32)) + hex(commitLogOffset);
 }
 
-/** The broker's address in a message id. @param id must be valid. */
-export function hostOfId(id: string): Host {
-  const bytes = Uint8Array.from({ length: 8 }, (_, at) => Number.parseInt(id.slice(2 * at, 2 * at + 2), 16));
-  return hostAt(bytes, 0);
-}
-
 /** The commit log offset in a message id. @returns undefined for an invalid id. */
 export function commitLogOffsetOf(id: string): number | undefined {
   if (!/^[0-9a-fA-F]{32}$/.test(id)) return undefined;

@@ -3,12 +3,12 @@ import { mebibyte } from "../../base/units.ts";
 import type { AcceptedEvents, WireConnection } from "../../io/wire.ts";
 import { contain } from "../../wire/containment.ts";
 import type { Caller } from "../access/acl.ts";
-import { whyNoAclRequest } from "../access/acl-requests.ts";
 import type { Need } from "../access/needs.ts";
 import { responseCodes } from "./codes.ts";
 import { decodeCommand, encodeCommand, noBody, type RemotingCommand, remotingProtocol } from "./remoting.ts";
 import type { RequestRules } from "./request-rules.ts";
 import { InvalidRequest } from "./shapes.ts";
+import { whyUnsupported } from "./unsupported.ts";
 
 export type RemotingResponse = Partial<Pick<RemotingCommand, "code" | "remark" | "fields" | "body">>;
 export const refuse = (code: number, remark: string): RemotingResponse => ({ code, remark });
@@ -103,13 +103,7 @@ export class RemotingConnection implements AcceptedEvents {
 
   private serve(request: RemotingCommand, reply: Reply): void {
     const rule = this.service.rules.get(request.code);
-    if (rule === undefined)
-      return reply(
-        refuse(
-          responseCodes.unknownRequest,
-          whyNoAclRequest(request.code) ?? `request type ${request.code} not supported`,
-        ),
-      );
+    if (rule === undefined) return reply(refuse(responseCodes.unknownRequest, whyUnsupported(request.code)));
     const denied = this.connection.refusal(rule.needs);
     if (denied !== undefined) return reply(refuse(responseCodes.forbidden, denied));
     const { addressee } = this.service;

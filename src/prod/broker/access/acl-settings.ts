@@ -6,22 +6,29 @@ import { namesIn } from "../../base/read-file.ts";
 import { readWatched } from "../../base/watched-files.ts";
 import type { Environment } from "../../config/environment.ts";
 import type { ReaderOf } from "../../config/reader.ts";
-import { apachePath, type Rule, trueOrFalse } from "../../config/rules.ts";
+import { apachePath, type RulesOf, trueOrFalse } from "../../config/rules.ts";
 import { readAclFile } from "./acl-file.ts";
 import { confDirectory } from "./conf-directory.ts";
 
 export interface AclSettings {
   readonly file: string;
+  readonly areAdminsUnrestricted?: boolean;
   /** The file's contents at startup. It is a function, so that printing the settings shows no secrets. */
   readonly initial: () => Acl;
 }
 
-export const aclRules: { readonly aclEnable: Rule<boolean>; readonly aclFile: Rule<string> } = {
+interface Values {
+  readonly aclFile: string;
+  readonly aclAdminUnrestricted: boolean;
+}
+
+export const aclRules: RulesOf<Values & { readonly aclEnable: boolean }> = {
   aclEnable: trueOrFalse(false),
+  aclAdminUnrestricted: trueOrFalse(false),
   aclFile: apachePath("a file"),
 };
 
-type Config = ReaderOf<{ aclFile: string }>;
+type Config = ReaderOf<Values>;
 
 function locate(
   config: Config,
@@ -61,7 +68,7 @@ export function readAclSettings(
   if (file === undefined) return undefined;
   try {
     const acl = readWatched({ file }, () => readAclFile(file));
-    return { file, initial: () => acl };
+    return { file, areAdminsUnrestricted: config.get("aclAdminUnrestricted"), initial: () => acl };
   } catch (error) {
     if (!(error instanceof LogError)) throw error;
     config.problem(error.message);

@@ -10,9 +10,9 @@ export class WatchedAcl {
   readonly control: BrokerAcl;
   private readonly initial: Acl;
 
-  constructor({ initial }: AclSettings) {
+  constructor({ initial, areAdminsUnrestricted }: AclSettings) {
     this.initial = initial();
-    this.control = new BrokerAcl(this.initial, hmac);
+    this.control = new BrokerAcl(this.initial, hmac, areAdminsUnrestricted);
   }
 
   start(monitor: Monitor): void {

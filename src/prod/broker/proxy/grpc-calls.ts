@@ -65,14 +65,20 @@ export class GrpcCalls {
   /** @param run returns the parts of the response. They are produced lazily, as the client consumes them. */
   streaming<Request>(
     rule: CallRule,
-    run: (request: Request, client: string, language: string) => Promise<Iterable<object>>,
+    run: (
+      request: Request,
+      client: string,
+      language: string,
+      remainingMs: number,
+    ) => Promise<Iterable<object>>,
   ): Handler {
     return async (call: ServerWritableStream<Request, object>) => {
       this.track(call);
       try {
         this.admit(call, rule, call.request);
         const language = String(call.metadata.get("x-mq-language")[0] ?? "");
-        for (const part of await run(call.request, clientOf(call), language)) {
+        const remainingMs = Number(call.getDeadline()) - Date.now();
+        for (const part of await run(call.request, clientOf(call), language, remainingMs)) {
           if (call.destroyed) return;
           await written(call, part);
         }

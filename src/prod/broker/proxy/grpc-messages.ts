@@ -66,8 +66,17 @@ interface Receiver {
 }
 
 const pollMsMax = 30_000;
+/** For the response to reach the client. A message that is taken too late would stay invisible. */
+const deadlineMarginMs = 1_000;
 /** The values of `FilterType`. */
 const [byTag, bySql] = [1, 2];
+
+/** Go's simple consumer sends no timeout, and expresses its wait as the call's deadline. */
+export function pollMsOf(timeout: Time | null | undefined, remainingMs: number): number {
+  const wantedMs = !timeout && Number.isFinite(remainingMs) ? pollMsMax : msOf(timeout);
+  const allowedMs = Math.max(0, remainingMs / 2, remainingMs - deadlineMarginMs);
+  return Math.floor(Math.min(pollMsMax, wantedMs, allowedMs));
+}
 
 /** Delivers messages to gRPC consumers and handles their acknowledgements. */
 export class GrpcMessages {
@@ -81,13 +90,18 @@ export class GrpcMessages {
     this.routes = routes;
   }
 
-  /** @param client the id that the client reports. */
-  async receive(request: ReceiveRequest, client: string, language: string): Promise<Iterable<object>> {
+  /** @param client the id that the client reports. @param remainingMs until the call's deadline. */
+  async receive(
+    request: ReceiveRequest,
+    client: string,
+    language: string,
+    remainingMs: number,
+  ): Promise<Iterable<object>> {
     const { group, messageQueue, batchSize, longPollingTimeout, filterExpression, attemptId } = request;
     const { topic, broker } = messageQueue;
     const isRenewed = request.autoRenew === true;
     const invisibleMs = (isRenewed ? 0 : msOf(request.invisibleDuration)) || renewalPeriodMs;
-    const pollMs = Math.min(pollMsMax, msOf(longPollingTimeout));
+    const pollMs = pollMsOf(longPollingTimeout, remainingMs);
     const { type = byTag, expression = "*" } = filterExpression ?? {};
     if (type < 0 || type > bySql)
       return [{ status: refusal(codes.unsupported, "messages are filtered by tags or by SQL92") }];

@@ -61,6 +61,7 @@ export class GrpcProxyServer {
       this.monitor.isStarved,
       this.acl?.control,
       this.monitor.tasks,
+      settings.bodyBytesMax,
     );
     this.proxy.serveReport(() =>
       this.monitor.report("broker-proxy", { nameServers, unreachable: this.leaderProbes.unreachable }),

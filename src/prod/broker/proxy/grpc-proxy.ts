@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import { Server, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { BrokerAcl } from "../../../core/broker/access/acl.ts";
+import { defaultMessaging } from "../../../core/broker/messaging-settings.ts";
 import { permissions } from "../../../core/broker/protocol/codes.ts";
 import type { TaskHealth } from "../../../core/io/task-health.ts";
 import type { Permission } from "../../../core/io/wire.ts";
@@ -73,6 +74,7 @@ export class GrpcProxy {
     isStarved?: () => boolean,
     access?: BrokerAcl,
     tasks?: TaskHealth,
+    bodyBytesMax: number = defaultMessaging.bodyBytesMax,
   ) {
     const policy = { minVersion: "TLSv1.2", certificate: tls?.clientAuth ? "require" : "ignore" } as const;
     this.listener = new GrpcListener(this.server, {
@@ -86,7 +88,7 @@ export class GrpcProxy {
     this.routes = new BrokerRoutes(nameServers, tls);
     this.messages = new GrpcMessages(this.routes, tasks);
     this.transactions = new GrpcTransactions(this.routes, contained, tasks);
-    this.sends = new GrpcSends(this.routes, this.transactions);
+    this.sends = new GrpcSends(this.routes, this.transactions, bodyBytesMax);
   }
 
   /** @returns the port in use. @throws LogError unavailable when the port is taken. */
@@ -149,7 +151,9 @@ export class GrpcProxy {
         const own = new GrpcSettings(this.routes, callerFields(call.metadata, call.getPeer()));
         return async ({ settings }) => {
           if (settings?.publishing) transactions.announced(session, settings.publishing.topics);
-          return settings ? { status: ok, settings: await own.complete(settings) } : undefined;
+          return settings
+            ? { status: ok, settings: await own.complete(settings, sends.bodyBytesMax) }
+            : undefined;
         };
       }),
     };

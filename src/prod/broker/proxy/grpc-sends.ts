@@ -40,11 +40,13 @@ interface Sent {
 
 /** Forwards messages from gRPC producers to the leaders of broker groups. */
 export class GrpcSends {
+  readonly bodyBytesMax: number;
   private readonly routes: BrokerRoutes;
   private readonly transactions: GrpcTransactions;
   private sends = 0;
 
-  constructor(routes: BrokerRoutes, transactions: GrpcTransactions) {
+  constructor(routes: BrokerRoutes, transactions: GrpcTransactions, bodyBytesMax: number) {
+    this.bodyBytesMax = bodyBytesMax;
     this.transactions = transactions;
     this.routes = routes;
   }
@@ -57,7 +59,7 @@ export class GrpcSends {
     const prepared: Prepared[] = [];
     let bytes = 0;
     for (const message of messages) {
-      const send = prepare(message, requestBytesMax - bytes);
+      const send = prepare(message, this.bodyBytesMax, requestBytesMax - bytes);
       if ("code" in send) return { status: send, entries: messages.map(() => ({ status: send })) };
       bytes += send.body.length;
       prepared.push(send);
@@ -154,7 +156,7 @@ export class GrpcSends {
 }
 
 /** @returns the message in the broker's format, or the reason for rejecting it. */
-function prepare(message: ClientMessage, bytesLeft: number): Prepared | Status {
+function prepare(message: ClientMessage, bytesMax: number, bytesLeft: number): Prepared | Status {
   const { messageType } = message.systemProperties;
   if (messageType > messageTypes.transaction)
     return refusal(
@@ -163,10 +165,10 @@ function prepare(message: ClientMessage, bytesLeft: number): Prepared | Status {
     );
   const body = plainBody(message);
   if (body === "corrupt") return refusal(codes.badRequest, "the body is marked as gzip, but is not");
-  if (body === "too-large" || body.length > Math.min(bodyBytesMax, bytesLeft))
+  if (body === "too-large" || body.length > Math.min(bytesMax, bytesLeft))
     return refusal(
       codes.tooLarge,
-      `a message is limited to ${bodyBytesMax} bytes, and a request to ${requestBytesMax}`,
+      `a message is limited to ${bytesMax} bytes, and a request to ${requestBytesMax}`,
     );
   const properties = storedProperties(message);
   if (properties === undefined)

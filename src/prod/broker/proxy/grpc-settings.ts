@@ -4,7 +4,6 @@ import {
   type GroupSettings,
   type RetryPolicy,
 } from "../../../core/broker/consume/group-settings.ts";
-import { bodyBytesMax } from "../../../core/broker/limits.ts";
 import { defaultDelayLevelsMs } from "../../../core/broker/produce/delay.ts";
 import {
   defaultTopic,
@@ -52,7 +51,7 @@ export class GrpcSettings {
     this.caller = caller;
   }
 
-  async complete(settings: Settings): Promise<object> {
+  async complete(settings: Settings, bodyBytesMax: number): Promise<object> {
     const added = settings.publishing
       ? {
           backoffPolicy: {

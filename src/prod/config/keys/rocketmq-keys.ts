@@ -7,7 +7,7 @@ export const raftOnly: string =
   "Brokers replicate as a Raft group only. List the members in dLegerPeers, and set dLegerSelfId.";
 const noDiskLimit =
   "A broker deletes messages by age only. Set fileReservedTime and diskSpaceWarningLevelRatio.";
-const fixedLimits = "The proxy's limits are fixed. Remove this line, and set lower limits in the producers.";
+const fixedLimits = "This limit is fixed. Remove this line, and set a lower limit in the producers.";
 const product = "RocketMQ 5.3";
 const javaVariables = ["JAVA_OPT", "JAVA_OPT_EXT"];
 
@@ -19,14 +19,6 @@ const accessRestrictions: readonly Restriction[] = [
   restrict("tls.server.mode", ["disabled", "permissive"], pemFiles),
   restrict("tls.*", [], pemFiles),
   restrict("socksProxyConfig", ["{}"], "Connections to other servers are direct. Remove this line."),
-];
-
-const messageRestrictions: readonly Restriction[] = [
-  restrict(
-    "maxMessageSize",
-    ["4194304"],
-    "The size limit of a message is fixed at 4 MiB. Set a lower limit in the producers.",
-  ),
 ];
 
 /** Network tuning, metrics, and details of authentication that mean nothing while it is disabled. */
@@ -55,7 +47,6 @@ export const rocketmqBrokerKeys: KeyTable = {
   javaVariables,
   restricted: [
     ...accessRestrictions,
-    ...messageRestrictions,
     restrict("enableACL", ["false"], "This key is the proxy's. Set aclEnable instead."),
     restrict(
       "rejectPullConsumerEnable",
@@ -232,7 +223,6 @@ export const rocketmqProxyKeys: KeyTable = {
   isJson: true,
   restricted: [
     ...accessRestrictions,
-    ...messageRestrictions,
     restrict("tlsTestModeEnable", ["true"], pemFiles),
     restrict("tlsKeyPath tlsCertPath tlsKeyPassword", [], pemFiles),
     restrict("proxyMode", ["cluster"], "The proxy does not contain a broker. Start one with mqbroker."),

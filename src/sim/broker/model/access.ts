@@ -1,4 +1,5 @@
 import { requests } from "../../../core/broker/protocol/codes.ts";
+import { traceTopic } from "../workload/names.ts";
 import { type Frame, parse } from "./frames.ts";
 import type { Message } from "./messages.ts";
 
@@ -19,11 +20,11 @@ const isCopy = (topic: string): boolean => /^%(RETRY|DLQ)%/.test(topic);
 const copyOfOpenGroup = (topic: string): boolean => isCopy(topic) && !/^%\w+%(pull-b|a)$/.test(topic);
 
 export const rightsByAccount: ReadonlyMap<string, Rights> = new Map([
-  ["producer", { publishes: among("orders", "bulk"), reads: among("bulk"), joins: among() }],
+  ["producer", { publishes: among("orders", "bulk", traceTopic), reads: among("bulk"), joins: among() }],
   [
     "consumer",
     {
-      publishes: among("%RETRY%pull-b", "%RETRY%pop-a"),
+      publishes: among("%RETRY%pull-b", "%RETRY%pop-a", traceTopic),
       reads: among("quiet", "bulk", "%DLQ%failing", "%RETRY%pull-b", "%RETRY%pop-a"),
       joins: among("pull-b", "pop-a"),
       audits: "%DLQ%failing",
@@ -32,8 +33,8 @@ export const rightsByAccount: ReadonlyMap<string, Rights> = new Map([
   [
     "trusted",
     {
-      publishes: (topic) => (isCopy(topic) ? copyOfOpenGroup(topic) : topic !== "bulk"),
-      reads: (topic) => (isCopy(topic) ? copyOfOpenGroup(topic) : topic !== "bulk" && topic !== "order"),
+      publishes: (topic) => (isCopy(topic) ? copyOfOpenGroup(topic) : !among("bulk", traceTopic)(topic)),
+      reads: (topic) => (isCopy(topic) ? copyOfOpenGroup(topic) : !among("bulk", "order", traceTopic)(topic)),
       joins: (group) => group !== "pull-b" && group !== "a",
     },
   ],
@@ -123,6 +124,8 @@ export function allows(
     case requests.getBrokerRuntimeInfo:
       return true;
     case requests.createTopic:
+    case requests.createTopics:
+    case requests.queryConsumeQueue:
     case requests.deleteTopicInBroker:
     case requests.createConsumerGroup:
       return false;

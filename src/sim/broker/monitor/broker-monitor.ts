@@ -9,7 +9,7 @@ import { carryingFormatVersion, indexedBrokerFormatVersion } from "../../../core
 import { aboutGroup, groupName } from "../describe.ts";
 import { type Command, plainTopic, topicExtras } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
-import type { Frame } from "../model/frames.ts";
+import { type Fields, type Frame, parse } from "../model/frames.ts";
 import { query } from "../model/queries.ts";
 import { type Expected, forbidden, notServing, success } from "../model/responses.ts";
 import { expectDenial, withinOrigins } from "./access.ts";
@@ -22,7 +22,7 @@ import { IndexModel } from "./index-model.ts";
 import { type Expectation, MonitoredLink, type RequestObserver, type ServerModel } from "./link.ts";
 import { type AppendResult, LogTap, type Write } from "./log-tap.ts";
 import { PopModel } from "./pops.ts";
-import { expectIndexed, expectPull, expectSearch, expectView } from "./reads.ts";
+import { expectIndexed, expectPull, expectQueueEntries, expectSearch, expectView } from "./reads.ts";
 import { RegistrationModel } from "./registrations.ts";
 import { ReplicaModel } from "./replica.ts";
 import { ReplyModel } from "./replies.ts";
@@ -389,10 +389,28 @@ export class BrokerMonitor implements ServerModel {
       this.fail("broker-entry", about, `the request's entry (${write.commands()[0]?.kind}) is not appended`);
   }
 
-  private write(command: Command): Write {
-    const write = { commands: () => [command] };
+  private write(...commands: readonly Command[]): Write {
+    const write = { commands: () => commands };
     this.log.immediate.push(write);
     return write;
+  }
+
+  private expectTopics(updates: readonly Fields[]): Expectation {
+    const state = this.context.state();
+    const topics = updates.map(
+      ({ topic = "", readQueueNums = "8", writeQueueNums = "8", perm = "6", ...rest }) => ({
+        name: topic,
+        readQueues: Number(readQueueNums),
+        writeQueues: Number(writeQueueNums),
+        permission: Number(perm),
+        ...topicExtras(state.topics.get(topic), rest),
+      }),
+    );
+    if (state.format === 1 && topics.some((topic) => "order" in topic || "attributes" in topic))
+      return notServing;
+    return topics.every(({ name }) => state.admitsTopic(name))
+      ? afterWrite(this.write(...topics.map((topic) => ({ kind: "topic", topic }) as const)))
+      : forbidden;
   }
 
   /** Delivery rates are not modelled: a monitor cannot see the responses that a closed connection drops. */
@@ -427,10 +445,12 @@ export class BrokerMonitor implements ServerModel {
     }
     if (producerRequests.includes(code))
       forwarding.executes(context, link, request, this.options.group()?.term ?? 0);
-    const denial = expectDenial(context, request, !this.refusesAll(code));
+    const isApplied = Number(fields["offset"]) <= context.history.base + context.applied();
+    const isServed = !this.refusesAll(code) || (code === requests.viewMessageById && isApplied);
+    const denial = expectDenial(context, request, isServed);
     // A denial that follows from a read comes after the checks of the consumer group.
     if (denial !== undefined) return ("check" in denial && consumers.expect(link, request)) || denial;
-    if (this.refusesAll(code)) return notServing;
+    if (!isServed) return notServing;
     const ofConsumers = consumers.expect(link, request);
     if (ofConsumers !== undefined) return ofConsumers;
     switch (code) {
@@ -463,6 +483,8 @@ export class BrokerMonitor implements ServerModel {
         return expectIndexed(context, this.query(request) ?? { code: 3 });
       case requests.viewMessageById:
         return expectView(context, Number(fields["offset"]));
+      case requests.queryConsumeQueue:
+        return expectQueueEntries(context, fields);
       case requests.queryMessage:
         return expectSearch(context, fields);
       case requests.popMessage:
@@ -481,20 +503,17 @@ export class BrokerMonitor implements ServerModel {
         };
         return afterWrite(this.write({ kind: "receipt", receipt }), receiptResponse);
       }
-      case requests.createTopic: {
-        const { readQueueNums = "8", writeQueueNums = "8", perm = "6" } = fields;
-        const created = {
-          name: topic,
-          readQueues: Number(readQueueNums),
-          writeQueues: Number(writeQueueNums),
-          permission: Number(perm),
-          ...topicExtras(context.state().topics.get(topic), fields),
-        };
-        if (context.state().format === 1 && ("order" in created || "attributes" in created))
-          return notServing;
-        return context.state().admitsTopic(topic)
-          ? afterWrite(this.write({ kind: "topic", topic: created }))
-          : forbidden;
+      case requests.createTopic:
+        return this.expectTopics([fields]);
+      case requests.createTopics: {
+        const { topicConfigList } = parse<{ topicConfigList: readonly Fields[] }>(request.body);
+        return this.expectTopics(
+          topicConfigList.map(({ topicName = "", order, ...rest }) => ({
+            ...rest,
+            topic: topicName,
+            order: `${order}`,
+          })),
+        );
       }
       case requests.deleteTopicInBroker:
         return topic === "TBW102"

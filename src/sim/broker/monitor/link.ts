@@ -70,6 +70,7 @@ const idleTicksMax = 5;
 const fullBufferTime = 20 * millisecond;
 const adminRequests: readonly number[] = [
   requests.createTopic,
+  requests.createTopics,
   requests.deleteTopicInBroker,
   requests.createConsumerGroup,
   requests.createConsumerGroups,

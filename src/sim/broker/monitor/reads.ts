@@ -1,7 +1,7 @@
 import { mebibyte, millisecond } from "../../../core/base/units.ts";
 import { codeName } from "../describe.ts";
 import { difference } from "../model/difference.ts";
-import type { Fields, Frame } from "../model/frames.ts";
+import { type Fields, type Frame, parse } from "../model/frames.ts";
 import {
   countThatFits,
   forPull,
@@ -189,6 +189,29 @@ export function expectView(context: MonitorContext, commitLogOffset: number): Pe
       )
         return checkGenuine(context, response);
       return mismatch(response, { code: 0, messages: [forRemoting({ ...message, queueOffset })] });
+    },
+    mayWait: () => log.reads > 0,
+  };
+}
+
+/** A listing of a queue may end early, at a limit of size. */
+export function expectQueueEntries(
+  context: MonitorContext,
+  { topic = "", queueId, index, count }: Fields,
+): Expectation {
+  const { log } = context;
+  const { failures } = log;
+  if (!context.state().topics.has(topic)) return noTopic;
+  const { first, all } = context.state().queue(topic, Number(queueId));
+  const entries = Number(index) < first ? [] : all.slice(Number(index), Number(index) + Number(count));
+  const offsets = entries.map(({ message }) => message.commitLogOffset);
+  return {
+    check: (response) => {
+      if (log.isIndexFailure(failures, response)) return undefined;
+      if (response.code !== 0) return mismatch(response, { code: 0 });
+      const { queueData } = parse<{ queueData: readonly { physicOffset: number }[] }>(response.body);
+      const listed = queueData.map(({ physicOffset }) => physicOffset);
+      return difference("entries", listed, offsets.slice(0, Math.max(1, listed.length)));
     },
     mayWait: () => log.reads > 0,
   };

@@ -80,6 +80,7 @@ export class SendModel {
     const [state, now, named] = [context.state(), context.nowMs(), field("b")];
     const known = state.topics.get(named);
     const isRetry = named.startsWith(retryPrefix);
+    if (body.length > context.messaging.bodyBytesMax) return illegal;
     if (context.isDiskShort()) return { code: 14 };
     if (named === "TBW102") return illegal;
     if (known !== undefined && (known.permission & 2) === 0) return forbidden;

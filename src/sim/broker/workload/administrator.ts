@@ -1,5 +1,6 @@
 import type { Task } from "../../../core/base/task.ts";
 import { requests } from "../../../core/broker/protocol/codes.ts";
+import { json } from "../model/frames.ts";
 import { readMessages } from "../model/messages.ts";
 import type { BrokerClient, Request } from "./client.ts";
 import { anyGroup, anyTopic, copyTopic, mainTopic, passingTopics } from "./names.ts";
@@ -25,6 +26,19 @@ export class Administrator {
     const { dice } = this.client;
     const topic = dice.oneIn(4) ? dice.pick([copyTopic(dice), "TBW102"]) : dice.pick(passingTopics);
     if (dice.oneIn(2) || topic === "TBW102") return { code: requests.deleteTopicInBroker, fields: { topic } };
+    if (dice.oneIn(5)) {
+      const config = {
+        readQueueNums: 1 + dice.below(4),
+        writeQueueNums: 1 + dice.below(4),
+        perm: 6,
+        order: dice.oneIn(4),
+      };
+      const topicConfigList = [topic, dice.pick(passingTopics)].map((topicName) => ({
+        topicName,
+        ...config,
+      }));
+      return { code: requests.createTopics, body: json({ topicConfigList }) };
+    }
     const count = () => dice.pick([1, 2, 3, 4, undefined]);
     const fields = dice.oneIn(4)
       ? { topic: mainTopic, readQueueNums: dice.pick([3, 4, 4, 5]), writeQueueNums: dice.pick([3, 4, 4]) }
@@ -60,6 +74,7 @@ export class Administrator {
       { code: requests.getMinOffset, fields: { topic, queueId } },
       { code: requests.getEarliestStoreTime, fields: { topic, queueId } },
       { code: requests.searchOffsetByTime, fields: { topic, queueId, timestamp: this.time() } },
+      { code: requests.queryConsumeQueue, fields: { topic, queueId, index: dice.below(20), count: 3 } },
       { code: requests.getTopicStats, fields: { topic } },
       { code: requests.viewStatistics, fields: { statsName: "TOPIC_PUT_NUMS", statsKey: topic } },
       { code: requests.getTopicConfig, fields: { topic } },
@@ -95,7 +110,9 @@ export class Administrator {
         code: requests.sendMessageBack,
         fields: { group: "pull-b", offset },
       }));
-    const { body } = yield* client.send({ code: requests.viewMessageById, fields: { offset } });
+    const view = { code: requests.viewMessageById, fields: { offset } };
+    if (dice.oneIn(2)) client.fork(client.call(dice.pick(client.brokers), view));
+    const { body } = yield* client.send(view);
     const [message] = readMessages(body);
     if (message === undefined) return;
     const { topic, queue: queueId, storedAt } = message;

@@ -6,6 +6,7 @@ export const mainTopic = "orders";
 export const bulkTopic = "bulk";
 export const quietTopic = "quiet";
 export const paymentsTopic = "payments";
+export const traceTopic = "RMQ_SYS_TRACE_TOPIC";
 export const replyTopic = "cluster_REPLY_TOPIC";
 /** Topics that come and go. Their names are a prefix and a suffix of another topic's, and the name of a group. */
 export const passingTopics = ["order", "ders", "pull-a"] as const;

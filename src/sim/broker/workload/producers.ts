@@ -7,7 +7,7 @@ import { u16, u32 } from "../model/frames.ts";
 import { type Properties, propertiesBytesMax, propertiesText } from "../model/messages.ts";
 import { longSendNames } from "../monitor/sends.ts";
 import type { BrokerClient, Request } from "./client.ts";
-import { anyGroup, bulkTopic, mainTopic, passingTopics, quietTopic, tags } from "./names.ts";
+import { anyGroup, bulkTopic, mainTopic, passingTopics, quietTopic, tags, traceTopic } from "./names.ts";
 
 export const batchPart = (flag: number, body: Uint8Array, properties: Uint8Array): Uint8Array =>
   concatBytes([new Uint8Array(12), u32(flag), u32(body.length), body, u16(properties.length), properties]);
@@ -25,6 +25,15 @@ export class Producer {
     const { client } = this;
     for (let task = 0; task < 3; task++) client.repeat(220, () => this.sendSmall());
     client.repeat(2_500, () => this.sendLarge());
+    if (client.clients.setup.hasAcl) client.repeat(2_500, () => this.useTraceTopic());
+  }
+
+  /** The topic does not exist, which a broker reveals only to an account that has the permission. */
+  private useTraceTopic(): Task<unknown> {
+    const { client } = this;
+    const AccessKey = client.dice.pick(["producer", "consumer", "trusted"]);
+    const code = client.dice.pick([requests.sendMessage, requests.getTopicStats]);
+    return client.send({ code, fields: { topic: traceTopic, AccessKey } });
   }
 
   sendBacklog(): void {
