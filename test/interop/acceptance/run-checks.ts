@@ -4,10 +4,9 @@ import * as path from "node:path";
 import * as readline from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "chai";
-import { shortLivedJvm } from "#bench/support/java";
 import { spawnOwned, stopOwned } from "#bench/support/processes";
 import type { TestEnsemble } from "../../e2e/support/ensemble.ts";
-import { requireJava } from "../support/java.ts";
+import { java, type Toolchain } from "./toolchains.ts";
 
 export interface Outcomes {
   readonly passed: string[];
@@ -23,15 +22,15 @@ type Actions = { readonly [name: string]: (argument: string) => Promise<unknown>
 
 /** One acceptance program. Create it in a `describe`: it adds the hooks that build the program and clean up after it. */
 export class AcceptanceProgram {
-  /** A temporary directory, which is also the JVM's home directory. */
+  /** A temporary directory, which is also the program's home directory. */
   directory = "";
-  private readonly classPath: () => string;
+  private readonly build: ReturnType<Toolchain>;
   private readonly outcomes: Outcomes = { passed: [], failed: new Map(), skipped: [], log: "" };
   private child: ReturnType<typeof spawnOwned> | undefined;
 
   /** @param name its folder. */
-  constructor(name: string) {
-    this.classPath = requireJava(`test/interop/acceptance/${name}`, ["test/interop/acceptance/Harness.java"]);
+  constructor(name: string, toolchain: Toolchain = java) {
+    this.build = toolchain(name);
     before(() => {
       this.directory = fs.mkdtempSync(path.join(os.tmpdir(), `quorumlog-${name}-`));
     });
@@ -41,17 +40,11 @@ export class AcceptanceProgram {
     });
   }
 
-  /** Runs the JVM to its end, and records the outcome of each check. */
+  /** Runs the program to its end, and records the outcome of each check. */
   async run(args: readonly string[], actions: Actions = {}): Promise<void> {
     const { outcomes } = this;
-    const options = [
-      "-Xmx512m",
-      ...shortLivedJvm,
-      "-Dfile.encoding=UTF-8",
-      `-Duser.home=${this.directory}`,
-      "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
-    ];
-    const child = spawnOwned("java", [...options, "-cp", this.classPath(), ...args], "pipe");
+    const [program = "", ...options] = await this.build(this.directory);
+    const child = spawnOwned(program, [...options, ...args], "pipe", { HOME: this.directory });
     this.child = child;
     const closed = new Promise((resolve) => child.once("close", resolve));
     child.stderr?.on("data", (bytes: Buffer) => {
@@ -70,7 +63,7 @@ export class AcceptanceProgram {
       await perform(argument);
       child.stdin?.write("done\n");
     }
-    expect(await closed, `the exit code of the JVM\n${outcomes.log}`).to.equal(0);
+    expect(await closed, `the exit code of the program\n${outcomes.log}`).to.equal(0);
   }
 
   /**
