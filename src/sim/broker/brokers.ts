@@ -74,6 +74,7 @@ export class BrokerGroups implements SimService {
       accidents: new IndexAccidents(world),
       upgrade,
       forwarding: new ForwardingModel(),
+      isFinished: () => this.clients.isFinished,
       brokers: new Map(),
       nameServers: new Map(),
     };

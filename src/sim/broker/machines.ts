@@ -43,6 +43,8 @@ export interface BrokerRun {
   readonly forwarding: ForwardingModel;
   readonly accidents: IndexAccidents;
   readonly upgrade: RollingUpgrade | undefined;
+  /** Whether the faults have ended. */
+  isFinished(): boolean;
   /** The monitor of each machine's latest process. */
   readonly brokers: Map<string, BrokerMonitor>;
   readonly nameServers: Map<string, NameServerMonitor>;
@@ -58,6 +60,7 @@ export function brokerRole({
   upgrade,
   forwarding,
   brokers,
+  isFinished,
 }: BrokerRun): Role {
   const dice = worldDice(world, "ports");
   const { diskLimitAt = Number.POSITIVE_INFINITY } = setup;
@@ -68,7 +71,7 @@ export function brokerRole({
       const last = brokers.get(spec.node)?.replica;
       accidents.beforeStart(spec.node, last);
       const fast = fastClock(ports.clock, setup.speed, world);
-      const isClockWrong = (): boolean => world.now() % (3 * second) >= 2.75 * second;
+      const isClockWrong = (): boolean => !isFinished() && world.now() % (3 * second) >= 2.75 * second;
       const clock = { ...fast, wall: () => fast.wall() + (isClockWrong() ? setup.clockError : 0) };
       const shared = {
         address: servicePort(spec.address, brokerPort),
