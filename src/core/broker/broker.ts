@@ -372,7 +372,8 @@ export class Broker {
   private handle(connection: WireConnection, origin: Origin, request: RemotingCommand, reply: Reply): void {
     if (forwardedCodes.has(request.code)) {
       // Only our own clients name a group by its id.
-      this.producers.sent(connection, request.fields[groupIdFields.id] === undefined);
+      if (request.code !== requests.deleteTopicInBroker)
+        this.producers.sent(connection, request.fields[groupIdFields.id] === undefined);
       if (this.forwarder.isBypassed) return this.serve(connection, request, reply);
       return this.forwarder.submit(connection.remote, origin, request, reply);
     }

@@ -114,6 +114,21 @@ describe("forwarding between brokers with TLS and access control @slow", functio
     expect((await send(producer, address, "orders", "x".repeat(4_000_000))).code).to.equal(0);
   });
 
+  it("deletes a topic through a follower, for an admin only", async () => {
+    const leader = await findLeader();
+    const { address } = members.find((member) => member !== leader);
+    await send(connect("admin", "operator"), address, "unwanted", "x");
+    const remove = async (role: string, account: string) => {
+      const { code } = await connect(role, account).send(address, requests.deleteTopicInBroker, {
+        topic: "unwanted",
+      });
+      return [code, leader.server.service.state.topics.has("unwanted")];
+    };
+    expect(await remove("append", "operator")).to.deep.equal([16, true]);
+    expect(await remove("admin", "producer")).to.deep.equal([16, true]);
+    expect(await remove("admin", "operator")).to.deep.equal([0, false]);
+  });
+
   it("ends the waiting pull of an account that is removed, and no other", async () => {
     const { address } = await findLeader();
     const [removed, kept] = [connect("admin", "former"), connect("admin", "operator")];

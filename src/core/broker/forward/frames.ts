@@ -18,6 +18,8 @@ export const forwardedCodes: ReadonlySet<number> = new Set([
   requests.sendMessageV2,
   requests.sendBatch,
   requests.endTransaction,
+  // Apache's admin API sends it to every member, and stops at the first refusal.
+  requests.deleteTopicInBroker,
 ]);
 
 /** Our own field in a response that came from another broker. It notifies a client that its route is out of date. */

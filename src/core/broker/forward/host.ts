@@ -27,7 +27,7 @@ const unreadable = refuse(
 
 /**
  * Executes a request as if its client had connected to this broker, so that the same code checks its account and
- * address. Its role was checked by the broker that saw its certificate.
+ * address. Its role was checked by the broker that saw its certificate, and `accept` serves only `forwardedCodes`.
  */
 export function executeAsClient(
   host: ForwardingHost,
@@ -41,7 +41,7 @@ export function executeAsClient(
       return true;
     },
     close: () => respond(encodeResponse(0, unreadable)),
-    refusal: (needs) => (needs === "append" ? undefined : "only a producer's requests are forwarded"),
+    refusal: () => undefined,
     report: (error) => host.report(error),
     queuedBytes: () => 0,
     pause: () => undefined,

@@ -17,7 +17,7 @@ import { ClientModel } from "./clients.ts";
 import { ConsumerModel } from "./consumers.ts";
 import { afterWrite, type MonitorContext, receiptResponse } from "./context.ts";
 import { expectFilterCheck } from "./filters.ts";
-import { type ForwardingModel, producerRequests } from "./forwarding.ts";
+import { type ForwardingModel, forwardedRequests } from "./forwarding.ts";
 import { IndexModel } from "./index-model.ts";
 import { type Expectation, MonitoredLink, type RequestObserver, type ServerModel } from "./link.ts";
 import { type AppendResult, LogTap, type Write } from "./log-tap.ts";
@@ -372,7 +372,7 @@ export class BrokerMonitor implements ServerModel {
   }
 
   diverts(link: MonitoredLink, { code }: Frame): boolean {
-    return !link.isForwarded && producerRequests.includes(code) && !this.service.broker.forwarder.isBypassed;
+    return !link.isForwarded && forwardedRequests.includes(code) && !this.service.broker.forwarder.isBypassed;
   }
 
   refusesSends(): boolean {
@@ -443,7 +443,7 @@ export class BrokerMonitor implements ServerModel {
       this.diverted.add(request);
       return expectDenial(context, request, false) ?? forwarding.divert(context, link, request);
     }
-    if (producerRequests.includes(code))
+    if (forwardedRequests.includes(code))
       forwarding.executes(context, link, request, this.options.group()?.term ?? 0);
     const isApplied = Number(fields["offset"]) <= context.history.base + context.applied();
     const isServed = !this.refusesAll(code) || (code === requests.viewMessageById && isApplied);

@@ -7,11 +7,12 @@ import { mismatch, notServing, outcomeUnknown } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
 import type { MonitoredLink, Pending } from "./link.ts";
 
-export const producerRequests: readonly number[] = [
+export const forwardedRequests: readonly number[] = [
   requests.sendMessage,
   requests.sendMessageV2,
   requests.sendBatch,
   requests.endTransaction,
+  requests.deleteTopicInBroker,
 ];
 
 interface Diverted {

@@ -17,7 +17,11 @@ export class Administrator {
 
   start(): void {
     const { client } = this;
-    client.repeat(600, () => client.send(this.change()));
+    client.repeat(600, () =>
+      client.dice.oneIn(4)
+        ? client.call(client.dice.pick(client.brokers), this.change())
+        : client.send(this.change()),
+    );
     client.repeat(80, () => client.send(this.query()));
     client.repeat(300, () => this.lookUp());
   }
