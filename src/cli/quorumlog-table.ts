@@ -100,16 +100,30 @@ const commands: readonly Command[] = [
     syntax: async () => (await import("./start/certs.ts")).certsProgram(),
   },
   {
+    name: "backup",
+    section: operate,
+    summary: "back up a running service to a directory, or verify a backup",
+    load: async () => (await import("./backup/backup.ts")).backupCommand,
+    syntax: async () => (await import("./backup/backup.ts")).backupProgram(),
+  },
+  {
+    name: "restore",
+    section: operate,
+    summary: "restore a backup into an empty directory or cluster",
+    load: async () => (await import("./backup/restore.ts")).restoreCommand,
+    syntax: async () => (await import("./backup/restore.ts")).restoreProgram(),
+  },
+  {
     name: "dump",
     section: operate,
-    summary: "read the log from a node's directory, or back it up",
+    summary: "read the log from a node's directory, or copy it",
     load: async () => (await import("./log/dump.ts")).dumpCommand,
     syntax: async () => (await import("./log/dump.ts")).dumpProgram(),
   },
   {
     name: "recover",
     section: operate,
-    summary: "create a new group from one surviving node or from a backup",
+    summary: "create a new group from one surviving node",
     load: async () => (await import("./recover/recover.ts")).recoverCommand,
     syntax: async () => (await import("./recover/recover.ts")).recoverProgram(),
   },
@@ -152,15 +166,8 @@ const commands: readonly Command[] = [
   },
 ];
 
-/** The names that other tools use for these commands. */
-const aliases: ReadonlyMap<string, string> = new Map([
-  ["backup", "quorumlog dump --out"],
-  ["restore", "quorumlog recover --from"],
-]);
-
-/** Recognises aliases, and `log` subcommands typed without the word `log`. */
+/** Recognises `log` subcommands typed without the word `log`. */
 async function guess(word: string): Promise<string | undefined> {
-  if (aliases.has(word)) return aliases.get(word);
   const { logCommands } = await import("./log/log-options.ts");
   const near = nearest(word, [...logCommands, ...commands.map(({ name }) => name)]);
   return logCommands.some((name) => name === near) ? `quorumlog log ${near}` : undefined;

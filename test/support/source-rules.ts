@@ -31,6 +31,7 @@ const prodLayers = [
   "ledger",
   "stream",
   "broker",
+  "backup",
 ];
 /** The same for `src/cli`. */
 const cliLayers = [
@@ -44,6 +45,7 @@ const cliLayers = [
   "runner",
   "mq",
   "client",
+  "backup",
   "status",
   "dev",
   "dlog",
@@ -116,6 +118,13 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/core/io/",
     "src/core/storage/",
     "src/core/wire/",
+  ],
+  "src/core/backup/": [
+    "src/core/backup/",
+    "src/core/base/",
+    "src/core/io/",
+    "src/core/ledger/",
+    "src/core/stream/",
   ],
   "src/core/client/": ["src/core/client/", "src/core/base/", "src/core/io/", "src/core/commitlog/"],
   "src/core/node/": ["src/core/"],

@@ -3,6 +3,7 @@ import type { Task } from "../../core/base/task.ts";
 import { mebibyte } from "../../core/base/units.ts";
 import type { LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerIdMax } from "../../core/ledger/metadata/ledger-path.ts";
+import { refuseUnfinishedRestore } from "../../core/ledger/metadata/restore-marker.ts";
 import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
 import { zkTimeoutMs } from "../../prod/base/defaults.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
@@ -142,7 +143,10 @@ async function withClient(values: Values, work: (client: LedgerClient) => Promis
 }
 
 function withTools<T>({ metadata, root }: Values, work: (tools: LedgerTools) => Promise<T>): Promise<T> {
-  return LedgerTools.use({ zkServers: metadata, ledgersRoot: root, zkTimeoutMs }, work);
+  return LedgerTools.use({ zkServers: metadata, ledgersRoot: root, zkTimeoutMs }, async (tools) => {
+    await tools.run(refuseUnfinishedRestore(tools.store.port, root));
+    return await work(tools);
+  });
 }
 
 async function create(run: ClientRun, source: AppendSource, values: CreateValues): Promise<void> {

@@ -55,6 +55,7 @@ export async function ensureNamespace(
   metadata: Metadata,
   { servers, path }: NamespaceUri,
   ledgers: { readonly servers: string; readonly root: string },
+  settings: Partial<Binding> = {},
 ): Promise<boolean> {
   const bound = await promisedTask(findBinding(metadata, path));
   if (bound !== undefined) {
@@ -69,10 +70,11 @@ export async function ensureNamespace(
       );
   }
   const binding: Binding = {
-    bkZkServers: ledgers.servers,
-    bkLedgersPath: ledgers.root,
     sanityCheckTxid: true,
     encodeRegionId: false,
+    ...settings,
+    bkZkServers: ledgers.servers,
+    bkLedgersPath: ledgers.root,
     bkZkServersForReader: ledgers.servers,
     dlZkServersForWriter: servers,
     dlZkServersForReader: servers,

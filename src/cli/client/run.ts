@@ -124,7 +124,7 @@ function accepts(address: string, signal: AbortSignal): Promise<boolean> {
 
 /** Runs the action of a client command, and reports its errors. @returns the exit code. */
 export async function runClient(command: Command, work: (run: ClientRun) => Promise<void>): Promise<number> {
-  const name = `${command.parent?.name()} ${command.name()}`;
+  const name = `${command.parent?.name() ?? ""} ${command.name()}`.trim();
   const abort = new AbortController();
   // Each request in flight listens for Ctrl-C.
   setMaxListeners(0, abort.signal);

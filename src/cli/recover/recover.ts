@@ -3,6 +3,7 @@ import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
+import { logSourceOf } from "../../prod/copy/copy-log.ts";
 import {
   finishInterrupted,
   makeNewGroup,
@@ -116,7 +117,7 @@ async function recover(values: Values, open: ReadableLog[]): Promise<number> {
   if (!yes && !(await confirm("Continue?", "--yes"))) return exitCodes.failed;
   const former = await withSlowNotice(
     () => "copying the log; this may take a while",
-    () => makeNewGroup(own.log, plan),
+    () => makeNewGroup(logSourceOf(own.log, last), plan),
   );
   await write(outcomeText(plan, former));
   return exitCodes.ok;

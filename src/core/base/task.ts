@@ -66,6 +66,30 @@ export function* forEachConcurrently<T>(
   }
 }
 
+/** Like `forEachConcurrently`, for tasks of unequal length: the next one starts as soon as any has ended. */
+export function forEachInPool<T>(
+  items: readonly T[],
+  width: number,
+  task: (item: T) => Task<void>,
+): Task<void> {
+  let next = 0;
+  return forEachConcurrently(items.slice(0, width), width, function* () {
+    try {
+      while (next < items.length) yield* task(items[next++] as T);
+    } finally {
+      next = items.length;
+    }
+  });
+}
+
+/** For a parameter that expects a task for each item, where there is nothing to wait for. */
+export function withoutWaiting<T>(visit: (item: T) => unknown): (item: T) => Task<void> {
+  // biome-ignore lint/correctness/useYield: it only has the shape of a task
+  return function* (item) {
+    visit(item);
+  };
+}
+
 /** Runs a task in which any exception is a bug. */
 export function runSteps(steps: Task<unknown>, done?: () => void): void {
   runTask(steps, (error) => {

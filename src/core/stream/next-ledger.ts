@@ -1,6 +1,7 @@
 import { type Task, wait } from "../base/task.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
 import { LedgerFault } from "../ledger/fault.ts";
+import type { LedgerMetadata } from "../ledger/metadata/ledger-metadata.ts";
 import { createLedger, type StreamConfig, type StreamPorts } from "./stream-ports.ts";
 import type { StreamCounters, StreamSegments } from "./stream-store.ts";
 
@@ -74,6 +75,12 @@ export function* otherOwnerOf(
 }
 
 function* ownerOf({ ledgers }: StreamPorts, ledgerId: bigint): Task<string | undefined> {
-  const owner = (yield* ledgers.metadataOf(ledgerId))?.customMetadata.get(ownerKey);
+  const metadata = yield* ledgers.metadataOf(ledgerId);
+  return metadata && streamOfLedger(metadata);
+}
+
+/** The root znode of the stream that a ledger was created for. Apache's writers do not record it. */
+export function streamOfLedger({ customMetadata }: LedgerMetadata): string | undefined {
+  const owner = customMetadata.get(ownerKey);
   return owner === undefined ? undefined : new TextDecoder().decode(owner);
 }

@@ -29,6 +29,8 @@ import { checkNewName, partition } from "./stream-name.ts";
 const listBatchMax = 128;
 /** How many segments `read` reads concurrently. A takeover waits for all, and there may be thousands. */
 const segmentReadsMax = 32;
+/** So many fit into one transaction, even under the longest name. */
+const segmentWritesMax = 32;
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -145,6 +147,38 @@ export class StreamStore {
       if (!isMetadataFault(fault, "node-exists")) throw fault;
       return false;
     }
+  }
+
+  /** Creates a stream from a backup. It is safe to repeat until the stream is used. */
+  restore(
+    stream: string,
+    { lastSegment, lastTxid }: { readonly lastSegment: number; readonly lastTxid: bigint },
+    segments: readonly Segment[],
+  ): Task<void> {
+    const store = this;
+    const { metadata } = this;
+    const base = this.pathOf(stream);
+    return withRetries(metadata, function* () {
+      yield* store.createOnce(stream, "");
+      yield* store.multi([
+        { type: "set", path: `${base}/ledgers`, data: text(lastSegment), version: anyVersion },
+        { type: "set", path: `${base}/maxtxid`, data: text(lastTxid), version: anyVersion },
+      ]);
+      const existing = new Set(
+        yield* wait<readonly string[]>((done) => metadata.children(`${base}/ledgers`, done)),
+      );
+      const creations = segments
+        .filter((segment) => !existing.has(segmentName(segment)))
+        .map(
+          (segment): MetadataOperation => ({
+            type: "create",
+            path: `${base}/ledgers/${segmentName(segment)}`,
+            data: text(encodeSegment(segment)),
+            kind: "persistent",
+          }),
+        );
+      while (creations.length > 0) yield* store.multi(creations.splice(0, segmentWritesMax));
+    });
   }
 
   /** Whether a writer holds the stream's lock, or waits for it. */
@@ -366,7 +400,7 @@ export class StreamStore {
    * @returns the segment counter's version.
    * @throws MetadataFault bad-version if the stream has been deleted and created again.
    */
-  private *checkNotReplaced(stream: string, { createdIn }: StreamCounters["segments"]): Task<number> {
+  *checkNotReplaced(stream: string, { createdIn }: StreamCounters["segments"]): Task<number> {
     const path = `${this.pathOf(stream)}/ledgers`;
     yield* this.sync();
     const { stat } = yield* this.retried<Znode>((done) => this.metadata.get(path, done));

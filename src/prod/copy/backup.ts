@@ -1,5 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
-import { copyLog } from "./copy-log.ts";
+import { copyLog, logSourceOf } from "./copy-log.ts";
 import { findLog } from "./find-log.ts";
 import { openToRead, type ReadableLog, readAttemptsMax } from "./open-to-read.ts";
 import { locationFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
@@ -21,10 +21,20 @@ export interface Backup {
 export async function makeBackup(from: string, to: string): Promise<Backup> {
   if (findLog(to) !== undefined)
     throw new LogError("wrong-directory", `${to} already has a log: use a new directory for each backup`);
+  return await withIntactLog(from, (log) => copyOf(log, to));
+}
+
+/** Opens the log of a node that may be running, and repeats `copy` if the node trims it meanwhile. */
+export async function withIntactLog<T>(from: string, copy: (log: ReadableLog) => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     const log = await openToRead(from, "running");
     try {
-      return await copyOf(log, to);
+      const [corruptRange] = log.recovered.damage;
+      if (corruptRange !== undefined) {
+        const text = `entries ${corruptRange.first} to ${corruptRange.last} cannot be read: back up another node`;
+        throw new LogError("damaged", text, { retry: "never" });
+      }
+      return await copy(log);
     } catch (error) {
       // The node may have trimmed entries that we had yet to copy. The next attempt starts after them.
       const mayBeTrimmed = error instanceof LogError && ["damaged", "bad-configuration"].includes(error.code);
@@ -37,15 +47,10 @@ export async function makeBackup(from: string, to: string): Promise<Backup> {
 
 async function copyOf(log: ReadableLog, to: string): Promise<Backup> {
   const { group, cluster, node, voters } = log.identity;
-  const { start, end, damage } = log.recovered;
-  const [corruptRange] = damage;
-  if (corruptRange !== undefined) {
-    const text = `entries ${corruptRange.first} to ${corruptRange.last} cannot be read: back up another node`;
-    throw new LogError("damaged", text, { retry: "never" });
-  }
+  const { start, end } = log.recovered;
   const location = locationFor(to, log.location);
   removeUnfinished(location);
-  await copyLog(log, {
+  await copyLog(logSourceOf(log, end.index), {
     root: location.root,
     name: unfinishedName(location),
     identity: { cluster, node, voters, stage: "wiped" },

@@ -1,11 +1,12 @@
 import { randomBytes } from "node:crypto";
-import { type EntryContent, encodeEntries } from "../../core/base/entry.ts";
+import { type Entry, type EntryContent, encodeEntries, type LogEnd } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { type GroupState, readSnapshot } from "../../core/commitlog/log-snapshot.ts";
 import { type Member, membersOf } from "../../core/raft/members.ts";
 import type { Identity } from "../../core/storage/format/identity.ts";
-import type { SnapshotFile } from "../../core/storage/snapshot-files.ts";
+import type { StateHeader } from "../../core/storage/state-file.ts";
 import { promisedTask } from "../base/promised.ts";
+import type { LogLocation } from "./find-log.ts";
 import { LogBuilder } from "./log-builder.ts";
 import { type ReadableLog, readEntries } from "./open-to-read.ts";
 
@@ -34,14 +35,43 @@ export interface Copied {
   readonly members: readonly Member[] | undefined;
 }
 
-/** The snapshot that covers the trimmed prefix; undefined if the log has never been trimmed. */
+/** The snapshot that covers the trimmed prefix of a log. */
+export interface BaseSnapshot {
+  readonly snapshot: StateHeader;
+  readonly chunks: readonly Uint8Array[];
+  readonly state: GroupState;
+}
+
+/** What a copy is made from: a node's directory, or a backup. */
+export interface LogSource {
+  readonly location: LogLocation;
+  readonly identity: Identity;
+  readonly start: LogEnd;
+  readonly end: LogEnd;
+  readBase(): Promise<BaseSnapshot | undefined>;
+  forEachBatch(visit: (entries: readonly Entry[]) => Promise<void>): Promise<void>;
+}
+
+/** @param last the last index to copy. */
+export function logSourceOf(log: ReadableLog, last: number): LogSource {
+  const { start, end } = log.recovered;
+  return {
+    location: log.location,
+    identity: log.identity,
+    start,
+    end,
+    readBase: () => snapshotBefore(log),
+    async forEachBatch(visit) {
+      for await (const entries of readEntries(log, start.index + 1, last)) await visit(entries);
+    },
+  };
+}
+
+/** @returns undefined if the log has never been trimmed. */
 export async function snapshotBefore({
   store,
   recovered,
-}: Pick<ReadableLog, "store" | "recovered">): Promise<
-  | { readonly snapshot: SnapshotFile; readonly chunks: readonly Uint8Array[]; readonly state: GroupState }
-  | undefined
-> {
+}: Pick<ReadableLog, "store" | "recovered">): Promise<BaseSnapshot | undefined> {
   const first = recovered.start.index;
   if (first < 0) return undefined;
   for (const snapshot of store.snapshots.all) {
@@ -62,14 +92,14 @@ export async function snapshotBefore({
  * verified as it is read, and is durable on return.
  * @throws LogError damaged, disk-full, disk-error.
  */
-export async function copyLog(log: ReadableLog, target: CopyTarget): Promise<void> {
+export async function copyLog(log: LogSource, target: CopyTarget): Promise<void> {
   const { root, name, small, last, identity, ending } = target;
-  const { start, end: logEnd } = log.recovered;
+  const { start, end: logEnd } = log;
   const directoryId = randomBytes(8).toString("hex");
   const fresh = { ...log.identity, ...identity, directoryId };
   const smallFor = small ? logEnd.pos - start.pos : undefined;
   await LogBuilder.build({ root, name, identity: fresh, smallFor }, async (copy) => {
-    const before = await snapshotBefore(log);
+    const before = await log.readBase();
     if (before !== undefined) {
       const { snapshot, chunks } = before;
       const first = snapshot.end.index;
@@ -81,10 +111,10 @@ export async function copyLog(log: ReadableLog, target: CopyTarget): Promise<voi
     }
     let end = start;
     let members = before?.state.members?.members;
-    for await (const entries of readEntries(log, start.index + 1, last)) {
+    await log.forEachBatch(async (entries) => {
       for (const entry of entries) members = membersOf(entry) ?? members;
       end = await copy.append(entries);
-    }
+    });
     const contents = ending?.({ incarnation: directoryId, members }) ?? [];
     if (contents.length > 0) end = await copy.append(encodeEntries(end, end.term + 1, contents));
     await copy.finish({ committed: target.committed ?? end.index, term: end.term }, identity);

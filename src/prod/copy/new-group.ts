@@ -12,7 +12,7 @@ import { promisedTask } from "../base/promised.ts";
 import { makeDirectories } from "../ports/directory.ts";
 import { lockDirectory } from "../ports/lock.ts";
 import { OverlayDisk } from "../ports/overlay-disk.ts";
-import { type Copied, copyLog } from "./copy-log.ts";
+import { type Copied, copyLog, type LogSource } from "./copy-log.ts";
 import { findLog, type LogLocation } from "./find-log.ts";
 import { faultOf, type ReadableLog } from "./open-to-read.ts";
 import { findNameless, locationFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
@@ -113,7 +113,7 @@ export function formerName(location: LogLocation, now: Date): string {
  * @throws LogError directory-in-use, damaged, disk-full, disk-error.
  */
 export async function makeNewGroup(
-  log: ReadableLog,
+  log: LogSource,
   { data, node, last }: NewGroup,
 ): Promise<string | undefined> {
   const location = locationFor(data, log.location);

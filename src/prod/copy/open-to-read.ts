@@ -1,5 +1,6 @@
 import { bodyOf, type Entry } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
+import { type Task, wait } from "../../core/base/task.ts";
 import { DiskFault, type DiskLock } from "../../core/io/disk.ts";
 import { type Identity, identityName, readIdentity } from "../../core/storage/format/identity.ts";
 import { segmentNumber } from "../../core/storage/format/segment.ts";
@@ -115,16 +116,20 @@ function freeze(disk: OverlayDisk, name: string): void {
   for (const one of segments.slice(0, changingSegments)) disk.freezeFile(`${name}/${one}`);
 }
 
+/** At least one entry. @throws LogError damaged. */
+export function* readBatch({ store }: ReadableLog, from: number, last: number): Task<readonly Entry[]> {
+  return (yield* wait<ReadResult>((done) => store.read(from, { last, bytesMax: readBytesMax }, done)))
+    .entries;
+}
+
 /** The log's entries starting at an index, in batches. @throws LogError damaged. */
 export async function* readEntries(
-  { store }: ReadableLog,
+  log: ReadableLog,
   from: number,
   last: number,
 ): AsyncGenerator<readonly Entry[], void, undefined> {
   for (let next = from; next <= last; ) {
-    const { entries } = await promised<ReadResult>((done) =>
-      store.read(next, { last, bytesMax: readBytesMax }, done),
-    );
+    const entries = await promisedTask(readBatch(log, next, last));
     yield entries;
     next += entries.length;
   }

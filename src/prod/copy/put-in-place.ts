@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
+import { identityName } from "../../core/storage/format/identity.ts";
 import { renameWhenFree, syncDirectory } from "../ports/directory.ts";
 import { findLog, type LogLocation } from "./find-log.ts";
 
@@ -30,6 +31,15 @@ export function findNameless(directory: string): LogLocation | undefined {
 export function locationFor(directory: string, source: LogLocation): LogLocation {
   const { name, below } = source;
   return findLog(directory) ?? { root: path.resolve(directory, below), name, below };
+}
+
+/** A node must not start with an empty log in place of one that was being restored. @throws LogError wrong-directory. */
+export function refuseUnfinishedLog(root: string, name: string): void {
+  const copy = path.join(root, unfinishedName({ name }));
+  if (!fs.existsSync(copy) || fs.existsSync(path.join(root, name, identityName))) return;
+  const remedy =
+    "Run `quorumlog restore` or `quorumlog recover` again, or delete it to start with an empty log";
+  throw new LogError("wrong-directory", `${copy} is from a restore that has not finished. ${remedy}`);
 }
 
 /** Deletes the remains of an interrupted copy. */

@@ -43,7 +43,7 @@ export class LedgerTools {
   readonly store: LedgerStore;
   readonly context: ClientContext;
   private readonly bookies: Bookies;
-  private readonly turns: Turns;
+  readonly turns: Turns;
 
   private constructor(ports: LedgerPorts, store: LedgerStore, turns: Turns) {
     this.ledgers = new Ledgers(ports, { root: store.root });
@@ -62,7 +62,7 @@ export class LedgerTools {
   /** Runs `work` with the cluster of a bookie's configuration. @throws LogError unavailable, MetadataFault. */
   static async use<T>(
     settings: Pick<BookieSettings, "zkServers" | "zkTimeoutMs" | "ledgersRoot">,
-    work: (tools: LedgerTools) => Promise<T>,
+    work: (tools: LedgerTools, metadata: ZookeeperMetadata) => Promise<T>,
   ): Promise<T> {
     const { zkServers, zkTimeoutMs, ledgersRoot } = settings;
     const access = commandAccess();
@@ -89,7 +89,7 @@ export class LedgerTools {
         throw new LedgerFault("bad-metadata", `there is no BookKeeper cluster at ${ledgersRoot}; ${remedy}`);
       });
       tools = new LedgerTools(ports, new LedgerStore(metadata, ledgersRoot, layout), turns);
-      return await work(tools);
+      return await work(tools, metadata);
     } finally {
       turns.enter();
       tools?.ledgers.close();

@@ -8,6 +8,7 @@ import { Node } from "../../core/node/node.ts";
 import type { GroupStatus } from "../../core/node/status.ts";
 import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
+import { refuseUnfinishedLog } from "../copy/put-in-place.ts";
 import type { GrpcService } from "../grpc/grpc-port.ts";
 import { Metrics } from "../metrics/metrics.ts";
 import { SystemClock } from "../ports/clock.ts";
@@ -157,6 +158,8 @@ export class RaftNode {
   async start(slow?: () => void): Promise<void> {
     try {
       await this.step((done) => this.disk.makeDirectory("", done));
+      for (const { directory } of this.node.config.groups)
+        refuseUnfinishedLog(this.options.directory, directory);
       await this.monitor.start();
       const started = (): Promise<void> => this.step((done) => this.node.start(done));
       await withStartupProgress(this.node, this.options.logger, started, { slow });

@@ -1,6 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
 import { withRetries } from "../../core/io/metadata-retries.ts";
 import { Ledgers } from "../../core/ledger/client/ledgers.ts";
+import { refuseUnfinishedRestore } from "../../core/ledger/metadata/restore-marker.ts";
 import { findBinding } from "../../core/stream/binding.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
@@ -92,6 +93,7 @@ export class StreamCluster {
     }
     const { clock, turns, distrusted = warnOnce } = this;
     const metadata = this.ledgerMetadata ?? this.metadata;
+    await promisedTask(refuseUnfinishedRestore(metadata, root));
     this.bookies = { ledgerMetadata: metadata, root };
     const network = bookieNetwork(turns, this.access, distrusted);
     const suspected = (bookie: string): void => this.suspected(bookie);

@@ -8,6 +8,7 @@ import { readLayout } from "../metadata/cluster.ts";
 import type { BookieId, LedgerMetadata } from "../metadata/ledger-metadata.ts";
 import { ledgerIdMax } from "../metadata/ledger-path.ts";
 import { LedgerStore, type VersionedMetadata } from "../metadata/ledger-store.ts";
+import { refuseUnfinishedRestore } from "../metadata/restore-marker.ts";
 import { type DigestType, digestOf, masterKeyOf } from "../protocol/digest.ts";
 import { readAttendance } from "./absent-bookies.ts";
 import { Bookies, type LedgerPorts } from "./bookies.ts";
@@ -77,7 +78,7 @@ export class Ledgers {
   }
 
   /** Reads the cluster's ledger layout on first use. */
-  private *begin(): Task<ClientContext> {
+  *begin(): Task<ClientContext> {
     if (this.isClosed) throw new LedgerFault("client-closed", "the client was closed");
     if (this.context !== undefined) return this.context;
     const { clock, metadata, events } = this.ports;
@@ -89,6 +90,7 @@ export class Ledgers {
         yield* withRetries(metadata, () => readLayout(metadata, this.root)),
       );
       yield* withRetries(metadata, () => this.bookies.identities.prepare());
+      yield* refuseUnfinishedRestore(metadata, this.root);
     } catch (error) {
       const { code, message } = error as { code?: string; message: string };
       if (code === "no-node")

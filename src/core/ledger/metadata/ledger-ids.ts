@@ -8,6 +8,7 @@ import {
   type MetadataResult,
   type NodeKind,
 } from "../../io/metadata.ts";
+import { unlessMissing } from "./unless-missing.ts";
 
 const nothing: Uint8Array = new Uint8Array(0);
 
@@ -92,10 +93,37 @@ export function* advanceLedgerIds(metadata: Metadata, root: string, past: bigint
   }
 }
 
+/** The upper half of the ids that are being issued. */
+export function* currentIdCounter(metadata: Metadata, root: string): Task<number> {
+  const names = yield* unlessMissing<readonly string[]>((done) =>
+    metadata.children(`${root}/idgen-long`, done),
+  );
+  if (names === undefined) return 0;
+  return Math.max(1, ...names.flatMap((name) => /^HOB-(\d{10})$/.exec(name)?.[1] ?? []).map(Number));
+}
+
+/** The source of a backup starts another counter when one overflows, or when a restore of its metadata is accepted. */
+const sourceCountersMax = 16;
+/** A restore skips at most this share of the remaining counters. */
+const skippedShareMax = 1 / 16;
+
+/**
+ * Starts a counter that the source of a backup does not reach. It depends on the time, so that two clusters that
+ * are restored from one backup issue different ids too.
+ */
+export function startIdCounterAfter(
+  metadata: Metadata,
+  root: string,
+  sourceCounter: number,
+  nowSeconds: number,
+): Task<void> {
+  const lowest = sourceCounter + sourceCountersMax;
+  const choices = Math.max(1, Math.floor((Number(counterIdMax >> 32n) - lowest) * skippedShareMax));
+  return ensureNode(metadata, root, longCounter(lowest + (nowSeconds % choices)));
+}
+
 function* longId(metadata: Metadata, root: string): Task<bigint> {
-  const names = yield* wait<readonly string[]>((done) => metadata.children(`${root}/idgen-long`, done));
-  const halves = names.flatMap((name) => /^HOB-(\d{10})$/.exec(name)?.[1] ?? []).map(Number);
-  for (let high = Math.max(1, ...halves); high <= idMax31; high++) {
+  for (let high = Math.max(1, yield* currentIdCounter(metadata, root)); high <= idMax31; high++) {
     const counter = longCounter(high);
     yield* ensureNode(metadata, root, counter);
     const low = yield* nextOf(metadata, root, counter);

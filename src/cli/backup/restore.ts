@@ -1,0 +1,144 @@
+import { Command, Option } from "commander";
+import { BackupReader } from "../../core/backup/backup-reader.ts";
+import { restoreCluster } from "../../core/backup/cluster-restore.ts";
+import type { LedgerContents } from "../../core/backup/manifest.ts";
+import type { NodeId } from "../../core/base/brand.ts";
+import { millisecond } from "../../core/base/units.ts";
+import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
+import { listed } from "../../inspect/diagnose/wording.ts";
+import { retryFor } from "../../prod/backup/cluster-source.ts";
+import { type BackupProgress, withBackup } from "../../prod/backup/directory.ts";
+import type { LogItem } from "../../prod/backup/log-backup.ts";
+import { restoreLog } from "../../prod/backup/log-restore.ts";
+import { zkTimeoutMs } from "../../prod/base/defaults.ts";
+import { promisedTask } from "../../prod/base/promised.ts";
+import { UsageError } from "../../prod/base/usage-error.ts";
+import { commandAccess } from "../../prod/client/command-access.ts";
+import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
+import { LedgerTools } from "../../prod/ledger/ledger-tools.ts";
+import { namespaceUri, rootOption, serverList } from "../client/addresses.ts";
+import { withClusterOptions } from "../client/cluster-options.ts";
+import { ensureFormatted, ensureNamespace } from "../client/provision.ts";
+import { type ClientRun, exitCodesHelp, runClient } from "../client/run.ts";
+import { withClientOptions } from "../command/client-options.ts";
+import { type Finish, runActions } from "../command/commander.ts";
+import { idOf } from "../log/log-options.ts";
+import { summaryOf, withProgress } from "./output.ts";
+
+const closing = `
+Examples:
+  quorumlog restore --from backups/log --data data/n0
+  quorumlog restore --from backups/streams --metadata zk1:2181
+
+The backup is verified first. An interrupted restore is refused by servers and clients: run the command again.
+--timeout limits each wait for a server.
+${exitCodesHelp}`;
+
+interface Values {
+  readonly from: string;
+  readonly data?: string;
+  readonly selfId?: NodeId;
+  readonly metadata?: string;
+  readonly namespace?: string;
+  readonly root?: string;
+  readonly unprotected?: boolean;
+}
+
+/** `quorumlog restore`. @returns the exit code. */
+export function restoreCommand(args: readonly string[]): Promise<number> {
+  return runActions(restoreProgram, args);
+}
+
+export function restoreProgram(finish: Finish = () => undefined): Command {
+  const program = new Command("quorumlog restore")
+    .description("Restore a backup into an empty data directory, or an empty bookie cluster.")
+    .requiredOption("--from <directory>", "the backup")
+    .addOption(
+      new Option(
+        "--data <directory>",
+        "the data directory of the first log node, metadata server or broker",
+      ).conflicts(["metadata", "namespace"]),
+    )
+    .option("--self-id <id>", "its id (default: its myid, else the node that was backed up)", idOf)
+    .option(
+      "--metadata <list>",
+      "the metadata servers of the bookies (default: the namespace's)",
+      serverList(","),
+    )
+    .option(
+      "--namespace <uri>",
+      "a namespace of the backup, on its new metadata servers (default: on --metadata)",
+      namespaceUri,
+    )
+    .addOption(rootOption().default(undefined))
+    .option("--unprotected", "restore znodes that had an ACL without one")
+    .addHelpText("after", closing);
+  return withClientOptions(withClusterOptions(program)).action(async (values: Values) =>
+    finish(await runClient(program, (run) => restore(run, values))),
+  );
+}
+
+async function restore(run: ClientRun, values: Values): Promise<void> {
+  const { from, data, selfId } = values;
+  const { fields, text } = await withProgress(run, (progress) =>
+    withBackup(from, progress, async (backup) => {
+      const { contents } = backup.manifest;
+      const summary = summaryOf(backup.manifest);
+      if (contents.kind === "ledgers") {
+        await restoreBookies(run, backup, contents, values);
+        return summary;
+      }
+      if (!data)
+        throw new UsageError(`${from} holds the log of group ${contents.group}: specify --data DIRECTORY`);
+      const node = await restoreLog(backup as BackupReader<LogItem>, data, selfId);
+      return {
+        fields: { ...summary.fields, node },
+        text: `${summary.text}.\nStart ${node} with ${data} now, then the others with empty directories`,
+      };
+    }),
+  );
+  await run.print(fields, `Restored ${text}.`);
+}
+
+async function restoreBookies(
+  run: ClientRun,
+  backup: BackupReader,
+  contents: LedgerContents,
+  values: Values,
+): Promise<void> {
+  const namespace = values.namespace === undefined ? undefined : parseNamespaceUri(values.namespace);
+  const { from, metadata: zkServers = namespace?.servers, root = contents.root } = values;
+  const paths = contents.namespaces.map(({ path }) => path);
+  if (zkServers === undefined)
+    throw new UsageError(`${from} holds ledgers: specify --metadata or --namespace`);
+  if (namespace !== undefined && !paths.includes(namespace.path))
+    throw new UsageError(`a namespace keeps its path, and ${from} holds ${listed(paths) || "none"}`);
+  if (contents.isProtected && !commandAccess().zkEnableSecurity && !values.unprotected)
+    throw new UsageError(
+      "the znodes in the backup had an ACL: specify --login and --zk-enable-security, or --unprotected",
+    );
+  const servers = namespace?.servers ?? zkServers;
+  await run.reach(zkServers.split(","), "metadata server", values.metadata ? "--metadata" : "--namespace");
+  await promisedTask(backup.verify());
+  await withMetadata({ zkServers, zkTimeoutMs }, (metadata) => ensureFormatted(metadata, root));
+  await withMetadata({ zkServers: servers, zkTimeoutMs }, (streamMetadata) =>
+    LedgerTools.use({ zkServers, zkTimeoutMs, ledgersRoot: root }, async (tools, ledgerMetadata) => {
+      for (const one of [ledgerMetadata, streamMetadata]) retryFor(one, run.timeoutMs);
+      for (const { path, binding } of contents.namespaces)
+        await ensureNamespace(streamMetadata, { servers, path }, { servers: zkServers, root }, binding);
+      const cluster = { context: tools.context, streamMetadata, timeout: run.timeoutMs * millisecond };
+      const progress: BackupProgress = (step, bytes) => {
+        // Updates the clock after a slow read, or the next requests would time out at once.
+        tools.turns.enter();
+        backup.directory.progress(step, bytes);
+      };
+      await tools.run(
+        restoreCluster(
+          cluster,
+          new BackupReader({ ...backup.directory, progress }, backup.manifest),
+          contents,
+        ),
+      );
+    }),
+  );
+}

@@ -1,0 +1,130 @@
+import { forEachInPool, type Task, withoutWaiting } from "../base/task.ts";
+import { millisecond } from "../base/units.ts";
+import { retried, withRetries } from "../io/metadata-retries.ts";
+import { readInstanceId } from "../ledger/metadata/cluster.ts";
+import { currentIdCounter } from "../ledger/metadata/ledger-ids.ts";
+import { refuseUnfinishedRestore } from "../ledger/metadata/restore-marker.ts";
+import { streamOfLedger } from "../stream/next-ledger.ts";
+import { StreamStore } from "../stream/stream-store.ts";
+import type { BackupDirectory } from "./backup-reader.ts";
+import { type BackupWriter, writeBackup } from "./backup-writer.ts";
+import { type BackupCluster, type ClusterItem, itemsInFlightMax } from "./cluster.ts";
+import { BackupFault } from "./fault.ts";
+import { type CopiedLedger, LedgerBackup } from "./ledger-backup.ts";
+import type { LedgerContents, Manifest } from "./manifest.ts";
+import { copyStream } from "./stream-backup.ts";
+
+export interface BackupScope extends Pick<LedgerContents, "namespaces" | "isProtected"> {
+  /** Called for each ledger of a stream outside the namespaces, with the stream's znode. */
+  onForeignLedger(stream: string): void;
+}
+
+/** Copies all ledgers of a cluster, and the streams of some namespaces. It writes nothing to the cluster. */
+export function* backUpCluster(
+  cluster: BackupCluster,
+  scope: BackupScope,
+  directory: BackupDirectory,
+): Task<Manifest> {
+  const { clock, store } = cluster.context;
+  const { port, root } = store;
+  const startedAtMs = Math.floor(clock.wall() / millisecond);
+  yield* refuseUnfinishedRestore(port, root);
+  const instanceId = yield* withRetries(port, () => readInstanceId(port, root));
+  return yield* writeBackup<ClusterItem>(directory, { cluster: instanceId, startedAtMs }, (writer) =>
+    new ClusterBackup(cluster, scope, writer).run(),
+  );
+}
+
+class ClusterBackup {
+  private readonly cluster: BackupCluster;
+  private readonly scope: BackupScope;
+  private readonly writer: BackupWriter<ClusterItem>;
+  private readonly ledgers: LedgerBackup;
+  private readonly copiedIds = new Set<string>();
+  private readonly streamPaths = new Set<string>();
+  private streams = 0;
+  private entries = 0;
+
+  constructor(cluster: BackupCluster, scope: BackupScope, writer: BackupWriter<ClusterItem>) {
+    this.cluster = cluster;
+    this.scope = scope;
+    this.writer = writer;
+    this.ledgers = new LedgerBackup(cluster, writer);
+  }
+
+  *run(): Task<LedgerContents> {
+    const { store } = this.cluster.context;
+    const { port, root } = store;
+    const { namespaces, isProtected } = this.scope;
+    this.refuseNarrowerScope();
+    yield* this.ledgers.loadPrevious();
+    // Ledgers are listed before streams, so that the stream of each is known.
+    const ids: bigint[] = [];
+    yield* retried<void>(port, (done) => port.sync(root, done));
+    yield* store.list(
+      withoutWaiting((batch) => {
+        for (const id of batch) ids.push(id);
+      }),
+    );
+    for (const { path } of namespaces) {
+      const streams = new StreamStore(this.cluster.streamMetadata, path);
+      yield* forEachInPool(yield* streams.listNested(), itemsInFlightMax, (name) =>
+        this.addStream(streams, path, name),
+      );
+    }
+    yield* forEachInPool(ids, itemsInFlightMax, (id) => this.addOtherLedger(id));
+    const idCounter = yield* withRetries(port, () => currentIdCounter(port, root));
+    const { streams, copiedIds, entries } = this;
+    return {
+      kind: "ledgers",
+      root,
+      namespaces,
+      isProtected,
+      idCounter,
+      streams,
+      ledgers: copiedIds.size,
+      entries,
+    };
+  }
+
+  private refuseNarrowerScope(): void {
+    const contents = this.writer.previous?.manifest.contents;
+    for (const { path } of contents?.kind === "ledgers" ? contents.namespaces : [])
+      if (!this.scope.namespaces.some((one) => one.path === path))
+        throw new BackupFault(
+          "wrong-backup",
+          `the backup would lose the streams of ${path}: add that namespace, or use a new directory`,
+        );
+  }
+
+  private *addStream(store: StreamStore, namespace: string, name: string): Task<void> {
+    if (this.streamPaths.has(store.pathOf(name))) return;
+    this.streamPaths.add(store.pathOf(name));
+    const copied = yield* copyStream(store, name, this.ledgers);
+    if (copied === undefined) return;
+    const { ledgers, ...stream } = copied;
+    for (const ledger of ledgers) yield* this.addLedger(ledger);
+    this.streams += 1;
+    yield* this.writer.add({ type: "stream", namespace, name, ...stream, files: [] });
+  }
+
+  private *addOtherLedger(id: bigint): Task<void> {
+    if (this.copiedIds.has(String(id))) return;
+    const copied = yield* this.ledgers.copy(id, (metadata) => {
+      const stream = streamOfLedger(metadata);
+      if (stream === undefined) return true;
+      // The other ledgers of a copied stream are truncated or unused.
+      if (this.streamPaths.has(stream)) return false;
+      this.scope.onForeignLedger(stream);
+      return true;
+    });
+    if (copied !== undefined) yield* this.addLedger(copied);
+  }
+
+  private *addLedger({ item, entries }: CopiedLedger): Task<void> {
+    if (this.copiedIds.has(item.id)) return;
+    this.copiedIds.add(item.id);
+    this.entries += entries;
+    yield* this.writer.add(item);
+  }
+}

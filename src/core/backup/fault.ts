@@ -1,0 +1,25 @@
+import { QuorumlogError } from "../base/errors.ts";
+
+export type BackupFaultCode =
+  /** The directory has no manifest: no backup to it has finished. */
+  | "incomplete-backup"
+  | "corrupt-backup"
+  /** The directory holds something else, or a backup that this one must not replace. */
+  | "wrong-backup"
+  /** The target of a restore has data. */
+  | "not-empty";
+
+export class BackupFault extends QuorumlogError<BackupFaultCode> {
+  override readonly name = "BackupFault";
+
+  constructor(code: BackupFaultCode, message: string) {
+    super(code, message, "never");
+  }
+}
+
+export function corruptBackup(file: string, problem: string): BackupFault {
+  return new BackupFault(
+    "corrupt-backup",
+    `${file} ${problem}. Use another copy of the backup, or take a new one`,
+  );
+}

@@ -1,0 +1,101 @@
+import { type BackupScope, backUpCluster } from "../../core/backup/cluster-backup.ts";
+import type { LedgerContents, Manifest } from "../../core/backup/manifest.ts";
+import { LogError } from "../../core/base/errors.ts";
+import { millisecond } from "../../core/base/units.ts";
+import type { Metadata } from "../../core/io/metadata.ts";
+import { retried, withRetries } from "../../core/io/metadata-retries.ts";
+import { permissions } from "../../core/metadata/codes.ts";
+import { findBinding } from "../../core/stream/binding.ts";
+import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
+import { promisedTask } from "../base/promised.ts";
+import { LedgerTools } from "../ledger/ledger-tools.ts";
+import type { VersionedAcl } from "../metadata/client/protect-tree.ts";
+import type { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
+import { StreamCluster } from "../stream/stream-cluster.ts";
+import { type BackupProgress, withBackupDirectory } from "./directory.ts";
+
+export interface ClusterSource {
+  /** URIs. Without any, `metadata` and `root` name the cluster. */
+  readonly namespaces: readonly string[];
+  readonly metadata: string;
+  readonly root: string;
+  readonly zkTimeoutMs: number;
+  readonly timeoutMs: number;
+  readonly onForeignLedger: BackupScope["onForeignLedger"];
+}
+
+/** Connects to a bookie cluster, and backs it up. */
+export async function backUpLedgers(
+  source: ClusterSource,
+  to: string,
+  progress: BackupProgress,
+): Promise<Manifest> {
+  const { namespaces: uris, zkTimeoutMs, timeoutMs, onForeignLedger } = source;
+  const copy = async (
+    { context, turns }: Pick<LedgerTools, "context" | "turns">,
+    ledgerMetadata: ZookeeperMetadata,
+    streamMetadata: ZookeeperMetadata,
+  ): Promise<Manifest> => {
+    for (const one of [ledgerMetadata, streamMetadata]) retryFor(one, timeoutMs);
+    const namespaces = await readBindings(streamMetadata, uris);
+    let isProtected = await isRestricted(ledgerMetadata, context.store.root);
+    for (const { path } of namespaces) isProtected ||= await isRestricted(streamMetadata, path);
+    const cluster = { context, streamMetadata, timeout: timeoutMs * millisecond };
+    const scope = { namespaces, isProtected, onForeignLedger };
+    return await withBackupDirectory(
+      to,
+      progress,
+      (directory) => promisedTask(backUpCluster(cluster, scope, directory)),
+      turns,
+    );
+  };
+  if (uris[0] === undefined)
+    return await LedgerTools.use(
+      { zkServers: source.metadata, zkTimeoutMs, ledgersRoot: source.root },
+      (tools, metadata) => copy(tools, metadata, metadata),
+    );
+  const streams = new StreamCluster(uris[0], zkTimeoutMs);
+  try {
+    const context = await promisedTask((await streams.open()).ledgers.begin());
+    return await copy(
+      { context, turns: streams.turns },
+      streams.bookies?.ledgerMetadata ?? streams.metadata,
+      streams.metadata,
+    );
+  } finally {
+    await streams.close();
+  }
+}
+
+/** Lets each call continue through a failover of the metadata servers, also in a new session. */
+export function retryFor(metadata: ZookeeperMetadata, timeoutMs: number): void {
+  metadata.retryWindow = () => {
+    const deadline = performance.now() + timeoutMs;
+    return () => performance.now() < deadline;
+  };
+}
+
+async function readBindings(
+  metadata: Metadata,
+  uris: readonly string[],
+): Promise<LedgerContents["namespaces"]> {
+  const namespaces = [];
+  const clusters = new Set<string>();
+  for (const uri of uris) {
+    const { servers, path } = parseNamespaceUri(uri);
+    const binding = (await promisedTask(withRetries(metadata, () => findBinding(metadata, path))))?.binding;
+    clusters.add([servers, binding?.bkZkServers, binding?.bkLedgersPath].join(" "));
+    if (binding === undefined || clusters.size > 1)
+      throw new LogError(
+        "bad-configuration",
+        `${uri} is not bound to the same servers as ${uris[0]}: back it up to another directory`,
+      );
+    namespaces.push({ path, binding });
+  }
+  return namespaces;
+}
+
+async function isRestricted(metadata: ZookeeperMetadata, path: string): Promise<boolean> {
+  const { acl } = await promisedTask(retried<VersionedAcl>(metadata, (done) => metadata.getAcl(path, done)));
+  return !acl.some(({ id, perms }) => id.scheme === "world" && perms === permissions.all);
+}

@@ -1,0 +1,80 @@
+import fs from "node:fs";
+import path from "node:path";
+import { type BackupDirectory, BackupReader, filesName } from "../../core/backup/backup-reader.ts";
+import { BackupFault } from "../../core/backup/fault.ts";
+import { manifestName } from "../../core/backup/manifest.ts";
+import { promisedTask } from "../base/promised.ts";
+import { Turns } from "../base/turn.ts";
+import { findLog } from "../copy/find-log.ts";
+import { faultOf } from "../copy/open-to-read.ts";
+import { directoryFault, makeDirectories } from "../ports/directory.ts";
+import { FileDisk } from "../ports/disk.ts";
+import { lockDirectory } from "../ports/lock.ts";
+import { useNativeCrc32 } from "../ports/native-crc32.ts";
+import { OverlayDisk } from "../ports/overlay-disk.ts";
+import { isLockName } from "../ports/socket-lock.ts";
+
+export type BackupProgress = BackupDirectory["progress"];
+
+/** What a first backup may find: the remains of an interrupted one, and the files of a new volume. */
+const harmlessNames = [filesName, `${manifestName}.new`, "lost+found"];
+
+/** Creates and locks the directory of a backup. @throws BackupFault wrong-backup; LogError. */
+export async function withBackupDirectory<T>(
+  to: string,
+  progress: BackupProgress,
+  work: (directory: BackupDirectory) => Promise<T>,
+  turns: Turns = new Turns(),
+): Promise<T> {
+  const at = path.resolve(to);
+  useNativeCrc32();
+  try {
+    const names = fs.existsSync(at) ? fs.readdirSync(at) : [];
+    const other = names.find(
+      (name) => !harmlessNames.includes(name) && !isLockName(name) && !name.startsWith("."),
+    );
+    if (other !== undefined && !names.includes(manifestName))
+      throw new BackupFault(
+        "wrong-backup",
+        `${to} is not a backup, and contains ${other}: use a new directory`,
+      );
+    if (!names.includes(filesName)) createPrivate(path.join(at, filesName));
+    const lock = await lockDirectory(at);
+    const disk = new FileDisk(path.dirname(at), turns);
+    return await work({ disk, path: path.basename(at), progress }).finally(() => lock.release());
+  } catch (error) {
+    const setting = { key: "--to", value: to, origin: "command line" };
+    throw (
+      ("syscall" in (error as Error) && directoryFault(setting, error as Error)) ||
+      faultOf(to, error as Error)
+    );
+  }
+}
+
+/** The files hold all data, and the passwords of ledgers. */
+function createPrivate(directory: string): void {
+  makeDirectories(path.dirname(directory));
+  fs.mkdirSync(directory, { mode: 0o700 });
+}
+
+/** Opens a backup, which may be on a read-only disk. @throws BackupFault, LogError. */
+export async function withBackup<T>(
+  from: string,
+  progress: BackupProgress,
+  work: (backup: BackupReader) => Promise<T>,
+): Promise<T> {
+  const at = path.resolve(from);
+  useNativeCrc32();
+  if (!fs.existsSync(at)) throw new BackupFault("wrong-backup", `${from} does not exist`);
+  if (!fs.existsSync(path.join(at, manifestName)) && findLog(at) !== undefined)
+    throw new BackupFault(
+      "wrong-backup",
+      `${from} is a node's directory, or was written by \`dump --out\`: use \`quorumlog recover --from\``,
+    );
+  try {
+    const directory = { disk: new OverlayDisk(path.dirname(at)), path: path.basename(at), progress };
+    return await work(await promisedTask(BackupReader.open(directory)));
+  } catch (error) {
+    throw faultOf(from, error as Error);
+  }
+}

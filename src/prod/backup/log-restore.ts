@@ -1,0 +1,81 @@
+import path from "node:path";
+import { type BackupReader, totalBytes } from "../../core/backup/backup-reader.ts";
+import { BackupFault, corruptBackup } from "../../core/backup/fault.ts";
+import type { NodeId } from "../../core/base/brand.ts";
+import { decodeEntry, type Entry, endOf } from "../../core/base/entry.ts";
+import { type Task, withoutWaiting } from "../../core/base/task.ts";
+import { readSnapshot } from "../../core/commitlog/log-snapshot.ts";
+import { promisedTask } from "../base/promised.ts";
+import type { BaseSnapshot, LogSource } from "../copy/copy-log.ts";
+import { findLog } from "../copy/find-log.ts";
+import { makeNewGroup } from "../copy/new-group.ts";
+import { awaited } from "../ledger/cluster-tools.ts";
+import { metadataGroup, serverNamedIn } from "../metadata/data-directory.ts";
+import { isLogFile, type LogItem, readLogItem } from "./log-backup.ts";
+
+/**
+ * Creates the directory of a new group's first node.
+ * @returns that node. @throws BackupFault not-empty; LogError as `makeNewGroup`.
+ */
+export async function restoreLog(
+  backup: BackupReader<LogItem>,
+  data: string,
+  selfId: NodeId | undefined,
+): Promise<NodeId> {
+  if (findLog(data) !== undefined)
+    throw new BackupFault("not-empty", `${data} already has a log: restore into an empty directory`);
+  await promisedTask(backup.verify());
+  const item = await promisedTask(readLogItem(backup));
+  const { identity, location, end } = item;
+  if ([location.name, location.below].some((name) => name === ".." || name !== path.basename(name)))
+    throw corruptBackup(backup.manifest.catalog.name, "names an invalid directory");
+  const node =
+    selfId ?? (identity.group === metadataGroup ? serverNamedIn(data) : undefined) ?? identity.node;
+  const source: LogSource = {
+    ...item,
+    location: { ...location, root: "" },
+    readBase: () => promisedTask(readBase(backup, item)),
+    forEachBatch: (visit) => promisedTask(readBatches(backup, item, visit)),
+  };
+  await makeNewGroup(source, { data, node, last: end.index });
+  return node;
+}
+
+function* readBase(
+  backup: BackupReader,
+  { snapshot, files: [file] }: LogItem,
+): Task<BaseSnapshot | undefined> {
+  if (snapshot === undefined || file === undefined) return undefined;
+  const chunks: Uint8Array[] = [];
+  yield* backup.read(
+    file,
+    withoutWaiting((records) => {
+      for (const record of records) chunks.push(record);
+    }),
+  );
+  return { snapshot, chunks, state: readSnapshot(chunks).state };
+}
+
+function* readBatches(
+  backup: BackupReader,
+  { start, files }: LogItem,
+  visit: (entries: readonly Entry[]) => Promise<void>,
+): Task<void> {
+  for (const file of files.filter(isLogFile)) {
+    let end = file.start;
+    yield* backup.read(file, function* (parts) {
+      const entries: Entry[] = [];
+      for (const part of parts)
+        for (let at = 0; at < part.length; ) {
+          const entry = decodeEntry(part, at, part.length, end);
+          if (typeof entry === "string")
+            throw corruptBackup(file.name, `lacks a valid entry ${end.index + 1}`);
+          if (entry.index > start.index) entries.push(entry);
+          end = endOf(entry);
+          at += entry.size;
+        }
+      if (entries.length > 0) yield* awaited(visit(entries));
+      backup.directory.progress("copied", totalBytes(parts));
+    });
+  }
+}
