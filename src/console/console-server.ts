@@ -79,7 +79,9 @@ export class ConsoleServer {
   private async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     request.resume();
     const [, path = "", query = ""] = /^([^?]*)\??(.*)$/s.exec(request.url ?? "") ?? [];
-    const refusal = this.gate.refusal(request.method ?? "", request.headers, path === "/");
+    const { method = "", headers, socket } = request;
+    const refusal = this.gate.refusal(method, headers, path === "/", socket.remoteAddress ?? "");
+    if (refusal?.retrySeconds !== undefined) response.setHeader("retry-after", refusal.retrySeconds);
     if (refusal !== undefined) return send(response, refusal.status, "text/plain", refusal.text);
     const asset = this.assets.get(path);
     if (asset !== undefined) return send(response, 200, asset.type, asset.body);

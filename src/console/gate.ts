@@ -3,10 +3,12 @@ import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
 import { isLoopback } from "../prod/base/address.ts";
 import { latest, sourceOf } from "../prod/base/watched-files.ts";
+import { LoginLimit } from "./login-limit.ts";
 
 export interface Refusal {
   readonly status: number;
   readonly text: string;
+  readonly retrySeconds?: number;
 }
 
 export interface GateOptions {
@@ -20,6 +22,7 @@ const digestOf = (bytes: string | Buffer): Buffer => createHash("sha256").update
 
 /** Decides which requests the console answers. It holds the cluster's credentials, so other web pages must not use it. */
 export class Gate {
+  private readonly limit = new LoginLimit();
   private readonly https: GateOptions["https"];
   private readonly users: GateOptions["users"];
 
@@ -36,8 +39,13 @@ export class Gate {
     );
   }
 
-  /** @param isPage whether it asks for the start page, to which other sites may link. */
-  refusal(method: string, headers: IncomingHttpHeaders, isPage: boolean): Refusal | undefined {
+  /** @param isPage whether it asks for the start page, to which other sites may link. @param address the client's. */
+  refusal(
+    method: string,
+    headers: IncomingHttpHeaders,
+    isPage: boolean,
+    address: string,
+  ): Refusal | undefined {
     const { host = "", origin, authorization = "", "sec-fetch-site": site = "none" } = headers;
     // A foreign name that resolves to this address would make the attacker's page same-origin (DNS rebinding).
     if (!this.isOwnHost(host)) {
@@ -49,9 +57,14 @@ export class Gate {
       (origin !== undefined && origin !== own) || (!isPage && site !== "same-origin" && site !== "none");
     if (isForeign) return { status: 403, text: "The console does not answer requests from other sites." };
     if (method !== "GET") return { status: 405, text: "The console is read-only." };
-    return this.admits(authorization)
-      ? undefined
-      : { status: 401, text: "Log in with a user name and a password." };
+    // The right password is refused too, or the response would still confirm a guess.
+    const retrySeconds = this.limit.waitSeconds(address, performance.now());
+    if (retrySeconds > 0)
+      return { status: 429, text: `Too many failed logins. Try again in ${retrySeconds} s.`, retrySeconds };
+    if (this.admits(authorization)) return undefined;
+    if (authorization !== "")
+      this.limit.failed(address, digestOf(authorization).toString("hex"), performance.now());
+    return { status: 401, text: "Log in with a user name and a password." };
   }
 
   /** Any port is accepted, because a tunnel may change it. */

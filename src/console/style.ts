@@ -20,14 +20,15 @@ code, .data { font: 13px/1.5 ui-monospace, Menlo, Consolas, monospace; }
 
 .top { background: var(--card); border-bottom: 1px solid var(--line); position: sticky; top: 0; z-index: 200; }
 .top > div, main { max-width: 1360px; margin: 0 auto; padding: 0 20px; }
-.top > div { display: flex; align-items: center; gap: 0 28px; min-height: 49px; }
+.top > div { display: flex; align-items: center; gap: 0 20px; min-height: 49px; }
 .brand { font-size: 17px; font-weight: 700; color: var(--text); }
-.sections, .tabs { display: flex; gap: 22px; overflow-x: auto; white-space: nowrap; }
+.sections, .tabs { display: flex; flex-wrap: wrap; gap: 0 20px; overflow-wrap: anywhere; }
 .sections { flex: 1; }
 .sections a, .tabs > * { color: var(--muted); padding: 14px 0 12px; border-bottom: 2px solid transparent; }
 .tabs > * { padding: 2px 0 6px; }
 .sections a:hover, .tabs a:hover { color: var(--text); text-decoration: none; }
 .sections .current, .tabs span { color: var(--text); border-color: var(--accent); }
+.zone { font-size: 12px; color: var(--muted); padding: 3px 8px; margin-left: auto; }
 .health { font-weight: 600; padding: 3px 12px; border-radius: 99px; white-space: nowrap;
   background: color-mix(in srgb, currentColor 12%, transparent); }
 main { padding-block: 18px 40px; }
@@ -37,15 +38,32 @@ main[aria-busy="true"] { opacity: .5; transition: opacity .1s .25s; }
 .stack > section:empty { display: none; }
 
 .card { background: var(--card); border: 1px solid var(--line); border-radius: 8px; min-width: 0; }
-.card > header { display: flex; flex-wrap: wrap; align-items: center; justify-content: space-between; gap: 2px 14px;
-  padding: 11px 14px 6px; }
+.card header { display: flex; flex-wrap: wrap; align-items: center; justify-content: space-between; gap: 6px 14px;
+  padding: 11px 14px 8px; }
 .empty { padding: 22px 14px; color: var(--muted); text-align: center; grid-column: 1 / -1; }
 .scroll { overflow-x: auto; }
 table { width: 100%; border-collapse: collapse; font-variant-numeric: tabular-nums; }
-th, td { padding: 6px 14px; text-align: left; vertical-align: baseline; white-space: nowrap; }
-th { color: var(--muted); font-size: 12px; font-weight: 500; padding-block: 4px; }
+th, td { padding: 6px 8px; text-align: left; vertical-align: baseline; white-space: nowrap; }
+:is(th, td):first-child { padding-left: 14px; } :is(th, td):last-child { padding-right: 14px; }
+th { white-space: normal; color: var(--muted); font-size: 12px; font-weight: 500; padding-block: 4px; }
 td { border-top: 1px solid var(--line); }
-td.wide { width: 100%; min-width: 200px; }
+td.long { white-space: normal; overflow-wrap: anywhere; min-width: 120px; }
+td.wide { width: 100%; min-width: 160px; }
+.list footer:not([hidden]) { display: flex; flex-wrap: wrap; align-items: center; justify-content: center; gap: 8px;
+  padding: 14px; border-top: 1px solid var(--line); overflow-wrap: anywhere; }
+.record { cursor: pointer; font-size: 13px; }
+.record a.data { display: block; position: relative; min-height: 1.5em; padding-left: 14px; color: inherit; font-size: 12px;
+  text-decoration: none; word-break: break-all; }
+.record a.data::before { content: "▸"; position: absolute; left: 0; color: var(--accent); }
+.record a.data:empty::after { content: "empty"; color: var(--muted); }
+.record.open a.data::before { content: "▾"; }
+tr.open, tr.expansion { background: color-mix(in srgb, var(--accent) 5%, transparent); }
+.expansion td { white-space: normal; border: 0; padding-bottom: 14px; }
+.expansion .card { contain: inline-size; } .expansion .facts { font-size: 13px; }
+mark { color: inherit; background: color-mix(in srgb, #facc15 45%, transparent); border-radius: 2px; }
+.payload { border-top: 1px solid var(--line); }
+.lines { max-height: 70vh; overflow-y: auto; padding: 4px 14px 12px; } .lines div { min-height: 1.5em; }
+.key { color: var(--accent); } .string { color: var(--good); } .literal { color: var(--latency); }
 .number { text-align: right; }
 .list tbody tr:hover, .tail tbody tr:hover { background: color-mix(in srgb, var(--accent) 5%, transparent); }
 .state::before { content: ""; display: inline-block; width: 8px; height: 8px; margin-right: 7px; border-radius: 50%;
@@ -70,38 +88,52 @@ meter::-webkit-meter-optimum-value { background: var(--muted); }
 .services { display: flex; flex-wrap: wrap; gap: 14px; }
 .service { flex: 1 1 40%; } .service.small { flex-basis: auto; min-width: 25%; }
 .service header .muted { font-size: 13px; }
+.service .address { display: inline-block; margin-left: 4px; }
 .service .name { font-weight: 500; }
 .charts { display: grid; grid-template-columns: repeat(4, minmax(0, 1fr)); gap: 14px; }
 .chart { padding: 10px 14px 12px; }
 .chart figcaption { color: var(--muted); font-size: 12px; }
 .chart p { display: flex; flex-wrap: wrap; align-items: baseline; justify-content: space-between; gap: 0 8px; font-size: 12px; }
 .chart strong { font-size: 19px; font-variant-numeric: tabular-nums; }
-.plot { height: 65px; overflow: hidden; border-bottom: 1px solid var(--line); }
+.plot { height: 112px; margin-inline: -10px; overflow: hidden; }
 .changes { padding: 11px 14px; }
 .changes ol { padding: 6px 0 0; list-style: none; overflow-wrap: anywhere; }
-.changes time { margin-right: 14px; font-variant-numeric: tabular-nums; }
+.changes time { color: var(--muted); margin-right: 14px; font-variant-numeric: tabular-nums; }
 
 .heading { display: flex; flex-wrap: wrap; align-items: center; gap: 8px; }
 .heading h1 { flex: 1 1 240px; }
 button, .button, input { font: inherit; color: inherit; background: var(--card); border: 1px solid var(--line);
   border-radius: 6px; padding: 4px 11px; }
 button:hover, a.button:hover { border-color: var(--accent); cursor: pointer; text-decoration: none; }
-.disabled { opacity: .4; }
-.paging { display: flex; gap: 6px; font-size: 13px; }
-.facts { display: flex; flex-wrap: wrap; gap: 10px 36px; padding: 12px 14px; overflow-wrap: anywhere; }
+.fields, .fields form { display: flex; align-items: center; gap: 8px; max-width: 100%; }
+.fields { flex-wrap: wrap; } .fields input { flex: 1; min-width: 0; height: 32px; }
+.fields .search { flex: 1 1 240px; } .fields .filter { flex: 0 1 400px; }
+.chosen, [aria-pressed="true"] { color: var(--accent); border-color: var(--accent); }
+.disabled, :disabled { opacity: .4; }
+.paging { display: flex; flex-wrap: wrap; gap: 6px; font-size: 13px; }
+.facts { display: flex; flex-wrap: wrap; gap: 10px 28px; padding: 12px 14px; overflow-wrap: anywhere; }
 .facts dt { color: var(--muted); font-size: 12px; }
-.facts .wide { flex-basis: 100%; } .facts .wide dd { max-height: 320px; overflow-y: auto; }
+.facts dd { unicode-bidi: isolate; }
 
-@media (max-width: 1000px) {
-  .service, .service.small { flex-basis: 100%; }
+@media (max-width: 1100px) {
+  .service { flex-basis: 100%; }
   .charts { grid-template-columns: repeat(2, minmax(0, 1fr)); }
 }
-@media (max-width: 720px) {
+@media (max-width: 900px) {
+  .top { position: static; }
   .top > div, main { padding-inline: 12px; }
-  .top > div { flex-wrap: wrap; justify-content: space-between; padding-top: 9px; }
-  .sections { order: 1; flex-basis: 100%; gap: 18px; }
-  .address, .service meter, .service :is(th, td):nth-child(3) { display: none; }
+  .top > div { flex-wrap: wrap; gap: 0 8px; padding-top: 9px; }
+  .sections { order: 1; flex-basis: 100%; gap: 0 18px; } .sections a { padding-block: 9px 6px; }
   .problem { flex-direction: column; gap: 2px; } .severity { flex-basis: auto; }
-  th, td { padding-inline: 14px 4px; } :is(th, td):last-child { padding-right: 14px; }
+  .fields form:nth-child(n) { flex-grow: 1; }
+  thead, td[data-label=""] { display: none; }
+  table, tbody { display: block; }
+  tr { display: flex; flex-wrap: wrap; align-items: baseline; gap: 2px 14px; padding: 9px 14px; border-top: 1px solid var(--line); }
+  tbody tr td:nth-child(n) { padding: 0; border: 0; min-width: 0; white-space: normal; overflow-wrap: anywhere; }
+  td:not(:first-child, .wide)::before { content: attr(data-label) " "; color: var(--muted); font-size: 12px; }
+  tr:not(.record) > td:first-child { flex-basis: 100%; }
+  tr.expansion { padding: 0 6px 8px; border: 0; }
+  .lines { font-size: 12px; }
 }
+@media (max-width: 520px) { .charts { grid-template-columns: minmax(0, 1fr); } }
 `;

@@ -1,15 +1,19 @@
 import { expect } from "chai";
 import fc from "fast-check";
+import { dataCell } from "#console/browse/cells";
 import { liveTail } from "#console/browse/live-tail";
-import { dataCell, pageOf } from "#console/browse/pages";
+import { pageOf } from "#console/browse/pages";
 import { Gate } from "#console/gate";
 import { trafficBetween } from "#console/history";
+import { clientsMax, failuresMax, LoginLimit } from "#console/login-limit";
 import { serverAt, snapshotOf } from "../inspect/snapshots.ts";
 
 describe("the console's gate", () => {
   const open = new Gate({ https: undefined, users: undefined });
-  const status = (headers: object, { gate = open, method = "GET", isPage = false } = {}): number =>
-    gate.refusal(method, { host: "127.0.0.1:8090", ...headers }, isPage)?.status ?? 200;
+  const status = (
+    headers: object,
+    { gate = open, method = "GET", isPage = false, address = "10.0.0.1" } = {},
+  ): number => gate.refusal(method, { host: "127.0.0.1:8090", ...headers }, isPage, address)?.status ?? 200;
 
   it("answers only to loopback names", () => {
     for (const host of ["localhost", "LOCALHOST:9", "127.0.0.1:8090", "[::1]:8090"])
@@ -47,6 +51,26 @@ describe("the console's gate", () => {
     expect(["a:ä:1", "b:2", "a:2", "b:", ":", ""].map(login)).to.deep.equal([200, 200, 401, 401, 401, 401]);
     expect(status({}, { gate, isPage: true })).to.equal(401);
   });
+
+  it("refuses even the right password from an address that has tried ten wrong ones", () => {
+    const gate = new Gate({ users: new Map([["a", "right"]]) });
+    const login = (password: unknown, address?: string): number =>
+      status({ authorization: `Basic ${btoa(`a:${password}`)}` }, { gate, address });
+    for (let n = 0; n < 30; n++) expect([login("outdated"), status({}, { gate })]).to.deep.equal([401, 401]);
+    for (let n = 1; n < failuresMax; n++) expect([login("right"), login(n)]).to.deep.equal([200, 401]);
+    expect([login("right"), login("wrong"), login("right", "10.0.0.2")]).to.deep.equal([429, 429, 200]);
+  });
+
+  it("limits an IPv6 network as one client, for a minute, and remembers a bounded number of clients", () => {
+    const limit = new LoginLimit();
+    for (let n = 0; n < failuresMax; n++) limit.failed(`fd00::${n}:1`, `${n}`, 0);
+    expect(["fd00::1:2:3:4", "fd00:0:0:1::1"].map((from) => limit.waitSeconds(from, 500))).to.deep.equal([
+      60, 0,
+    ]);
+    for (let n = 0; n < clientsMax + failuresMax; n++) limit.failed(`fd01:${n}::1`, `${n}`, 1_000);
+    expect(limit.waitSeconds("10.0.0.1", 2_000)).to.equal(59);
+    expect(["fd00::1", "10.0.0.1"].map((from) => limit.waitSeconds(from, 61_000))).to.deep.equal([0, 0]);
+  });
 });
 
 describe("the console's pages", () => {
@@ -73,9 +97,9 @@ describe("the console's pages", () => {
     fc.assert(
       fc.property(bytes, (data) => void expect(dataCell(data).text).to.match(/^[^\p{Cc}\u202e]{0,6200}$/u)),
     );
-    expect(dataCell(Buffer.from(`a${"ä".repeat(600)}`)).text).to.equal(`a${"ä".repeat(511)}… (1,201 bytes)`);
+    expect(dataCell(Buffer.from(`a${"ä".repeat(600)}`)).text).to.equal(`a${"ä".repeat(79)}…`);
     expect(dataCell(Uint8Array.of(255, 0)).text).to.equal("hex: ff00");
-    expect(dataCell(new Uint8Array(9_000).fill(255)).text).to.have.length.below(2_400);
+    expect(dataCell(new Uint8Array(9_000).fill(255)).text).to.have.length.below(100);
   });
 
   it("skip to the end of a burst in a live tail, and say so @slow", async () => {

@@ -41,6 +41,7 @@ describe("e2e: the console of quorumlog dev, in a browser", function () {
   const open = (hash: string) => page.goto(`${ready.console}#/${hash}`);
   const click = (name: string) =>
     page.locator("main").getByRole("link", { name, exact: true }).first().click();
+  const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
   const see = (selector: string, hasText: string | RegExp) =>
     page.locator(selector, { hasText }).first().waitFor();
 
@@ -61,7 +62,7 @@ describe("e2e: the console of quorumlog dev, in a browser", function () {
     ]);
     browser = await chromium.launch({ executablePath });
     ready = await dev.nextJson<Ready>();
-    page = await browser.newPage();
+    page = await browser.newPage({ timezoneId: "Asia/Tokyo" });
     page.setDefaultTimeout(120_000);
     page.on("pageerror", (error) => complaints.push(error.message));
     page.on("console", (message) => complaints.push(message.text()));
@@ -72,6 +73,15 @@ describe("e2e: the console of quorumlog dev, in a browser", function () {
   });
   afterEach(async () => {
     expect(await page.locator("main img, main b").count(), "elements from users' bytes").to.equal(0);
+    for (const width of [390, 1_024]) {
+      await page.setViewportSize({ width, height: 800 });
+      const overflowing = await page
+        .locator("html, nav, .scroll, .lines, .facts")
+        .evaluateAll((all) =>
+          all.filter((node) => node.scrollWidth > node.clientWidth + 1).map((node) => node.className),
+        );
+      expect(overflowing, `cut off at ${width} px`).to.deep.equal([]);
+    }
     expect(complaints.splice(0)).to.deep.equal([]);
   });
   after(async () => {
@@ -89,7 +99,7 @@ describe("e2e: the console of quorumlog dev, in a browser", function () {
     await client.append(html);
     await see(".tail tbody tr:first-child", html);
     await click("Entries");
-    await click("First");
+    await press("Load more");
     await see(".list td", "entry 0.");
   });
 
@@ -116,6 +126,33 @@ describe("e2e: the console of quorumlog dev, in a browser", function () {
     expect(await client.append(streamName, "not fenced")).to.include({ segment: 1 });
   });
 
+  it("searches a stream, formats a record, and shows its time in the chosen zone", async () => {
+    await using client = new StreamClient({
+      namespace: ready.environment.QUORUMLOG_NAMESPACE,
+      timeoutMs: 60_000,
+    });
+    const name = "long".repeat(40);
+    const txid = BigInt(Date.UTC(2025, 0, 1));
+    const wanted = `{"id":9223372036854775807,"html":${JSON.stringify(html)},"name":"${name}"}`;
+    await client.create(name);
+    await Promise.all(
+      [wanted, ...new Array(119).fill("other")].map((data) => client.append(name, data, { txid })),
+    );
+    await client.append(name, "confirms the others", { txid });
+    await open("streams");
+    await see(".list td", /^121$/);
+    await click(name);
+    await page.getByLabel("Search the records").fill("775807");
+    await page.keyboard.press("Enter");
+    await see(".list time", "2025-01-01 09:00:00");
+    await press("Asia/Tokyo");
+    await see(".list time", "2025-01-01 00:00:00");
+    await page.locator("mark").click();
+    await see(".lines div", /^"id": 9223372036854775807,$/);
+    const [download] = await Promise.all([page.waitForEvent("download"), press("Download")]);
+    expect(fs.readFileSync(await download.path(), "utf8")).to.equal(wanted);
+  });
+
   it("shows the names and data of znodes as text, and filters them", async () => {
     const session = new MetadataSession(ready.environment.QUORUMLOG_METADATA, plainAccess, 60_000);
     await promised((done) => session.port.create(`/${znodeName}`, Buffer.from(html), "persistent", done));
@@ -125,7 +162,7 @@ describe("e2e: the console of quorumlog dev, in a browser", function () {
     await page.keyboard.press("Enter");
     await see(".list h2", /Children 1$/);
     await click(znodeName);
-    await see(".facts dd", html);
+    await see(".lines", html);
   });
 
   it("shows a topic's messages as text, and the lag of its consumers", async () => {
@@ -138,10 +175,12 @@ describe("e2e: the console of quorumlog dev, in a browser", function () {
     const offset = { consumerGroup: "billing", topic: "events", queueId: "0", commitOffset: "1" };
     await client.send(leader, requests.updateConsumerOffset, offset).finally(() => client.close());
     await open("topics");
+    await see(".list td", "events");
+    expect(await page.locator(".list").textContent()).not.to.include("TBW102");
     await click("events");
     await click("Consumer lag");
     await click("billing");
-    await see(".facts", /^Lag2$/);
+    await see(".facts", /^Lag2Rate/);
     await click("RaftNode00 / 0");
     await see(".list td", html);
     await page.getByRole("link", { name: "Consumers" }).click();

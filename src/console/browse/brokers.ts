@@ -1,5 +1,6 @@
 import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
 import { looseJson } from "../../core/broker/protocol/loose-json.ts";
+import { decodeMessages, messageBytesMin, type StoredMessage } from "../../core/broker/protocol/message.ts";
 import type { Fields, RemotingCommand } from "../../core/broker/protocol/remoting.ts";
 import type { RegisteredBroker } from "../../inspect/snapshot.ts";
 import { CommandFault } from "../../prod/base/command-fault.ts";
@@ -8,12 +9,25 @@ import {
   type OffsetTable,
   type Queue,
   rowsOf,
+  sumOf,
   type TopicRow,
 } from "../../prod/broker/admin-responses.ts";
 import { requestMsMax } from "./clients.ts";
 import type { Visit } from "./pages.ts";
 
 export type Progress = Queue & ConsumeStats["offsetTable"][string];
+
+/** With the messages per second of the last minute. */
+export interface Rated<Row> {
+  readonly queues: readonly Row[];
+  readonly perSecond: number;
+}
+
+const sampledMax = 16;
+
+export const retained = ({ minOffset, maxOffset }: TopicRow): number => maxOffset - minOffset;
+export const storedBytesOf = ({ body, topic, properties }: StoredMessage): number =>
+  messageBytesMin + body.length + topic.length + properties.length;
 
 /** As `mqadmin consumerProgress` counts it. */
 export const lagOf = (queues: readonly Progress[]): number =>
@@ -42,13 +56,14 @@ export class Brokers {
     });
   }
 
-  /** @returns undefined if the broker does not have the topic. */
+  /** @returns undefined if the broker does not have the topic, or has no statistics of it. */
   private async request(address: string, code: number, fields: Fields): Promise<RemotingCommand | undefined> {
     const response = await this.visit.clients.remoting.send(address, code, fields, undefined, requestMsMax);
     const { success, noTopic, forbidden, pullNotFound, pullOffsetMoved, pullAgain } = responseCodes;
     if (response.code === success) return response;
     if ([noTopic, pullNotFound, pullOffsetMoved, pullAgain].some((code) => code === response.code))
       return undefined;
+    if (code === requests.viewStatistics && response.code !== forbidden) return undefined;
     const why = response.remark ?? `${address} returned code ${response.code}`;
     throw new CommandFault(response.code === forbidden ? "not-authorised" : "unavailable", why);
   }
@@ -89,33 +104,58 @@ export class Brokers {
     return sorted(lists.flatMap(({ groupList }) => groupList));
   }
 
-  async queues(topic: string): Promise<readonly (Queue & TopicRow)[]> {
-    return rowsOf(await this.fromAll<OffsetTable<TopicRow>>(requests.getTopicStats, { topic }));
+  async topic(topic: string): Promise<Rated<Queue & TopicRow>> {
+    const tables = await this.fromAll<OffsetTable<TopicRow> & { topicPutTps?: number }>(
+      requests.getTopicStats,
+      { topic },
+    );
+    return { queues: rowsOf(tables), perSecond: sumOf(tables.map(({ topicPutTps = 0 }) => topicPutTps)) };
+  }
+
+  /** Brokers do not record a topic's size. This is the mean of the last day's messages, or else of the latest few. */
+  async meanBytes(queues: readonly (Queue & TopicRow)[]): Promise<number> {
+    const queue = queues.find((candidate) => retained(candidate) > 0);
+    if (queue === undefined) return 0;
+    const total = async (statsName: string): Promise<number> => {
+      const all = await this.fromAll<{ statsDay: { sum: number } }>(requests.viewStatistics, {
+        statsName,
+        statsKey: queue.topic,
+      });
+      return sumOf(all.map(({ statsDay }) => statsDay.sum));
+    };
+    const [bytes, messages] = await Promise.all([total("TOPIC_PUT_SIZE"), total("TOPIC_PUT_NUMS")]);
+    if (messages >= Math.min(sampledMax, retained(queue))) return bytes / messages;
+    const sample = await this.pull(
+      queue,
+      Math.max(queue.minOffset, queue.maxOffset - sampledMax),
+      sampledMax,
+    );
+    return sumOf(sample.map(storedBytesOf)) / Math.max(1, sample.length);
   }
 
   /** @param topic by default, every topic that the group reads. */
-  async progress(consumerGroup: string, topic?: string): Promise<readonly Progress[]> {
-    return rowsOf(
-      await this.fromAll<ConsumeStats>(requests.getConsumeStats, { consumerGroup, ...(topic && { topic }) }),
-    );
+  async progress(consumerGroup: string, topic?: string): Promise<Rated<Progress>> {
+    const tables = await this.fromAll<ConsumeStats>(requests.getConsumeStats, {
+      consumerGroup,
+      ...(topic && { topic }),
+    });
+    return { queues: rowsOf(tables), perSecond: sumOf(tables.map(({ consumeTps }) => consumeTps)) };
   }
 
-  /** @returns the encoded messages. */
-  async pull(
-    { brokerName, topic, queueId }: Queue,
-    offset: number,
-    most: number,
-  ): Promise<Uint8Array | undefined> {
+  private about({ brokerName, topic, queueId }: Queue, code: number, fields: Fields) {
     const address = this.leaders.find(({ group }) => group === brokerName)?.address ?? "";
-    const fields = {
-      topic,
-      queueId: `${queueId}`,
-      queueOffset: `${offset}`,
-      maxMsgNums: `${most}`,
-      sysFlag: "4",
-      subscription: "*",
-    };
-    return (await this.request(address, requests.pullMessage, fields))?.body;
+    return this.request(address, code, { topic, queueId: `${queueId}`, ...fields });
+  }
+
+  async offsetAt(queue: Queue, time: number): Promise<number> {
+    const response = await this.about(queue, requests.searchOffsetByTime, { timestamp: `${time}` });
+    return Number(response?.fields["offset"] ?? 0);
+  }
+
+  async pull(queue: Queue, offset: number, most: number): Promise<readonly StoredMessage[]> {
+    const fields = { queueOffset: `${offset}`, maxMsgNums: `${most}`, sysFlag: "4", subscription: "*" };
+    const response = await this.about(queue, requests.pullMessage, fields);
+    return response === undefined ? [] : decodeMessages(response.body);
   }
 }
 

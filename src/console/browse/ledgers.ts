@@ -1,36 +1,18 @@
 import type { Task } from "../../core/base/task.ts";
 import { positionInWriteSet } from "../../core/ledger/client/schedule.ts";
-import { type LedgerMetadata, lastFragment } from "../../core/ledger/metadata/ledger-metadata.ts";
+import type { LedgerMetadata } from "../../core/ledger/metadata/ledger-metadata.ts";
 import { ledgerIdMax } from "../../core/ledger/metadata/ledger-path.ts";
-import { decodeAvailability } from "../../core/ledger/protocol/availability.ts";
-import type { OutgoingRequest } from "../../core/ledger/protocol/frames.ts";
-import { lastEntry } from "../../core/ledger/protocol/request.ts";
 import { type Has, type Share, shareOf } from "../../core/ledger/repair/copies.ts";
 import { findForRepair } from "../../core/ledger/repair/unreadable.ts";
 import { openStore } from "../../inspect/collect/placements.ts";
-import { bytesText } from "../../inspect/diagnose/wording.ts";
-import type { BookieCluster } from "../../inspect/snapshot.ts";
 import type { Cell, Page } from "../../page/console/api.ts";
 import { CommandFault } from "../../prod/base/command-fault.ts";
-import {
-  choose,
-  count,
-  dataCell,
-  emptyText,
-  filtered,
-  filterField,
-  linkTo,
-  named,
-  pageOf,
-  rowOr,
-  timeCell,
-  type Visit,
-} from "./pages.ts";
+import { count, dataCell, named, sizeCell, timeCell } from "./cells.ts";
+import { LedgerBookies } from "./ledger-bookies.ts";
+import { choose, emptyText, filtered, filterField, linkTo, pageOf, rowOr, type Visit } from "./pages.ts";
 
 /** Of a longer fragment, only the latest entries are compared. */
 const comparedMax = 1_000_000;
-/** The position of the last add confirmed in an entry. */
-const confirmedAt = 16;
 
 const states = { OPEN: "open", IN_RECOVERY: "in recovery", CLOSED: "closed" } as const;
 const quorumsOf = (metadata: LedgerMetadata): string =>
@@ -62,14 +44,15 @@ export async function ledgersPage(visit: Visit): Promise<Page> {
   const { items, paging } = pageOf(visit, filtered(visit, all));
   const describe = async (id: string): Promise<readonly Cell[]> => {
     const metadata = await read(BigInt(id));
-    const { state, lastEntryId, length, fragments } = metadata;
+    const { state, fragments } = metadata;
+    const { last, bytes } = await new LedgerBookies(visit, cluster, BigInt(id)).end(metadata);
     const bookies = [...new Set(fragments.flatMap((fragment) => fragment.bookies))];
     const absent = bookies.filter(
       (bookie) => !cluster.servers.some((server) => server.name === bookie && server.report),
     );
     return [
       states[state],
-      ...(state === "CLOSED" ? [lastEntryId + 1, length] : ["", ""]),
+      ...(bytes === undefined ? ["", ""] : [last + 1, sizeCell(bytes)]),
       quorumsOf(metadata),
       {
         text: `${bookies.length - absent.length} of ${bookies.length} up`,
@@ -80,9 +63,9 @@ export async function ledgersPage(visit: Visit): Promise<Page> {
   const rows = await Promise.all(
     items.map((id) => rowOr(named(id, linkTo(visit, "ledger", { id })), describe(id))),
   );
-  const head = ["Ledger", "State", "Entries", "Bytes", "Ensemble / write / ack", "Bookies"];
+  const head = ["Ledger", "State", "Entries", "Size", "Ensemble / write / ack", "Bookies"];
   const table = { title: "Ledgers", head, rows, empty: emptyText(visit, "There are no ledgers."), paging };
-  return { trail: [named("Ledgers")], tabs, field: filterField(visit, "Filter by id"), tables: [table] };
+  return { trail: [named("Ledgers")], tabs, fields: [filterField(visit, "Filter by id")], tables: [table] };
 }
 
 /** It shows neither the ledger's password nor its entries, which need that password. */
@@ -95,7 +78,7 @@ export async function ledgerPage(visit: Visit): Promise<Page> {
   const metadata = await read(ledgerId);
   const { state, fragments } = metadata;
   const bookies = new LedgerBookies(visit, cluster, ledgerId);
-  const last = state === "CLOSED" ? metadata.lastEntryId : await bookies.lastAddConfirmed(metadata);
+  const { last, bytes } = await bookies.end(metadata);
   const places = fragments.flatMap((fragment, at) =>
     fragment.bookies.map((bookie, index) => ({ bookie, at, index })),
   );
@@ -110,7 +93,7 @@ export async function ledgerPage(visit: Visit): Promise<Page> {
     facts: [
       ["State", states[state]],
       [state === "CLOSED" ? "Entries" : "Confirmed entries", last + 1],
-      ...(state === "CLOSED" ? [["Size", bytesText(metadata.length)] as const] : []),
+      ...(bytes === undefined ? [] : [["Size", sizeCell(bytes)] as const]),
       ["Ensemble / write quorum / ack quorum", quorumsOf(metadata)],
       ["Digest", metadata.digestType ?? "unknown"],
       ...(metadata.createdAt ? [["Created", timeCell(metadata.createdAt)] as const] : []),
@@ -141,49 +124,4 @@ function copiesCell(metadata: LedgerMetadata, { first, last, index }: Share, has
   }
   const text = `${count(stored)} of ${from > first ? "the latest " : ""}${count(expected)}`;
   return { text, style: stored === expected ? "good" : "bad" };
-}
-
-/** Asks the bookies what they store of one ledger. Neither request fences it. */
-class LedgerBookies {
-  private readonly visit: Visit;
-  private readonly cluster: BookieCluster;
-  private readonly ledgerId: bigint;
-  private readonly listed = new Map<string, Promise<Has | string>>();
-
-  constructor(visit: Visit, cluster: BookieCluster, ledgerId: bigint) {
-    this.visit = visit;
-    this.cluster = cluster;
-    this.ledgerId = ledgerId;
-  }
-
-  private async ask(bookie: string, request: OutgoingRequest) {
-    const address = this.cluster.servers.find(({ name }) => name === bookie)?.addresses[0];
-    if (address === undefined) return { kind: "down", why: "it is not registered" } as const;
-    return await this.visit.clients.prober.callBookie(address, request);
-  }
-
-  async lastAddConfirmed(metadata: LedgerMetadata): Promise<number> {
-    const { bookies, firstEntryId } = lastFragment(metadata);
-    const confirmed = bookies.map(async (bookie) => {
-      const response = await this.ask(bookie, { type: "read", ledgerId: this.ledgerId, entryId: lastEntry });
-      const body = "kind" in response || response.type !== "read" ? undefined : response.body;
-      if (body === undefined || body.length < confirmedAt + 8) return -1;
-      return Number(new DataView(body.buffer, body.byteOffset).getBigInt64(confirmedAt));
-    });
-    return Math.max(firstEntryId - 1, ...(await Promise.all(confirmed)));
-  }
-
-  /** @returns why that is unknown, if it is. */
-  entriesOn(bookie: string): Promise<Has | string> {
-    const list = async (): Promise<Has | string> => {
-      const response = await this.ask(bookie, { type: "list-entries", ledgerId: this.ledgerId });
-      if ("kind" in response) return `unknown: ${response.why}`;
-      if (response.status === "ENOLEDGER") return () => false;
-      const availability = response.type === "list-entries" ? response.availability : undefined;
-      return availability === undefined ? `unknown: ${response.status}` : decodeAvailability(availability);
-    };
-    const listed = this.listed.get(bookie) ?? list();
-    this.listed.set(bookie, listed);
-    return listed;
-  }
 }

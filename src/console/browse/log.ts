@@ -2,22 +2,18 @@ import { LogError } from "../../core/base/errors.ts";
 import type { Cell, Page, TailEvent } from "../../page/console/api.ts";
 import type { LogEntry } from "../../prod/client/client-options.ts";
 import type { LogClient } from "../../prod/client/log-client.ts";
+import { backwards, type Readable } from "./backwards.ts";
+import { bufferOf, named } from "./cells.ts";
 import { liveTail, recentRows } from "./live-tail.ts";
-import {
-  changed,
-  choose,
-  count,
-  dataCell,
-  linkTo,
-  named,
-  numberIn,
-  pageRows,
-  stepsOf,
-  type Visit,
-} from "./pages.ts";
+import { changed, choose, linkTo, numberIn, type Visit } from "./pages.ts";
+import { isForward, type Listed, recordsTable, rowOf, searchField, startField } from "./records.ts";
 
-const head = ["Index", "Term", "Data"];
-const rowOf = ({ index, term, data }: LogEntry): readonly Cell[] => [`${index}`, `${term}`, dataCell(data)];
+const head = ["Index", "Term", "Size", "Data"];
+const listed = (visit: Visit, { index, term, data }: LogEntry): Listed => ({
+  cursor: `${index}`,
+  data,
+  describe: () => ({ cells: [`${index}`, `${term}`], link: linkTo(visit, "entry", { index }) }),
+});
 
 function logOf(visit: Visit) {
   const logs = visit.snapshot.groups.filter(({ role }) => role === "log");
@@ -37,53 +33,64 @@ async function firstIndexOf(client: LogClient, signal: AbortSignal): Promise<num
 }
 
 /** The clients' entries with indexes from `from` up to `to`. */
-async function rowsBetween(
+async function* entriesBetween(
+  visit: Visit,
   client: LogClient,
   from: number,
   to: number,
-  signal: AbortSignal,
-): Promise<(readonly Cell[])[]> {
-  const rows: (readonly Cell[])[] = [];
-  if (from >= to) return rows;
-  for await (const entry of client.tail({ from, follow: false, signal })) {
-    if (entry.index >= to) break;
-    rows.push(rowOf(entry));
+): AsyncGenerator<Listed> {
+  if (from >= to) return;
+  for await (const entry of client.tail({ from, follow: false, signal: visit.signal })) {
+    if (entry.index >= to) return;
+    yield listed(visit, entry);
   }
-  return rows;
 }
 
 export async function logPage(visit: Visit): Promise<Page> {
-  const { signal } = visit;
+  const { signal, query } = visit;
   const { client, tabs: logs } = logOf(visit);
   const end = (await client.readIndex({ signal })) + 1;
   const first = await firstIndexOf(client, signal);
-  const wanted = numberIn(visit, "from");
+  const isTail = query["show"] !== "entries" && !isForward(visit);
+  const listing = { ...visit, ...changed(visit, { show: "entries" }) };
   const page = {
     trail: [named("Log")],
+    facts: [
+      ["First index", first],
+      ["Last index", end - 1],
+    ] as const,
     tabs: [
-      named("Live tail", wanted === undefined ? undefined : linkTo(visit, "log")),
-      named(
-        "Entries",
-        wanted === undefined ? changed(visit, { from: Math.max(first, end - pageRows) }) : undefined,
-      ),
+      named("Live tail", isTail ? undefined : linkTo(visit, "log")),
+      named("Entries", isTail ? changed(listing, {}) : undefined),
       ...logs.filter(({ link }) => link !== undefined).map((tab) => ({ ...tab, text: `Log ${tab.text}` })),
     ],
-    field: { label: "Go to index", name: "from", link: changed(visit, {}) },
+    fields: [searchField(listing, "Search the entries"), startField(listing, "from", "From index")],
   };
-  if (wanted === undefined) return { ...page, tail: { head, link: linkTo(visit, "tail/log") }, tables: [] };
-  const from = Math.max(first, wanted < end ? wanted : end - pageRows);
-  const to = Math.min(end, from + pageRows);
-  const table = {
-    title: "Entries",
-    head,
-    rows: await rowsBetween(client, from, to, signal),
-    empty: "There is no entry of a client here. Internal entries are not shown.",
-    paging: {
-      text: `${count(from)} to ${count(to - 1)}; the log holds ${count(first)} to ${count(end - 1)}`,
-      steps: stepsOf(visit, "from", { first, from, to, end }),
-    },
+  if (isTail) return { ...page, tail: { head, link: linkTo(visit, "tail/log") }, tables: [] };
+  const log: Readable<Listed> = {
+    between: (from, to) => entriesBetween(visit, client, from, to),
+    bytesOf: ({ data }) => data.length,
   };
-  return { ...page, tables: [table] };
+  const entries = isForward(visit)
+    ? log.between(Math.max(first, numberIn(visit, "from") ?? 0), end)
+    : backwards(log, { first, end: Math.min(end, (numberIn(visit, "until") ?? end) + 1) });
+  return { ...page, tables: [await recordsTable(listing, { title: "Entries", head }, entries)] };
+}
+
+export async function entryPage(visit: Visit): Promise<Page> {
+  const { index, term, data } = await logOf(visit).client.get(numberIn(visit, "index") ?? 0, {
+    signal: visit.signal,
+  });
+  return {
+    trail: [named("Log", linkTo(visit, "log", { from: index })), named(`${index}`)],
+    facts: [
+      ["Index", index],
+      ["Term", term],
+      ["Bytes", data.length],
+    ],
+    payload: bufferOf(data).toString("base64"),
+    tables: [],
+  };
 }
 
 export function logTail(visit: Visit): AsyncIterable<TailEvent> {
@@ -93,8 +100,10 @@ export function logTail(visit: Visit): AsyncIterable<TailEvent> {
     const end = (await client.readIndex({ signal })) + 1;
     const from = Math.max(await firstIndexOf(client, signal), end - recentRows);
     async function* later(): AsyncGenerator<readonly Cell[]> {
-      for await (const entry of client.tail({ from: end, signal })) yield rowOf(entry);
+      for await (const entry of client.tail({ from: end, signal })) yield rowOf(listed(visit, entry));
     }
-    return { recent: await rowsBetween(client, from, end, signal), later: later() };
+    const recent: (readonly Cell[])[] = [];
+    for await (const entry of entriesBetween(visit, client, from, end)) recent.push(rowOf(entry));
+    return { recent, later: later() };
   }, signal);
 }

@@ -1,7 +1,8 @@
 import type { Snapshot } from "../../inspect/snapshot.ts";
-import type { Cell, Link, Page, Paging, RichCell } from "../../page/console/api.ts";
+import type { Cell, Field, Link, Paging, RichCell } from "../../page/console/api.ts";
 import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { count, muted, named } from "./cells.ts";
 import type { BrowserClients } from "./clients.ts";
 
 /** A request for a page. */
@@ -13,14 +14,6 @@ export interface Visit extends Link {
 }
 
 export const pageRows = 50;
-const cellBytesMax = 1_024;
-
-export const count = (value: number): string => value.toLocaleString("en-US");
-export const muted = (text: string): RichCell => ({ text, style: "muted" });
-export const timeCell = (ms: number | undefined): string =>
-  ms !== undefined && ms > 0 && ms < 8e15
-    ? `${new Date(ms).toISOString().slice(0, 19).replace("T", " ")} UTC`
-    : "";
 
 type Changes = { readonly [name: string]: string | number | undefined };
 
@@ -39,53 +32,11 @@ export function linkTo(visit: Link, view: string, changes: Changes = {}): Link {
 export const changed = (visit: Link, changes: Changes): Link =>
   linkTo(visit, visit.view, { ...visit.query, ...changes });
 
-/** A name that a user has chosen. */
-export const named = (name: string, link?: Link): RichCell => ({ text: escapeControls(name), link });
-
-/** A user's bytes: as text if they are UTF-8, and otherwise in hex. */
-export function dataCell(data: Uint8Array, bytesMax: number = cellBytesMax): RichCell {
-  const isCut = data.length > bytesMax;
-  const shown = data.subarray(0, bytesMax);
-  let text: string;
-  try {
-    // With `stream`, a character that was cut in two is not an error.
-    const decoded = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(shown, {
-      stream: isCut,
-    });
-    text = decoded
-      .split("\n")
-      .map(escapeControls)
-      .join(bytesMax > cellBytesMax ? "\n" : "\\n");
-  } catch {
-    text = `hex: ${Buffer.from(shown).toString("hex").replace(/.{8}/g, "$& ").trimEnd()}`;
-  }
-  return { text: isCut ? `${text}… (${count(data.length)} bytes)` : text, style: "data" };
-}
-
 /** @throws CommandFault bad-arguments */
 export function numberIn({ query }: Link, name: string): number | undefined {
-  const text = query[name]?.replaceAll(",", "");
+  const text = query[name]?.replaceAll(",", "") || undefined;
   if (text === undefined || /^\d{1,15}$/.test(text)) return text === undefined ? undefined : Number(text);
   throw new CommandFault("bad-arguments", `${JSON.stringify(text.slice(0, 40))} is not a whole number.`);
-}
-
-/** The steps through the positions from `first` up to `end`, from a page that covers `from` up to `to`. */
-export function stepsOf(
-  visit: Link,
-  name: string,
-  at: Record<"first" | "from" | "to" | "end", number>,
-): Paging["steps"] {
-  const { first, from, to, end } = at;
-  const step = (text: string, isOpen: boolean, position: number): Paging["steps"][number] => ({
-    text,
-    link: isOpen ? changed(visit, { [name]: Math.max(first, position) }) : undefined,
-  });
-  return [
-    step("First", from > first, first),
-    step("Previous", from > first, from - pageRows),
-    step("Next", to < end, to),
-    step("Last", to < end, end - pageRows),
-  ];
 }
 
 /** One page of a list. */
@@ -101,10 +52,17 @@ export function pageOf<T>(
     items.length === all.length
       ? count(all.length)
       : `${count(from + 1)} to ${count(to)} of ${count(all.length)}`;
-  return {
-    items,
-    paging: { text, steps: stepsOf(visit, "offset", { first: 0, from, to, end: all.length }) },
-  };
+  const step = (label: string, isOpen: boolean, offset: number): Paging["steps"][number] => ({
+    text: label,
+    link: isOpen ? changed(visit, { offset: Math.max(0, offset) }) : undefined,
+  });
+  const steps = [
+    step("First", from > 0, 0),
+    step("Previous", from > 0, from - pageRows),
+    step("Next", to < all.length, to),
+    step("Last", to < all.length, all.length - pageRows),
+  ];
+  return { items, paging: { text, steps } };
 }
 
 export function filtered({ query }: Link, names: readonly string[]): readonly string[] {
@@ -112,7 +70,7 @@ export function filtered({ query }: Link, names: readonly string[]): readonly st
   return filter === undefined ? names : names.filter((name) => name.toLowerCase().includes(filter));
 }
 
-export const filterField = (visit: Link, label: string): Page["field"] => ({
+export const filterField = (visit: Link, label: string): Field => ({
   label,
   name: "filter",
   link: changed(visit, { offset: undefined }),

@@ -1,41 +1,27 @@
-import { compareDlsn, type Dlsn } from "../../core/stream/dlsn.ts";
-import { isSegmentName } from "../../core/stream/segment.ts";
+import { compareDlsn } from "../../core/stream/dlsn.ts";
 import { partition } from "../../core/stream/stream-name.ts";
-import { StreamStore } from "../../core/stream/stream-store.ts";
-import type { MetadataSession } from "../../inspect/collect/metadata-session.ts";
 import type { Namespace } from "../../inspect/snapshot.ts";
 import type { Cell, Page, RichCell, Table, TailEvent } from "../../page/console/api.ts";
 import { CommandFault } from "../../prod/base/command-fault.ts";
-import { formatDlsn, parseDlsn } from "../../prod/index.ts";
-import type { StreamClient } from "../../prod/stream/stream-client.ts";
+import { parseDlsn } from "../../prod/index.ts";
 import { checkName } from "../../prod/stream/stream-input.ts";
-import type { StreamRecord } from "../../prod/stream/stream-options.ts";
-import { type Followed, liveTail, recentRows } from "./live-tail.ts";
+import { bufferOf, muted, named, sizeCell, timeCell } from "./cells.ts";
+import { liveTail } from "./live-tail.ts";
 import {
   changed,
   choose,
-  dataCell,
   emptyText,
   filtered,
   filterField,
   linkTo,
-  muted,
-  named,
   pageOf,
-  pageRows,
   rowOr,
-  timeCell,
   type Visit,
 } from "./pages.ts";
+import { recordsTable, searchField, startField } from "./records.ts";
+import { figureNames, StreamFigures, sequenceOf, timeOfTxid } from "./stream-figures.ts";
+import { recordHead, StreamRecords } from "./stream-records.ts";
 
-/** A visitor must not fence or close the ledger of a writer that has died. */
-const confirmedRecords = { follow: false, recover: false } as const;
-const head = ["Position", "Transaction id", "Data"];
-const rowOf = ({ dlsn, txid, data }: StreamRecord): readonly Cell[] => [
-  formatDlsn(dlsn),
-  `${txid}`,
-  dataCell(data),
-];
 const namespaceOf = (visit: Visit) =>
   choose(visit, "namespace", visit.snapshot.namespaces, ({ path }) => path);
 
@@ -67,6 +53,7 @@ export async function streamsPage(visit: Visit): Promise<Page> {
     ((await session.children(path)) ?? []).filter((name) => !name.startsWith(".") && name !== partition),
   );
   const { items, paging } = pageOf(visit, filtered(visit, all));
+  const figures = new StreamFigures(visit, session, chosen);
   const describe = async (name: string): Promise<readonly Cell[]> => {
     const base = `${chosen.path}/${name}`;
     const [own, segments, lock] = await Promise.all(
@@ -74,22 +61,18 @@ export async function streamsPage(visit: Visit): Promise<Page> {
     );
     const nested = (own?.childrenCount ?? 0) - (segments === undefined ? 0 : 1);
     const folder = linkTo(visit, "streams", { name });
-    const inner = nested > 0 ? named(`${nested} below`, folder) : "";
-    if (segments === undefined) return [named(`${name}/`, folder), "", "", "", inner];
+    const inner = nested > 0 ? { text: `${nested} below`, link: folder } : "";
+    if (segments === undefined)
+      return [named(`${name}/`, folder), ...figureNames.map(() => ""), "", "", inner];
     const writer: Cell = lock?.childrenCount ? { text: "yes", style: "good" } : muted("no");
-    return [
-      named(name, linkTo(visit, "stream", { name })),
-      segments.childrenCount,
-      writer,
-      timeCell(own?.createdAt),
-      inner,
-    ];
+    const rest = figures.cells(name).then((cells) => [...cells, segments.childrenCount, writer, inner]);
+    return await rowOr(named(name, linkTo(visit, "stream", { name })), rest);
   };
   const rows = await Promise.all(items.map((name) => describe(prefix + name)));
   const empty = emptyText(visit, "There are no streams.");
   const table = {
     title: "Streams",
-    head: ["Stream", "Segments", "Has a writer", "Created", "Nested"],
+    head: ["Stream", ...figureNames, "Segments", "Writer", "Nested"],
     rows,
     empty,
     paging,
@@ -97,71 +80,88 @@ export async function streamsPage(visit: Visit): Promise<Page> {
   return {
     trail: trailOf(visit, parent),
     tabs,
-    field: filterField(visit, "Filter by name"),
+    fields: [filterField(visit, "Filter by name")],
     tables: [table],
   };
 }
 
-export async function streamPage(visit: Visit): Promise<Page> {
-  const { clients, signal, query } = visit;
-  const { chosen } = namespaceOf(visit);
+async function streamOf(visit: Visit) {
+  const { clients, signal } = visit;
+  const { chosen: namespace } = namespaceOf(visit);
   const name = nameIn(visit);
-  const session = await clients.metadata(chosen.metadata, signal);
-  if ((await session.stat(`${chosen.path}/${name}/${partition}`)) === undefined)
-    throw new CommandFault("no-such-stream", `There is no stream ${name}.`);
-  const shown = query["show"] ?? "tail";
-  const tab = (text: string, show: string): RichCell =>
-    named(text, show === shown ? undefined : linkTo(visit, "stream", { name, show }));
-  const page = {
-    trail: trailOf(visit, name),
-    tabs: [tab("Live tail", "tail"), tab("Records", "records"), tab("Segments", "segments")],
-    field: {
-      label: "Go to position",
-      name: "from",
-      link: linkTo(visit, "stream", { name, show: "records", from: query["from"] }),
-    },
-  };
-  if (shown === "records") return { ...page, tables: [await recordsTable(visit, chosen, name)] };
-  if (shown === "segments") return { ...page, tables: [await segmentsTable(visit, session, chosen, name)] };
-  return { ...page, tail: { head, link: linkTo(visit, "tail/stream", { name }) }, tables: [] };
+  const session = await clients.metadata(namespace.metadata, signal);
+  const stat = await session.stat(`${namespace.path}/${name}/${partition}`);
+  if (stat === undefined) throw new CommandFault("no-such-stream", `There is no stream ${name}.`);
+  const figures = new StreamFigures(visit, session, namespace);
+  const records = new StreamRecords(visit, clients.stream(namespace, signal), figures, name);
+  return { namespace, name, stat, figures, records };
 }
 
-async function recordsTable(visit: Visit, namespace: Namespace, name: string): Promise<Table> {
-  const { clients, signal, query } = visit;
-  const from = query["from"] === undefined ? "start" : parseDlsn(query["from"]);
-  const rows: (readonly Cell[])[] = [];
-  let next: Dlsn | undefined;
-  for await (const record of clients
-    .stream(namespace, signal)
-    .tail(name, { from, ...confirmedRecords, signal })) {
-    if (rows.length === pageRows) next = record.dlsn;
-    if (next !== undefined) break;
-    rows.push(rowOf(record));
-  }
-  const steps = [
-    { text: "First", link: from === "start" ? undefined : changed(visit, { from: undefined }) },
-    { text: "Next", link: next && changed(visit, { from: formatDlsn(next) }) },
+export async function streamPage(visit: Visit): Promise<Page> {
+  const { namespace, name, stat, figures, records } = await streamOf(visit);
+  const shown = visit.query["show"] ?? "tail";
+  const tab = (text: string, show: string): RichCell =>
+    named(text, show === shown ? undefined : linkTo(visit, "stream", { name, show }));
+  const cells = await rowOr(timeCell(stat.createdAt), figures.cells(name));
+  const page = {
+    trail: trailOf(visit, name),
+    facts: ["Created", ...figureNames].map((label, at) => [label, cells[at] ?? ""] as const),
+    tabs: [tab("Live tail", "tail"), tab("Records", "records"), tab("Segments", "segments")],
+  };
+  if (shown === "segments")
+    return { ...page, tables: [await segmentsTable(visit, figures, namespace, name)] };
+  const listing = changed(visit, { show: "records" });
+  const fields = [
+    searchField(listing, "Search the records"),
+    startField(listing, "from", "From position"),
+    startField(listing, "time", "From time"),
   ];
-  const text = rows.length === 0 ? "" : `${rows[0]?.[0]} to ${rows.at(-1)?.[0]}`;
-  return { title: "Records", head, rows, empty: "There are no records here.", paging: { text, steps } };
+  if (shown !== "records")
+    return {
+      ...page,
+      fields,
+      tail: { head: recordHead, link: linkTo(visit, "tail/stream", { name }) },
+      tables: [],
+    };
+  return {
+    ...page,
+    fields,
+    tables: [await recordsTable(visit, { title: "Records", head: recordHead }, records.selected())],
+  };
+}
+
+export async function recordPage(visit: Visit): Promise<Page> {
+  const { name, records } = await streamOf(visit);
+  const { position = "" } = visit.query;
+  const dlsn = parseDlsn(position);
+  const record = await records.first(dlsn);
+  if (record === undefined || compareDlsn(record.dlsn, dlsn) !== 0)
+    throw new CommandFault("no-such-record", `The stream ${name} has no record at ${position}.`);
+  const { txid, data } = record;
+  const stream = named(name, linkTo(visit, "stream", { name, show: "records", from: position }));
+  return {
+    trail: [named("Streams", linkTo(visit, "streams")), stream, named(position)],
+    facts: [
+      ["Time", timeCell(timeOfTxid(txid))],
+      ["Transaction id", `${txid}`],
+      ["Bytes", data.length],
+    ],
+    payload: bufferOf(data).toString("base64"),
+    tables: [],
+  };
 }
 
 async function segmentsTable(
   visit: Visit,
-  session: MetadataSession,
+  figures: StreamFigures,
   namespace: Namespace,
   name: string,
 ): Promise<Table> {
-  const store = new StreamStore(session.port, namespace.path);
-  const sequenceOf = (znode: string): number => Number(znode.split("_").at(-1));
-  const all = ((await session.children(`${store.pathOf(name)}/ledgers`)) ?? []).filter(isSegmentName);
-  const { items, paging } = pageOf(
-    visit,
-    all.sort((a, b) => sequenceOf(b) - sequenceOf(a)),
-  );
+  const { items, paging } = pageOf(visit, await figures.segmentNames(name));
   const describe = async (znode: string): Promise<readonly Cell[]> => {
-    const segment = await session.run(store.segment(name, znode));
+    const segment = await figures.segment(name, znode);
     if (segment === undefined) return [muted("just completed or deleted")];
+    const { records = "", bytes } = await figures.measure(segment);
     const { ledgerId, completed, truncation } = segment;
     const state =
       truncation === "active" ? "completed" : truncation === "partially" ? "partly truncated" : truncation;
@@ -169,7 +169,8 @@ async function segmentsTable(
     return [
       completed === undefined ? { text: "in progress", style: "good" } : state,
       named(`${ledgerId}`, ledger || undefined),
-      completed?.records ?? "",
+      records,
+      bytes === undefined ? "" : sizeCell(bytes),
       timeCell(completed?.at),
     ];
   };
@@ -182,34 +183,14 @@ async function segmentsTable(
   const empty = "Nothing has been written yet.";
   return {
     title: "Segments",
-    head: ["Segment", "State", "Ledger", "Records", "Completed"],
+    head: ["Segment", "State", "Ledger", "Records", "Size", "Completed"],
     rows,
     empty,
     paging,
   };
 }
 
-export function streamTail(visit: Visit): AsyncIterable<TailEvent> {
-  const { clients, signal } = visit;
-  const name = nameIn(visit);
-  const client = clients.stream(namespaceOf(visit).chosen, signal);
-  return liveTail(() => endOf(client, name, signal), signal);
-}
-
-async function endOf(client: StreamClient, name: string, signal: AbortSignal): Promise<Followed> {
-  let last: Dlsn | undefined;
-  for await (const { dlsn } of client.tail(name, { from: "last", ...confirmedRecords, signal })) last = dlsn;
-  const recent: (readonly Cell[])[] = [];
-  if (last !== undefined) {
-    // Positions are not consecutive, and every other entry may be a control entry.
-    const from = { segment: last.segment, entryId: Math.max(0, last.entryId - 2 * recentRows), slot: 0 };
-    for await (const record of client.tail(name, { from, ...confirmedRecords, signal })) {
-      if (recent.push(rowOf(record)) > recentRows) recent.shift();
-      if (compareDlsn(record.dlsn, last) >= 0) break;
-    }
-  }
-  async function* later(): AsyncGenerator<readonly Cell[]> {
-    for await (const record of client.tail(name, { after: last, signal })) yield rowOf(record);
-  }
-  return { recent, later: later() };
+export async function* streamTail(visit: Visit): AsyncGenerator<TailEvent> {
+  const { records } = await streamOf(visit);
+  yield* liveTail(() => records.end(), visit.signal);
 }

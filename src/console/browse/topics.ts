@@ -1,190 +1,180 @@
-import { propertyNames } from "../../core/broker/protocol/codes.ts";
-import { decodeMessages, propertyOf } from "../../core/broker/protocol/message.ts";
-import type { Cell, Page } from "../../page/console/api.ts";
+import { deadLetterTopicOf } from "../../core/broker/protocol/codes.ts";
+import type { Cell, Page, Table } from "../../page/console/api.ts";
 import { CommandFault } from "../../prod/base/command-fault.ts";
-import { sumOf, type TopicRow } from "../../prod/broker/admin-responses.ts";
-import { plainBody } from "../../prod/broker/compression.ts";
-import { Brokers, lagOf } from "./brokers.ts";
-import {
-  changed,
-  count,
-  dataCell,
-  emptyText,
-  filtered,
-  filterField,
-  linkTo,
-  named,
-  numberIn,
-  pageOf,
-  pageRows,
-  rowOr,
-  stepsOf,
-  timeCell,
-  type Visit,
-} from "./pages.ts";
+import { type Queue, sumOf, type TopicRow } from "../../prod/broker/admin-responses.ts";
+import { Brokers, lagOf, retained } from "./brokers.ts";
+import { count, named, rateCell, sizeCell, timeCell } from "./cells.ts";
+import { mergedQueuesMax, messagesTable, queueCell } from "./messages.ts";
+import { changed, emptyText, filtered, filterField, linkTo, pageOf, rowOr, type Visit } from "./pages.ts";
+import { searchField, startField } from "./records.ts";
 
-const retained = ({ minOffset, maxOffset }: TopicRow): number => maxOffset - minOffset;
-const latest = (times: readonly number[]): string => timeCell(times.reduce((a, b) => Math.max(a, b), 0));
+/** The names that brokers and RocketMQ's tools create for themselves. */
+const internalTopic =
+  /^(%RETRY%|%DLQ%|RMQ_SYS_|rmq_sys_)|_REPLY_TOPIC$|^(TBW102|SCHEDULE_TOPIC_XXXX|TRANS_CHECK_MAX_TIME_TOPIC|SELF_TEST_TOPIC|OFFSET_MOVED_EVENT|BenchmarkTest)$/;
+const internalGroup = /^CID_(RMQ_SYS_|ONS)|^(TOOLS_CONSUMER|FILTERSRV_CONSUMER|SELF_TEST_C_GROUP)$/;
+const figureNames = ["Queues", "Messages", "Size", "Rate", "Consumer groups", "Last message"];
+
+const latest = (times: readonly number[]): Cell => timeCell(times.reduce((a, b) => Math.max(a, b), 0));
 const topicCell = (visit: Visit, topic: string): Cell => named(topic, linkTo(visit, "topic", { topic }));
-const groupCell = (visit: Visit, group: string): Cell => named(group, linkTo(visit, "consumer", { group }));
+
+/** The names of the visit's tab. Internal ones have their own. */
+function namesShown(visit: Visit, all: readonly string[], internal: RegExp) {
+  const isInternal = visit.query["show"] === "internal";
+  const of = (wanted: boolean) => filtered(visit, all).filter((name) => internal.test(name) === wanted);
+  const tab = (text: string, wanted: boolean) => {
+    const link = changed(visit, { offset: undefined, show: wanted ? "internal" : undefined });
+    return named(`${text} (${count(of(wanted).length)})`, wanted === isInternal ? undefined : link);
+  };
+  return { names: of(isInternal), tabs: [tab("Application", false), tab("Internal", true)] };
+}
+
+/** `cells` has one cell for each of `figureNames`. */
+async function describeTopic(brokers: Brokers, topic: string) {
+  const [{ queues, perSecond }, groups] = await Promise.all([
+    brokers.topic(topic),
+    brokers.consumerGroupsOf(topic),
+  ]);
+  const messages = sumOf(queues.map(retained));
+  // The estimate may need a message, and a topic may be write-only.
+  const size = brokers.meanBytes(queues).then((mean) => [sizeCell(messages * mean, true)]);
+  const last = latest(queues.map((queue) => queue.lastUpdateTimestamp));
+  return {
+    queues,
+    groups,
+    cells: [queues.length, ...(await rowOr(messages, size)), rateCell(perSecond), groups.length, last],
+  };
+}
 
 export async function topicsPage(visit: Visit): Promise<Page> {
   const brokers = new Brokers(visit);
-  const { items, paging } = pageOf(visit, filtered(visit, await brokers.topics()));
-  const describe = async (topic: string): Promise<readonly Cell[]> => {
-    const [queues, groups] = await Promise.all([brokers.queues(topic), brokers.consumerGroupsOf(topic)]);
-    return [
-      queues.length,
-      sumOf(queues.map(retained)),
-      groups.length,
-      latest(queues.map((queue) => queue.lastUpdateTimestamp)),
-    ];
-  };
+  const { names, tabs } = namesShown(visit, await brokers.topics(), internalTopic);
+  const { items, paging } = pageOf(visit, names);
+  const describe = async (topic: string) => (await describeTopic(brokers, topic)).cells;
   const rows = await Promise.all(items.map((topic) => rowOr(topicCell(visit, topic), describe(topic))));
-  const head = ["Topic", "Queues", "Messages", "Consumer groups", "Last message"];
-  const table = { title: "Topics", head, rows, empty: emptyText(visit, "There are no topics."), paging };
-  return { trail: [named("Topics")], field: filterField(visit, "Filter by name"), tables: [table] };
+  const table = {
+    title: "Topics",
+    head: ["Topic", ...figureNames],
+    rows,
+    empty: emptyText(visit, "There are no topics."),
+    paging,
+  };
+  return { trail: [named("Topics")], tabs, fields: [filterField(visit, "Filter by name")], tables: [table] };
 }
 
 export async function topicPage(visit: Visit): Promise<Page> {
-  const { topic = "", show } = visit.query;
+  const { topic = "", show: shown = "messages" } = visit.query;
   const brokers = new Brokers(visit);
-  const [queues, groups] = await Promise.all([brokers.queues(topic), brokers.consumerGroupsOf(topic)]);
+  const { queues, groups, cells } = await describeTopic(brokers, topic);
   if (queues.length === 0) throw new CommandFault("no-such-topic", `There is no topic ${topic}.`);
-  const isGroups = show === "groups";
+  const tab = (text: string, show: string) =>
+    named(text, show === shown ? undefined : linkTo(visit, "topic", { topic, show }));
   const page = {
     trail: [named("Topics", linkTo(visit, "topics")), named(topic)],
-    facts: [
-      ["Queues", queues.length],
-      ["Messages", sumOf(queues.map(retained))],
-      ["Consumer groups", groups.length],
-    ] as const,
-    tabs: [
-      named("Queues", isGroups ? linkTo(visit, "topic", { topic }) : undefined),
-      named("Consumer lag", isGroups ? undefined : linkTo(visit, "topic", { topic, show: "groups" })),
-    ],
+    facts: figureNames.map((name, at) => [name, cells[at] ?? ""] as const),
+    tabs: [tab("Messages", "messages"), tab("Queues", "queues"), tab("Consumer lag", "groups")],
   };
-  if (isGroups) {
-    const { items, paging } = pageOf(visit, groups);
-    const describe = async (group: string): Promise<readonly Cell[]> => {
-      const progress = await brokers.progress(group, topic);
-      return [lagOf(progress), latest(progress.map((queue) => queue.lastTimestamp))];
-    };
-    const rows = await Promise.all(items.map((group) => rowOr(groupCell(visit, group), describe(group))));
-    const head = ["Consumer group", "Lag", "Consumed up to"];
-    return {
-      ...page,
-      tables: [{ title: "Consumer groups", head, rows, empty: "No group reads this topic.", paging }],
-    };
+  if (shown === "groups") return { ...page, tables: [await groupsTable(visit, brokers, groups, topic)] };
+  if (shown === "queues") return { ...page, tables: [queuesTable(visit, queues)] };
+  const without = (empty: string): Page => ({
+    ...page,
+    tables: [{ title: "Messages", head: [], rows: [], empty }],
+  });
+  if (queues.length > mergedQueuesMax)
+    return without(`The topic has over ${mergedQueuesMax} queues. Choose one under Queues.`);
+  const fields = [searchField(visit, "Search the messages"), startField(visit, "time", "From time")];
+  try {
+    return { ...page, fields, tables: [await messagesTable(visit, brokers, queues)] };
+  } catch (error) {
+    if (error instanceof CommandFault && error.code === "not-authorised") return without(error.message);
+    throw error;
   }
+}
+
+function queuesTable(visit: Visit, queues: readonly (Queue & TopicRow)[]): Table {
   const { items, paging } = pageOf(visit, queues);
   const rows = items.map((queue) => [
-    named(
-      `${queue.brokerName} / ${queue.queueId}`,
-      linkTo(visit, "queue", { topic, broker: queue.brokerName, queue: queue.queueId }),
-    ),
+    queueCell(visit, queue),
     ...[retained(queue), queue.minOffset, queue.maxOffset],
     timeCell(queue.lastUpdateTimestamp),
   ]);
   const head = ["Queue", "Messages", "First offset", "Next offset", "Last message"];
-  return { ...page, tables: [{ title: "Queues", head, rows, empty: "", paging }] };
+  return { title: "Queues", head, rows, empty: "", paging };
 }
 
-export async function queuePage(visit: Visit): Promise<Page> {
-  const { topic = "", broker } = visit.query;
-  const brokers = new Brokers(visit);
-  const id = numberIn(visit, "queue");
-  const queue = (await brokers.queues(topic)).find(
-    (queue) => queue.brokerName === broker && queue.queueId === id,
-  );
-  if (queue === undefined) throw new CommandFault("no-such-queue", `The topic ${topic} has no such queue.`);
-  const { minOffset: first, maxOffset: end } = queue;
-  const wanted = numberIn(visit, "from") ?? end;
-  const from = Math.max(first, wanted < end ? wanted : end - pageRows);
-  const rows: Cell[][] = [];
-  let to = from;
-  while (to < Math.min(end, from + pageRows)) {
-    const messages = decodeMessages(
-      (await brokers.pull(queue, to, from + pageRows - to)) ?? new Uint8Array(0),
-    );
-    const last = messages.at(-1)?.queueOffset ?? -1;
-    if (last < to) break;
-    to = last + 1;
-    for (const message of messages) {
-      const labels = [propertyNames.keys, propertyNames.tag].map(
-        (name) => propertyOf(message.properties, name) ?? "",
-      );
-      rows.push([
-        `${message.queueOffset}`,
-        timeCell(message.storedAt),
-        ...labels.map((label) => named(label.slice(0, 100))),
-        dataCell(await plainBody(message)),
-      ]);
-    }
-  }
-  const paging = {
-    text:
-      rows.length === 0
-        ? ""
-        : `${count(from)} to ${count(to - 1)}; the queue holds ${count(first)} to ${count(end - 1)}`,
-    steps: stepsOf(visit, "from", { first, from, to, end }),
-  };
-  return {
-    trail: [
-      named("Topics", linkTo(visit, "topics")),
-      named(topic, linkTo(visit, "topic", { topic })),
-      named(`${broker} / ${id}`),
-    ],
-    field: { label: "Go to offset", name: "from", link: changed(visit, {}) },
-    tables: [
-      {
-        title: "Messages",
-        head: ["Offset", "Stored", "Keys", "Tag", "Body"],
-        rows,
-        empty: "The queue is empty.",
-        paging,
-      },
-    ],
-  };
-}
-
-export async function consumersPage(visit: Visit): Promise<Page> {
-  const brokers = new Brokers(visit);
-  const { items, paging } = pageOf(visit, filtered(visit, await brokers.consumerGroups()));
+/** @param topic by default, all topics of each group. */
+async function groupsTable(
+  visit: Visit,
+  brokers: Brokers,
+  groups: readonly string[],
+  topic?: string,
+): Promise<Table> {
+  const { items, paging } = pageOf(visit, groups);
   const describe = async (group: string): Promise<readonly Cell[]> => {
-    const progress = await brokers.progress(group);
-    const topics = new Set(progress.map(({ topic }) => topic)).size;
-    return [topics, lagOf(progress), latest(progress.map((queue) => queue.lastTimestamp))];
+    const { queues, perSecond } = await brokers.progress(group, topic);
+    const topics = topic === undefined ? [new Set(queues.map((queue) => queue.topic)).size] : [];
+    return [
+      ...topics,
+      lagOf(queues),
+      rateCell(perSecond),
+      latest(queues.map((queue) => queue.lastTimestamp)),
+    ];
   };
-  const rows = await Promise.all(items.map((group) => rowOr(groupCell(visit, group), describe(group))));
-  const head = ["Consumer group", "Topics", "Lag", "Consumed up to"];
-  const table = {
+  const rows = await Promise.all(
+    items.map((group) => rowOr(named(group, linkTo(visit, "consumer", { group })), describe(group))),
+  );
+  const head = [
+    "Consumer group",
+    ...(topic === undefined ? ["Topics"] : []),
+    "Lag",
+    "Rate",
+    "Consumed up to",
+  ];
+  return {
     title: "Consumer groups",
     head,
     rows,
     empty: emptyText(visit, "There are no consumer groups."),
     paging,
   };
-  return { trail: [named("Consumers")], field: filterField(visit, "Filter by name"), tables: [table] };
+}
+
+export async function consumersPage(visit: Visit): Promise<Page> {
+  const brokers = new Brokers(visit);
+  const { names, tabs } = namesShown(visit, await brokers.consumerGroups(), internalGroup);
+  return {
+    trail: [named("Consumers")],
+    tabs,
+    fields: [filterField(visit, "Filter by name")],
+    tables: [await groupsTable(visit, brokers, names)],
+  };
 }
 
 export async function consumerPage(visit: Visit): Promise<Page> {
   const { group = "" } = visit.query;
-  const progress = await new Brokers(visit).progress(group);
-  const { items, paging } = pageOf(visit, progress);
-  const rows = items.map((row) => {
-    const { topic, brokerName: broker, queueId: queue, consumerOffset: from } = row;
-    return [
-      topicCell(visit, topic),
-      named(`${broker} / ${queue}`, linkTo(visit, "queue", { topic, broker, queue, from })),
-      ...[lagOf([row]), from, row.brokerOffset],
-      timeCell(row.lastTimestamp),
-    ];
-  });
+  const brokers = new Brokers(visit);
+  const { queues, perSecond } = await brokers.progress(group);
+  const { items, paging } = pageOf(visit, queues);
+  const rows = items.map((row) => [
+    topicCell(visit, row.topic),
+    queueCell(visit, row, row.consumerOffset),
+    ...[lagOf([row]), row.consumerOffset, row.brokerOffset],
+    timeCell(row.lastTimestamp),
+  ]);
   const head = ["Topic", "Queue", "Lag", "Consumer offset", "Next offset", "Consumed up to"];
+  const [, deadLetters = ""] = await rowOr("", deadLettersOf(visit, brokers, group));
   return {
     trail: [named("Consumers", linkTo(visit, "consumers")), named(group)],
-    facts: [["Lag", lagOf(progress)]],
+    facts: [
+      ["Lag", lagOf(queues)],
+      ["Rate", rateCell(perSecond)],
+      ["Dead letters", deadLetters],
+    ],
     tables: [{ title: "Queues", head, rows, empty: "The group reads no topic.", paging }],
   };
+}
+
+async function deadLettersOf(visit: Visit, brokers: Brokers, group: string): Promise<readonly Cell[]> {
+  const topic = deadLetterTopicOf(group);
+  const messages = sumOf((await brokers.topic(topic)).queues.map(retained));
+  return [messages && named(count(messages), linkTo(visit, "topic", { topic }))];
 }

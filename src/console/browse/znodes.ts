@@ -1,21 +1,7 @@
 import type { Cell, Page } from "../../page/console/api.ts";
 import { CommandFault } from "../../prod/base/command-fault.ts";
-import {
-  choose,
-  dataCell,
-  emptyText,
-  filtered,
-  filterField,
-  linkTo,
-  muted,
-  named,
-  pageOf,
-  rowOr,
-  timeCell,
-  type Visit,
-} from "./pages.ts";
-
-const dataBytesMax = 64 * 1_024;
+import { bufferOf, muted, named, sizeCell, timeCell } from "./cells.ts";
+import { choose, emptyText, filtered, filterField, linkTo, pageOf, rowOr, type Visit } from "./pages.ts";
 
 export async function znodesPage(visit: Visit): Promise<Page> {
   const { snapshot, clients, signal, query } = visit;
@@ -35,8 +21,10 @@ export async function znodesPage(visit: Visit): Promise<Page> {
   const describe = async (name: string): Promise<readonly Cell[]> => {
     const stat = await session.stat(pathOf(name));
     if (stat === undefined) return [muted("deleted")];
+    // Unlike the stat, the data needs a permission.
+    const size = session.get(pathOf(name)).then((child) => [sizeCell(child?.data.length ?? 0)]);
     return [
-      stat.childrenCount,
+      ...(await rowOr(stat.childrenCount, size)),
       stat.version,
       stat.ephemeralOwner === 0n ? "" : "yes",
       timeCell(stat.modifiedAt),
@@ -51,19 +39,19 @@ export async function znodesPage(visit: Visit): Promise<Page> {
       : linkTo(visit, "znodes", { path: `/${parts.slice(0, length).join("/")}` });
   const { data, stat } = znode;
   const owner = `0x${BigInt.asUintN(64, stat.ephemeralOwner).toString(16)}`;
-  const head = ["Name", "Children", "Version", "Ephemeral", "Modified"];
+  const head = ["Name", "Children", "Size", "Version", "Ephemeral", "Modified"];
   return {
     trail: [named("Znodes", above(0)), ...parts.map((part, at) => named(part, above(at + 1)))],
     tabs,
-    field: filterField(visit, "Filter the children"),
+    fields: [filterField(visit, "Filter the children")],
     facts: [
       ["Bytes", data.length],
       ["Version", stat.version],
       ["Created", timeCell(stat.createdAt) || "with the tree"],
       ...(stat.version > 0 ? [["Modified", timeCell(stat.modifiedAt)] as const] : []),
       ...(stat.ephemeralOwner === 0n ? [] : [["Ephemeral, of session", owner] as const]),
-      ...(data.length > 0 ? [["Data", dataCell(data, dataBytesMax)] as const] : []),
     ],
+    payload: data.length > 0 ? bufferOf(data).toString("base64") : undefined,
     tables: [{ title: "Children", head, rows, empty: emptyText(visit, "It has no children."), paging }],
   };
 }

@@ -9,8 +9,12 @@ export interface Link {
 export interface RichCell {
   readonly text: string;
   readonly link?: Link | undefined;
-  /** `data` is a user's bytes. */
-  readonly style?: "data" | "good" | "bad" | "muted" | undefined;
+  /** `data` is an excerpt of a user's bytes, and links to the page with all of them. */
+  readonly style?: "data" | "name" | "number" | "good" | "bad" | "muted" | undefined;
+  /** The part of the text that a search has matched. */
+  readonly match?: readonly [start: number, end: number] | undefined;
+  /** Shown instead of the text, in the visitor's time zone. In milliseconds since the Unix epoch. */
+  readonly time?: number | undefined;
 }
 
 export type Cell = string | number | RichCell;
@@ -22,13 +26,27 @@ export interface Table {
   /** Shown instead of no rows. */
   readonly empty: string;
   readonly paging?: Paging | undefined;
+  /** Of a search: the number of records that it has read. */
+  readonly searched?: number | undefined;
+  /** The page whose table continues this one. */
+  readonly more?: Link | undefined;
 }
 
 export interface Paging {
   /** Such as `51 to 100 of 100,000`. */
   readonly text: string;
-  /** A step without a link is disabled. */
+  /** A step without a link is disabled or, among choices, the present one. */
   readonly steps: readonly { readonly text: string; readonly link?: Link | undefined }[];
+  readonly isChoice?: boolean;
+}
+
+/** An input that sets one parameter of a link. */
+export interface Field {
+  readonly label: string;
+  readonly name: string;
+  readonly link: Link;
+  /** The parameter is in milliseconds since the Unix epoch. */
+  readonly isTime?: boolean;
 }
 
 /** One page of a browser. */
@@ -38,8 +56,9 @@ export interface Page {
   /** Other pages about the same thing. The present one has no link. */
   readonly tabs?: readonly RichCell[] | undefined;
   readonly facts?: readonly (readonly [name: string, value: Cell])[] | undefined;
-  /** A text field that sets one parameter of a link. */
-  readonly field?: { readonly label: string; readonly name: string; readonly link: Link } | undefined;
+  /** A user's bytes, in base64. */
+  readonly payload?: string | undefined;
+  readonly fields?: readonly Field[] | undefined;
   readonly tail?: { readonly head: readonly string[]; readonly link: Link } | undefined;
   readonly tables: readonly Table[];
 }

@@ -1,12 +1,13 @@
-import type { Page, Table } from "./api.ts";
-import { anchor, cellNode, element, pathOf } from "./dom.ts";
-import { rowOf, tailView } from "./tail.ts";
+import type { Field, Page } from "./api.ts";
+import { detailsView } from "./details.ts";
+import { button, cellNode, element, pathOf } from "./dom.ts";
+import { tableView } from "./tables.ts";
+import { tailView } from "./tail.ts";
+import { parseTime, timeText } from "./time.ts";
 
 /** Draws a page of any of the browsers. @param left is aborted when the user leaves it. */
 export function pageView(page: Page, left: AbortSignal, reload: () => void): HTMLElement {
-  const { trail, tabs = [], facts = [], field, tail, tables } = page;
-  const refresh = element("button", "", "Refresh");
-  refresh.addEventListener("click", reload);
+  const { trail, tabs = [], facts, fields = [], tail, tables } = page;
   const steps = trail.flatMap((step, at) => [
     ...(at === 0 ? [] : [element("span", "muted", " / ")]),
     cellNode(step),
@@ -14,64 +15,38 @@ export function pageView(page: Page, left: AbortSignal, reload: () => void): HTM
   return element(
     "div",
     "stack",
-    element("div", "heading", element("h1", "", ...steps), field && fieldView(field), refresh),
-    facts.length > 0 &&
-      element(
-        "dl",
-        "card facts",
-        ...facts.map(([name, value]) =>
-          element(
-            "div",
-            typeof value === "object" && value.style === "data" ? "wide" : "",
-            element("dt", "", name),
-            element("dd", "", cellNode(value)),
-          ),
-        ),
-      ),
+    element("div", "heading", element("h1", "", ...steps), button("Refresh", reload)),
+    facts && detailsView(page),
     tabs.length > 1 && element("nav", "tabs", ...tabs.map(cellNode)),
+    fields.length > 0 && element("div", "fields", ...fields.map(fieldView)),
     tail && tailView(tail, left),
-    ...tables.map(tableView),
+    ...tables.map((table) => tableView(table, left)),
   );
 }
 
-function fieldView({ label, name, link }: NonNullable<Page["field"]>): HTMLElement {
+function fieldView({ label, name, link, isTime }: Field): HTMLElement {
   const { [name]: value = "", ...others } = link.query;
   const input = Object.assign(element("input", ""), {
-    type: "search",
-    placeholder: label,
+    name,
     ariaLabel: label,
-    value,
+    placeholder: label,
+    step: "1",
   });
-  const form = element("form", "", input);
+  input.type = isTime ? "datetime-local" : "search";
+  input.value = isTime && value !== "" ? timeText(Number(value)).slice(0, 19) : value;
+  const form = element(
+    "form",
+    name,
+    isTime && element("span", "muted", "From"),
+    input,
+    isTime && element("button", "", "Go"),
+  );
   form.addEventListener("submit", (event) => {
     event.preventDefault();
-    const query = input.value.trim() === "" ? others : { ...others, [name]: input.value.trim() };
+    const text = input.value.trim();
+    const query =
+      text === "" ? others : { ...others, [name]: isTime ? `${Math.max(0, parseTime(text))}` : text };
     location.hash = `#/${pathOf({ view: link.view, query })}`;
   });
   return form;
-}
-
-function tableView({ title, head, rows, empty, paging }: Table): HTMLElement {
-  const isNumeric = (at: number): boolean => rows.some((row) => typeof row[at] === "number");
-  const headRow = element(
-    "tr",
-    "",
-    ...head.map((text, at) => element("th", isNumeric(at) ? "number" : "", text)),
-  );
-  const table = element("table", "", element("thead", "", headRow), element("tbody", "", ...rows.map(rowOf)));
-  const hasSteps = paging?.steps.some(({ link }) => link !== undefined) === true;
-  const steps = (hasSteps ? paging.steps : []).map(({ text, link }) =>
-    link === undefined ? element("span", "button disabled", text) : anchor(link, "button", text),
-  );
-  return element(
-    "section",
-    "card list",
-    element(
-      "header",
-      "",
-      element("h2", "", title, paging && element("span", "muted", ` ${paging.text}`)),
-      element("nav", "paging", ...steps),
-    ),
-    rows.length === 0 ? element("p", "empty", empty) : element("div", "scroll", table),
-  );
 }

@@ -1,13 +1,20 @@
 import type UPlot from "uplot";
 import type { Chart } from "./api.ts";
 import { element } from "./dom.ts";
+import { clockText } from "./time.ts";
 
 declare const uPlot: typeof UPlot;
 
-const height = 64;
+const height = 112;
 const spanSecondsMin = 30;
 const compact = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
 const colour = (name: string): string => getComputedStyle(document.documentElement).getPropertyValue(name);
+const axis: UPlot.Axis = {
+  font: "10px system-ui, sans-serif",
+  stroke: () => colour("--muted"),
+  grid: { stroke: () => colour("--line"), width: 1 },
+  ticks: { show: false },
+};
 
 /** A small chart with its latest value, or the value under the pointer. */
 class ChartView {
@@ -31,12 +38,21 @@ class ChartView {
     const options: UPlot.Options = {
       width: 0,
       height,
-      padding: [4, 0, 1, 0],
+      padding: [8, 24, 0, 0],
       legend: { show: false },
-      axes: [{ show: false }, { show: false }],
+      axes: [
+        {
+          ...axis,
+          size: 22,
+          space: 64,
+          incrs: [10, 15, 30, 60, 120, 300],
+          values: (_, ticks) => ticks.map((seconds) => clockText(seconds * 1_000)),
+        },
+        { ...axis, size: 40, space: 24, values: (_, ticks) => ticks.map((tick) => compact.format(tick)) },
+      ],
       cursor: { y: false, drag: { x: false }, sync: { key: "console" } },
       scales: {
-        x: { range: (_, min, max) => [Math.min(min, max - spanSecondsMin), max] },
+        x: { time: false, range: (_, min, max) => [Math.min(min, max - spanSecondsMin), max] },
         y: { range: (_, __, max) => [0, max || 1] },
       },
       series: [
@@ -62,8 +78,7 @@ class ChartView {
       value === null || value === undefined ? "–" : `${compact.format(value)}${this.unit}`;
     const peak = Math.max(0, ...Array.from(values, (one) => one ?? 0));
     this.value.textContent = text(values[pointed ?? values.length - 1]);
-    if (pointed !== undefined)
-      this.note.textContent = new Date((times[pointed] ?? 0) * 1_000).toLocaleTimeString();
+    if (pointed !== undefined) this.note.textContent = clockText((times[pointed] ?? 0) * 1_000);
     else this.note.textContent = peak > 0 ? `peak ${text(peak)}` : "idle";
   }
 }

@@ -1,4 +1,5 @@
-import type { Cell, Link } from "./api.ts";
+import type { Cell, Link, Page } from "./api.ts";
+import { timeText, zone } from "./time.ts";
 
 type Child = Node | string | undefined | false;
 
@@ -19,14 +20,33 @@ export function pathOf({ view, query }: Link): string {
   return parameters === "" ? view : `${view}?${parameters}`;
 }
 
-export function anchor(link: Link, className: string, text: string): HTMLAnchorElement {
-  return Object.assign(element("a", className, text), { href: `#/${pathOf(link)}` });
+export function anchor(link: Link, className: string, ...children: readonly Child[]): HTMLAnchorElement {
+  return Object.assign(element("a", className, ...children), { href: `#/${pathOf(link)}` });
+}
+
+export function button(text: string, click: () => unknown): HTMLButtonElement {
+  return Object.assign(element("button", "", text), { onclick: click });
 }
 
 export function cellNode(cell: Cell): Node | string {
   if (typeof cell !== "object") return typeof cell === "number" ? cell.toLocaleString("en-US") : cell;
-  const { text, link, style = "" } = cell;
-  return link === undefined ? element("span", style, text) : anchor(link, style, text);
+  const { text, link, style = "", match, time } = cell;
+  if (time !== undefined) {
+    const exact = timeText(time);
+    return Object.assign(element("time", "", exact.slice(0, 19)), { title: `${exact} ${zone}` });
+  }
+  const parts = match
+    ? [text.slice(0, match[0]), element("mark", "", text.slice(...match)), text.slice(match[1])]
+    : [text];
+  return link === undefined ? element("span", style, ...parts) : anchor(link, style, ...parts);
+}
+
+/** On a narrow screen, a table has no heading, and each cell shows its own label. */
+export function labelledRow(head: readonly string[], cells: readonly (HTMLElement | false)[]): HTMLElement {
+  const present = cells.filter((cell) => cell !== false);
+  for (const [at, cell] of present.entries())
+    cell.dataset["label"] = cell.textContent === "" && cell.className !== "wide" ? "" : (head[at] ?? "");
+  return element("tr", "", ...present);
 }
 
 /** Leaves equal nodes in place, so that a selection in them survives. */
@@ -46,6 +66,9 @@ export async function request(path: string, signal: AbortSignal): Promise<Respon
   if (!response.ok) throw new Error(await response.text());
   return response;
 }
+
+export const requestPage = async (link: Link, signal: AbortSignal): Promise<Page> =>
+  (await (await request(`page/${pathOf(link)}`, signal)).json()) as Page;
 
 export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 

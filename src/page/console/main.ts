@@ -1,7 +1,8 @@
 import type { Live, Page } from "./api.ts";
 import { pageView } from "./browser.ts";
-import { anchor, element, pause, request, untilVisible, update } from "./dom.ts";
+import { anchor, button, element, pause, request, untilVisible, update } from "./dom.ts";
 import { OverviewView } from "./overview.ts";
+import { switchZone, zone } from "./time.ts";
 
 interface Section {
   readonly title: string;
@@ -13,11 +14,11 @@ interface Section {
 
 const sections: readonly Section[] = [
   { title: "Overview", views: [""] },
-  { title: "Log", role: "log", views: ["log"] },
-  { title: "Streams", role: "write-proxy", views: ["streams", "stream"] },
+  { title: "Log", role: "log", views: ["log", "entry"] },
+  { title: "Streams", role: "write-proxy", views: ["streams", "stream", "record"] },
   { title: "Ledgers", role: "bookie", views: ["ledgers", "ledger"] },
   { title: "Znodes", role: "metadata", views: ["znodes"] },
-  { title: "Topics", role: "broker", views: ["topics", "topic", "queue"] },
+  { title: "Topics", role: "broker", views: ["topics", "topic", "queue", "message"] },
   { title: "Consumers", role: "broker", views: ["consumers", "consumer"] },
 ];
 const healthWords = { healthy: "Healthy", degraded: "Degraded", unavailable: "Unavailable" };
@@ -63,15 +64,15 @@ async function showPage(): Promise<void> {
       content = pageView((await response.json()) as Page, signal, () => void showPage());
     } else if (live !== undefined) overview.show(live);
   } catch (error) {
-    const again = element("button", "", "Try again");
-    again.addEventListener("click", () => void showPage());
+    const again = button("Try again", showPage);
     content = element("div", "problem critical failure", element("p", "", (error as Error).message), again);
   }
   if (signal.aborted) return;
-  const isTyping = document.activeElement instanceof HTMLInputElement;
+  const focused = document.activeElement;
   main.replaceChildren(content);
   main.ariaBusy = "false";
-  if (isTyping) main.querySelector("input")?.focus();
+  if (focused instanceof HTMLInputElement)
+    main.querySelector<HTMLElement>(`[name="${focused.name}"]`)?.focus();
 }
 
 function showHealth(tone: string, text: string): void {
@@ -100,7 +101,14 @@ async function follow(): Promise<void> {
 }
 
 const brand = anchor({ view: "", query: {} }, "brand", "quorumlog");
-document.body.append(element("header", "top", element("div", "", brand, navigation, health)), main);
+const zoneButton = Object.assign(button(zone, switchZone), {
+  className: "zone",
+  title: "The zone of all times. Click to switch between yours and UTC.",
+});
+document.body.append(
+  element("header", "top", element("div", "", brand, navigation, zoneButton, health)),
+  main,
+);
 window.addEventListener("hashchange", () => void showPage().then(() => window.scrollTo(0, 0)));
 void showPage();
 void follow();

@@ -1,6 +1,6 @@
 import type { Live, ServerView, ServiceView } from "./api.ts";
 import { Charts } from "./charts.ts";
-import { element, update } from "./dom.ts";
+import { cellNode, element, labelledRow, update } from "./dom.ts";
 
 /** Problems first, then the services, the charts and the recent changes. */
 export class OverviewView {
@@ -38,9 +38,7 @@ export class OverviewView {
     const cards = [...stateful.map(serviceCard), ...stateless.map(serviceCard)];
     update(this.services, services.length === 0 ? [none] : cards);
     this.charts.show(times, charts);
-    const items = changes.map(({ at, text }) =>
-      element("li", "", element("time", "muted", new Date(at).toLocaleTimeString()), text),
-    );
+    const items = changes.map(({ at, text }) => element("li", "", cellNode({ text: "", time: at }), text));
     const card = element(
       "div",
       "card changes",
@@ -64,15 +62,13 @@ function serviceCard(service: ServiceView): HTMLElement {
   const hasDisk = !isStateless(service);
   const head = ["Server", "State", "Version", ...(hasLag ? ["Lag"] : []), ...(hasDisk ? ["Disk"] : [])];
   const rows = servers.map((server) =>
-    element(
-      "tr",
-      "",
-      element("td", "", nameOf(server)),
+    labelledRow(head, [
+      element("td", "long", nameOf(server)),
       element("td", "", stateOf(server)),
       element("td", "muted", server.version ?? ""),
       hasLag && element("td", server.lag ? "bad" : "muted", server.lag?.toLocaleString("en-US") ?? ""),
       hasDisk && element("td", "", ...diskOf(server)),
-    ),
+    ]),
   );
   const card = element(
     "article",

@@ -1,11 +1,13 @@
-import type { Cell, Page, TailEvent } from "./api.ts";
-import { cellNode, element, pathOf, pause, request, untilVisible } from "./dom.ts";
+import type { Page, TailEvent } from "./api.ts";
+import { element, pathOf, pause, request, untilVisible } from "./dom.ts";
+import { headOf, rowOf } from "./tables.ts";
 
 const rowsMax = 200;
 const retryMs = 1_000;
 
 /** The newest records of a log or a stream, as they arrive. */
 export function tailView({ head, link }: NonNullable<Page["tail"]>, left: AbortSignal): HTMLElement {
+  const heading = element("thead", "");
   const rows = element("tbody", "");
   const state = element("span", "");
   const button = element("button", "", "Pause");
@@ -20,13 +22,15 @@ export function tailView({ head, link }: NonNullable<Page["tail"]>, left: AbortS
     empty.hidden = true;
   };
   const receive = (event: TailEvent): void => {
-    if (event.type === "row") add(rowOf(event.cells));
-    else if (event.type === "live") say("good", "live");
+    if (event.type === "row") {
+      if (!heading.hasChildNodes()) heading.append(headOf(head, [event.cells]));
+      add(rowOf(head, event.cells, left));
+    } else if (event.type === "live") say("good", "live");
     else if (event.type === "failed") throw new Error(event.message);
     else {
       const note = element(
         "td",
-        "muted",
+        "muted long",
         "Records arrive faster than they can be shown, so some were skipped here.",
       );
       add(element("tr", "", Object.assign(note, { colSpan: head.length })));
@@ -56,25 +60,20 @@ export function tailView({ head, link }: NonNullable<Page["tail"]>, left: AbortS
     say("warn", isPaused ? "paused" : "connecting");
     connection.abort();
   });
+  // New rows would push an expanded one out of view.
+  rows.addEventListener("click", () => isPaused || button.click());
   left.addEventListener("abort", () => connection.abort());
   document.addEventListener("visibilitychange", () => document.hidden && connection.abort(), {
     signal: left,
   });
   void follow();
-  const headRow = element("tr", "", ...head.map((text) => element("th", "", text)));
   return element(
     "section",
     "card tail",
     element("header", "", state, button),
-    element("div", "scroll", element("table", "", element("thead", "", headRow), rows)),
+    element("div", "scroll", element("table", "", heading, rows)),
     empty,
   );
-}
-
-export function rowOf(cells: readonly Cell[]): HTMLElement {
-  const classOf = (cell: Cell): string =>
-    typeof cell === "number" ? "number" : typeof cell === "object" && cell.style === "data" ? "wide" : "";
-  return element("tr", "", ...cells.map((cell) => element("td", classOf(cell), cellNode(cell))));
 }
 
 async function* eventsOf({ body }: Response): AsyncGenerator<TailEvent> {

@@ -67,7 +67,7 @@ function decompressZstd(body: Uint8Array, bytesMax: number): Uint8Array | undefi
 }
 
 /** For tools: a body that cannot be decompressed is returned unchanged. */
-export async function plainBody(message: Body): Promise<Uint8Array> {
+export async function plainBody(message: Body, bytesMax: number = 64 * mebibyte): Promise<Uint8Array> {
   await loadDecoders([message]);
-  return decompress(message, 64 * mebibyte)?.plain ?? message.body;
+  return decompress(message, bytesMax)?.plain ?? message.body;
 }
