@@ -88,8 +88,8 @@ meter::-webkit-meter-optimum-value { background: var(--muted); }
 .services { display: flex; flex-wrap: wrap; gap: 14px; }
 .service { flex: 1 1 40%; } .service.small { flex-basis: auto; min-width: 25%; }
 .service header .muted { font-size: 13px; }
-.service .address { display: inline-block; margin-left: 4px; }
-.service .name { font-weight: 500; }
+.service .address { display: inline-block; }
+.service .name { margin-right: 4px; font-weight: 500; }
 .charts { display: grid; grid-template-columns: repeat(4, minmax(0, 1fr)); gap: 14px; }
 .chart { padding: 10px 14px 12px; }
 .chart figcaption { color: var(--muted); font-size: 12px; }

@@ -55,12 +55,13 @@ describe("quorumlog status", () => {
 });
 
 describe("the console", () => {
-  it("changes no znode when it shows a stream whose write proxy has died", async () => {
+  it("changes no znode when it shows a stream whose write proxy has died, and then lists both segments", async () => {
     const { bookie4: _bookie, proxy2: _proxy, ...hosts } = (await scenario("streams")).hosts;
     const client = new URL("./support/console-visitor.js", import.meta.url);
     const { runs } = await simulate({ hosts, client, seed: 1, seconds: 60, shrink: false });
-    const { before, after, rows } = runs[0].value;
+    const { before, after, rows, listed } = runs[0].value;
     expect(rows, "the last record is not confirmed").to.equal(1);
     expect(after).to.deep.equal(before);
+    expect(listed).to.deep.equal([...Array.from({ length: 60 }, (_, n) => `2 ${59 - n}`), "1 last"]);
   });
 });

@@ -104,6 +104,7 @@ describe("the import of Apache ZooKeeper's files @slow", function () {
         fs.truncateSync(file, Math.floor(fs.statSync(file).size / 2));
         expect(await entriesOf(files), `without ${name}`).to.deep.equal(newest);
       }
+      expect(await entriesOf({ ...files, snapshots: [] }), "from the logs alone").to.deep.equal(newest);
     });
 });
 

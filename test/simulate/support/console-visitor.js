@@ -27,7 +27,7 @@ export default async function run(sim) {
   await sim.sleep(3_000);
   const client = new StreamClient({ namespace });
   await client.create("orders");
-  for (const record of ["first", "last"]) await client.append("orders", record);
+  const positions = [await client.append("orders", "first"), await client.append("orders", "last")];
   await sim.crash("proxy1");
   await sim.sleep(5_000);
 
@@ -50,5 +50,18 @@ export default async function run(sim) {
   const ledgers = await ledgersPage(visit({}));
   await ledgerPage(visit({ id: ledgers.tables[0].rows[0][0].text }));
   await sim.sleep(2_000);
-  return { before, after: await versions(), rows: records.tables[0].rows.length };
+  const after = await versions();
+
+  await sim.restart("proxy1");
+  await sim.sleep(3_000);
+  await Promise.all(Array.from({ length: 60 }, (_, n) => client.append("orders", `${n}`)));
+  await client.truncate("orders", positions[1]);
+  await sim.sleep(5_000);
+  const listed = [];
+  for (let query = { name: "orders", show: "records" }; query !== undefined; ) {
+    const [{ rows, more }] = (await streamPage(visit(query))).tables;
+    listed.push(...rows.map((row) => `${row[0].split(":")[0]} ${row.at(-1).text}`));
+    query = more?.query;
+  }
+  return { before, after, rows: records.tables[0].rows.length, listed };
 }
