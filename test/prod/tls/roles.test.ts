@@ -26,6 +26,7 @@ const sends =
   "sendMessage sendMessageV2 sendBatch sendReply sendReplyV2 endTransaction pollTransactionChecks".split(" ");
 const administration = [
   ..."createTopic deleteTopicInBroker deleteTopicInNameService".split(" "),
+  ..."createTopics cleanExpiredQueues cleanUnusedTopics deleteExpiredLog".split(" "),
   ..."createConsumerGroup createConsumerGroups deleteConsumerGroup resetOffset cloneOffsets".split(" "),
   ..."getConsumerRunningInfo consumeDirectly".split(" "),
   ..."getBrokerConfig updateBrokerConfig getNameServerConfig updateNameServerConfig".split(" "),
