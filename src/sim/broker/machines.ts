@@ -71,7 +71,9 @@ export function brokerRole({
       const last = brokers.get(spec.node)?.replica;
       accidents.beforeStart(spec.node, last);
       const fast = fastClock(ports.clock, setup.speed, world);
-      const isClockWrong = (): boolean => !isFinished() && world.now() % (3 * second) >= 2.75 * second;
+      // A transaction that began during a long jump is due only during another, so those outlast the faults.
+      const isJumping = (): boolean => !isFinished() || setup.clockError > 3 * second * setup.speed;
+      const isClockWrong = (): boolean => isJumping() && world.now() % (3 * second) >= 2.75 * second;
       const clock = { ...fast, wall: () => fast.wall() + (isClockWrong() ? setup.clockError : 0) };
       const shared = {
         address: servicePort(spec.address, brokerPort),
