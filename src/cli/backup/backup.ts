@@ -31,6 +31,7 @@ interface Values {
   readonly to?: string;
   readonly verify?: string;
   readonly data?: string;
+  readonly commitLog?: string;
   readonly namespace?: readonly string[];
   readonly metadata?: string;
   readonly root: string;
@@ -65,6 +66,7 @@ export function backupProgram(finish: Finish = () => undefined): Command {
       serverList(","),
     )
     .addOption(rootOption())
+    .option("--commit-log <directory>", "the storePathCommitLog of a broker with imported messages")
     .addOption(
       new Option("--verify <directory>", "check every file of this backup instead").conflicts([
         "to",
@@ -90,7 +92,7 @@ async function backUp(run: ClientRun, values: Values): Promise<void> {
       "specify --to DIRECTORY and one of --data, --namespace and --metadata; or --verify DIRECTORY",
     );
   const manifest = await (data
-    ? withProgress(run, (progress) => backUpLog(data, to, progress))
+    ? withProgress(run, (progress) => backUpLog(data, to, progress, values.commitLog))
     : backUpBookies(run, to, values));
   const { fields, text } = summaryOf(manifest);
   const { copiedBytes } = manifest;

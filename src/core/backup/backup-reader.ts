@@ -19,7 +19,7 @@ export interface CatalogItem {
 
 export const filesName = "files";
 /** The generation that wrote the file, its number in that generation, and what it holds. */
-export const backupFilePattern: RegExp = /^\d+-\d+\.(catalog|snapshot|log|ledger-\d+)$/;
+export const backupFilePattern: RegExp = /^\d+-\d+\.(catalog|snapshot|log|imported|ledger-\d+)$/;
 
 /** A complete backup. Every method may throw BackupFault corrupt-backup. */
 export class BackupReader<Item extends CatalogItem = CatalogItem> {

@@ -15,6 +15,7 @@ import type { LogLocation } from "../copy/find-log.ts";
 import { recoverableLogOf } from "../copy/new-group.ts";
 import { type ReadableLog, readBatch } from "../copy/open-to-read.ts";
 import { type BackupProgress, withBackupDirectory } from "./directory.ts";
+import { copyImportedFile, type FileSource, findImportedFiles } from "./imported-files.ts";
 
 /** Trimmed entries leave the backup a file at a time. */
 const fileBytesTarget = 64 * mebibyte;
@@ -29,8 +30,8 @@ export interface LogFile extends BackupFile {
 export interface LogItem extends Pick<LogSource, "identity" | "start" | "end"> {
   readonly location: Pick<LogLocation, "name" | "below">;
   readonly snapshot: StateHeader | undefined;
-  /** The snapshot's file, if there is one, and then the entries. Those may begin before `start`. */
-  readonly files: readonly (BackupFile | LogFile)[];
+  /** The snapshot's file, if there is one, the entries, which may begin before `start`, and imported files. */
+  readonly files: readonly BackupFile[];
 }
 
 export const isLogFile = (file: BackupFile): file is LogFile => "end" in file;
@@ -47,16 +48,24 @@ export function* readLogItem(backup: BackupReader<LogItem>): Task<LogItem> {
 }
 
 /** Copies what the backup lacks of a node's log. The node may keep running. @throws BackupFault, LogError. */
-export function backUpLog(data: string, to: string, progress: BackupProgress): Promise<Manifest> {
+export function backUpLog(
+  data: string,
+  to: string,
+  progress: BackupProgress,
+  commitLog?: string,
+): Promise<Manifest> {
   const startedAtMs = Date.now();
   return withIntactLog(data, async (log) => {
     const { cluster } = log.identity;
     const flaw = cluster === "" ? "it has not joined a group" : recoverableLogOf(log).flaw;
     if (flaw !== undefined) throw new LogError("wrong-directory", `${data}: ${flaw}. Back up another node`);
     const base = await snapshotBefore(log);
+    const imported = await findImportedFiles(log.location, commitLog);
     return await withBackupDirectory(to, progress, (directory) =>
       promisedTask(
-        writeBackup<LogItem>(directory, { cluster, startedAtMs }, (writer) => copy(log, base, writer)),
+        writeBackup<LogItem>(directory, { cluster, startedAtMs }, (writer) =>
+          copy(log, base, imported, writer),
+        ),
       ),
     );
   });
@@ -65,6 +74,7 @@ export function backUpLog(data: string, to: string, progress: BackupProgress): P
 function* copy(
   log: ReadableLog,
   base: BaseSnapshot | undefined,
+  imported: readonly FileSource[],
   writer: BackupWriter<LogItem>,
 ): Task<LogContents> {
   const {
@@ -72,24 +82,26 @@ function* copy(
     location: { name, below },
     recovered: { start, end },
   } = log;
-  const entries = writer.previous === undefined ? [] : yield* reusableFiles(log, writer.previous);
+  const { previous } = writer;
+  const before = previous && (yield* readLogItem(previous));
+  const entries = previous && before ? yield* reusableFiles(log, previous, before) : [];
   for (let copied = entries.at(-1)?.end ?? start; copied.index < end.index; ) {
     const file = yield* copyFile(log, copied, writer);
     entries.push(file);
     copied = file.end;
   }
-  const files =
+  const files: BackupFile[] =
     base === undefined
       ? entries
       : [yield* writer.writeFile("snapshot", (records) => records.append(base.chunks)), ...entries];
+  for (const source of imported) files.push(yield* copyImportedFile(source, before?.files ?? [], writer));
   yield* writer.add({ identity, location: { name, below }, start, end, snapshot: base?.snapshot, files });
   return { kind: "log", group: identity.group, node: identity.node, first: start.index + 1, last: end.index };
 }
 
 /** The files of the previous backup that hold a prefix of the log. Its last entries may have been replaced since. */
-function* reusableFiles(log: ReadableLog, previous: BackupReader<LogItem>): Task<LogFile[]> {
+function* reusableFiles(log: ReadableLog, previous: BackupReader<LogItem>, before: LogItem): Task<LogFile[]> {
   const { start, end } = log.recovered;
-  const before = yield* readLogItem(previous);
   // Raft §5.4.1: only a log that is at least as up to date is sure to have every committed entry of the other.
   if ((end.term - before.end.term || end.index - before.end.index) < 0)
     throw new BackupFault(

@@ -11,6 +11,7 @@ import { findLog } from "../copy/find-log.ts";
 import { makeNewGroup } from "../copy/new-group.ts";
 import { awaited } from "../ledger/cluster-tools.ts";
 import { metadataGroup, serverNamedIn } from "../metadata/data-directory.ts";
+import { isImportedFile, restoreImportedFile } from "./imported-files.ts";
 import { isLogFile, type LogItem, readLogItem } from "./log-backup.ts";
 
 /**
@@ -27,7 +28,12 @@ export async function restoreLog(
   await promisedTask(backup.verify());
   const item = await promisedTask(readLogItem(backup));
   const { identity, location, end } = item;
-  if ([location.name, location.below].some((name) => name === ".." || name !== path.basename(name)))
+  const imported = item.files.filter(isImportedFile);
+  if (
+    [location.name, location.below, ...imported.flatMap((file) => file.path)].some(
+      (name) => name === ".." || name !== path.basename(name),
+    )
+  )
     throw corruptBackup(backup.manifest.catalog.name, "names an invalid directory");
   const node =
     selfId ?? (identity.group === metadataGroup ? serverNamedIn(data) : undefined) ?? identity.node;
@@ -35,7 +41,11 @@ export async function restoreLog(
     ...item,
     location: { ...location, root: "" },
     readBase: () => promisedTask(readBase(backup, item)),
-    forEachBatch: (visit) => promisedTask(readBatches(backup, item, visit)),
+    async forEachBatch(visit) {
+      await promisedTask(readBatches(backup, item, visit));
+      // The unfinished log keeps a broker from starting with only some of them.
+      for (const file of imported) await promisedTask(restoreImportedFile(backup, file, data));
+    },
   };
   await makeNewGroup(source, { data, node, last: end.index });
   return node;

@@ -31,6 +31,8 @@ export interface Manifest {
   readonly groups?: readonly NamedGroup[];
 }
 
+/** Holds the manifest and the imported state, beside the group's log. */
+export const legacyDirectory = "old";
 const name = "manifest.json";
 
 export async function readManifest(directory: string): Promise<Manifest | undefined> {
