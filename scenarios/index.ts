@@ -41,11 +41,13 @@ import { rivalTails } from "./rival-tails.ts";
 import { singleFault } from "./single-fault.ts";
 import { slowHardware } from "./slow-hardware.ts";
 import { store } from "./store.ts";
+import { streamBackup } from "./stream-backup.ts";
 import { streamFailover } from "./stream-failover.ts";
 import { streamOperations } from "./stream-operations.ts";
 import { streamOutage } from "./stream-outage.ts";
 import { streamPartition } from "./stream-partition.ts";
 import { streamResend } from "./stream-resend.ts";
+import { streamRetention } from "./stream-retention.ts";
 import { streamTakeover } from "./stream-takeover.ts";
 import { swarm } from "./swarm.ts";
 import { trim } from "./trim.ts";
@@ -100,6 +102,8 @@ export const scenarios: readonly Scenario[] = [
   streamOutage,
   streamTakeover,
   streamResend,
+  streamRetention,
+  streamBackup,
   retention,
   checkpoint,
   trim,

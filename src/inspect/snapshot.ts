@@ -104,6 +104,8 @@ export interface BookieCluster {
   readonly metadata: string;
   readonly servers: readonly Bookie[];
   readonly isAutoRecoveryDisabled: boolean;
+  /** Whether a restore from a backup has yet to finish. */
+  readonly isRestoring?: boolean;
   /** Its instance id. */
   readonly clusterId?: string | undefined;
   /** The quorums of its newest ledger. They are read only if a bookie is not writable, and no namespace uses it. */

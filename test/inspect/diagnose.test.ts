@@ -257,6 +257,16 @@ describe("the problems of a cluster", () => {
     ]);
   });
 
+  it("include an unfinished restore, and streams beyond their retention", () => {
+    const bookieClusters = [{ ...clusterOf([bookieOf(0)]), isRestoring: true }];
+    const servers = [serverAt("write-proxy", "a:1", { overdueStreams: { count: 2, examples: ["s"] } })];
+    const namespaces = [{ path: "/s", metadata: "", root: undefined, hasHadProxies: true, servers }];
+    expect(codes(snapshotOf({ bookieClusters, namespaces }))).to.include.members([
+      "restoring",
+      "beyond-retention",
+    ]);
+  });
+
   it("are printed without a server's control characters", () => {
     const brokerProxies = [
       serverAt("broker-proxy", "a\x1b[2J:1", { version: "\x07", notReady: ["\x1b[31m"] }),

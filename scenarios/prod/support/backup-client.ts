@@ -1,10 +1,10 @@
-/** The client of `prod-backup`. */
-
 import { type IncomingMessage, request } from "node:http";
 import { text } from "node:stream/consumers";
 import { LogClient } from "#prod/client/log-client";
 import type { Simulation } from "#simulate/simulate";
 import { type Append, History, ignoreFault, type Stored, stored } from "./history.ts";
+
+/** The client of `prod-backup`. */
 
 export interface Restored {
   readonly backup: string;
@@ -47,15 +47,22 @@ export default async function run(sim: Sim): Promise<BackupResult> {
       await sim.sleep(Math.random() * 1_500);
       const acknowledged = history.appends.flatMap((one) => (one.outcome === "acknowledged" ? one.text : []));
       const backup = `backup-${n}`;
-      const code = await execute(sim, ["dump", "--data", "data/n0", "--out", backup]);
+      const isDump = Math.random() < 0.3;
+      const code = await execute(
+        sim,
+        isDump
+          ? ["dump", "--data", "data/n0", "--out", backup]
+          : ["backup", "--data", "data/n0", "--to", "incremental"],
+      );
       if (code !== undefined) n += 1;
       if (code !== 0 || acknowledged.length === 0) continue;
       backups.push({ backup, acknowledged, trimmedBefore });
-      const restore = ["recover", "--from", backup, "--data", `restored-${backup}`, "--yes"];
+      const restore = isDump ? ["recover", "--from", backup, "--yes"] : ["restore", "--from", "incremental"];
       for (; ; await sim.sleep(300)) {
         const isCalm = !sim.faulty;
-        const exit = await execute(sim, restore);
-        if (exit === 0) break;
+        const exit = await execute(sim, [...restore, "--data", `restored-${backup}`]);
+        // `restore` refuses the result of an attempt whose response was lost. `serve` checks that result.
+        if (exit === 0 || (exit === 1 && !isDump)) break;
         if (isCalm && exit !== undefined) throw new Error(`${backup} cannot be restored: exit code ${exit}`);
       }
     }

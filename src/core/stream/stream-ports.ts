@@ -23,6 +23,10 @@ export interface Retention {
   readonly span: Micros | undefined;
   /** Ignore age, because the application truncates its streams itself. */
   readonly truncatedOnly: boolean;
+  /** Delete a segment once the completed ones after it have this size. */
+  readonly bytesMax?: number | undefined;
+  /** Also delete from streams that start no segment, including their last records. */
+  readonly expiresIdle?: boolean;
 }
 
 export interface StreamConfig {

@@ -96,34 +96,62 @@ function* fenceSegment(ports: StreamPorts, { ledgerId }: Segment): Task<void> {
  * Deletes segments that are truncated or expired, from the start of the stream up to the first one that is
  * neither. The newest completed segment is always kept, because it records how many segments and records the
  * stream has had.
+ * @param sweptAt the time of a sweep, which also deletes the ledger of that segment.
  * @throws the fault of a ledger that cannot be deleted. Later ledgers are still deleted, but their segments stay
  * listed as truncated, because DistributedLog refuses a list with a gap.
  */
-export function* removeExpired(ports: StreamPorts, stream: string, retention: Retention): Task<void> {
+export function* removeExpired(
+  ports: StreamPorts,
+  stream: string,
+  retention: Retention,
+  sweptAt?: Micros,
+): Task<void> {
   const { store, clock } = ports;
   const names = yield* store.completedNames(stream);
+  const excess = yield* ledgersBeyondSize(ports, stream, retention);
   let failure: Fault | undefined;
   const pending: Segment[] = [];
-  for (const name of names.slice(0, -1)) {
+  for (const name of sweptAt === undefined ? names.slice(0, -1) : names) {
     const next = yield* store.segment(stream, name);
     if (next === undefined) continue;
     pending.push(next);
-    if (!isExpired(next, retention, clock.wall())) {
+    if (!excess.has(next.ledgerId) && !isExpired(next, retention, sweptAt ?? clock.wall())) {
       // A completion time in the future is wrong. The segment is older than its successor, and expires with it.
       if ((next.completed?.at ?? 0) * millisecond > clock.wall()) continue;
       break;
     }
     for (const segment of pending.splice(0)) {
+      const isNewest = segment === next && name === names.at(-1);
       yield* markTruncated(ports, stream, segment);
+      // Every later sweep finds it again.
+      if (isNewest && (yield* ports.ledgers.metadataOf(segment.ledgerId)) === undefined) continue;
       try {
         yield* removeLedger(ports, stream, segment);
       } catch (error) {
         failure = asFault(error);
       }
-      if (failure === undefined) yield* forgetSegment(ports, stream, segment);
+      if (failure === undefined && !isNewest) yield* forgetSegment(ports, stream, segment);
     }
   }
   if (failure !== undefined) throw failure;
+}
+
+function* ledgersBeyondSize(
+  ports: StreamPorts,
+  stream: string,
+  { bytesMax }: Retention,
+): Task<ReadonlySet<bigint>> {
+  const excess = new Set<bigint>();
+  if (bytesMax === undefined) return excess;
+  const { all, segments } = yield* ports.store.read(stream);
+  // The sizes of a deleted stream say nothing about its successor.
+  yield* ports.store.checkNotReplaced(stream, segments);
+  let bytes = 0;
+  for (const { ledgerId, completed } of all.toReversed()) {
+    if (bytes >= bytesMax) excess.add(ledgerId);
+    else if (completed !== undefined) bytes += (yield* ports.ledgers.metadataOf(ledgerId))?.length ?? 0;
+  }
+  return excess;
 }
 
 function isExpired(

@@ -122,12 +122,29 @@ export class WriteProxy {
     this.open(stream, [write]);
   }
 
-  private open(stream: string, waiting: Write[]): void {
-    if (this.isStopping) return this.refuseAsStopping(waiting);
+  /** Opens a stream without a write, unless it has an owner. That completes the segment of a writer that has died. */
+  *recover(stream: string): Task<void> {
+    if (this.isStopping || this.owned.has(stream)) return;
+    const owned = this.own(stream, []);
+    yield* wait<void>((done) =>
+      runTask(this.acquire(stream, owned), (error, owner) => {
+        this.acquired(stream, owned, error, owner);
+        done(error, undefined);
+      }),
+    );
+  }
+
+  private own(stream: string, waiting: Write[]): Owned {
     const lastWriteAt = this.options.ports.clock.monotonic();
     const owned: Owned = { writer: undefined, lock: { stream, path: "" }, waiting, lastWriteAt };
     this.owned.set(stream, owned);
     this.scheduleSweep();
+    return owned;
+  }
+
+  private open(stream: string, waiting: Write[]): void {
+    if (this.isStopping) return this.refuseAsStopping(waiting);
+    const owned = this.own(stream, waiting);
     this.opening.enter((release) => {
       const [first] = waiting;
       // The proxy has stopped, and has refused the writes.

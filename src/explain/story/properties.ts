@@ -375,7 +375,21 @@ export const properties: { readonly [checker: string]: Property } = {
   },
   "retention-is-exact": {
     subject: "service",
-    sentence: "Only empty, truncated or expired segments are deleted, and never the newest completed one.",
+    sentence:
+      "Only empty, truncated or expired segments are deleted, and the newest completed one stays listed.",
+  },
+  "backup-is-complete": {
+    subject: "service",
+    sentence:
+      "A backup, and a restored cluster that clients accept, have every entry that was acknowledged before the backup began.",
+  },
+  "backup-only-reads": {
+    subject: "service",
+    sentence: "A backup fences no ledger and changes no metadata.",
+  },
+  "restore-issues-new-ids": {
+    subject: "service",
+    sentence: "A restored cluster issues no ledger id of its source, even one from after the backup.",
   },
   "namespace-is-right": {
     subject: "service",

@@ -1,4 +1,5 @@
 import { bookieIds, readBookie } from "../../core/ledger/metadata/registration.ts";
+import { restoreMarkerPath } from "../../core/ledger/metadata/restore-marker.ts";
 import { autoRecoveryDisabledPath, decommissioningDirectory } from "../../core/ledger/metadata/switches.ts";
 import { memberAddress, proxiesNode, readNamespaceId } from "../../core/stream/proxy-members.ts";
 import { commandFaultOf } from "../../prod/base/command-fault.ts";
@@ -210,6 +211,7 @@ export class StreamServices {
       clusterId,
       servers,
       isAutoRecoveryDisabled: disabled !== undefined,
+      isRestoring: (await session.stat(`${root}/${restoreMarkerPath}`)) !== undefined,
     };
   }
 

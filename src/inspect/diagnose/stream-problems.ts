@@ -37,6 +37,12 @@ function* ledgerProblems(
 
 export function* clusterProblems(cluster: BookieCluster, snapshot: Snapshot): Iterable<Problem> {
   const { root, servers, isAutoRecoveryDisabled } = cluster;
+  if (cluster.isRestoring)
+    yield critical(
+      "restoring",
+      `The restore of ${root} has not finished, so clients refuse the cluster.`,
+      "If it was interrupted, run `quorumlog restore` again.",
+    );
   yield* ledgerProblems(cluster, snapshot);
   const lacking = underReplicated(servers);
   if (lacking === undefined && servers.some(({ report }) => report !== undefined)) {
@@ -98,6 +104,13 @@ export function* namespaceProblems(
       "Start one with `quorumlog serve write-proxy`.",
     );
   }
+  const overdue = servers.map(({ report }) => report?.overdueStreams).find((one) => (one?.count ?? 0) > 0);
+  if (overdue !== undefined)
+    yield note(
+      "beyond-retention",
+      `Expired records remain in ${counted(overdue.count, "stream")} of ${path}, such as ${listed(overdue.examples)}.`,
+      "To delete them, set expireIdleStreams=true on the write proxies. To keep them, raise logSegmentRetentionHours.",
+    );
   // Such a proxy keeps its session, so no other takes over its streams.
   for (const proxy of servers.filter(rejectsConnections)) {
     const text = `The streams that ${called(proxy)} owns accept no records from new clients.`;

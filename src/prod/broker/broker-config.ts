@@ -58,6 +58,8 @@ export interface BrokerSettings extends ServiceSettings {
   readonly acl?: AclSettings | undefined;
   /** How long messages are retained. */
   readonly retentionHours: number;
+  /** 0 for no limit. */
+  readonly retentionBytes: number;
   /** For how long a stopping broker may keep forwarding. */
   readonly drainSeconds: number;
   readonly messaging: MessagingSettings;
@@ -103,6 +105,7 @@ const rules = {
   enableDLegerCommitLog: trueOrFalse(true),
   dLegerGroup: groupName(""),
   fileReservedTime: wholeNumber(1, 87_600, 72),
+  retentionBytes: wholeNumber(0, Number.MAX_SAFE_INTEGER, 0),
   autoCreateTopicEnable: trueOrFalse(true),
   brokerPermission: wholeNumber(0, 7, 6),
   diskSpaceWarningLevelRatio: wholeNumber(1, 100, 90),
@@ -171,6 +174,7 @@ export function loadBrokerSettings(
     peers,
     tls,
     acl: readAclSettings(config, config.get("aclEnable"), file, machine.environment),
+    retentionBytes: config.get("retentionBytes"),
     retentionHours: config.get("fileReservedTime"),
     drainSeconds: config.get("drainSeconds"),
     messaging: messagingSettingsOf(config, config.get("brokerClusterName")),

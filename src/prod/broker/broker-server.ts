@@ -23,6 +23,7 @@ import type { BrokerSettings } from "./broker-config.ts";
 import { defineBrokerMetrics } from "./broker-metrics.ts";
 import { type DiskUsage, measureDisk, shortageOf } from "./disk-usage.ts";
 import { LegacyCommitLog } from "./import/apache-commit-log.ts";
+import { legacyDirectory } from "./import/apache-manifest.ts";
 import { LegacyMismatchLog } from "./import/apache-mismatch-log.ts";
 import { RuntimeInfo } from "./runtime-info.ts";
 
@@ -83,7 +84,7 @@ export class BrokerServer {
       root: settings.directory,
       commitLog: settings.commitLog,
       delayLevelsMs: settings.consumers.delayLevelsMs,
-      directory: path.join(own, "old"),
+      directory: path.join(own, legacyDirectory),
       hasGroupLog,
       retentionMs: settings.retentionHours * hourMs,
       turns,
@@ -170,7 +171,10 @@ export class BrokerServer {
     this.info = new RuntimeInfo(this.service);
     if (legacy !== undefined) this.service.state.forgotten = (place) => legacy.forget(place);
     // A message delayed for the full retention period must survive long enough to be consumed.
-    const keeping = { ageMax: (retentionMs + hourMs) * millisecond };
+    const keeping = {
+      ageMax: (retentionMs + hourMs) * millisecond,
+      ...(settings.retentionBytes > 0 && { bytesMax: settings.retentionBytes }),
+    };
     const application = this.service.state;
     const groups = [
       {

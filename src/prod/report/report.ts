@@ -8,6 +8,7 @@ import {
   text,
 } from "../../core/broker/protocol/shapes.ts";
 import type { Quorums } from "../../core/ledger/client/schedule.ts";
+import type { OverdueStreams } from "../../core/stream/retention-sweep.ts";
 
 /**
  * What a server says about itself to `quorumlog status`, as JSON on its client port. A later version may add
@@ -46,6 +47,8 @@ export interface ServiceFacts {
   readonly broker?: BrokerReport | undefined;
   /** Of a write proxy: the quorums of new segments. */
   readonly quorums?: Quorums | undefined;
+  /** Of a write proxy: the streams that keep records beyond their retention. */
+  readonly overdueStreams?: OverdueStreams | undefined;
   /** Of a broker or a gRPC proxy: the name servers in its configuration. */
   readonly nameServers?: readonly string[] | undefined;
   /** Of a name server: the gRPC proxies that use it. */
@@ -231,6 +234,7 @@ const reportShape = record<ServerReport>({
     }),
   ),
   quorums: optional(record({ ensembleSize: number, writeQuorumSize: number, ackQuorumSize: number })),
+  overdueStreams: optional(record({ count: number, examples: list(text(65_536), listedMax) })),
   nameServers: optional(names),
   proxies: optional(names),
   absentGroups: optional(names),

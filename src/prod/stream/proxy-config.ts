@@ -1,4 +1,4 @@
-import { mebibyte, second } from "../../core/base/units.ts";
+import { type Micros, mebibyte, second } from "../../core/base/units.ts";
 import { defaultStreamConfig, type StreamConfig } from "../../core/stream/stream-ports.ts";
 import { defaultWriteProxyLimits, type WriteProxyLimits } from "../../core/stream/write-proxy.ts";
 import type { ClusterAccess } from "../client/cluster-access.ts";
@@ -19,6 +19,7 @@ import type { ServerTls } from "../tls/tls-files.ts";
 export interface ProxySettings {
   readonly streams: StreamConfig;
   readonly limits: WriteProxyLimits;
+  readonly sweepInterval: Micros;
   readonly host: string;
   readonly tls: ServerTls | undefined;
   /** For its connections to metadata servers and bookies. */
@@ -52,6 +53,9 @@ const rules = {
   "rolling-interval": rollingMinutes,
   logSegmentRetentionHours: retentionHours,
   "retention-size": retentionHours,
+  logSegmentRetentionBytes: wholeNumber(0, Number.MAX_SAFE_INTEGER, 0),
+  expireIdleStreams: trueOrFalse(false),
+  retentionCheckIntervalSeconds: wholeNumber(1, 86_400, 600),
   bpsHardServiceLimit: anyText("-1"),
   explicitTruncationByApp: trueOrFalse(false),
   zkSessionTimeoutSeconds: wholeNumber(1, 600, 10),
@@ -83,6 +87,19 @@ export function loadProxySettings(file: string, environment: Environment = proce
       `That would delete segments that earlier releases kept for ${defaultRetentionHours} hours. ` +
         `Replace it with logSegmentRetentionHours=${hours} or logSegmentRetentionHours=${defaultRetentionHours}`,
     );
+  const bytesMax = config.get("logSegmentRetentionBytes") || undefined;
+  if (bytesMax !== undefined && truncatedOnly)
+    config.refuse(
+      "logSegmentRetentionBytes",
+      "With explicitTruncationByApp, only truncation deletes records. Remove one of the two",
+    );
+  const expiresIdle = config.get("expireIdleStreams");
+  if (expiresIdle && config.get("idleStreamTimeoutSeconds") === 0)
+    config.refuse(
+      "expireIdleStreams",
+      "A stream that is never released keeps its last segment. Set idleStreamTimeoutSeconds above 0",
+    );
+  const sweepInterval = config.get("retentionCheckIntervalSeconds") * second;
   const minutes = config.get(config.either("logSegmentRollingMinutes", "rolling-interval"));
   const rateLimit = config.get("bpsHardServiceLimit");
   if (rateLimit === sampleRateLimit) config.warn(`bpsHardServiceLimit has no effect. ${noRateLimits}`);
@@ -94,7 +111,12 @@ export function loadProxySettings(file: string, environment: Environment = proce
     ackQuorumSize: config.get(config.either("bkcAckQuorumSize", "ack-quorum-size")),
     segmentBytesMax: config.get("maxLogSegmentBytes"),
     segmentSpan: (minutes > 0 ? minutes : 1_000_000) * minute,
-    retention: { span: hours > 0 ? hours * 60 * minute : undefined, truncatedOnly },
+    retention: {
+      span: hours > 0 ? hours * 60 * minute : undefined,
+      truncatedOnly,
+      ...(bytesMax && { bytesMax }),
+      ...(expiresIdle && { expiresIdle }),
+    },
   };
   if (streams.ensembleSize < streams.writeQuorumSize || streams.writeQuorumSize < streams.ackQuorumSize)
     config.problem(
@@ -114,5 +136,15 @@ export function loadProxySettings(file: string, environment: Environment = proce
     idleTimeout: idleSeconds > 0 ? idleSeconds * second : undefined,
   };
   config.check();
-  return { streams, limits, host, tls, access, zkTimeoutMs, logLevel, warnings: config.warnings };
+  return {
+    streams,
+    limits,
+    sweepInterval,
+    host,
+    tls,
+    access,
+    zkTimeoutMs,
+    logLevel,
+    warnings: config.warnings,
+  };
 }

@@ -10,6 +10,7 @@ import { findBinding } from "../../core/stream/binding.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { announce, encodeMember, identifyNamespace } from "../../core/stream/proxy-members.ts";
 import { isRejected, type ProxyOutcome } from "../../core/stream/proxy-protocol.ts";
+import { RetentionSweep } from "../../core/stream/retention-sweep.ts";
 import { WriteProxy } from "../../core/stream/write-proxy.ts";
 import { joinAddress } from "../base/address.ts";
 import { promisedTask } from "../base/promised.ts";
@@ -65,6 +66,7 @@ export class ProxyServer {
   private readonly port: GrpcListener;
   private proxy: WriteProxy | undefined;
   private readiness: ProxyReadiness | undefined;
+  private sweep: RetentionSweep | undefined;
   private member: string | undefined;
   private namespaceId: string | undefined;
   private readonly rateLimiter = new LogRateLimiter();
@@ -120,6 +122,7 @@ export class ProxyServer {
     const quorums = { ensembleSize, writeQuorumSize, ackQuorumSize };
     return this.monitor.report("write-proxy", {
       quorums,
+      overdueStreams: this.sweep?.overdue,
       clusterId: this.namespaceId,
       unreachable: this.readiness?.unreachable,
       traffic: trafficOf(this.metrics.records),
@@ -195,6 +198,14 @@ export class ProxyServer {
       await this.port.listen(host, proxyOptions.port);
       await this.watchDependencies(ports.ledgers.bookies);
       await wait.until("waiting for a metadata server to announce the proxy", () => this.announce());
+      this.sweep = new RetentionSweep({
+        proxy,
+        ports: { ...ports, tasks: this.monitor.tasks },
+        metadata,
+        namespace: cluster.namespace,
+        config,
+        interval: settings.sweepInterval,
+      });
       this.watchers = [
         logMetadataOutage(metadata, cluster.servers, this.logger),
         logDependency(() => this.readiness?.bookieShortage, this.logger),
@@ -282,6 +293,7 @@ export class ProxyServer {
     this.wait.cancel();
     for (const unwatch of this.watchers) unwatch();
     this.readiness?.stop();
+    this.sweep?.stop();
     let isHandedOver = false;
     await this.monitor.drain(this.cluster.clock, {
       handOver: async (done) => {

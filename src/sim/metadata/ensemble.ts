@@ -6,7 +6,7 @@ import { Tree } from "../../core/metadata/tree.ts";
 import { type Watcher, Watches, type WatchKind } from "../../core/metadata/watches.ts";
 import type { Outcome, Write } from "../../core/metadata/write.ts";
 import type { ZnodeView } from "../../core/metadata/znode.ts";
-import type { World } from "../world/world.ts";
+import { epoch, type World } from "../world/world.ts";
 import { RecentChanges, type ServerView } from "./recent-changes.ts";
 
 /** The delays and faults that the ensemble's clients experience. */
@@ -159,7 +159,7 @@ export class SimEnsemble implements EnsembleView {
 
   private begin(session: bigint): Transaction {
     this.zxid += 1;
-    const time = Math.floor(this.world.scheduler.now / millisecond);
+    const time = Math.floor((epoch + this.world.scheduler.now) / millisecond);
     return new Transaction(this.tree, { zxid: this.zxid, time, session, identities: anonymous });
   }
 

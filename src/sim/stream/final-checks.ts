@@ -69,7 +69,9 @@ export class FinalChecks {
     const nowMs = Math.floor(clock.wall() / millisecond);
     const due: bigint[] = [];
     for (const { node } of model.segments.slice(0, Math.max(0, model.lastCompleted - 1))) {
-      if (node.truncation !== 2 && !run.models.isExpired(node, nowMs)) break;
+      const later = model.segments.slice(node.sequence, model.lastCompleted).map((segment) => segment.node);
+      if (node.truncation !== 2 && !run.models.isExpired(node, nowMs) && !run.models.fillsSizeLimit(later))
+        break;
       due.push(node.ledgerId);
     }
     const isWritten = yield* this.direct.write(target, "close");

@@ -28,6 +28,7 @@ export class NamespaceModel {
     bigint,
     { readonly model: StreamModel; readonly segment: ModelSegment }
   >();
+  private readonly lengths = new Map<bigint, number>();
   private readonly proxies = new Map<string, string>();
   private readonly locks = new Map<string, Map<string, string>>();
   /** The times that writers' clocks have shown, in milliseconds. */
@@ -91,6 +92,22 @@ export class NamespaceModel {
     return !truncatedOnly && span !== undefined && (nowMs - completedAtMs) * millisecond > span;
   }
 
+  /** Whether these completed segments are large enough for all earlier ones to be deleted. */
+  fillsSizeLimit(segments: readonly SegmentNode[]): boolean {
+    const bytes = segments.reduce((sum, { ledgerId }) => sum + (this.lengths.get(ledgerId) ?? 0), 0);
+    return bytes >= (this.retention.bytesMax ?? Number.POSITIVE_INFINITY);
+  }
+
+  /** Describes a segment that has yet to expire without any writer. */
+  unexpiredSegment(): string | undefined {
+    for (const { name, isDeleted, segments } of this.retention.expiresIdle ? this.streams.values() : []) {
+      const kept = segments.find(({ node }) => this.ledgers.has(node.ledgerId));
+      if (kept !== undefined && !isDeleted)
+        return `segment ${kept.node.sequence} of the idle stream ${name} has not expired`;
+    }
+    return undefined;
+  }
+
   /** The addresses of the proxies that have a lock znode, oldest first. */
   lockHolders(stream: string): readonly string[] {
     return [...(this.locks.get(stream)?.values() ?? [])];
@@ -150,7 +167,9 @@ export class NamespaceModel {
     updateSegment(
       model,
       node,
-      [node, ...later].some((segment) => this.isExpired(segment)),
+      this.fillsSizeLimit(later) ||
+        ((later.length > 0 || this.retention.expiresIdle === true) &&
+          [node, ...later].some((segment) => this.isExpired(segment))),
     );
     if (!isNew) return;
     expect("maxtxid", node.summary.split("/")[1]);
@@ -180,8 +199,10 @@ export class NamespaceModel {
     else this.ledgers.add(ledgerId);
     const owner = this.owners.get(ledgerId);
     if (owner === undefined || owner.model.isDeleted) return;
-    if (seen === undefined) return checkRemovable(owner.model, owner.segment, "ledger");
-    const { state, lastEntryId } = decodeLedgerMetadata(dataOf(seen));
+    if (seen === undefined)
+      return checkRemovable(owner.model, owner.segment, "ledger", this.retention.expiresIdle);
+    const { state, lastEntryId, length } = decodeLedgerMetadata(dataOf(seen));
+    this.lengths.set(ledgerId, length);
     if (state === "CLOSED") owner.model.closeLedger(owner.segment, lastEntryId);
   }
 

@@ -4,6 +4,7 @@ import { anyVersion } from "../../core/io/metadata.ts";
 import type { Address } from "../../core/io/network.ts";
 import { announce, encodeMember, identifyNamespace } from "../../core/stream/proxy-members.ts";
 import { ProxySession } from "../../core/stream/proxy-session.ts";
+import { RetentionSweep } from "../../core/stream/retention-sweep.ts";
 import { WriteProxy } from "../../core/stream/write-proxy.ts";
 import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
 import type { StartForeign } from "../reused-addresses.ts";
@@ -26,6 +27,7 @@ class ProxyMachine implements SimNode {
   private readonly self: Address;
   private readonly stream: StreamProcess;
   private readonly proxy: WriteProxy;
+  private readonly sweep: RetentionSweep | undefined;
   private readonly member: Uint8Array;
   private namespaceId: string | undefined;
   private path: string | undefined;
@@ -45,6 +47,17 @@ class ProxyMachine implements SimNode {
     const onTakeover = (name: string, owner: string): void => run.onDeposed?.(name, owner);
     this.proxy = new WriteProxy({ ports: stream, metadata, config, limits, self, onTakeover });
     this.monitor = new ProxyMonitor(stream, self, this.proxy, calmSince);
+    const { sweepInterval: interval } = run.settings;
+    this.sweep = interval
+      ? new RetentionSweep({
+          proxy: { recover: (name) => this.monitor.recovering(name, this.proxy.recover(name)) },
+          ports: stream,
+          metadata,
+          namespace,
+          config,
+          interval,
+        })
+      : undefined;
     metadata.onSession((state) => {
       if (state !== "expired") return;
       this.path = undefined;
@@ -85,6 +98,7 @@ class ProxyMachine implements SimNode {
   stop(done: () => void): void {
     const { metadata } = this.stream;
     this.isStopping = true;
+    this.sweep?.stop();
     this.monitor.stopping();
     const closed = (): void => {
       this.monitor.closed();

@@ -1,3 +1,4 @@
+import type { Task } from "../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import type { StreamFault } from "../../core/stream/fault.ts";
@@ -36,6 +37,7 @@ export class ProxyMonitor {
   private readonly pending = new Set<PendingWrite>();
   /** When it last held the oldest lock of each stream, and last acknowledged a record of it. */
   private readonly ownedUntil = new Map<string, Micros>();
+  private readonly recoveringSince = new Map<string, Micros>();
   private readonly ackedAt = new Map<StreamModel, Micros>();
   /** When it last acknowledged a record of each stream that it has not lost since. */
   private readonly servedAt = new Map<string, Micros>();
@@ -120,18 +122,29 @@ export class ProxyMonitor {
     };
   }
 
+  /** Follows a sweep that opens a stream. */
+  *recovering(stream: string, recovery: Task<void>): Task<void> {
+    this.recoveringSince.set(stream, this.process.run.world.now());
+    try {
+      yield* recovery;
+    } finally {
+      this.recoveringSince.delete(stream);
+    }
+  }
+
   locksChanged(stream: string): void {
     const { models, world } = this.process.run;
     if (models.lockHolders(stream)[0] === this.self) this.ownedUntil.set(stream, never);
     else if (this.ownedUntil.get(stream) === never) this.ownedUntil.set(stream, world.now());
   }
 
-  /** A proxy takes a stream over only if it has had the oldest lock since the write that makes it do so. */
+  /** A proxy takes a stream over only if it has had the oldest lock since the write or the sweep that makes it do so. */
   private checkTakeover(model: StreamModel): void {
     this.taken.add(model.name);
     const first = [...this.pending].find((one) => one.model === model);
-    if (first === undefined || this.connectedSince > first.since) return;
-    if ((this.ownedUntil.get(model.name) ?? -1) < first.since)
+    if (first === undefined) return;
+    const since = Math.min(first.since, this.recoveringSince.get(model.name) ?? never);
+    if (this.connectedSince <= since && (this.ownedUntil.get(model.name) ?? -1) < since)
       this.fail(first, "owner-holds-the-lock", "causes a takeover without the oldest lock");
   }
 

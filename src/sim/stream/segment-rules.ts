@@ -46,8 +46,7 @@ export function updateSegment(model: StreamModel, node: SegmentNode, isExpired: 
   if (compare(now, was) <= 0) return;
   const isAllowed =
     node.truncation === 2
-      ? model.truncations.some((one) => one.segment > sequence) ||
-        (isExpired && sequence < model.lastCompleted)
+      ? model.truncations.some((one) => one.segment > sequence) || isExpired
       : model.truncations.some((one) => compare(one, now) === 0);
   if (!isAllowed)
     model.fail(
@@ -65,11 +64,16 @@ function activeFrom({ sequence, truncation, minEntryId, minSlot }: SegmentNode) 
 }
 
 /** Only an empty or a truncated segment may lose its ledger or its znode. */
-export function checkRemovable(model: StreamModel, segment: ModelSegment, what: string): void {
+export function checkRemovable(
+  model: StreamModel,
+  segment: ModelSegment,
+  what: string,
+  mayBeNewest = false,
+): void {
   const { sequence, truncation } = segment.node;
   if (segment.isClosed && segment.entries.length === 0) return;
   if (truncation !== 2)
     model.fail("retention-is-exact", `its ${what} is deleted while it is active`, sequence);
-  else if (sequence >= model.lastCompleted)
+  else if (sequence >= model.lastCompleted && !mayBeNewest)
     model.fail("retention-is-exact", `its ${what} is deleted while it is the newest completed one`, sequence);
 }

@@ -1,4 +1,4 @@
-import { kibibyte, millisecond, second } from "../../core/base/units.ts";
+import { kibibyte, type Micros, millisecond, second } from "../../core/base/units.ts";
 import { defaultProxyClientLimits, type ProxyClientLimits } from "../../core/stream/proxy-client.ts";
 import { defaultStreamConfig, type StreamConfig } from "../../core/stream/stream-ports.ts";
 import type { WriteProxyLimits } from "../../core/stream/write-proxy.ts";
@@ -33,12 +33,13 @@ export interface StreamSettings {
   readonly proxy: WriteProxyLimits;
   /** The lowest transaction id that clients choose. */
   readonly firstTxid: bigint;
+  /** Without it, proxies do not sweep. */
+  readonly sweepInterval?: Micros;
 }
 
 /** The production limits, scaled down by the seed so that a run reaches them. */
-export function drawSettings({ draw, hasLargeState }: ServiceWorld): StreamSettings {
-  const pick = <T>(name: string, values: readonly T[]): T =>
-    values[draw(`stream.${name}`, 0) % values.length] as T;
+export function drawSettings(world: ServiceWorld): StreamSettings {
+  const pick = picker(world);
   const responseTimeout = pick("responseTimeout", [2, 5]) * second;
   return {
     config: {
@@ -50,7 +51,7 @@ export function drawSettings({ draw, hasLargeState }: ServiceWorld): StreamSetti
       pendingBytesMax: pick("pendingBytes", [600, 4 * kibibyte, 4 * kibibyte]),
       writerRunsMax: pick("writerRuns", [2, 6, 8_192]),
       retention: {
-        span: hasLargeState ? undefined : pick("retention", [undefined, 2 * second, 6 * second]),
+        span: world.hasLargeState ? undefined : pick("retention", [undefined, 2 * second, 6 * second]),
         truncatedOnly: pick("truncatedOnly", [false, false, true]),
       },
     },
@@ -68,4 +69,26 @@ export function drawSettings({ draw, hasLargeState }: ServiceWorld): StreamSetti
     },
     firstTxid: pick("firstTxid", [0n, 2n ** 31n - 50n, 2n ** 32n - 50n, 2n ** 62n]),
   };
+}
+
+/** The same, with a size limit in some runs, and with proxies that sweep. In most runs, idle streams expire. */
+export function drawExpiringSettings(world: ServiceWorld): StreamSettings {
+  const drawn = drawSettings(world);
+  const pick = picker(world);
+  const retention = {
+    span: pick("expiringSpan", [2, 6]) * second,
+    truncatedOnly: false,
+    bytesMax: pick("retentionBytes", [undefined, 1, 3_000]),
+    expiresIdle: pick("expiresIdle", [true, true, false]),
+  };
+  return {
+    ...drawn,
+    config: { ...drawn.config, segmentSpan: 2 * second, retention },
+    proxy: { ...drawn.proxy, idleTimeout: drawn.proxy.idleTimeout ?? second },
+    sweepInterval: second,
+  };
+}
+
+function picker({ draw }: ServiceWorld): <T>(name: string, values: readonly T[]) => T {
+  return <T>(name: string, values: readonly T[]) => values[draw(`stream.${name}`, 0) % values.length] as T;
 }

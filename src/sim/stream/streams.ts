@@ -16,7 +16,13 @@ import { prepareNamespace, StreamAdmin } from "./stream-admin.ts";
 import { StreamProcess, type StreamRun } from "./stream-process.ts";
 import { query, truncate } from "./stream-queries.ts";
 import { pickStart, readBriefly, StreamFollower } from "./stream-readers.ts";
-import { drawSettings, namespace, plans, type StreamSettings } from "./stream-settings.ts";
+import {
+  drawExpiringSettings,
+  drawSettings,
+  namespace,
+  plans,
+  type StreamSettings,
+} from "./stream-settings.ts";
 import { StreamWriterClient } from "./stream-writers.ts";
 
 /** Streams fence so often that their bookies would hang for most of a run. */
@@ -202,3 +208,13 @@ export const streamsWithPatientClients: CreateService = (world) => {
   const client = { ...drawn.client, responseTimeout: 15 * second, backlogTimeout: 16 * second };
   return new Streams(world, true, { ...drawn, client });
 };
+
+class ExpiringStreams extends Streams {
+  override waitingFor(): string | undefined {
+    return super.waitingFor() ?? this.run.models.unexpiredSegment();
+  }
+}
+
+/** If idle streams expire, the run ends only when no segment has a ledger left. */
+export const expiringStreams: CreateService = (world) =>
+  new ExpiringStreams(world, false, drawExpiringSettings(world));

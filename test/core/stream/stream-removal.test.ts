@@ -3,6 +3,8 @@ import { runTask, type Task, wait } from "#core/base/task";
 import { LedgerFault } from "#core/ledger/fault";
 import { type Dlsn, firstDlsn } from "#core/stream/dlsn";
 import { type StreamFault, streamFaultOf } from "#core/stream/fault";
+import { identifyNamespace } from "#core/stream/proxy-members";
+import { RetentionSweep } from "#core/stream/retention-sweep";
 import type { Retention } from "#core/stream/stream-ports";
 import { StreamReader } from "#core/stream/stream-reader";
 import { deleteStream, removeExpired, truncateStream } from "#core/stream/stream-removal";
@@ -281,5 +283,52 @@ describe("the deletion of segments", () => {
     ports.ledgers.remove = remove;
     rig.run(removeExpired(ports, "s", forEver));
     expect(kept.segments()).to.deep.equal([4, 5]);
+  });
+});
+
+describe("the retention of an idle stream", () => {
+  const span = 100 * second;
+  const sweepOf = (kept: Kept, expiresIdle: boolean, clockError = 0): RetentionSweep => {
+    const ports = kept.rig.ports();
+    const config = { ...smallSegments, retention: { span, truncatedOnly: false, expiresIdle } };
+    ports.clock.jumpWall(clockError);
+    kept.rig.run(identifyNamespace(ports.metadata, "/ns"));
+    return new RetentionSweep({
+      ports,
+      metadata: ports.metadata,
+      namespace: "/ns",
+      config,
+      interval: 5 * second,
+    });
+  };
+  const idle = (): Kept => {
+    const kept = new Kept(forEver);
+    kept.write(6);
+    kept.rig.ask((done) => kept.writer.close(done));
+    return kept;
+  };
+
+  it("is only reported by default; with the setting, all ledgers expire and positions continue", () => {
+    const kept = idle();
+    const { rig, ports } = kept;
+    const { all } = rig.run(ports.store.read("s"));
+    const reporting = sweepOf(kept, false);
+    rig.pass(span + 10 * second);
+    expect(reporting.overdue).to.deep.equal({ count: 1, examples: ["s"] });
+    expect(kept.segments()).to.deep.equal([1, 2]);
+    sweepOf(kept, true);
+    rig.pass(15 * second);
+    expect(reporting.overdue.count).to.equal(0);
+    for (const { ledgerId } of all) expect(rig.run(ports.ledgers.metadataOf(ledgerId))).to.equal(undefined);
+    kept.open(forEver);
+    kept.write(1);
+    expect(kept.places.at(-1)?.segment).to.equal(3);
+  });
+
+  it("does not trust a proxy's clock that is ahead of the metadata servers", () => {
+    const kept = idle();
+    sweepOf(kept, true, 10 * span);
+    kept.rig.pass(15 * second);
+    expect(kept.segments()).to.deep.equal([1, 2]);
   });
 });

@@ -28,6 +28,13 @@ describe("the configuration of a write proxy", () => {
     expect(() => retentionOf("logSegmentRetentionHours=-2")).to.throw("logSegmentRetentionHours");
   });
 
+  it("refuses retention settings that another one would defeat", () => {
+    expect(() => load("logSegmentRetentionBytes=1\nexplicitTruncationByApp=true")).to.throw(
+      "only truncation",
+    );
+    expect(() => load("expireIdleStreams=true\nidleStreamTimeoutSeconds=0")).to.throw("never released");
+  });
+
   it("listens on a non-loopback address only with TLS or allowInsecure", () => {
     expect(() => load("listenHost=0.0.0.0")).to.throw(/^listenHost is .*Refusing to listen on 0\.0\.0\.0 /);
     expect(load("listenHost=0.0.0.0\nallowInsecure=true").warnings.join()).to.contain("without encryption");

@@ -6,7 +6,7 @@ const pemFiles = "TLS is configured with PEM files: set tlsCert, tlsKey and tlsC
 export const raftOnly: string =
   "Brokers replicate as a Raft group only. List the members in dLegerPeers, and set dLegerSelfId.";
 const noDiskLimit =
-  "A broker deletes messages by age only. Set fileReservedTime and diskSpaceWarningLevelRatio.";
+  "Disk use does not delete messages. Set fileReservedTime, retentionBytes and diskSpaceWarningLevelRatio.";
 const fixedLimits = "This limit is fixed. Remove this line, and set a lower limit in the producers.";
 const product = "RocketMQ 5.3";
 const javaVariables = ["JAVA_OPT", "JAVA_OPT_EXT"];

@@ -1,0 +1,122 @@
+import type { Task } from "../base/task.ts";
+import { type Micros, millisecond, second } from "../base/units.ts";
+import { isMetadataFault, type Metadata, type Znode } from "../io/metadata.ts";
+import { retried } from "../io/metadata-retries.ts";
+import { PeriodicTask } from "../io/periodic-task.ts";
+import { proxiesNode } from "./proxy-members.ts";
+import { type Segment, segmentName } from "./segment.ts";
+import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
+import { removeExpired } from "./stream-removal.ts";
+import type { WriteProxy } from "./write-proxy.ts";
+
+/** The first sweep leaves a proxy time to take over its streams. */
+const firstDelayMax: Micros = 5 * second;
+const examplesMax = 3;
+
+/** The streams that keep records beyond their retention. */
+export interface OverdueStreams {
+  readonly count: number;
+  readonly examples: readonly string[];
+}
+
+export interface RetentionSweepOptions {
+  readonly ports: StreamPorts;
+  readonly proxy: Pick<WriteProxy, "recover">;
+  readonly metadata: Metadata;
+  readonly namespace: string;
+  readonly config: StreamConfig;
+  readonly interval: Micros;
+}
+
+/**
+ * A writer applies retention only when it starts a segment. The sweep visits every stream of a namespace, and
+ * applies it if `expiresIdle` is set. Deleting needs no lock, so every proxy runs one.
+ */
+export class RetentionSweep {
+  /** What the last sweep has left. */
+  overdue: OverdueStreams = { count: 0, examples: [] };
+  private readonly options: RetentionSweepOptions;
+  private readonly task: PeriodicTask;
+
+  constructor(options: RetentionSweepOptions) {
+    const { ports, interval } = options;
+    this.options = options;
+    this.task = new PeriodicTask(ports, {
+      name: "idle-stream-retention",
+      round: () => this.sweep(),
+      next: ({ duration }) => Math.max(interval, duration),
+    });
+    this.task.runWithin(Math.min(interval, firstDelayMax));
+  }
+
+  private *sweep(): Task<void> {
+    const { ports, config } = this.options;
+    // One wrong clock must not expire a whole namespace.
+    const now = config.retention.expiresIdle
+      ? Math.min(yield* this.metadataTime(), ports.clock.wall())
+      : ports.clock.wall();
+    const overdue = new Set<string>();
+    for (const stream of yield* ports.store.listNested()) {
+      if (this.task.isStopped) return;
+      yield* this.task.attempt(this.visit(stream, now, overdue));
+    }
+    this.overdue = { count: overdue.size, examples: [...overdue].slice(0, examplesMax) };
+  }
+
+  /** The metadata servers show their time only in a znode that has just changed. */
+  private *metadataTime(): Task<Micros> {
+    const { metadata, namespace } = this.options;
+    const path = `${namespace}/${proxiesNode}`;
+    const read = (): Task<Znode> => retried<Znode>(metadata, (done) => metadata.get(path, done));
+    const { data, stat } = yield* read();
+    try {
+      yield* retried(metadata, (done) => metadata.set(path, data, stat.version, done));
+    } catch (error) {
+      if (!isMetadataFault(error, "bad-version")) throw error;
+    }
+    return (yield* read()).stat.modifiedAt * millisecond;
+  }
+
+  private *visit(stream: string, now: Micros, overdue: Set<string>): Task<void> {
+    const { ports, config } = this.options;
+    try {
+      const found = yield* ports.store.read(stream);
+      if (yield* this.isOverdue(stream, found.all, now)) overdue.add(stream);
+      if (config.retention.expiresIdle !== true) return;
+      yield* removeExpired(ports, stream, config.retention, now);
+      const last = found.all.at(-1);
+      // A writer has died, and no append has followed. Any writer would have replaced a segment of this age.
+      const isOld =
+        last !== undefined &&
+        last.completed === undefined &&
+        now - (yield* this.writtenAt(stream, last)) > config.segmentSpan;
+      if (isOld && !(yield* ports.store.isLocked(stream))) yield* this.options.proxy.recover(stream);
+      overdue.delete(stream);
+    } catch (error) {
+      // The stream has been deleted meanwhile.
+      if (!isMetadataFault(error, "no-node") && !isMetadataFault(error, "bad-version")) throw error;
+    }
+  }
+
+  private *isOverdue(stream: string, segments: readonly Segment[], now: Micros): Task<boolean> {
+    const { ports, config } = this.options;
+    const { span, truncatedOnly } = config.retention;
+    const oldest = segments.find(({ truncation }) => truncation !== "truncated");
+    if (oldest === undefined || span === undefined || truncatedOnly) return false;
+    const excess = now - (yield* this.writtenAt(stream, oldest)) - span;
+    // The writer of a busy stream deletes the segment when it starts the next.
+    return excess > 2 * config.segmentSpan || (excess > 0 && !(yield* ports.store.isLocked(stream)));
+  }
+
+  /** When a segment was completed, or else started. */
+  private *writtenAt(stream: string, segment: Segment): Task<Micros> {
+    if (segment.completed !== undefined) return segment.completed.at * millisecond;
+    const { ports, metadata } = this.options;
+    const path = `${ports.store.pathOf(stream)}/ledgers/${segmentName(segment)}`;
+    return (yield* retried<Znode>(metadata, (done) => metadata.get(path, done))).stat.createdAt * millisecond;
+  }
+
+  stop(): void {
+    this.task.stop();
+  }
+}

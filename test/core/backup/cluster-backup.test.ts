@@ -1,0 +1,113 @@
+import { expect } from "chai";
+import { BackupReader } from "#core/backup/backup-reader";
+import { backUpCluster } from "#core/backup/cluster-backup";
+import { restoreCluster } from "#core/backup/cluster-restore";
+import { second } from "#core/base/units";
+import { firstDlsn } from "#core/stream/dlsn";
+import { StreamReader } from "#core/stream/stream-reader";
+import { deleteStream } from "#core/stream/stream-removal";
+import { StreamWriter } from "#core/stream/stream-writer";
+import { DiskWorld, SimDisk } from "#sim/world/disk";
+import { StreamRig, smallSegments } from "../stream/stream-rig.ts";
+
+/** A stream whose backup is restored into the same cluster, once that is empty. */
+class BackedUp {
+  readonly rig = new StreamRig();
+  readonly ports = this.rig.ports();
+  readonly writerPorts = this.rig.ports();
+  readonly cluster = {
+    context: this.rig.run(this.ports.ledgers.begin()),
+    streamMetadata: this.ports.metadata,
+    timeout: second,
+  };
+  readonly directory = {
+    disk: new SimDisk(new DiskWorld(this.rig.world.scheduler, this.ports.process, this.rig.world)),
+    path: "backup",
+    progress: () => undefined,
+  };
+  readonly foreign = new Set<string>();
+  readonly writer: StreamWriter;
+
+  constructor() {
+    this.rig.run(this.ports.store.create("s"));
+    this.writer = this.rig.ask((done) => StreamWriter.open(this.writerPorts, "s", smallSegments, done));
+  }
+
+  write(count: number) {
+    return Array.from({ length: count }, () =>
+      this.rig.ask((done) => this.writer.append(new Uint8Array(500), undefined, done)),
+    );
+  }
+
+  backUp(namespaces = [{ path: "/ns" }]) {
+    const scope = { namespaces, isProtected: false, onForeignLedger: (stream) => this.foreign.add(stream) };
+    return this.rig.run(backUpCluster(this.cluster, scope, this.directory));
+  }
+
+  restore() {
+    const backup = this.rig.run(BackupReader.open(this.directory));
+    this.rig.run(deleteStream(this.ports, "s"));
+    this.rig.pass(20 * second);
+    this.rig.run(restoreCluster(this.cluster, backup, backup.manifest.contents));
+  }
+
+  positions() {
+    const reader = new StreamReader(this.rig.ports(), "s", { dlsn: firstDlsn }, { follow: false });
+    const found = [];
+    for (let some = this.rig.run(reader.next()); some; some = this.rig.run(reader.next()))
+      found.push(...some);
+    return found.map(({ dlsn }) => dlsn);
+  }
+}
+
+describe("the backup of streams", () => {
+  it("has an acknowledged entry that was never confirmed, and that only one reachable bookie stores", () => {
+    for (const [lagging, down] of [
+      [0, 1],
+      [1, 0],
+      [2, 0],
+    ]) {
+      const one = new BackedUp();
+      const positions = one.write(5);
+      one.rig.crashBookie(lagging, "kill");
+      positions.push(...one.write(1));
+      one.writerPorts.ledgers.close();
+      one.rig.startBookie(lagging);
+      one.rig.pass(20 * second);
+      one.rig.crashBookie(down, "kill");
+      one.backUp();
+      one.rig.startBookie(down);
+      one.restore();
+      expect(one.positions()).to.deep.equal(positions);
+    }
+  });
+
+  it("fails if too few bookies can prove the end of a ledger, or if a segment has lost its ledger", () => {
+    const one = new BackedUp();
+    one.write(5);
+    const [first] = one.rig.run(one.ports.store.read("s")).all;
+    one.rig.ask((done) => one.ports.ledgers.remove(first.ledgerId, done));
+    expect(() => one.backUp()).to.throw("truncate the stream before 2:0:0");
+    for (const n of [0, 1]) one.rig.crashBookie(n, "kill");
+    expect(() => one.backUp()).to.throw("cannot read entry 1");
+  });
+
+  it("reports the streams that it omits, and never drops a namespace", () => {
+    const one = new BackedUp();
+    one.write(1);
+    one.backUp([]);
+    expect([...one.foreign]).to.deep.equal(["/ns/s/<default>"]);
+    expect(one.backUp().copiedBytes).to.equal(0);
+    expect(() => one.backUp([])).to.throw("would lose the streams of /ns");
+  });
+
+  it("starts another id counter in each restore", () => {
+    const one = new BackedUp();
+    one.backUp();
+    const counters = [0, 1].map(() => {
+      one.restore();
+      return one.rig.run(one.cluster.context.store.newId()) >> 32n;
+    });
+    expect(new Set([0n, ...counters]).size).to.equal(3);
+  });
+});
