@@ -1,5 +1,5 @@
 import { Argument, Command, Option } from "commander";
-import { findBinding } from "../../core/stream/binding.ts";
+import { findBinding, ledgerServers } from "../../core/stream/binding.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { CommandFault } from "../../prod/base/command-fault.ts";
 import { zkTimeoutMs } from "../../prod/base/defaults.ts";
@@ -88,7 +88,7 @@ async function show(run: ClientRun, uri: string): Promise<void> {
   );
   if (bound === undefined)
     throw new CommandFault("no-such-namespace", `${uri} is not bound: run \`quorumlog namespace create\``);
-  const { bkZkServers: metadata, bkLedgersPath: root } = bound.binding;
+  const [metadata, root] = [ledgerServers(bound.binding, servers), bound.binding.bkLedgersPath];
   await run.print(
     { namespace: uri, boundAt: bound.path, metadata, root },
     `namespace  ${uri}\nbound at   ${bound.path}\nmetadata   ${metadata}\nroot       ${root}`,

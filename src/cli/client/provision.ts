@@ -1,7 +1,13 @@
 import { randomUUID } from "node:crypto";
 import { anyVersion, isMetadataFault, type Metadata, type Znode } from "../../core/io/metadata.ts";
 import { formatCluster } from "../../core/ledger/metadata/cluster.ts";
-import { type Binding, createNamespace, encodeBinding, findBinding } from "../../core/stream/binding.ts";
+import {
+  type Binding,
+  createNamespace,
+  encodeBinding,
+  findBinding,
+  ledgerServers,
+} from "../../core/stream/binding.ts";
 import type { NamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { CommandFault } from "../../prod/base/command-fault.ts";
 import { promised, promisedTask } from "../../prod/base/promised.ts";
@@ -60,7 +66,9 @@ export async function ensureNamespace(
   const bound = await promisedTask(findBinding(metadata, path));
   if (bound !== undefined) {
     const { bkZkServers, bkLedgersPath } = bound.binding;
-    const isSame = bkZkServers === ledgers.servers && bkLedgersPath === ledgers.root;
+    const isSame =
+      [bkZkServers, ledgerServers(bound.binding, servers)].includes(ledgers.servers) &&
+      bkLedgersPath === ledgers.root;
     if (isSame && (await exists(metadata, path))) return false;
     // Streams may exist under an inherited binding too, and would lose their ledgers.
     if (await exists(metadata, path))

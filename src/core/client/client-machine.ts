@@ -175,6 +175,7 @@ export class ClientMachine {
     if (clusterError !== undefined) return this.router.drop(link, turn, clusterError, true);
     const handshake = link.frame(response, turn);
     if (handshake !== undefined) this.onHandshake(link, handshake, turn);
+    else if (response.type === "server-hello") this.router.onHandshake(response);
   }
 
   private onHandshake(link: NodeLink, handshake: ClientResponse, turn: Turn): void {

@@ -280,7 +280,7 @@ export class NodeLink {
    * have moved.
    */
   setAlternateAddress(address: Address): void {
-    this.alternateAddress = address === this.configured.address ? undefined : address;
+    if (address !== this.configured.address) this.alternateAddress = address;
   }
 
   /** Whether the connection may lead to another node each time. */

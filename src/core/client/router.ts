@@ -107,7 +107,7 @@ export class Router {
     if (link === undefined) {
       if (hint.leaderAddress === "" || !this.canAddLink()) return false;
       link = this.add({ node: hint.leader, address: hint.leaderAddress });
-    }
+    } else if (hint.leaderAddress !== "" && !link.isOpenToAny) link.setAlternateAddress(hint.leaderAddress);
     this.leader = link;
     return true;
   }
@@ -120,6 +120,7 @@ export class Router {
     const nodes = (hello.nodes ?? []).filter(({ address }) => address !== "");
     this.hasHandshaken = true;
     if (hello.leader === hello.node) this.members = nodes;
+    if (!this.canAddLink() && nodes.length > 0) this.forgetAllBut(nodes);
     for (const { node, address } of nodes) {
       const known = this.links.find((link) => link.peer.node === node && !link.isOpenToAny);
       if (known !== undefined) known.setAlternateAddress(address);
@@ -147,6 +148,13 @@ export class Router {
       ({ node }, at) => node !== "" && peers.findIndex((one) => one.node === node) === at,
     );
     return named.length === 0 ? peers : named;
+  }
+
+  /** Frees the links of discovered nodes that have since been removed. */
+  private forgetAllBut(nodes: readonly ClientPeer[]): void {
+    const isNeeded = (link: NodeLink): boolean =>
+      link.state !== "down" || link === this.leader || nodes.some(({ node }) => node === link.peer.node);
+    this.links.push(...this.links.splice(this.config.peers.length).filter(isNeeded));
   }
 
   private canAddLink(): boolean {

@@ -1,5 +1,8 @@
 import type { NodeId } from "../base/brand.ts";
 import type { Roster, RosterMember } from "../commitlog/roster.ts";
+import type { Announcement } from "./announcements.ts";
+import { serversPath } from "./server-list.ts";
+import type { Tree } from "./tree.ts";
 import type { ZnodeView } from "./znode.ts";
 
 export const configPath = "/zookeeper/config";
@@ -15,6 +18,7 @@ export interface EnsembleConfigOptions {
   readonly self: NodeId;
   readonly isStandalone: boolean;
   readonly lines: ReadonlyMap<NodeId, ServerLine>;
+  announcement?(node: NodeId): Announcement | undefined;
   /** Undefined until the log is open. */
   roster(): Roster | undefined;
 }
@@ -29,8 +33,8 @@ export class EnsembleConfig {
   /** Empty on a standalone server, as in ZooKeeper. */
   text = "";
   private readonly options: EnsembleConfigOptions;
-  private data: Uint8Array = new Uint8Array(0);
-  private index: number | undefined;
+  /** The content of `serversPath`. */
+  private servers = "";
   /** The zxid at which this process saw the latest change; -1 while the members have never changed. */
   private changedAt = -1;
 
@@ -47,24 +51,30 @@ export class EnsembleConfig {
     return !this.members.some(({ node, isVoter }) => node === this.options.self && isVoter);
   }
 
-  /** @returns whether the content has changed. */
-  refresh(zxid: number): boolean {
+  /** @returns the paths whose content has changed. */
+  refresh(zxid: number): readonly string[] {
     const roster = this.options.roster();
-    if (roster === undefined) return false;
+    if (roster === undefined) return [];
     this.members = roster.members;
-    if (roster.index === this.index || this.isStandalone) return false;
-    this.index = roster.index;
-    if (roster.index >= 0) this.changedAt = zxid;
+    if (this.isStandalone) return [];
+    const { text, servers } = this;
     const lines = roster.members.flatMap((member) => this.lineOf(member) ?? []);
     this.text = [...lines, `version=${(roster.index + 1).toString(16)}`].join("\n");
-    this.data = new TextEncoder().encode(this.text);
-    return true;
+    this.servers = roster.members.map(({ node }) => this.clientPorts(node)).join("\n");
+    if (this.text !== text && roster.index >= 0) this.changedAt = zxid;
+    return [...(this.text === text ? [] : [configPath]), ...(this.servers === servers ? [] : [serversPath])];
+  }
+
+  private clientPorts(node: NodeId): string {
+    const announced = this.options.announcement?.(node);
+    return announced === undefined ? node : `${node},${announced.plain},${announced.secure}`;
   }
 
   /** Clients require an election port, which our servers do not use. It is 0 if it is unknown. */
   private lineOf({ node, address, isVoter }: RosterMember): string | undefined {
     const id = /\d+$/.exec(node)?.[0];
-    const { electionPort = 0, clientAddress } = this.options.lines.get(node) ?? {};
+    const { announcement, lines } = this.options;
+    const { electionPort = 0, clientAddress } = announcement?.(node)?.line ?? lines.get(node) ?? {};
     const client = clientAddress === undefined ? "" : `;${clientAddress}`;
     return id && `server.${id}=${address}:${electionPort}:${isVoter ? "participant" : "observer"}${client}`;
   }
@@ -74,8 +84,11 @@ export class EnsembleConfig {
     return this.changedAt >= 0 && zxid <= this.changedAt;
   }
 
-  /** The stored znode with this content. */
-  applyTo({ znode, children }: ZnodeView): ZnodeView {
-    return { znode: { ...znode, data: this.data }, children };
+  /** Reads a znode. Those with derived content have the ACL and the stat of the stored `/zookeeper/config`. */
+  view(tree: Pick<Tree, "view">, path: string): ZnodeView | undefined {
+    if (path !== configPath && (path !== serversPath || this.isStandalone)) return tree.view(path);
+    const stored = tree.view(configPath);
+    const data = new TextEncoder().encode(path === configPath ? this.text : this.servers);
+    return stored && { znode: { ...stored.znode, data }, children: stored.children };
   }
 }

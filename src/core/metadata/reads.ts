@@ -69,10 +69,10 @@ function find(
   perms: number,
 ): ZnodeView | ErrorCode {
   if (path === null) return errors.marshalling;
-  const seen = tree.view(path);
+  const seen = ensemble.view(tree, path);
   if (seen === undefined) return errors.noNode;
   if (!permits(seen.znode.acl, perms, identities)) return errors.noAuth;
-  return path === configPath ? ensemble.applyTo(seen) : seen;
+  return seen;
 }
 
 function exists(context: ReadContext, r: ByteReader, w: ByteWriter): ErrorCode {

@@ -153,8 +153,8 @@ export class MetadataServer implements StateListener {
   /** Reads the present members, and notifies the watchers of `/zookeeper/config` if they have changed. */
   refreshEnsemble(): void {
     const { tree, zxid } = this.state;
-    if (!this.ensemble.refresh(zxid)) return;
-    this.watches.changed({ kind: "data", path: configPath, acl: tree.get(configPath)?.acl ?? [] }, -1);
+    for (const path of this.ensemble.refresh(zxid))
+      this.watches.changed({ kind: "data", path, acl: tree.get(configPath)?.acl ?? [] }, -1);
   }
 
   refused(refusal: Refusal): void {

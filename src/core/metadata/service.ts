@@ -3,8 +3,10 @@ import type { ClientPorts } from "../client/client.ts";
 import { type ClientPeer, clientConfig } from "../client/client-config.ts";
 import type { Roster } from "../commitlog/roster.ts";
 import type { Drainable } from "../io/drain.ts";
+import type { MemberNetwork } from "../io/member-network.ts";
 import type { Address, Listener } from "../io/network.ts";
 import type { WireNetwork } from "../io/wire.ts";
+import { type Announcement, Announcements } from "./announcements.ts";
 import { zookeeperProtocol } from "./codes.ts";
 import { EnsembleConfig, type ServerLine } from "./ensemble-config.ts";
 import { EnsembleLog, type LocalGroup } from "./group-log.ts";
@@ -22,6 +24,8 @@ export interface MetadataServiceOptions
   readonly lines?: ReadonlyMap<NodeId, ServerLine>;
   /** The group on this node, once it has started. */
   readonly own: () => LocalGroup | undefined;
+  /** What the other members pass on to their clients, and how to reach those members. */
+  readonly announce?: { readonly own: Announcement; network(): MemberNetwork };
   readonly ports: ClientPorts;
   /** The endpoints for ZooKeeper clients; at least one. */
   readonly listeners: readonly { readonly wires: WireNetwork; readonly address: Address }[];
@@ -44,11 +48,12 @@ export class MetadataService {
   private readonly options: MetadataServiceOptions;
   private readonly log: EnsembleLog;
   private readonly listeners: Listener[] = [];
+  private announcements: Announcements | undefined;
 
   constructor(options: MetadataServiceOptions) {
     this.options = options;
     const { self, group, peers, own, ports, limits } = options;
-    const client = clientConfig({ group, peers, name: self });
+    const client = clientConfig({ group, peers, name: self, findsNodes: true });
     this.log = new EnsembleLog({ self, group: own, client, ports, timeout: limits.leaderlessMax });
   }
 
@@ -56,19 +61,30 @@ export class MetadataService {
   start(done: (error: Error | undefined) => void): void {
     const { options, state, log } = this;
     const { clock } = options.ports;
-    const { self, isStandalone, lines = new Map() } = options;
+    const { self, isStandalone, announce, lines = new Map() } = options;
     const roster = (): Roster | undefined => {
       const found = options.own()?.roster();
       return found && (options.wrapRoster?.(found) ?? found);
     };
-    const server = new MetadataServer({
+    if (announce !== undefined && !isStandalone)
+      this.announcements = new Announcements({
+        self,
+        clock,
+        own: announce.own,
+        network: announce.network(),
+        members: () => server.ensemble.members.map(({ node }) => node),
+        changed: () => server.refreshEnsemble(),
+      });
+    const announcement = (node: NodeId): Announcement | undefined => this.announcements?.of(node);
+    const server: MetadataServer = new MetadataServer({
       ...options,
       state,
       log: options.wrapLog?.(log) ?? log,
       clock,
-      ensemble: new EnsembleConfig({ self, isStandalone, lines, roster }),
+      ensemble: new EnsembleConfig({ self, isStandalone, lines, roster, announcement }),
     });
     this.server = server;
+    this.announcements?.start();
     this.open(server, options.listeners, done);
   }
 
@@ -105,6 +121,7 @@ export class MetadataService {
   /** Disconnects the clients, whose sessions continue on other servers. Stop the node afterwards. */
   stop(done: () => void): void {
     for (const listener of this.listeners) listener.close();
+    this.announcements?.stop();
     this.server?.stop();
     this.log.close(done);
   }

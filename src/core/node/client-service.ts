@@ -10,6 +10,7 @@ import {
   type ClientRequest,
   type ClientResponse,
   clientVersionMin,
+  clientVersionWithoutDiscovery,
   faultOf,
   isOtherCluster,
   type MemberStatus,
@@ -17,6 +18,7 @@ import {
   noLeader,
   respondToHello,
   runsOf,
+  type ServerHello,
   type Tail,
   wrongCluster,
 } from "../commitlog/protocol.ts";
@@ -62,6 +64,8 @@ export class ClientConnection implements ConnectionEvents {
   private name = "";
   /** The cluster that the client expects; empty for any. */
   private cluster = "";
+  /** The latest hello sent to the client. */
+  private hello: ServerHello | undefined;
   private closing = false;
   private open = true;
   private outstanding = 0;
@@ -199,6 +203,17 @@ export class ClientConnection implements ConnectionEvents {
     this.name = hello.name;
     this.cluster = hello.cluster;
     this.group = group;
+    this.hello = answer;
+  }
+
+  /** Repeats the hello if the members have changed, so that the client can outlive all that it knew. Earlier clients ignore it. */
+  announceNodes(): void {
+    const { group, hello } = this;
+    if (group === undefined || hello === undefined || hello.version <= clientVersionWithoutDiscovery) return;
+    const { nodes } = group;
+    if (JSON.stringify(nodes) === JSON.stringify(hello.nodes)) return;
+    this.hello = { ...hello, ...this.leaderHint(group), nodes, requestId: 0 };
+    this.answer(this.hello);
   }
 
   private leaderHint(group: Group): { leader: Group["leader"]; leaderAddress: string } {

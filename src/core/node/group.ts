@@ -54,6 +54,7 @@ export class Group implements LinkGroup {
   readonly groupConfig: GroupConfig;
   private readonly ports: NodePorts;
   private readonly links: () => PeerLinks;
+  private readonly nodesChanged: () => void;
   private readonly health: Health;
   /** Undefined until the log is open. */
   private replica: Replica | undefined;
@@ -65,12 +66,19 @@ export class Group implements LinkGroup {
   /** Called when opening the log succeeds or fails; undefined unless the log is being opened. */
   private opened: (() => void) | undefined;
 
-  constructor(config: NodeConfig, groupConfig: GroupConfig, ports: NodePorts, links: () => PeerLinks) {
+  constructor(
+    config: NodeConfig,
+    groupConfig: GroupConfig,
+    ports: NodePorts,
+    links: () => PeerLinks,
+    nodesChanged: () => void,
+  ) {
     this.config = config;
     this.groupConfig = groupConfig;
     [this.group, this.self] = [groupConfig.group, config.self];
     this.ports = ports;
     this.links = links;
+    this.nodesChanged = nodesChanged;
     this.addresses = new AddressBook(config.self, groupConfig, () => this.replica);
     this.commitLogLimits = commitLogLimits(config.limits, groupConfig.application !== undefined);
     this.health = this.makeHealth();
@@ -148,7 +156,7 @@ export class Group implements LinkGroup {
           health: this.health,
           links: this.links,
           announce: () => this.links().announce(this),
-          linksChanged: () => this.addresses.updateIfChanged(this.ports.clock, () => this.links().update()),
+          linksChanged: () => this.addresses.updateIfChanged(this.ports.clock, this.nodesChanged),
         });
         this.replica = replica;
         if (this.stopping) {
@@ -420,19 +428,23 @@ export class Group implements LinkGroup {
     return this.addresses.addressOf(node);
   }
 
+  fallbackAddresses(node: NodeId): readonly string[] {
+    return this.addresses.fallbacks(node);
+  }
+
   /** Undefined until the log is open. */
   roster(): Roster | undefined {
     if (this.replica === undefined) return undefined;
     const { commitLog, opened } = this.replica;
     const lagMax = this.config.limits.uncommittedEntriesMax;
-    return rosterOf(commitLog.members, this.groupConfig.peers, opened.raft.view, lagMax);
+    return rosterOf(commitLog.members, opened.staticVoters, opened.raft.view, lagMax);
   }
 
   status(): GroupStatus {
     return groupStatus({
       ...this.at,
       processId: this.config.processId,
-      voters: sortedVoters(this.groupConfig.peers),
+      voters: sortedVoters(this.replica?.opened.staticVoters ?? this.groupConfig.peers),
       ...this.health.status,
       ...partsOf(this.replica),
     });

@@ -44,7 +44,16 @@ export class Node {
     const groups = new Map<GroupId, Group>();
     const addresses = new Map<NodeId, Address>();
     for (const group of config.groups) {
-      groups.set(group.group, new Group(config, group, ports, () => this.links));
+      groups.set(
+        group.group,
+        new Group(
+          config,
+          group,
+          ports,
+          () => this.links,
+          () => this.nodesChanged(),
+        ),
+      );
       for (const peer of group.peers) if (peer.node !== config.self) addresses.set(peer.node, peer.address);
     }
     this.groups = groups;
@@ -91,6 +100,11 @@ export class Node {
       this.links.start();
       this.started(undefined);
     });
+  }
+
+  private nodesChanged(): void {
+    this.links.update();
+    for (const client of [...this.clients]) client.announceNodes();
   }
 
   private started(error: Error | undefined): void {

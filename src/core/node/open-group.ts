@@ -4,10 +4,10 @@ import type { RaftConfig } from "../raft/config.ts";
 import { type MembersAt, membersOf } from "../raft/members.ts";
 import { Raft } from "../raft/raft.ts";
 import { formatVersion } from "../storage/format/format.ts";
-import type { Identity } from "../storage/format/identity.ts";
+import { type Identity, isSoleVoter } from "../storage/format/identity.ts";
 import type { LogStore, StoreEvents } from "../storage/log-store.ts";
 import { openStore, type Recovered } from "../storage/recovery/open-store.ts";
-import { type GroupConfig, joins, type NodeConfig, sortedVoters } from "./config.ts";
+import { type GroupConfig, joins, type NodeConfig, type PeerAddress, sortedVoters } from "./config.ts";
 import { randomId } from "./membership/peer-identities.ts";
 import type { NodePorts } from "./ports.ts";
 import { RetryingDisk } from "./repair/retrying-disk.ts";
@@ -18,6 +18,8 @@ const configurationsMax = 8;
 /** A group's recovered directory, and the Raft state machine initialized from it. */
 export interface OpenedGroup {
   readonly identity: Identity;
+  /** The voters until the log has a configuration. A sole voter's file may already list the members that it will get. */
+  readonly staticVoters: readonly PeerAddress[];
   readonly recovered: Recovered;
   readonly store: LogStore;
   readonly raft: Raft;
@@ -73,8 +75,10 @@ export function openGroup(
       commitIndex: Math.max(recovered.replayed, recovered.start.index),
     };
     const random = (key: number): number => ports.random.draw(`election/${group.group}`, key);
-    const raft = new Raft(raftConfig(config, group), start, random, ports.trace, group.group);
-    done(undefined, { identity: recovered.identity ?? newIdentity(), recovered, store, raft });
+    const identity = recovered.identity ?? newIdentity();
+    const staticVoters = group.peers.filter(({ node }) => node === config.self || !isSoleVoter(identity));
+    const raft = new Raft(raftConfig(config, staticVoters), start, random, ports.trace, group.group);
+    done(undefined, { identity, staticVoters, recovered, store, raft });
   });
 }
 
@@ -82,6 +86,6 @@ function restoredList(list: MembersAt | undefined): MembersAt[] {
   return list === undefined ? [] : [list];
 }
 
-function raftConfig(config: NodeConfig, group: GroupConfig): RaftConfig {
-  return { ...config.limits, self: config.self, voters: sortedVoters(group.peers) };
+function raftConfig(config: NodeConfig, voters: readonly PeerAddress[]): RaftConfig {
+  return { ...config.limits, self: config.self, voters: sortedVoters(voters) };
 }

@@ -137,7 +137,7 @@ export class Replica {
     const options = {
       self: config.self,
       group: groupConfig.group,
-      voters: sortedVoters(groupConfig.peers),
+      voters: sortedVoters(this.opened.staticVoters),
       force: groupConfig.forceBootstrap,
       compatibleWith: config.compatibleWith,
       join: joins(config.self, groupConfig),
@@ -270,7 +270,7 @@ export class Replica {
     const { commitLog, leadership, identities, opened, runner } = this;
     return new MembershipChanger({
       self: config.self,
-      configured: [...groupConfig.peers].sort((a, b) => (a.node < b.node ? -1 : 1)),
+      configured: [...opened.staticVoters].sort((a, b) => (a.node < b.node ? -1 : 1)),
       observers: groupConfig.observers ?? [],
       clock: ports.clock,
       view: opened.raft.view,

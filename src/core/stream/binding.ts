@@ -98,6 +98,28 @@ export function* findBinding(metadata: Metadata, namespace: string): Task<Bound 
   return undefined;
 }
 
+/**
+ * The metadata servers of a namespace's bookies. If the binding names the same ensemble for both, they are wherever the
+ * namespace is now: the recorded addresses may be unused, or belong to the cluster that this one was restored from.
+ * @param servers the connection string at which the binding was read.
+ */
+export function ledgerServers({ bkZkServers, dlZkServersForWriter }: Binding, servers: string): string {
+  const ofLedgers = endpoints(bkZkServers);
+  const isShared = [dlZkServersForWriter, servers]
+    .flatMap(endpoints)
+    .some((endpoint) => ofLedgers.includes(endpoint));
+  return isShared ? servers : bkZkServers;
+}
+
+/** Each server of a connection string, with its port and the chroot. */
+function endpoints(connectionString: string): readonly string[] {
+  const [list = "", ...chroot] = connectionString.split("/");
+  return list.split(/[,;]/).map((server) => {
+    const address = server.trim().replace(/^localhost(?=:|$)/, "127.0.0.1");
+    return [/:\d+$/.test(address) ? address : `${address}:2181`, ...chroot].join("/");
+  });
+}
+
 /** Creates a namespace with its binding, and any missing ancestors. @throws MetadataFault node-exists. */
 export function* createNamespace(metadata: Metadata, path: string, binding: Binding): Task<void> {
   yield* wait<void>((done) => metadata.sync("/", done));

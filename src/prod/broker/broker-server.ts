@@ -6,7 +6,7 @@ import { mebibyte, millisecond } from "../../core/base/units.ts";
 import { delayMsMax } from "../../core/broker/produce/delay.ts";
 import { BrokerService } from "../../core/broker/service.ts";
 import { defaultLimits } from "../../core/node/config.ts";
-import { joinAddress } from "../base/address.ts";
+import { joinAddress, splitAddress } from "../base/address.ts";
 import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
 import { ProcessMetrics } from "../metrics/process-metrics.ts";
@@ -114,10 +114,12 @@ export class BrokerServer {
     const self = nodeId(settings.self);
     const { peers, host, port, tls } = settings;
     const retentionMs = settings.retentionHours * hourMs;
+    const listen = peers.find(({ node }) => node === self)?.address ?? "";
     this.raft = new RaftNode({
       name,
       self,
       role: "broker",
+      hosts: [host, splitAddress(listen).host],
       facts: () => ({
         traffic: trafficOf(this.service.broker.messages, this.raft.metrics.disk.syncSeconds),
         nameServers: settings.nameServers,
@@ -181,13 +183,14 @@ export class BrokerServer {
         group,
         peers,
         directory: groupDirectory,
+        // A new member's file lists it beside the one that it replaces.
+        allowsEvenSizes: true,
         forceBootstrap: false,
         keeping,
         application,
         whyClientsCannotWrite,
       },
     ];
-    const listen = peers.find(({ node }) => node === self)?.address ?? "";
     this.raft.create({
       self,
       processId: process.pid,

@@ -36,6 +36,7 @@ export class NameServerProcess {
     this.settings = settings;
     this.monitor = new Monitor({
       name: "the name server",
+      hosts: [settings.host],
       httpHost,
       httpPort,
       tls: tls?.material,

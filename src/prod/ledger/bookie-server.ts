@@ -20,7 +20,7 @@ import { FileDisk } from "../ports/disk.ts";
 import { HostRandom } from "../ports/random.ts";
 import { diskReport, trafficOf } from "../report/own-report.ts";
 import { Monitor } from "../service/monitor.ts";
-import { isOutage, StartupWait } from "../service/startup-wait.ts";
+import { isOutage } from "../service/startup-wait.ts";
 import { logContained } from "../wire/contained-log.ts";
 import { WireTcp } from "../wire/wire-tcp.ts";
 import type { BookieSettings } from "./bookie-config.ts";
@@ -45,7 +45,6 @@ export class BookieServer {
   private readonly clock = new SystemClock(this.turns);
   private readonly metrics: BookieMetrics;
   private readonly monitor: Monitor;
-  private readonly wait: StartupWait;
   private metadata: ZookeeperMetadata | undefined;
   private disk: FileDisk | undefined;
   private node: BookieNode | undefined;
@@ -55,9 +54,9 @@ export class BookieServer {
     this.settings = settings;
     this.logger = logger;
     this.metrics = new BookieMetrics(() => this.node, settings.ledgerDirectory, settings.tls?.material);
-    this.wait = new StartupWait(logger);
     this.monitor = new Monitor({
       name: "the bookie",
+      hosts: [settings.host],
       httpHost: settings.host,
       httpPort: settings.httpPort,
       tls: settings.tls?.material,
@@ -163,7 +162,6 @@ export class BookieServer {
   }
 
   private notReady(): readonly string[] {
-    if (this.wait.reason !== undefined) return [this.wait.reason];
     return this.node?.bookie === undefined ? ["the bookie is starting"] : this.node.notReady;
   }
 
@@ -173,14 +171,14 @@ export class BookieServer {
    * @throws LogError
    */
   async start(onWaiting: (reason: string) => void = () => undefined): Promise<void> {
-    const { wait, logger } = this;
-    wait.onLongWait = onWaiting;
+    const { logger } = this;
+    const { wait } = this.monitor;
     const { warnings, ledgerDirectory, zkServers } = this.settings;
     for (const warning of warnings) logger.warn(warning);
     await fs.promises.mkdir(ledgerDirectory, { recursive: true });
     try {
       this.monitor.follow("login-reload", this.settings.access.login);
-      await this.monitor.start();
+      await this.monitor.start(onWaiting);
       const settings = await wait.until(`waiting for a metadata server at ${zkServers}`, () =>
         withOwnCluster(this.settings),
       );
@@ -188,6 +186,8 @@ export class BookieServer {
       for (const warning of settings.warnings.slice(warnings.length)) logger.warn(warning);
       const session = {
         servers: settings.zkServers,
+        // The bookie checks its cookie on each connection.
+        followsMembers: true,
         sessionTimeoutMs: settings.zkTimeoutMs,
         access: settings.access,
         distrusted: logAuthenticationFailures(logger),
@@ -220,7 +220,7 @@ export class BookieServer {
   }
 
   private async waitForCluster(metadata: ZookeeperMetadata, why: string): Promise<void> {
-    await this.wait.until(`waiting: ${why}`, () =>
+    await this.monitor.wait.until(`waiting: ${why}`, () =>
       promisedTask(readInstanceId(metadata, this.settings.ledgersRoot)).catch((error: unknown) => {
         throw isMetadataFault(error, "no-node") ? new LogError("unavailable", why) : error;
       }),
@@ -239,7 +239,6 @@ export class BookieServer {
 
   async stop(): Promise<void> {
     const { metadata } = this;
-    this.wait.cancel();
     await this.monitor.drain(this.clock, this.node?.drainSteps() ?? {});
     this.unwatch();
     await this.stopNode();

@@ -5,6 +5,7 @@ import type { Trace } from "../../core/io/trace.ts";
 import type { PeerAddress } from "../../core/node/config.ts";
 import type { Node } from "../../core/node/node.ts";
 import type { CommandOf, OutcomeOf } from "../../core/program/codec.ts";
+import { splitAddress } from "../base/address.ts";
 import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
 import type { CallOptions, ReadOptions } from "../client/client-options.ts";
@@ -76,6 +77,7 @@ export class QuorumServer<P extends Application = Application> {
       },
       directory: config.dataDirectory,
       directorySetting: { value: config.dataDirectory, origin },
+      hosts: [splitAddress(node.listen).host],
       httpHost: config.httpHost,
       httpPort: config.httpPort,
       tls: config.tls?.material,

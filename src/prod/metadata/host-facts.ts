@@ -1,9 +1,11 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
+import type { Announcement } from "../../core/metadata/announcements.ts";
 import type { HostFacts } from "../../core/metadata/four-letter-words.ts";
-import { joinAddress, splitAddress } from "../base/address.ts";
+import { isLoopback, joinAddress, splitAddress } from "../base/address.ts";
 import { descriptorDirectory, descriptorsMax } from "../base/platform.ts";
 import { ownDirectory } from "./data-directory.ts";
+import { lineOf } from "./server-lines.ts";
 import type { ZookeeperConfig } from "./zookeeper-config.ts";
 
 type Pairs = ReturnType<HostFacts["settings"]>;
@@ -35,11 +37,23 @@ export function clientAddressesOf({ servers, serverId, listeners }: ZookeeperCon
   });
 }
 
+export function ownAnnouncement(config: ZookeeperConfig): Announcement {
+  const own = config.servers.find(({ id }) => id === config.serverId);
+  const address = (secure: boolean): string => {
+    const listeners = config.listeners.filter((listener) => listener.secure === secure);
+    // On another machine, a loopback address would lead to a different server.
+    const isReachable = (address: string): boolean =>
+      isLoopback(own?.host ?? "") || !isLoopback(splitAddress(address).host);
+    return clientAddressesOf({ ...config, listeners }, `zk${config.serverId}`).find(isReachable) ?? "";
+  };
+  return { plain: address(false), secure: address(true), line: lineOf(own ?? { electionPort: 0 }) };
+}
+
 const portOf = (address: string | undefined): string => address?.slice(address.lastIndexOf(":") + 1) ?? "-1";
 
 function settingsOf(config: ZookeeperConfig, bytes: number): Pairs {
   const { listeners, servers, serverId } = config;
-  const own = servers.length > 1 ? servers.find(({ id }) => id === serverId) : undefined;
+  const own = config.isStandalone ? undefined : servers.find(({ id }) => id === serverId);
   return Object.entries({
     clientPort: portOf(listeners.find(({ secure }) => !secure)?.address),
     secureClientPort: portOf(listeners.find(({ secure }) => secure)?.address),

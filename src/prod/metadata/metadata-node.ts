@@ -9,6 +9,7 @@ import { defaultMetadataLimits, keptLog, type MetadataLimits } from "../../core/
 import { MetadataService } from "../../core/metadata/service.ts";
 import { defaultLimits, type PeerAddress } from "../../core/node/config.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
+import { splitAddress } from "../base/address.ts";
 import { version } from "../base/version.ts";
 import { latest } from "../base/watched-files.ts";
 import { peersOnly } from "../service/peers-only.ts";
@@ -20,7 +21,7 @@ import {
   ownDirectory,
   refuseUnaccountedData,
 } from "./data-directory.ts";
-import { clientAddressesOf, hostFacts } from "./host-facts.ts";
+import { clientAddressesOf, hostFacts, ownAnnouncement } from "./host-facts.ts";
 import { defineMetadataMetrics } from "./metadata-metrics.ts";
 import { RefusalLog } from "./refusal-log.ts";
 import { lineOf } from "./server-lines.ts";
@@ -41,14 +42,13 @@ export class MetadataNode {
   constructor(config: ZookeeperConfig, logger: Logger) {
     this.config = config;
     const self: NodeId = nodeId(`zk${config.serverId}`);
-    const { servers } = config;
+    const { servers, isStandalone } = config;
     const observers = servers.filter(({ isObserver }) => isObserver);
     const peers: readonly PeerAddress[] =
       servers.length === 0
         ? [{ node: self, address: standaloneAddress }]
         : servers.filter(({ isObserver }) => !isObserver);
     const own = servers.find(({ node }) => node === self)?.address ?? standaloneAddress;
-    const isStandalone = servers.length <= 1;
     const refusalLog = new RefusalLog(logger);
     this.raft = new RaftNode({
       name: "the metadata server",
@@ -61,6 +61,9 @@ export class MetadataNode {
       clientAddresses: (node) => clientAddressesOf(config, node),
       directory: path.join(config.dataLogDir, ownDirectory),
       directorySetting: { key: "dataDir", value: config.dataLogDir, origin: "configuration" },
+      hosts: [...(isStandalone ? [] : [own]), ...config.listeners.map(({ address }) => address)].map(
+        (address) => splitAddress(address).host,
+      ),
       httpHost: config.httpHost,
       httpPort: config.httpPort,
       tls: config.tls?.material,
@@ -78,6 +81,7 @@ export class MetadataNode {
       isStandalone,
       lines: new Map(servers.map((server) => [server.node, lineOf(server)])),
       own: () => this.raft.node.groups.get(group),
+      announce: { own: ownAnnouncement(config), network: () => this.raft.node.channels.of(group) },
       ports: { clock, network, random },
       listeners: config.listeners.map(({ address, secure }) => ({
         address,
@@ -134,11 +138,11 @@ export class MetadataNode {
   }
 
   /** @throws LogError when the directory or a port cannot be used. */
-  async start(): Promise<void> {
+  async start(onWaiting?: (reason: string) => void): Promise<void> {
     refuseUnaccountedData(this.config);
     try {
       this.raft.monitor.follow("account-reload", this.config.authentication.passwords);
-      await this.raft.start();
+      await this.raft.start(undefined, onWaiting);
       await this.raft.step((done) => this.service.start(done));
       this.isListening = true;
     } catch (error) {

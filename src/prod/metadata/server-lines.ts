@@ -147,6 +147,9 @@ export function checkPeerType(config: Config, own: ZookeeperServer | undefined):
 }
 
 /** As ZooKeeper shows it: a client port without a host is open on all addresses. */
-export function lineOf({ electionPort, client }: ZookeeperServer): ServerLine {
+export function lineOf({
+  electionPort,
+  client,
+}: Pick<ZookeeperServer, "electionPort" | "client">): ServerLine {
   return { electionPort, clientAddress: client && joinAddress(client.host ?? "0.0.0.0", client.port) };
 }

@@ -53,6 +53,8 @@ export interface ZookeeperConfig extends ServiceSettings {
   readonly serverId: number;
   /** All servers in id order, including this one; empty for a standalone server. */
   readonly servers: readonly ZookeeperServer[];
+  /** Whether it runs alone, without a peer port. */
+  readonly isStandalone: boolean;
   readonly timing?: Timing;
   readonly compatibleWith?: Release | undefined;
   readonly warnings: readonly string[];
@@ -158,6 +160,7 @@ export function loadZookeeperConfig(file: string, environment: Environment = pro
     words: new Set(words.includes("*") ? fourLetterWords : [...words, "srvr"]),
     serverId,
     servers,
+    isStandalone: servers.length <= 1 && config.get("standaloneEnabled"),
     warnings: config.warnings,
   };
   config.check();

@@ -6,6 +6,7 @@ import { descriptorsKept } from "../base/descriptors.ts";
 import { descriptorsMax } from "../base/platform.ts";
 import { createHttpsServer } from "../tls/https-server.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
+import { bindHost } from "../wire/own-host.ts";
 
 /** The data behind the HTTP endpoints. */
 export interface Pages {
@@ -90,7 +91,7 @@ export class HttpServer {
         const message = `cannot serve HTTP on ${joinAddress(at.host, at.port)}: ${why}`;
         reject(new LogError("unavailable", message, { cause: error }));
       });
-      this.server.listen(at, () => {
+      this.server.listen({ ...at, host: bindHost(at.host) }, () => {
         this.server.removeAllListeners("error");
         // Running out of descriptors fails one connection, not the node.
         this.server.on("error", () => undefined);

@@ -10,9 +10,11 @@ import type { ProcessMetrics } from "../metrics/process-metrics.ts";
 import { ownReport } from "../report/own-report.ts";
 import type { NotReadyCode, NotReadyReason, ServiceFacts } from "../report/report.ts";
 import { type TlsMaterial, type Validity, validityOf, whyNotValid } from "../tls/tls-files.ts";
+import { checkOwnHost } from "../wire/own-host.ts";
 import { logDependency } from "./dependency-log.ts";
 import { DescriptorReserve } from "./descriptor-reserve.ts";
 import { HttpServer } from "./http.ts";
+import { StartupWait } from "./startup-wait.ts";
 import { logTasks } from "./task-log.ts";
 
 export const noDescriptors = {
@@ -23,6 +25,8 @@ export const noDescriptors = {
 export interface MonitorOptions {
   /** For messages, such as `the bookie`. */
   readonly name: string;
+  /** The hosts on which the server will listen. Startup waits until they are addresses of this machine. */
+  readonly hosts?: readonly string[];
   readonly httpHost: string;
   /** 0 disables the HTTP port. */
   readonly httpPort: number;
@@ -38,6 +42,7 @@ export interface MonitorOptions {
 /** A server's health and metrics endpoints, and the file descriptors that keep them reachable. */
 export class Monitor {
   readonly tasks: TaskHealth;
+  readonly wait: StartupWait;
   private readonly options: MonitorOptions;
   private readonly tls: TlsMaterial | undefined;
   private readonly reserve: DescriptorReserve;
@@ -51,6 +56,7 @@ export class Monitor {
   constructor(options: MonitorOptions) {
     const { logger } = options;
     this.options = options;
+    this.wait = new StartupWait(logger);
     this.tasks = new TaskHealth(logTasks(logger));
     this.tls = isLoopback(options.httpHost) ? undefined : options.tls;
     this.validity = options.tls && validityOf(options.tls);
@@ -77,7 +83,8 @@ export class Monitor {
     if (this.isStopping) return reasons.set(`${this.options.name} is stopping`, "other");
     const invalid = this.validity && whyNotValid(this.validity);
     if (invalid !== undefined) reasons.set(invalid, "certificate");
-    for (const reason of [...(this.isStarved() ? [noDescriptors] : []), ...this.options.notReady()]) {
+    const ofService = this.wait.reason === undefined ? this.options.notReady() : [this.wait.reason];
+    for (const reason of [...(this.isStarved() ? [noDescriptors] : []), ...ofService]) {
       if (typeof reason === "string") reasons.set(reason, "other");
       else reasons.set(reason.text, reason.code);
     }
@@ -100,15 +107,25 @@ export class Monitor {
   }
 
   /** Call it first, so that probes are answered during a long startup. @throws LogError unavailable. */
-  async start(): Promise<void> {
-    const { httpHost: host, httpPort: port, tls, logger } = this.options;
+  async start(onWaiting?: (reason: string) => void): Promise<void> {
+    const { hosts = [], httpHost, httpPort, tls, logger } = this.options;
+    if (onWaiting !== undefined) this.wait.onLongWait = onWaiting;
     this.reserve.start();
     this.follow("certificate-reload", tls, (current) => {
       this.validity = validityOf(current);
     });
     if (tls !== undefined)
       this.stopWatching.push(logDependency(() => this.validity && whyNotValid(this.validity), logger));
-    if (port === 0) return;
+    if (httpPort !== 0) await this.serveHttp(httpHost, httpPort);
+    for (const host of new Set(hosts)) await this.waitForHost(host);
+  }
+
+  private waitForHost(host: string): Promise<void> {
+    return this.wait.until(`resolving ${host}`, () => checkOwnHost(host));
+  }
+
+  private async serveHttp(host: string, port: number): Promise<void> {
+    await this.waitForHost(host);
     const metrics = await this.options.metrics();
     this.metrics = metrics;
     metrics.start(this.tasks);
@@ -140,6 +157,7 @@ export class Monitor {
   /** Begins every server's stop: reports it as not ready, and drains it. The caller then closes it. */
   drain(clock: Clock, server: Drainable, drainSeconds = 0): Promise<void> {
     this.isStopping = true;
+    this.wait.cancel();
     return new Promise((resolve) => clock.soon(() => drain(clock, server, drainSeconds * second, resolve)));
   }
 

@@ -11,6 +11,13 @@ export function nodesOf({ groups }: Pick<Node, "groups">): readonly PeerAddress[
   return [...groups.values()].flatMap(({ nodes }) => nodes);
 }
 
+/** The further addresses at which a node looks for its peers. */
+export function fallbacksOf({ groups }: Pick<Node, "groups">): readonly PeerAddress[] {
+  return [...groups.values()].flatMap((group) =>
+    group.others.flatMap((node) => group.fallbackAddresses(node).map((address) => ({ node, address }))),
+  );
+}
+
 interface PeerState {
   readonly peer: string;
   connected: boolean;

@@ -23,7 +23,7 @@ import { type Contained, logContained } from "../wire/contained-log.ts";
 import { fanOut, TraceLog } from "./logging.ts";
 import { Monitor, type MonitorOptions, noDescriptors } from "./monitor.ts";
 import { type NetworkOptions, TcpNetwork } from "./network.ts";
-import { nodesOf, PeerReachability } from "./peer-reachability.ts";
+import { fallbacksOf, nodesOf, PeerReachability } from "./peer-reachability.ts";
 import { groupNotReady, PeerRefusals } from "./raft-readiness.ts";
 import { rejectionEvents } from "./server-network.ts";
 import { startFault } from "./start-fault.ts";
@@ -98,7 +98,7 @@ export class RaftNode {
     const counted = options.httpPort === 0 ? [] : [this.metrics];
     this.trace = fanOut([...counted, new TraceLog(logger), this.refusals, ...(listener ? [listener] : [])]);
     const tcp = new TcpNetwork({
-      ...options.security(peers),
+      ...options.security(() => [...peers(), ...fallbacksOf(this.node)]),
       ...rejectionEvents(logger, this.metrics.turnedAway, options.connectionsMax),
       ...(logService && { logService }),
       turns,
@@ -155,12 +155,12 @@ export class RaftNode {
    * @param slow is called before each progress line, once the node has locked its directory.
    * @throws LogError if the directory or a port cannot be used, or the disk fails.
    */
-  async start(slow?: () => void): Promise<void> {
+  async start(slow?: () => void, onWaiting?: (reason: string) => void): Promise<void> {
     try {
       await this.step((done) => this.disk.makeDirectory("", done));
       for (const { directory } of this.node.config.groups)
         refuseUnfinishedLog(this.options.directory, directory);
-      await this.monitor.start();
+      await this.monitor.start(onWaiting);
       const started = (): Promise<void> => this.step((done) => this.node.start(done));
       await withStartupProgress(this.node, this.options.logger, started, { slow });
       this.unwatch = logMembershipDifferences(() => this.differences(), this.options.logger);

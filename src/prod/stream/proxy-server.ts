@@ -24,7 +24,6 @@ import { addReportService } from "../report/report-service.ts";
 import { logDependency } from "../service/dependency-log.ts";
 import { LogRateLimiter } from "../service/logging.ts";
 import { Monitor } from "../service/monitor.ts";
-import { StartupWait } from "../service/startup-wait.ts";
 import { AccessControl } from "../tls/access-control.ts";
 import { authoriseByRole } from "../tls/tls-identity.ts";
 import { logContained } from "../wire/contained-log.ts";
@@ -60,7 +59,6 @@ export class ProxyServer {
   private readonly cluster: StreamCluster;
   private readonly metrics: ProxyMetrics;
   private readonly monitor: Monitor;
-  private readonly wait: StartupWait;
   private readonly accessControl: AccessControl;
   private readonly grpc = new Server(serverOptions);
   private readonly port: GrpcListener;
@@ -92,9 +90,9 @@ export class ProxyServer {
     };
     const { host, tls } = settings;
     this.metrics = new ProxyMetrics(() => this.proxy?.streams ?? 0, tls?.material);
-    this.wait = new StartupWait(logger);
     this.monitor = new Monitor({
       name: "the proxy",
+      hosts: [host],
       httpHost: host,
       httpPort: proxyOptions.statsPort,
       tls: tls?.material,
@@ -130,7 +128,6 @@ export class ProxyServer {
   }
 
   private notReady(): readonly string[] {
-    if (this.wait.reason !== undefined) return [this.wait.reason];
     if (this.member === undefined || this.readiness === undefined)
       return ["the proxy has not announced itself"];
     return this.readiness.notReady;
@@ -154,13 +151,13 @@ export class ProxyServer {
    * @throws LogError
    */
   async start(onWaiting: (reason: string) => void = () => undefined): Promise<void> {
-    const { settings, proxyOptions, cluster, wait } = this;
-    wait.onLongWait = onWaiting;
+    const { settings, proxyOptions, cluster } = this;
+    const { wait } = this.monitor;
     const { host, streams: config, limits } = settings;
     for (const warning of settings.warnings) this.logger.warn(warning);
     try {
       this.monitor.follow("login-reload", this.settings.access.login);
-      await this.monitor.start();
+      await this.monitor.start(onWaiting);
       await wait.forMetadata(cluster.metadata, cluster.servers);
       await this.waitForBinding();
       const ports = await wait.until("waiting for the metadata servers of the bookies", () => cluster.open());
@@ -225,7 +222,7 @@ export class ProxyServer {
   private waitForBinding(): Promise<void> {
     const { metadata, namespace } = this.cluster;
     const why = `no bookkeeper is bound to ${this.proxyOptions.namespace}; bind one with \`quorumlog namespace create\` or \`dlog admin bind\``;
-    return this.wait.until("reading the namespace's binding", async () => {
+    return this.monitor.wait.until("reading the namespace's binding", async () => {
       if ((await promisedTask(findBinding(metadata, namespace))) === undefined)
         throw new LogError("unavailable", why);
     });
@@ -290,7 +287,6 @@ export class ProxyServer {
   /** Redirects clients, finishes pending writes, completes its segments, and shuts down. */
   async stop(): Promise<void> {
     this.isStopping = true;
-    this.wait.cancel();
     for (const unwatch of this.watchers) unwatch();
     this.readiness?.stop();
     this.sweep?.stop();

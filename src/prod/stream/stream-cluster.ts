@@ -2,7 +2,7 @@ import { LogError } from "../../core/base/errors.ts";
 import { withRetries } from "../../core/io/metadata-retries.ts";
 import { Ledgers } from "../../core/ledger/client/ledgers.ts";
 import { refuseUnfinishedRestore } from "../../core/ledger/metadata/restore-marker.ts";
-import { findBinding } from "../../core/stream/binding.ts";
+import { findBinding, ledgerServers } from "../../core/stream/binding.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
@@ -85,7 +85,8 @@ export class StreamCluster {
         "bad-configuration",
         `no bookkeeper is bound to ${this.uri}: see quorumlog namespace create, or dlog admin bind`,
       );
-    const { bkZkServers, bkLedgersPath: root } = bound.binding;
+    const root = bound.binding.bkLedgersPath;
+    const bkZkServers = ledgerServers(bound.binding, this.servers);
     if (bkZkServers !== this.servers) {
       this.ledgerMetadata ??= this.session(bkZkServers, root);
       this.ledgerMetadata.retryWindow = this.metadata.retryWindow;

@@ -2,6 +2,7 @@ import * as net from "node:net";
 import { descriptorOf, descriptorsKept } from "../base/descriptors.ts";
 import { descriptorsMax } from "../base/platform.ts";
 import { decodeGreeting, type Greeting, greetingBytes, greetingMagic } from "./greeting.ts";
+import { bindHost } from "./own-host.ts";
 
 /** The first bytes that every HTTP/2 client sends. */
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
@@ -67,7 +68,7 @@ export class PortGuard {
   ): void {
     const failed = (error: Error): void => done(error);
     this.server.once("error", failed);
-    this.server.listen({ host: at.host, port: at.port, backlog: 1_024 }, () => {
+    this.server.listen({ host: bindHost(at.host), port: at.port, backlog: 1_024 }, () => {
       this.server.removeListener("error", failed);
       // Running out of descriptors fails an accept, not the listener.
       this.server.on("error", () => undefined);

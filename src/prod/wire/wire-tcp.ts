@@ -20,6 +20,7 @@ import { type TlsContext, wireContextOf } from "../tls/tls-context.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
 import type { Contained } from "./contained-log.ts";
 import { listenError } from "./listen-error.ts";
+import { bindHost } from "./own-host.ts";
 import { UpgradeAcceptor } from "./start-tls.ts";
 import { WireAcceptor } from "./wire-acceptor.ts";
 import { dialWire } from "./wire-dial.ts";
@@ -114,7 +115,8 @@ export class WireTcp implements WireNetwork {
 /** Reports a malformed address like any other listen error. */
 function listenAt(server: net.Server, address: Address, done: () => void): void {
   try {
-    server.listen({ ...splitAddress(address), backlog: 1_024 }, done);
+    const { host, port } = splitAddress(address);
+    server.listen({ host: bindHost(host), port, backlog: 1_024 }, done);
   } catch (error) {
     process.nextTick(() => server.emit("error", error));
   }

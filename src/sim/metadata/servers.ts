@@ -38,12 +38,20 @@ export function metadataServer(
   const all = [...spec.peers, ...(spec.observers ?? [])];
   let isStopping = false;
   let secrets = 0;
-  const service = new MetadataService({
+  const service: MetadataService = new MetadataService({
     self: spec.node,
     group: metadataGroup,
     peers: spec.peers,
     isStandalone: all.length === 1,
     own: group,
+    announce: {
+      own: {
+        plain: clientAddress(spec.address),
+        secure: "",
+        line: { electionPort: 0, clientAddress: undefined },
+      },
+      network: () => node.channels.of(metadataGroup),
+    },
     ports: { clock, network, random },
     listeners: [{ wires: wire, address: clientAddress(spec.address) }],
     secret: (bytes) => new Uint8Array(bytes).map(() => random.draw("metadata/secret", secrets++)),

@@ -12,6 +12,7 @@ import {
   type WatcherEvent,
   watcherEvent,
 } from "../../core/metadata/records.ts";
+import { ServerList } from "../../core/metadata/server-list.ts";
 import { probeWord, ServerWatchdog } from "../../core/metadata/server-watchdog.ts";
 import type { ClientHost } from "../scenario.ts";
 
@@ -55,7 +56,7 @@ export class SessionClient {
    */
   lastZxid = 0;
   private readonly host: SessionHost;
-  private readonly servers: readonly Address[];
+  readonly servers: ServerList;
   private readonly timeoutMs: number;
   private readonly now: () => Micros;
   private readonly events: SessionEvents;
@@ -66,7 +67,6 @@ export class SessionClient {
   private reconnectTimer: Timer | undefined;
   private readonly watchdog: ServerWatchdog;
   private xid = 0;
-  private dials = 0;
   /** Whether the current connection has a session. */
   private isOpen = false;
 
@@ -79,7 +79,7 @@ export class SessionClient {
     readonly events: SessionEvents;
   }) {
     this.host = options.host;
-    this.servers = options.servers;
+    this.servers = new ServerList(options.servers, options.host.random.draw("server", 0));
     this.timeoutMs = options.timeoutMs;
     this.now = options.now;
     this.watchdog = new ServerWatchdog(options.host.clock);
@@ -87,8 +87,7 @@ export class SessionClient {
   }
 
   connect(): void {
-    const at = (this.host.random.draw("server", 0) + this.dials++) % this.servers.length;
-    const address = this.servers[at] ?? "";
+    const address = this.servers.next();
     const wire = this.host.wire.connect(address, zookeeperProtocol, {
       opened: () => {
         if (wire === this.wire) this.handshake();
@@ -103,9 +102,8 @@ export class SessionClient {
     this.isOpen = false;
     this.pending = [];
     this.armTimeout(wire, () => !this.isOpen && this.pending.length === 0);
-    if (this.servers.length === 1) return;
     this.watchdog.watch({
-      isWaiting: () => !this.isOpen || this.pending.length > 0,
+      isWaiting: () => this.servers.hasSeveral && (!this.isOpen || this.pending.length > 0),
       probe: (done) => this.probe(address, done),
       leave: () => this.leave(0),
     });

@@ -18,6 +18,7 @@ import type { Address } from "../../core/io/network.ts";
 import { errors, operations } from "../../core/metadata/codes.ts";
 import { buffer, ustring } from "../../core/metadata/jute.ts";
 import { paths, pathWatch, setWatches } from "../../core/metadata/records.ts";
+import type { ServerList } from "../../core/metadata/server-list.ts";
 import { ClientWatches } from "./client-watches.ts";
 import { bytesOf, faultOf, refusalOf } from "./outcomes.ts";
 import { SessionClient, type SessionHost, type SessionResponse } from "./session-client.ts";
@@ -80,6 +81,11 @@ export class WireMetadata implements Metadata {
     });
     this.client.connect();
     this.ping();
+  }
+
+  followMembers(): ServerList {
+    this.client.servers.follow(this, "plain");
+    return this.client.servers;
   }
 
   private connected(isNew: boolean): void {

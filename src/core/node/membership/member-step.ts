@@ -1,7 +1,7 @@
 import type { NodeId } from "../../base/brand.ts";
 import { LogError } from "../../base/errors.ts";
 import { majority } from "../../base/quorum.ts";
-import { type Member, type MembersChange, membersMax } from "../../raft/members.ts";
+import { isDialable, type Member, type MembersChange, membersMax } from "../../raft/members.ts";
 
 /** What the leader knows about the process that responds for a member. */
 export interface MemberContact {
@@ -149,11 +149,6 @@ export function changedMembers(view: MembersView, change: MembersChange): readon
     throw refusal("bad-configuration", `a group has at most ${membersMax} members`);
   const added = { node, address, directory: known?.directory ?? "" };
   return [...others, added].sort((a, b) => (a.node < b.node ? -1 : 1));
-}
-
-function isDialable(address: string): boolean {
-  const port = Number(/^(?:\[[^\]]+\]|[^:;[\]]+):(\d{1,5})$/.exec(address)?.[1]);
-  return /^[!-~]+$/.test(address) && port >= 1 && port <= 65_535;
 }
 
 function refusal(code: "no-quorum" | "bad-configuration", message: string): LogError {

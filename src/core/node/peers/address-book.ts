@@ -1,26 +1,32 @@
 import type { NodeId } from "../../base/brand.ts";
 import type { Clock } from "../../io/clock.ts";
 import type { Address } from "../../io/network.ts";
-import type { Member } from "../../raft/members.ts";
+import { isDialable, type Member } from "../../raft/members.ts";
 import type { RaftView } from "../../raft/view.ts";
 import type { GroupConfig, PeerAddress } from "../config.ts";
 import type { PeerIdentities } from "../membership/peer-identities.ts";
 
 /** The parts of a replica that know about members. */
 interface KnownMembers {
-  readonly opened: { readonly raft: { readonly view: RaftView } };
+  readonly opened: {
+    readonly raft: { readonly view: RaftView };
+    readonly staticVoters: readonly PeerAddress[];
+  };
   readonly identities: PeerIdentities;
 }
 
-/** The log of a recreated group may omit a member's address. Fills it in from the static configuration. */
+/** The log of a recreated group may omit an address, and a standalone metadata server has port 0. */
+const lacksAddress = ({ address }: Member): boolean => address === "" || address.endsWith(":0");
+
+/** Fills in missing addresses from the static configuration. */
 export function withAddresses(
   members: readonly Member[],
   configured: readonly PeerAddress[],
 ): readonly Member[] {
-  if (members.every(({ address }) => address !== "")) return members;
+  if (!members.some(lacksAddress)) return members;
   return members.map((member) => {
     const known = configured.find(({ node }) => node === member.node);
-    return member.address === "" && known !== undefined ? { ...member, address: known.address } : member;
+    return lacksAddress(member) && known !== undefined ? { ...member, address: known.address } : member;
   });
 }
 
@@ -29,19 +35,19 @@ export class AddressBook {
   private readonly self: NodeId;
   private readonly config: GroupConfig;
   private readonly known: () => KnownMembers | undefined;
-  private lastPublished: string;
+  private lastPublished = "";
 
   /** @param known returns undefined until the log is open. */
   constructor(self: NodeId, config: GroupConfig, known: () => KnownMembers | undefined) {
     this.self = self;
     this.config = config;
     this.known = known;
-    this.lastPublished = this.fingerprint();
   }
 
   get nodes(): readonly PeerAddress[] {
-    const members = this.known()?.opened.raft.view.members;
-    return members === undefined ? this.config.peers : withAddresses(members, this.config.peers);
+    const { raft, staticVoters = this.config.peers } = this.known()?.opened ?? {};
+    const members = raft?.view.members;
+    return members === undefined ? staticVoters : withAddresses(members, this.config.peers);
   }
 
   /** The other members, and any unlisted node that may be their leader. Sorted. */
@@ -61,6 +67,16 @@ export class AddressBook {
   }
 
   /**
+   * Where else a node may be: at the address that it announces, or at the configured one. This log may be behind, and a
+   * group whose majority has moved cannot commit the new addresses until its members have found each other.
+   */
+  fallbacks(node: NodeId): readonly Address[] {
+    const announced = this.known()?.identities.latestHello(node)?.listed?.address;
+    const configured = this.config.peers.find((peer) => peer.node === node)?.address;
+    return [announced, configured].flatMap((address) => (address && isDialable(address) ? address : []));
+  }
+
+  /**
    * Calls `update` if nodes were added, removed or moved. It runs in a separate turn, because it may close
    * the connection that reported the change.
    */
@@ -72,6 +88,6 @@ export class AddressBook {
   }
 
   private fingerprint(): string {
-    return this.others.map((node) => `${node} ${this.addressOf(node)}`).join();
+    return [this.self, ...this.others].map((node) => `${node} ${this.addressOf(node)}`).join();
   }
 }

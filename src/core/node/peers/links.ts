@@ -28,6 +28,8 @@ export interface LinkGroup {
   readonly others: readonly NodeId[];
   /** A node's address; "" if unknown. */
   addressOf(node: NodeId): Address;
+  /** Addresses to try while the node does not respond at that one. */
+  fallbackAddresses(node: NodeId): readonly Address[];
   hello(): Hello;
   /**
    * Whether to repeat the hello on established connections too, because the group is not yet bootstrapped.

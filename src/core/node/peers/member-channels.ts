@@ -23,7 +23,10 @@ const dataHeader: readonly number[] = [peerVersion, 0];
 export class MemberChannels {
   private readonly network: Network;
   private readonly groups: ReadonlyMap<GroupId, ChannelGroup>;
-  private readonly services = new Map<GroupId, (connection: Connection) => ConnectionEvents>();
+  private readonly services = new Map<
+    GroupId,
+    (connection: Connection, member: NodeId) => ConnectionEvents
+  >();
   private unidentified: Channel[] = [];
   /** By group and member. */
   private readonly latest = new Map<string, Channel>();
@@ -82,7 +85,7 @@ export class MemberChannels {
       this.latest.set(`${group.group} ${node}`, channel);
       connection.send(encodeHello("welcome", group.group, group.hello()));
       channel.member = member;
-      channel.events = accept(channel);
+      channel.events = accept(channel, node);
     });
     channel.connection = connection;
     this.unidentified = this.unidentified.filter((other) => other.connection && other.member === undefined);

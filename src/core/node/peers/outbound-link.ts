@@ -37,6 +37,9 @@ export class OutboundLink implements ConnectionEvents {
   private readonly welcomed = new Map<GroupId, string>();
   private readonly refused = new Set<GroupId>();
   private attempts = 0;
+  /** Since the last handshake. */
+  private dials = 0;
+  private dialled: Address = "";
   private randomCounter = 0;
   private checks = 0;
   private unanswered = 0;
@@ -52,7 +55,10 @@ export class OutboundLink implements ConnectionEvents {
     if (this.stopped) return;
     assert(this.connection === undefined, "a link has one connection at a time");
     const service = this.options.lane === "control" ? "peer-control" : "peer-bulk";
-    this.connection = this.options.ports.network.connect(this.options.address, service, this);
+    const { address, groups, peer, ports } = this.options;
+    const addresses = [...new Set([address, ...groups.flatMap((group) => group.fallbackAddresses(peer))])];
+    this.dialled = addresses[this.dials++ % addresses.length] ?? address;
+    this.connection = ports.network.connect(this.dialled, service, this);
   }
 
   opened(): void {
@@ -122,7 +128,7 @@ export class OutboundLink implements ConnectionEvents {
     if (hello.from !== this.options.peer) {
       throw new LogError(
         "unknown-node",
-        `${this.options.address} identifies as ${hello.from}, not as ${this.options.peer}`,
+        `${this.dialled} identifies as ${hello.from}, not as ${this.options.peer}`,
       );
     }
     if (this.unanswered > 0 && this.options.lane === "control") this.reportRoundTrip();
@@ -133,6 +139,7 @@ export class OutboundLink implements ConnectionEvents {
       return this.onRejected(group);
     }
     this.attempts = 0;
+    this.dials = 0;
     this.refused.delete(group.group);
     const isNew = !this.welcomed.has(group.group);
     this.welcomed.set(group.group, hello.incarnation);

@@ -107,6 +107,11 @@ export function* readIdentity(disk: Disk, directory: string): Task<Identity> {
   return decodeIdentity(bytes);
 }
 
+/** Whether the directory formed a group alone, and has not seen a change of members commit since. */
+export function isSoleVoter({ stage, voters, node }: Identity): boolean {
+  return stage !== "empty" && voters.join() === node;
+}
+
 /** @throws LogError wrong-directory, naming the actual and the expected owner, if they differ. */
 export function checkIdentity(
   found: Identity,
@@ -133,6 +138,7 @@ export function checkIdentity(
   // change safely.
   const { voters } = expected;
   const bootstrapped = found.stage !== "empty" && found.voters.length > 0;
+  if (voters?.includes(found.node) === true && isSoleVoter(found)) return;
   if (voters !== undefined && bootstrapped && found.voters.join() !== voters.join()) {
     const kept =
       "; a group keeps the voters that it was bootstrapped with: configure exactly those as its peers, and change them with `quorumlog log add` and `remove`";

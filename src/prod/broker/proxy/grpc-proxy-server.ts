@@ -46,6 +46,7 @@ export class GrpcProxyServer {
     this.logger = logger;
     this.monitor = new Monitor({
       name: "the proxy",
+      hosts: [settings.host],
       httpHost,
       httpPort,
       tls: tls?.material,

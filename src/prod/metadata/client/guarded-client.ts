@@ -12,11 +12,12 @@ import { openAcl } from "../../../core/metadata/acl.ts";
 import { operations } from "../../../core/metadata/codes.ts";
 import { ustring } from "../../../core/metadata/jute.ts";
 import { type Acl, requestHeader } from "../../../core/metadata/records.ts";
+import type { ServerList } from "../../../core/metadata/server-list.ts";
 import type { WatchedConnection } from "../../../core/metadata/server-watchdog.ts";
 import { type ClusterAccess, plainAccess } from "../../client/cluster-access.ts";
 import { framed } from "../../wire/start-tls.ts";
 import { protectedAcl } from "./protect-tree.ts";
-import { type Refusal, type Server, ServerDialler, serversOf } from "./server-dialler.ts";
+import { type Refusal, type Server, ServerDialler, serverListOf, serversOf } from "./server-dialler.ts";
 import { type Packet, WatchRestorer } from "./set-watches.ts";
 
 /** The private fields of node-zookeeper-client that we patch. They match version 1.1.3 exactly. */
@@ -30,7 +31,8 @@ interface ConnectionManager {
   chrootPath?: string;
   packetQueue: EventEmitter & { queue: Packet[] };
   watcherManager: WatcherManager;
-  servers: Server[];
+  /** The library resets it when a session opens. */
+  serverAttempts: number;
   connectTimeoutHandler: NodeJS.Timeout | null;
   connect(): void;
   setState(state: number): void;
@@ -103,6 +105,8 @@ export interface Dialled {
 
 export interface GuardOptions {
   readonly dialled?: (connection: Dialled) => void;
+  /** Chooses the server for each attempt. By default, those of the connection string take turns. */
+  readonly list?: ServerList;
   readonly access?: ClusterAccess | undefined;
   /** A server accepted a connection, and closed it without completing the handshake. */
   readonly refused?: () => void;
@@ -130,6 +134,7 @@ export function guardedClient(
     refused = () => undefined,
     distrusted = () => undefined,
     dialled,
+    list = serverListOf(servers),
   }: GuardOptions = {},
 ): GuardedClient {
   const library = zookeeper as unknown as Library;
@@ -151,10 +156,8 @@ export function guardedClient(
   splitWatches(connection);
   allowManyWatchers(connection.watcherManager);
   reportRefusals(connection, STATES, refused);
-  // The library shuffles the servers. Starting at a random one spreads clients as well.
-  const all = serversOf(servers);
-  connection.servers = [...all.splice(randomInt(all.length)), ...all];
-  const dialler = new ServerDialler(access, connection.servers.length, distrusted);
+  takeServersFrom(list, connection);
+  const dialler = new ServerDialler(access, serversOf(servers).length, distrusted);
   const stopDialling = dialWith(dialler, connection, STATES, dialled);
   return {
     client,
@@ -168,6 +171,16 @@ export function guardedClient(
       stopDialling();
       connection.socket?.destroy();
     },
+  };
+}
+
+/** Like the library, pauses after each round of failures. */
+function takeServersFrom(list: ServerList, connection: ConnectionManager): void {
+  connection.findNextServer = (found) => {
+    const [server] = serversOf(list.next()) as [Server];
+    if (connection.serverAttempts++ < list.addresses.length) return process.nextTick(found, server);
+    connection.serverAttempts = 1;
+    setTimeout(found, randomInt(spinDelayMs), server);
   };
 }
 

@@ -1,5 +1,7 @@
+import { randomInt } from "node:crypto";
 import * as net from "node:net";
 import { errors } from "../../../core/metadata/codes.ts";
+import { ServerList } from "../../../core/metadata/server-list.ts";
 import { probeWord } from "../../../core/metadata/server-watchdog.ts";
 import { joinAddress } from "../../base/address.ts";
 import { latest } from "../../base/watched-files.ts";
@@ -39,6 +41,11 @@ export function serversOf(connectionString: string): Server[] {
       const [, host = one, port = defaultPort] = /^(\[.*\]|[^:]*)(?::(\d+))?$/.exec(one.trim()) ?? [];
       return { host: host.replace(/^\[|\]$/g, ""), port: Number(port) };
     });
+}
+
+export function serverListOf(connectionString: string): ServerList {
+  const addresses = serversOf(connectionString).map(({ host, port }) => joinAddress(host, port));
+  return new ServerList(addresses, randomInt(addresses.length));
 }
 
 /** Opens connections to metadata servers, with TLS and a login if configured, and remembers why they were refused. */

@@ -16,14 +16,15 @@ import {
   type ZnodeStat,
 } from "../../../core/io/metadata.ts";
 import { createFlags, errors } from "../../../core/metadata/codes.ts";
+import type { ServerList } from "../../../core/metadata/server-list.ts";
 import { ServerWatchdog } from "../../../core/metadata/server-watchdog.ts";
 import type { Turns } from "../../base/turn.ts";
-import type { ClusterAccess } from "../../client/cluster-access.ts";
+import { type ClusterAccess, plainAccess, tlsTo } from "../../client/cluster-access.ts";
 import { warnOnce } from "../../client/command-access.ts";
 import { EnsembleIdentity } from "./ensemble-identity.ts";
 import { type Dialled, type GuardedClient, guardedClient, libraryAcl, setVersion } from "./guarded-client.ts";
 import type { VersionedAcl } from "./protect-tree.ts";
-import { type Refusal, serversOf } from "./server-dialler.ts";
+import { type Refusal, serverListOf } from "./server-dialler.ts";
 import { aclOf, faultOf, multiFault, statOf } from "./zookeeper-responses.ts";
 import { ZookeeperWatches } from "./zookeeper-watches.ts";
 
@@ -35,6 +36,8 @@ export interface ZookeeperMetadataOptions {
   readonly access?: ClusterAccess | undefined;
   /** A znode that lasts as long as the cluster. The client refuses an ensemble that lacks it: see `EnsembleIdentity`. */
   readonly identityPath?: string | undefined;
+  /** Also connects to the ensemble's other members, as they change. By default, only with an `identityPath`. */
+  readonly followsMembers?: boolean;
   /** A server rejected this client's credentials, or failed verification. */
   readonly distrusted?: ((why: string) => void) | undefined;
 }
@@ -65,6 +68,7 @@ type Settle<T> = (error: unknown, value: T) => void;
  */
 export class ZookeeperMetadata implements Metadata {
   retryWindow: Metadata["retryWindow"];
+  private readonly list: ServerList;
   private readonly watchdog: ServerWatchdog;
   private readonly options: ZookeeperMetadataOptions;
   private readonly clock: Clock;
@@ -97,6 +101,9 @@ export class ZookeeperMetadata implements Metadata {
     this.heardAt = clock.monotonic() - options.sessionTimeoutMs * millisecond;
     this.identity =
       options.identityPath === undefined ? undefined : new EnsembleIdentity(options.identityPath);
+    const { access = plainAccess, followsMembers = this.identity !== undefined } = options;
+    this.list = serverListOf(options.servers);
+    if (followsMembers) this.list.follow(this, tlsTo("metadata", access) === undefined ? "plain" : "secure");
     this.current = this.begin();
     this.keepAlive();
   }
@@ -125,8 +132,8 @@ export class ZookeeperMetadata implements Metadata {
     const guarded = guardedClient(this.options.servers, this.options.sessionTimeoutMs, {
       ...this.options,
       refused,
-      // With one server, there is no other to move to.
-      ...(serversOf(this.options.servers).length > 1 && { dialled: (dialled) => this.watch(dialled) }),
+      list: this.list,
+      dialled: (dialled) => this.watch(dialled),
     });
     const { client } = guarded;
     const on = (event: string, handle: () => void): void => {
@@ -153,7 +160,8 @@ export class ZookeeperMetadata implements Metadata {
   private watch({ socket, probe }: Dialled): void {
     const { watchdog, turns } = this;
     const connection = {
-      isWaiting: () => !this.connected || this.calls.size > 0,
+      // With one server, there is no other to move to.
+      isWaiting: () => this.list.hasSeveral && (!this.connected || this.calls.size > 0),
       probe: (done: (response: string) => void) =>
         probe((response) => {
           turns.enter();

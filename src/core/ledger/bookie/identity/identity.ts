@@ -105,7 +105,10 @@ function ownCookie(
     throw new LogError("damaged", text, { retry: "never", cause });
   }
   if (cookie.bookieHost !== id)
-    throw new LogError("wrong-directory", `the directory belongs to bookie ${cookie.bookieHost}, not ${id}`);
+    throw new LogError(
+      "wrong-directory",
+      `the directory belongs to bookie ${cookie.bookieHost}, not ${id}. If that bookie has moved here, set bookieId=${cookie.bookieHost}`,
+    );
   return cookie;
 }
 
