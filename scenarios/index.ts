@@ -12,6 +12,7 @@ import { corruptSnapshot } from "./corrupt-snapshot.ts";
 import { diskError } from "./disk-error.ts";
 import { diskFull } from "./disk-full.ts";
 import { failover } from "./failover.ts";
+import { growAndMove } from "./grow-and-move.ts";
 import { idle } from "./idle.ts";
 import { killLeader } from "./kill-leader.ts";
 import { latency } from "./latency.ts";
@@ -80,6 +81,7 @@ export const scenarios: readonly Scenario[] = [
   program,
   metadata,
   metadataObservers,
+  growAndMove,
   ledger,
   brokerFailover,
   brokerPartition,

@@ -109,6 +109,7 @@ class Dialling {
         peerUp: () => undefined,
         roundTrip: () => undefined,
         peerLost: () => undefined,
+        fallbackAddresses: () => [],
       } as unknown as LinkGroup,
     ]) as [GroupId, LinkGroup][];
     const connect = (_address: Address, service: Service, events: ConnectionEvents): Connection => {
