@@ -42,11 +42,14 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: { app: quorumlog-name-server }
       containers:
         - name: name-server
           image: registry.example/quorumlog:0.4.0-dev
+          securityContext:
+            { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
           args:
             - |
@@ -125,11 +128,14 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: { app: quorumlog-broker }
       containers:
         - name: broker
           image: registry.example/quorumlog:0.4.0-dev
+          securityContext:
+            { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
           args:
             - |
@@ -223,11 +229,14 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: { app: quorumlog-broker-proxy }
       containers:
         - name: broker-proxy
           image: registry.example/quorumlog:0.4.0-dev
+          securityContext:
+            { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
           args:
             - |

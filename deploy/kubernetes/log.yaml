@@ -43,11 +43,15 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          # Otherwise a tainted node counts as an empty one, and no other node gets a second pod.
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: { app: quorumlog }
       containers:
         - name: quorumlog
           image: registry.example/quorumlog:0.4.0-dev
+          securityContext:
+            { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [quorumlog, start]
           args:
             - --self-id=n$(POD_INDEX)

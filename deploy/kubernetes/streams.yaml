@@ -43,11 +43,14 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: { app: quorumlog-metadata }
       containers:
         - name: metadata
           image: registry.example/quorumlog:0.4.0-dev
+          securityContext:
+            { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
           args:
             - |
@@ -142,11 +145,14 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: { app: quorumlog-bookie }
       containers:
         - name: bookie
           image: registry.example/quorumlog:0.4.0-dev
+          securityContext:
+            { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
           args:
             - |
@@ -237,11 +243,14 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: { app: quorumlog-write-proxy }
       containers:
         - name: write-proxy
           image: registry.example/quorumlog:0.4.0-dev
+          securityContext:
+            { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
           args:
             - |
@@ -292,8 +301,11 @@ spec:
       containers:
         - name: init
           image: registry.example/quorumlog:0.4.0-dev
+          securityContext:
+            { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] }, seccompProfile: { type: RuntimeDefault } }
           command: [sh, -ec]
-          args: [quorumlog ledger format && quorumlog namespace create]
+          # A Job gives up after six failures, and the metadata servers may wait longer than that for their volumes.
+          args: [until quorumlog ledger format && quorumlog namespace create; do sleep 2; done]
           env:
             - name: QUORUMLOG_METADATA
               value: metadata-0.metadata:2281,metadata-1.metadata:2281,metadata-2.metadata:2281

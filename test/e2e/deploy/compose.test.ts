@@ -3,24 +3,9 @@ import * as yaml from "js-yaml";
 import { metricsOfPage } from "../../support/metrics-manual.ts";
 import { skipLoudly } from "../../support/skip.ts";
 import { GuideShell } from "../support/guide-shell.ts";
+import { containerOf, servers, services, startCompose, useAllServices } from "./compose.ts";
 import { Containers } from "./containers.ts";
 import { monitoredMetrics, textOf } from "./files.ts";
-
-const { services } = yaml.load(
-  textOf("compose.yaml").replaceAll("$$", () => "$"),
-  { schema: yaml.YAML11_SCHEMA },
-);
-const servers = Object.keys(services).filter((name) => services[name].healthcheck !== undefined);
-
-function containerOf(name: string, command = services[name].command) {
-  const { entrypoint = ["quorumlog"], environment = {}, restart } = services[name];
-  return {
-    name,
-    command: [...entrypoint, ...command],
-    environment,
-    restartsOnFailure: restart === "on-failure",
-  };
-}
 
 describe("e2e: the servers of deploy/compose.yaml", function () {
   this.timeout(240_000);
@@ -31,8 +16,7 @@ describe("e2e: the servers of deploy/compose.yaml", function () {
     const lacks = GuideShell.lacks();
     if (lacks !== undefined) skipLoudly(this, lacks);
     containers = await Containers.open();
-    await containers.start([...servers, "init"].map((name) => containerOf(name)));
-    for (const name of servers) await containers.until(`curl -sf http://${name}:9000/readyz`);
+    await startCompose(containers);
   });
   after(() => containers?.close());
 
@@ -40,11 +24,7 @@ describe("e2e: the servers of deploy/compose.yaml", function () {
     await containers.type(
       containers.inside("write-proxy", services["write-proxy"].healthcheck.test.slice(1)),
     );
-    await containers.type(quorumlog("log", "append", "hello"));
-    await containers.type(quorumlog("stream", "create", "orders"));
-    await containers.type(quorumlog("stream", "append", "orders", "one coffee"));
-    await containers.type(quorumlog("topic", "create", "greetings"));
-    await containers.type(quorumlog("topic", "send", "greetings", "hello"));
+    await useAllServices(containers);
     await containers.until(`${quorumlog("status", "--json")} > status.json`);
     const status = JSON.parse(await containers.type("cat status.json"));
     expect(status.services.flatMap((service) => service.servers)).to.have.length(servers.length);

@@ -18,7 +18,6 @@ function podsOf({ kind, metadata, spec }): (Container & { readonly httpPort?: nu
     name: kind === "Job" ? metadata.name : `${metadata.name}-${index}.${spec.serviceName}`,
     command: [...command, ...args],
     environment: Object.fromEntries(env.map(({ name, value = index }) => [name, value])),
-    restartsOnFailure: spec.template.spec.restartPolicy === "OnFailure",
     httpPort: ports.find(({ name }) => name === readinessProbe.httpGet.port)?.containerPort,
   }));
 }
