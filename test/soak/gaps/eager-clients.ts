@@ -1,10 +1,12 @@
 import { setTimeout as pause } from "node:timers/promises";
+import type { ChannelCredentials } from "@grpc/grpc-js";
 import { PlainClient, type PlainClientOptions } from "#bench/metadata/plain-client";
 import { requests } from "#core/broker/protocol/codes";
 import { errors, operations } from "#core/metadata/codes";
 import { createRequest } from "#core/metadata/records";
 import { queryRoutes } from "#prod/broker/name-servers";
 import { RemotingClient } from "#prod/broker/remoting-client";
+import type { WireTls } from "#prod/wire/wire-tcp";
 import { BrokerSender } from "../nodes/broker-sender.ts";
 import type { Writer } from "../nodes/service-loads.ts";
 
@@ -81,8 +83,8 @@ async function threeAttempts(
 }
 
 /** Keeps its route until an attempt fails. */
-export function remotingProducer(nameServers: readonly string[], topic: string): EagerClient {
-  const client = new RemotingClient();
+export function remotingProducer(nameServers: readonly string[], topic: string, tls?: WireTls): EagerClient {
+  const client = new RemotingClient(tls);
   let leader: string | undefined;
   let isClosed = false;
   const send = async (number: number): Promise<void> => {
@@ -111,8 +113,12 @@ export function remotingProducer(nameServers: readonly string[], topic: string):
 }
 
 /** Moves to the next proxy when one does not respond. */
-export function grpcProducer(proxies: readonly string[], topic: string): EagerClient {
-  const senders = proxies.map((address) => new BrokerSender(address, topic));
+export function grpcProducer(
+  proxies: readonly string[],
+  topic: string,
+  security?: ChannelCredentials,
+): EagerClient {
+  const senders = proxies.map((address) => new BrokerSender(address, topic, security));
   let turn = 0;
   const moveOn = (error: Error): void => {
     if ("code" in error) turn += 1;

@@ -1,6 +1,11 @@
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { credentials, loadPackageDefinition, type ServiceClientConstructor } from "@grpc/grpc-js";
+import {
+  type ChannelCredentials,
+  credentials,
+  loadPackageDefinition,
+  type ServiceClientConstructor,
+} from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
 
 /** The timeout that RocketMQ's clients use. */
@@ -18,7 +23,7 @@ export class BrokerSender {
   private readonly topic: string;
   private count = 0;
 
-  constructor(endpoint: string, topic: string) {
+  constructor(endpoint: string, topic: string, security: ChannelCredentials = credentials.createInsecure()) {
     this.topic = topic;
     const file = fileURLToPath(new URL("../../prod/proto/rocketmq.proto", import.meta.url));
     const { apache } = loadPackageDefinition(
@@ -26,7 +31,7 @@ export class BrokerSender {
     ) as unknown as {
       apache: { rocketmq: { v2: { MessagingService: ServiceClientConstructor } } };
     };
-    const client = new apache.rocketmq.v2.MessagingService(endpoint, credentials.createInsecure(), {
+    const client = new apache.rocketmq.v2.MessagingService(endpoint, security, {
       // A shared connection would bring the reconnection delay of an earlier sender.
       "grpc.use_local_subchannel_pool": 1,
     });

@@ -11,8 +11,8 @@ import type { Stack } from "./whole-cluster.ts";
 /** One way of writing to a service. Each write has a number, which is also its content. */
 export interface Writer {
   write(number: number): Promise<unknown>;
-  /** The numbers that the service holds. */
-  stored(): Promise<readonly number[]>;
+  /** The numbers that the service holds. It may omit those above `upTo`. */
+  stored(upTo?: number): Promise<readonly number[]>;
   close(): Promise<void> | void;
 }
 
@@ -38,6 +38,7 @@ export class ServiceLoad {
   servedFrom = 0;
   private readonly writer: Writer;
   private readonly running: Promise<unknown>;
+  private closed: Promise<void> | undefined;
   private count = 0;
   private isStopped = false;
 
@@ -70,15 +71,16 @@ export class ServiceLoad {
   }
 
   /** Stops writing. @returns the acknowledged writes that the service does not hold. */
-  async lost(): Promise<readonly number[]> {
+  async lost(required: readonly number[] = this.acknowledged): Promise<readonly number[]> {
     await this.stop();
-    const stored = new Set(await this.writer.stored());
-    return this.acknowledged.filter((number) => !stored.has(number));
+    const stored = new Set(await this.writer.stored(required.reduce((a, b) => Math.max(a, b), 0)));
+    return required.filter((number) => !stored.has(number));
   }
 
   async close(): Promise<void> {
     this.isStopped = true;
-    await this.writer.close();
+    this.closed ??= Promise.resolve(this.writer.close());
+    await this.closed;
   }
 }
 
@@ -144,7 +146,10 @@ async function createLoads(
       stored: () => session.sync().then(async () => ((await session.children("/load")) ?? []).map(Number)),
       close: () => session.close(),
     }),
-    new ServiceLoad("ledgers", ledgerWriter(new LedgerClient({ zkServers: servers, ledgersRoot }))),
+    new ServiceLoad(
+      "ledgers",
+      ledgerWriter(() => new LedgerClient({ zkServers: servers, ledgersRoot })),
+    ),
     new ServiceLoad("streams", {
       write: (n) => streams.append("load", `${n}`, { timeoutMs }),
       stored: () => read("stream", "tail", "load"),
@@ -154,23 +159,34 @@ async function createLoads(
 }
 
 /** It continues in a new ledger after a failure, and leaves the old one to the reader's recovery. */
-function ledgerWriter(client: ownClients.LedgerClient): Writer {
-  const ledgerIds: bigint[] = [];
+export function ledgerWriter(
+  connect: () => ownClients.LedgerClient,
+  quorums = (): readonly [number, number] => [3, 2],
+): Writer {
+  const client = connect();
+  /** By ledger: the number of its first write. */
+  const ledgerIds = new Map<bigint, number>();
   let current: ownClients.WriteHandle | undefined;
   return {
     async write(number) {
+      const [size, ackQuorumSize] = quorums();
       const ledger =
-        current ?? (await client.create({ ensembleSize: 3, writeQuorumSize: 3, ackQuorumSize: 2 }));
-      if (current === undefined) ledgerIds.push(ledger.ledgerId);
+        current ?? (await client.create({ ensembleSize: size, writeQuorumSize: size, ackQuorumSize }));
+      if (current === undefined) ledgerIds.set(ledger.ledgerId, number);
       current = undefined;
       if ((await ledger.append(`${number}`)) < entriesPerLedger) current = ledger;
       else await ledger.close();
     },
-    async stored() {
+    async stored(upTo = Number.POSITIVE_INFINITY) {
       const numbers: number[] = [];
-      for (const ledgerId of ledgerIds)
-        for await (const { data } of (await client.open(ledgerId, { recover: true })).read())
-          numbers.push(Number(Buffer.from(data).toString()));
+      const reader = connect();
+      try {
+        for (const [ledgerId] of [...ledgerIds].filter(([, first]) => first <= upTo))
+          for await (const { data } of (await reader.open(ledgerId, { recover: true })).read())
+            numbers.push(Number(Buffer.from(data).toString()));
+      } finally {
+        await reader.close();
+      }
       return numbers;
     },
     close: () => client.close(),
