@@ -119,10 +119,8 @@ async function run({ progress, short }: SoakContext, fleet: Fleet): Promise<Soak
       Math.round(performance.now() - startedAt),
       ...loads.map((load) => longestGap(load, startedAt)),
     ]);
-    console.error(rows.at(-1)?.join(" "), problems.at(-1)); // DEBUG
     progress.step(rows.length);
   }
-  console.error(await fleet.run("status").catch(String)); // DEBUG
   for (const load of loads) await load.stop().then(() => load.close());
   await destroy(fleet);
   const destroyedAt = performance.now();

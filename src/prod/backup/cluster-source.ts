@@ -5,7 +5,7 @@ import { millisecond } from "../../core/base/units.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { retried, withRetries } from "../../core/io/metadata-retries.ts";
 import { permissions } from "../../core/metadata/codes.ts";
-import { findBinding } from "../../core/stream/binding.ts";
+import { findBinding, ledgerServers } from "../../core/stream/binding.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { promisedTask } from "../base/promised.ts";
 import { LedgerTools } from "../ledger/ledger-tools.ts";
@@ -84,7 +84,7 @@ async function readBindings(
   for (const uri of uris) {
     const { servers, path } = parseNamespaceUri(uri);
     const binding = (await promisedTask(withRetries(metadata, () => findBinding(metadata, path))))?.binding;
-    clusters.add([servers, binding?.bkZkServers, binding?.bkLedgersPath].join(" "));
+    clusters.add([servers, binding && ledgerServers(binding, servers), binding?.bkLedgersPath].join(" "));
     if (binding === undefined || clusters.size > 1)
       throw new LogError(
         "bad-configuration",

@@ -1,7 +1,8 @@
 import { expect } from "chai";
 import { type NodeId, nodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
-import type { ClientPeer } from "#core/client/client-config";
+import { Router } from "#core/client/router";
+import { type ClientPeer, clientConfig } from "#core/client/client-config";
 import { codeOf, Harness } from "./harness.ts";
 import { addressOf, hintTo, refuse, type Script, soleLeader } from "./scripted-node.ts";
 
@@ -81,6 +82,24 @@ describe("a client of a group whose members change", () => {
     harness.append("x");
     harness.run(second);
     expect(reported(harness)).to.deep.equal(nodes.map(({ node, address }) => [node, address]));
+  });
+
+  it("finds a leader that has moved from a hint alone", () => {
+    const harness = world(nodes.map((peer) => (peer.node === "n1" ? { ...peer, address: "old:1" } : peer)));
+    for (const node of harness.nodes) Object.assign(node, { nodes: [] });
+    const append = harness.append("x");
+    harness.run(3 * second);
+    expect(codeOf(append)).to.equal("ok");
+  });
+
+  it("keeps discovering nodes after any number of replacements, with a bounded number of links", () => {
+    const router = new Router(clientConfig({ group: "default", peers: nodes }), () => 0);
+    for (let n = 3; n < 100; n++) {
+      const node = nodeId(`n${n}`);
+      router.onHandshake({ node, leader: "", leaderAddress: "", nodes: [{ node, address: `host:${n}` }] });
+      expect(router.linkOf(node), node).to.not.equal(undefined);
+    }
+    expect(router.links.length).to.be.lessThan(20);
   });
 
   it("finds a node that has moved once its old address is unreachable", () => {

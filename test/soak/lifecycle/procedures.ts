@@ -87,12 +87,13 @@ export async function move(fleet: Fleet, member: Member): Promise<void> {
 }
 
 /** Adds a successor for each server, and then removes that server. */
-export async function replaceAll(fleet: Fleet, role: Role): Promise<void> {
+export async function replaceAll(fleet: Fleet, role: RaftRole): Promise<void> {
   for (const member of fleet.of(role)) {
     await join(fleet, await fleet.plan(role));
-    if (isRaft(role)) await fleet.run("log", "remove", member.id, ...fleet.groupFlags(role));
+    await fleet.run("log", "remove", member.id, ...fleet.groupFlags(role));
     await retire(fleet, member);
   }
+  await restartAll(fleet, role);
 }
 
 export async function retire(fleet: Fleet, member: Member): Promise<void> {
