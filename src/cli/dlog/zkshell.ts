@@ -113,6 +113,11 @@ async function repl(shell: Shell): Promise<number> {
     terminal,
     completer: (line: string) => [commandNames.filter((name) => name.startsWith(line)), line],
   });
+  // The input can end while a command runs. Since Node.js 24, a prompt after that throws.
+  let isOpen = true;
+  lines.once("close", () => {
+    isOpen = false;
+  });
   lines.on("SIGINT", () => lines.close());
   lines.setPrompt(prompt());
   lines.prompt();
@@ -128,7 +133,7 @@ async function repl(shell: Shell): Promise<number> {
       else code = (await execute(shell, words)) ? exitCodes.ok : exitCodes.failed;
     }
     lines.setPrompt(prompt());
-    lines.prompt();
+    if (isOpen) lines.prompt();
   }
   lines.close();
   return terminal ? exitCodes.ok : code;

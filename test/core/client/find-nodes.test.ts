@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import { type NodeId, nodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
-import { Router } from "#core/client/router";
 import { type ClientPeer, clientConfig } from "#core/client/client-config";
+import { Router } from "#core/client/router";
 import { codeOf, Harness } from "./harness.ts";
 import { addressOf, hintTo, refuse, type Script, soleLeader } from "./scripted-node.ts";
 
