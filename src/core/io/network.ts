@@ -70,3 +70,8 @@ export interface Network {
   ): Listener;
   connect(address: Address, service: Service, events: ConnectionEvents): Connection;
 }
+
+export function isDialable(address: string): boolean {
+  const port = Number(/^(?:\[[^\]]+\]|[^:;[\]]+):(\d{1,5})$/.exec(address)?.[1]);
+  return /^[!-~]+$/.test(address) && port >= 1 && port <= 65_535;
+}

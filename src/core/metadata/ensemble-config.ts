@@ -84,9 +84,9 @@ export class EnsembleConfig {
     return this.changedAt >= 0 && zxid <= this.changedAt;
   }
 
-  /** Reads a znode. Those with derived content have the ACL and the stat of the stored `/zookeeper/config`. */
+  /** Reads `configPath` or `serversPath`. Both have the ACL and the stat of the stored `/zookeeper/config`. */
   view(tree: Pick<Tree, "view">, path: string): ZnodeView | undefined {
-    if (path !== configPath && (path !== serversPath || this.isStandalone)) return tree.view(path);
+    if (path === serversPath && this.isStandalone) return undefined;
     const stored = tree.view(configPath);
     const data = new TextEncoder().encode(path === configPath ? this.text : this.servers);
     return stored && { znode: { ...stored.znode, data }, children: stored.children };

@@ -14,6 +14,7 @@ import {
   type SetWatches,
   setWatches,
 } from "./records.ts";
+import { serversPath } from "./server-list.ts";
 import type { Tree } from "./tree.ts";
 import { type Watcher, type Watches, type WatchKind, watchModes } from "./watches.ts";
 import { putStat, type ZnodeView } from "./znode.ts";
@@ -69,7 +70,7 @@ function find(
   perms: number,
 ): ZnodeView | ErrorCode {
   if (path === null) return errors.marshalling;
-  const seen = ensemble.view(tree, path);
+  const seen = path === configPath || path === serversPath ? ensemble.view(tree, path) : tree.view(path);
   if (seen === undefined) return errors.noNode;
   if (!permits(seen.znode.acl, perms, identities)) return errors.noAuth;
   return seen;

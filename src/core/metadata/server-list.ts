@@ -1,6 +1,5 @@
 import type { Metadata, Znode } from "../io/metadata.ts";
-import type { Address } from "../io/network.ts";
-import { isDialable, membersMax } from "../raft/members.ts";
+import { type Address, isDialable } from "../io/network.ts";
 
 /**
  * Lists the client ports of an ensemble of our servers, with a line `NODE,PLAIN,SECURE` for each member, or `NODE`
@@ -8,6 +7,7 @@ import { isDialable, membersMax } from "../raft/members.ts";
  * purpose: it has no TLS ports, and Curator replaces its connection string with any addresses that it finds there.
  */
 export const serversPath = "/zookeeper/quorumlog-servers";
+const listedServersMax = 32;
 
 /** The servers that a ZooKeeper client connects to: the configured ones, and the present members of their ensemble. */
 export class ServerList {
@@ -69,7 +69,7 @@ export class ServerList {
   private update(text: string, port: "plain" | "secure"): void {
     const previous = this.members;
     this.members = new Map();
-    for (const line of text.split("\n", membersMax)) {
+    for (const line of text.split("\n", listedServersMax)) {
       const [node = "", plain, secure] = line.split(",");
       const address = { plain, secure }[port] ?? previous.get(node) ?? "";
       if (!isDialable(address)) continue;

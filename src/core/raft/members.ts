@@ -38,11 +38,6 @@ export const membersTag = 4;
 const addressBytesMax = 256;
 const directoryBytesMax = 16;
 
-export function isDialable(address: string): boolean {
-  const port = Number(/^(?:\[[^\]]+\]|[^:;[\]]+):(\d{1,5})$/.exec(address)?.[1]);
-  return /^[!-~]+$/.test(address) && port >= 1 && port <= 65_535;
-}
-
 export function writeMembers(w: ByteWriter, members: readonly Member[]): void {
   w.u16(members.length);
   for (const { node, address, directory } of members) w.ascii(node).ascii(address).ascii(directory);

@@ -1,7 +1,8 @@
 import type { NodeId } from "../../base/brand.ts";
 import { LogError } from "../../base/errors.ts";
 import { majority } from "../../base/quorum.ts";
-import { isDialable, type Member, type MembersChange, membersMax } from "../../raft/members.ts";
+import { isDialable } from "../../io/network.ts";
+import { type Member, type MembersChange, membersMax } from "../../raft/members.ts";
 
 /** What the leader knows about the process that responds for a member. */
 export interface MemberContact {

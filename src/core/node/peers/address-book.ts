@@ -1,7 +1,7 @@
 import type { NodeId } from "../../base/brand.ts";
 import type { Clock } from "../../io/clock.ts";
-import type { Address } from "../../io/network.ts";
-import { isDialable, type Member } from "../../raft/members.ts";
+import { type Address, isDialable } from "../../io/network.ts";
+import type { Member } from "../../raft/members.ts";
 import type { RaftView } from "../../raft/view.ts";
 import type { GroupConfig, PeerAddress } from "../config.ts";
 import type { PeerIdentities } from "../membership/peer-identities.ts";
