@@ -1,4 +1,5 @@
 import * as fs from "node:fs";
+import { fileURLToPath } from "node:url";
 import { expect } from "chai";
 import { retry } from "#bench/support/processes";
 import { servers, startCompose, useAllServices } from "../../e2e/deploy/compose.ts";
@@ -10,8 +11,12 @@ import { needsProgram, programPath } from "./programs.ts";
 
 const { panels, templating } = JSON.parse(textOf("grafana/quorumlog.json"));
 
-/** These have no series until their first event, which this healthy cluster need not have. */
-const eventCounters = [];
+/** These have no series until their first event, which this healthy cluster need not have. `compose.test.ts` checks their names. */
+const eventCounters = [
+  "quorumlog_damaged_records_total",
+  "quorumlog_bookie_refusals_total",
+  "quorumlog_proxy_refusals_total",
+];
 
 describe("interop: the dashboard on a real Prometheus that scrapes deploy/compose.yaml @slow", function () {
   this.timeout(400_000);
@@ -48,6 +53,9 @@ describe("interop: the dashboard on a real Prometheus that scrapes deploy/compos
     const checkTargets = async () => expect(await query("up == 1")).to.have.length(servers.length);
     await retry("Prometheus does not scrape all servers", checkTargets, 120_000);
     await useAllServices(containers);
+    await containers.type(
+      `"${process.execPath}" "${fileURLToPath(new URL("cause-events.mjs", import.meta.url))}"`,
+    );
     // As Grafana expands "All".
     for (const variable of templating.list.filter(({ type }) => type === "query")) {
       const [, selector, label] = /^label_values\((.*), (\w+)\)$/.exec(variable.query) ?? [];
@@ -74,7 +82,7 @@ describe("interop: the dashboard on a real Prometheus that scrapes deploy/compos
         }
       expect(problems, problems.join("\n")).to.have.length(0);
     };
-    await retry("the dashboard is incomplete", check, 40_000);
+    await retry("the dashboard is incomplete", check, 60_000);
   });
 
   it("evaluates every alert rule", async () => {
