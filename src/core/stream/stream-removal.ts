@@ -15,7 +15,7 @@ const removalRoundsMax = 10;
 
 /**
  * Hides the records before a DLSN from readers. Only completed segments are marked; the one in progress keeps
- * all of its records. Disk space is freed when the stream's writer next starts a segment.
+ * all of its records. Disk space is freed by `removeExpired`.
  * @returns the position before which records are hidden: `before`, or the end of the completed segments if
  * that is earlier.
  */
