@@ -2,7 +2,7 @@ import { forEachInPool, type Task, withoutWaiting } from "../base/task.ts";
 import { millisecond } from "../base/units.ts";
 import { retried, withRetries } from "../io/metadata-retries.ts";
 import { readInstanceId } from "../ledger/metadata/cluster.ts";
-import { currentIdCounter } from "../ledger/metadata/ledger-ids.ts";
+import { currentIdCounter, idCounterChanges } from "../ledger/metadata/ledger-ids.ts";
 import { refuseUnfinishedRestore } from "../ledger/metadata/restore-marker.ts";
 import { streamOfLedger } from "../stream/next-ledger.ts";
 import { StreamStore } from "../stream/stream-store.ts";
@@ -56,11 +56,11 @@ class ClusterBackup {
     const { store } = this.cluster.context;
     const { port, root } = store;
     const { namespaces, isProtected } = this.scope;
-    this.refuseNarrowerScope();
     yield* this.ledgers.loadPrevious();
     // Ledgers are listed before streams, so that the stream of each is known.
     const ids: bigint[] = [];
     yield* retried<void>(port, (done) => port.sync(root, done));
+    yield* this.refuseToLoseData();
     yield* store.list(
       withoutWaiting((batch) => {
         for (const id of batch) ids.push(id);
@@ -74,6 +74,7 @@ class ClusterBackup {
     }
     yield* forEachInPool(ids, itemsInFlightMax, (id) => this.addOtherLedger(id));
     const idCounter = yield* withRetries(port, () => currentIdCounter(port, root));
+    const idChanges = yield* withRetries(port, () => idCounterChanges(port, root, idCounter));
     const { streams, copiedIds, entries } = this;
     return {
       kind: "ledgers",
@@ -81,20 +82,27 @@ class ClusterBackup {
       namespaces,
       isProtected,
       idCounter,
+      idChanges,
       streams,
       ledgers: copiedIds.size,
       entries,
     };
   }
 
-  private refuseNarrowerScope(): void {
-    const contents = this.writer.previous?.manifest.contents;
-    for (const { path } of contents?.kind === "ledgers" ? contents.namespaces : [])
-      if (!this.scope.namespaces.some((one) => one.path === path))
-        throw new BackupFault(
-          "wrong-backup",
-          `the backup would lose the streams of ${path}: add that namespace, or use a new directory`,
+  /** What the cluster lacks leaves the backup. That must mean that it was deleted, not that the metadata has lost it. */
+  private *refuseToLoseData(): Task<void> {
+    const { port, root } = this.cluster.context.store;
+    const before = this.writer.previous?.manifest.contents;
+    if (before?.kind !== "ledgers") return;
+    const refusal = (what: string): BackupFault =>
+      new BackupFault("wrong-backup", `the backup would lose ${what}: use a new directory`);
+    for (const { path, createdAtMs } of before.namespaces)
+      if (!this.scope.namespaces.some((one) => one.path === path && one.createdAtMs === createdAtMs))
+        throw refusal(
+          `the streams of ${path}, which is not among the given namespaces, or was created again`,
         );
+    if ((yield* withRetries(port, () => idCounterChanges(port, root, before.idCounter))) < before.idChanges)
+      throw refusal("ledgers, because the cluster's metadata was restored to an earlier state");
   }
 
   private *addStream(store: StreamStore, namespace: string, name: string): Task<void> {

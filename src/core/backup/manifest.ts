@@ -20,11 +20,16 @@ export interface LedgerContents {
   readonly kind: "ledgers";
   /** The root znode of the ledgers. */
   readonly root: string;
-  readonly namespaces: readonly { readonly path: string; readonly binding: Binding }[];
+  readonly namespaces: readonly {
+    readonly path: string;
+    readonly createdAtMs: number;
+    readonly binding: Binding;
+  }[];
   /** Whether an ACL restricted access to the root or a namespace. */
   readonly isProtected: boolean;
-  /** The upper half of the ids that the cluster was issuing. */
+  /** The upper half of the ids that the cluster was issuing, and how often that counter had changed. */
   readonly idCounter: number;
+  readonly idChanges: number;
   readonly streams: number;
   readonly ledgers: number;
   readonly entries: number;

@@ -2,7 +2,7 @@ import { type BackupScope, backUpCluster } from "../../core/backup/cluster-backu
 import type { LedgerContents, Manifest } from "../../core/backup/manifest.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { millisecond } from "../../core/base/units.ts";
-import type { Metadata } from "../../core/io/metadata.ts";
+import type { Metadata, Znode } from "../../core/io/metadata.ts";
 import { retried, withRetries } from "../../core/io/metadata-retries.ts";
 import { permissions } from "../../core/metadata/codes.ts";
 import { findBinding, ledgerServers } from "../../core/stream/binding.ts";
@@ -90,7 +90,8 @@ async function readBindings(
         "bad-configuration",
         `${uri} is not bound to the same servers as ${uris[0]}: back it up to another directory`,
       );
-    namespaces.push({ path, binding });
+    const { stat } = await promisedTask(retried<Znode>(metadata, (done) => metadata.get(path, done)));
+    namespaces.push({ path, createdAtMs: stat.createdAt, binding });
   }
   return namespaces;
 }

@@ -57,7 +57,11 @@ export function backUpLog(
   const startedAtMs = Date.now();
   return withIntactLog(data, async (log) => {
     const { cluster } = log.identity;
-    if (cluster === "") throw new LogError("wrong-directory", `${data} is not part of a Raft group. Back up another node or, for bookies, use --namespace or --metadata`);
+    if (cluster === "")
+      throw new LogError(
+        "wrong-directory",
+        `${data} is not part of a Raft group. Back up another node or, for bookies, use --namespace or --metadata`,
+      );
     const { flaw } = recoverableLogOf(log);
     if (flaw !== undefined) throw new LogError("wrong-directory", `${data}: ${flaw}. Back up another node`);
     const base = await snapshotBefore(log);

@@ -108,7 +108,7 @@ export class BackupOperator {
     const expected = new ExpectedBackup(this.run, this.ledgers);
     this.expected.set(Math.floor(context.clock.wall() / millisecond), expected);
     const scope = {
-      namespaces: [{ path: namespace, binding }],
+      namespaces: [{ path: namespace, createdAtMs: 0, binding }],
       isProtected: false,
       onForeignLedger: () => undefined,
     };

@@ -101,6 +101,15 @@ describe("the backup of streams", () => {
     expect(() => one.backUp([])).to.throw("would lose the streams of /ns");
   });
 
+  it("is not replaced after the metadata has lost a namespace or its newest ledgers", () => {
+    const one = new BackedUp();
+    one.write(1);
+    one.backUp();
+    expect(() => one.backUp([{ path: "/ns", createdAtMs: 1 }])).to.throw("was created again");
+    one.rig.ask((done) => one.ports.metadata.remove("/ledgers/idgen", -1, done));
+    expect(() => one.backUp()).to.throw("restored to an earlier state");
+  });
+
   it("starts another id counter in each restore", () => {
     const one = new BackedUp();
     one.backUp();

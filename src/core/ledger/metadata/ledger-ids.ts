@@ -7,6 +7,7 @@ import {
   type MetadataOperation,
   type MetadataResult,
   type NodeKind,
+  type ZnodeStat,
 } from "../../io/metadata.ts";
 import { unlessMissing } from "./unless-missing.ts";
 
@@ -100,6 +101,14 @@ export function* currentIdCounter(metadata: Metadata, root: string): Task<number
   );
   if (names === undefined) return 0;
   return Math.max(1, ...names.flatMap((name) => /^HOB-(\d{10})$/.exec(name)?.[1] ?? []).map(Number));
+}
+
+/** How often a counter has changed. Only a restore of the metadata lowers it. */
+export function* idCounterChanges(metadata: Metadata, root: string, high: number): Task<number> {
+  const path = `${root}/${high === 0 ? "idgen" : longCounter(high)}`;
+  return (
+    ((yield* wait<ZnodeStat | undefined>((done) => metadata.exists(path, done)))?.childrenVersion ?? 0) >>> 0
+  );
 }
 
 /** The source of a backup starts another counter when one overflows, or when a restore of its metadata is accepted. */
