@@ -95,7 +95,10 @@ export class MutantPool {
     // Code that runs while the modules load has had its effect before a switch can be turned on.
     for (const number of reachedAtLoad) switched.delete(number);
     for (const [number, edit] of edits.entries()) {
-      const trial = new Trial(searchOrder(mutants.find(({ name }) => name === edit.name) ?? {}, search));
+      const trial = new Trial(
+        searchOrder(mutants.find(({ name }) => name === edit.name) ?? {}, search),
+        search.cpuSeconds,
+      );
       const switchNumber = switched.has(number) ? number : undefined;
       this.tasks.add({ edit, trial, switchNumber, workers: 0, elapsedMs: 0 });
     }
@@ -156,8 +159,13 @@ export class MutantPool {
     this.tasks.delete(task);
     const { detection, runs } = trial;
     const seconds = Math.round(task.elapsedMs / 10) / 100;
+    const cpuSeconds = Math.round(trial.cpuSeconds * 100) / 100;
     if (detection === undefined) {
-      this.notFound(name, trial.givenUp || "survived", ` after ${runs} runs`, { seeds: runs, seconds });
+      this.notFound(name, trial.givenUp || "survived", ` after ${runs} runs`, {
+        seeds: runs,
+        seconds,
+        cpuSeconds,
+      });
     } else {
       const { run, checker, verdict, message } = detection;
       const assertions = run.assertions ? ", with core's assertions on" : "";
@@ -175,15 +183,21 @@ export class MutantPool {
         verdict,
         ...shrunk,
         seconds,
+        cpuSeconds,
       });
       if (this.options.keep) return this.keepCopy(this.ownCopyOf(task), run);
     }
     if (task.ownCopy !== undefined && this.scratches.delete(task.ownCopy)) task.ownCopy.remove();
   }
 
-  private notFound(name: string, verdict: string, detail: string, { seeds = 0, seconds = 0 } = {}): void {
+  private notFound(
+    name: string,
+    verdict: string,
+    detail: string,
+    cost = { seeds: 0, seconds: 0, cpuSeconds: 0 },
+  ): void {
     this.options.log(`${name}: ${verdict}${detail}`);
-    this.results.set(name, { name, found: false, scenario: null, seeds, checker: null, verdict, seconds });
+    this.results.set(name, { name, found: false, scenario: null, checker: null, verdict, ...cost });
   }
 
   private async shrunk(scratch: Scratch, run: TrialRun): Promise<ShrunkResult | null> {

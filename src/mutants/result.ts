@@ -14,6 +14,8 @@ export interface MutantResult {
   readonly verdict: string;
   /** Wall time. */
   readonly seconds: number;
+  /** CPU time of its runs, without the control run of the unmutated program. */
+  readonly cpuSeconds: number;
   /**
    * The result of shrinking the run that found it. Null if shrinking failed, and absent if it was not
    * requested.

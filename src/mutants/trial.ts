@@ -20,6 +20,8 @@ export interface TrialOutcome {
   readonly verdict: string;
   /** The checker's message for a detection. */
   readonly message?: string;
+  /** Absent if the process did not respond. */
+  readonly cpuSeconds?: number;
 }
 
 export interface Detection {
@@ -57,12 +59,16 @@ export class Trial {
   private settled = 0;
   private broken = 0;
   private detectedAhead = false;
+  private readonly cpuSecondsMax: number;
+  /** Of the runs whose outcome counts. */
+  cpuSeconds = 0;
   detection: Detection | undefined;
   /** Why the search was abandoned, or "". */
-  givenUp: "" | "hung" | "died" = "";
+  givenUp: "" | "hung" | "died" | "survived" = "";
 
-  constructor(order: Iterator<TrialRun, undefined>) {
+  constructor(order: Iterator<TrialRun, undefined>, cpuSecondsMax: number = Number.POSITIVE_INFINITY) {
     this.order = order;
+    this.cpuSecondsMax = cpuSecondsMax;
     this.next = this.order.next().value;
   }
 
@@ -108,7 +114,9 @@ export class Trial {
   private settle(outcome: TrialOutcome): void {
     const number = this.settled;
     this.settled += 1;
-    if (outcome.kind === "detected") {
+    this.cpuSeconds += outcome.cpuSeconds ?? 0;
+    if (this.cpuSeconds > this.cpuSecondsMax) this.givenUp = "survived";
+    else if (outcome.kind === "detected") {
       const { checker, verdict, message = "" } = outcome;
       this.detection = { run: this.taken[number] as TrialRun, runs: number + 1, checker, verdict, message };
     } else if (outcome.kind !== "unnoticed") {
@@ -124,6 +132,8 @@ export interface SearchOptions {
   readonly scenarios: readonly string[];
   /** Replaces the budget of every mutant. */
   readonly seeds?: number | undefined;
+  /** A budget of CPU time for each mutant, instead of its seeds. */
+  readonly cpuSeconds?: number | undefined;
 }
 
 /**
@@ -132,10 +142,11 @@ export interface SearchOptions {
  */
 export function* searchOrder(
   mutant: Pick<Mutant, "scenario" | "seeds" | "assertions">,
-  { isWide, scenarios, seeds }: SearchOptions,
+  { isWide, scenarios, seeds, cpuSeconds }: SearchOptions,
 ): Generator<TrialRun, undefined> {
   const { scenario } = mutant;
-  const seedMax = seeds ?? mutant.seeds ?? (scenario === undefined ? searchSeeds : defaultSeeds);
+  const ownBudget = mutant.seeds ?? (scenario === undefined ? searchSeeds : defaultSeeds);
+  const seedMax = seeds ?? (cpuSeconds === undefined ? ownBudget : Number.POSITIVE_INFINITY);
   const isOwn = scenario !== undefined && !isWide;
   for (const assertions of mutant.assertions ? [true] : isOwn ? [false] : [false, true])
     for (const run of rounds(isOwn ? [scenario] : scenarios, scenario, seedMax)) yield { ...run, assertions };

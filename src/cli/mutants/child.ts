@@ -38,5 +38,8 @@ process.on("message", (request: Request) => {
   if (request === "reached-at-load") return void process.send?.(reachedAtLoad);
   const { run, mutant } = request;
   switchboard.active = mutant;
-  process.send?.(outcomeOf(run));
+  const before = process.cpuUsage();
+  const outcome = outcomeOf(run);
+  const { user, system } = process.cpuUsage(before);
+  process.send?.({ ...outcome, cpuSeconds: (user + system) / 1_000_000 });
 });

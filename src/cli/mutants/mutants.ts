@@ -112,6 +112,7 @@ async function runAll(
     search: {
       scenarios: names,
       seeds: options.seeds,
+      cpuSeconds: options.cpuSeconds,
       isWide: options.search || options.scenarios.length > 0,
     },
     jobs: options.jobs,
@@ -137,5 +138,14 @@ async function runAll(
 }
 
 function invalid(name: string): MutantResult {
-  return { name, found: false, scenario: null, seeds: 0, checker: null, verdict: "invalid", seconds: 0 };
+  return {
+    name,
+    found: false,
+    scenario: null,
+    seeds: 0,
+    checker: null,
+    verdict: "invalid",
+    seconds: 0,
+    cpuSeconds: 0,
+  };
 }

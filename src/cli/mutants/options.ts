@@ -14,6 +14,7 @@ export interface MutantsOptions {
   readonly search: boolean;
   /** Replaces the budget of every mutant. */
   readonly seeds?: number;
+  readonly cpuSeconds?: number;
   readonly jobs: number;
   /** Released flags that have no effect. */
   readonly record?: string;
@@ -43,6 +44,11 @@ export function mutantsProgram(): Command {
     .option(
       "--seeds <n>",
       `the highest seed to try (default: the mutant's budget, or ${defaultSeeds})`,
+      wholeNumber(1, 1_000_000),
+    )
+    .option(
+      "--cpu-seconds <n>",
+      "give each mutant this much CPU time instead of a budget of seeds",
       wholeNumber(1, 1_000_000),
     )
     .option("--jobs <n>", "parallel runs (default: one per CPU)", wholeNumber(1, 256))

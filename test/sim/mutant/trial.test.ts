@@ -28,6 +28,15 @@ function wideTrial(scenarios: string[], scenario: string | undefined, seeds: num
 }
 
 describe("a mutant's trial", () => {
+  it("counts a detection only within its budget of CPU time, whatever its seeds", () => {
+    const found = [29, 30].map((cpuSeconds) => {
+      const trial = new Trial(searchOrder({ scenario: "a" }, { scenarios: ["a"], cpuSeconds }), cpuSeconds);
+      carryOut(trial, (run) => ({ ...(run === "a 15" ? detected : unnoticed), cpuSeconds: 2 }));
+      return trial.detection?.runs;
+    });
+    expect(found).to.deep.equal([undefined, 15]);
+  });
+
   it("runs seed 1 of every scenario, then seed 2, and all again with assertions on", () => {
     const trial = wideTrial(["a", "b", "c"], undefined, 2);
     expect(carryOut(trial, () => unnoticed)).to.deep.equal([
