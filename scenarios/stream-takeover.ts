@@ -31,7 +31,8 @@ function singleFaults(world: FaultControls): void {
     at(start, reachOnly((14 - start) * second));
     at(15, reachOnly(7 * second));
   } else {
-    at(3, (proxy) => world.shutDown(proxy, second));
+    // The second proxy may have the streams of the first too.
+    for (const seconds of [3, 5]) at(seconds, (proxy) => world.shutDown(proxy, second));
     for (const seconds of [7, 12])
       at(seconds, (proxy, value) =>
         world.crash(proxy, {

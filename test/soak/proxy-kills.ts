@@ -9,6 +9,7 @@ import { encodeDlsn, firstDlsn } from "#core/stream/dlsn";
 import { UsageError } from "#prod/base/usage-error";
 import { StreamClient } from "#prod/stream/stream-client";
 import { formatDlsn } from "#prod/stream/stream-input";
+import { type Signal, signals } from "./gaps/cell.ts";
 import { type StoredRecord, StreamLoad } from "./nodes/stream-load.ts";
 import { integerOption, type Soak, type SoakContext, type SoakResult } from "./support/soak.ts";
 
@@ -19,15 +20,17 @@ const reopensMax = 20;
 
 export const soak: Soak = {
   summary: "Kills write proxies under load: every record is stored exactly once and in order.",
-  usage: "[--kills N] [--streams N] [--clients N] [--no-apache]",
+  usage: "[--kills N] [--signal NAME] [--streams N] [--clients N] [--no-apache]",
   optionHelp: [
     `--kills N          times to kill the proxy with the most streams (${defaults.kills}; --short ${defaults.shortKills})`,
+    `--signal NAME      ${signals.join(", ")} (SIGKILL)`,
     `--streams N        streams (${defaults.streams})`,
     `--clients N        clients, each of which writes to all streams (${defaults.clients})`,
     "--no-apache        do not read with Apache DistributedLog, which needs a JDK and Maven",
   ],
   options: {
     kills: { type: "string" },
+    signal: { type: "string" },
     streams: { type: "string" },
     clients: { type: "string" },
     "no-apache": { type: "boolean" },
@@ -35,17 +38,20 @@ export const soak: Soak = {
   run,
 };
 
-/** @returns the milliseconds until every client has written to every stream again. */
-async function killOwner(proxies: readonly Server[], load: StreamLoad): Promise<number> {
+/** @returns the milliseconds of the longest append, until every client has written to every stream again. */
+async function killOwner(proxies: readonly Server[], load: StreamLoad, signal: Signal): Promise<number> {
   const countStreams = (): Promise<number[]> =>
     Promise.all(proxies.map((proxy) => proxy.metric("quorumlog_proxy_streams")));
   const counts = await retry("reading the proxies' metrics", countStreams);
   const victim = proxies[counts.indexOf(Math.max(...counts))] as Server;
-  const killedAt = performance.now();
-  await victim.kill();
+  load.longestMs = 0;
+  if (signal === "SIGSTOP") victim.signal(signal);
+  else await victim.stop(signal);
   await load.writeToAll();
-  const gapMs = Math.round(performance.now() - killedAt);
-  await (await victim.start()).ready();
+  const gapMs = Math.round(load.longestMs);
+  if (signal === "SIGSTOP") victim.signal("SIGCONT");
+  else await victim.start();
+  await victim.ready();
   await pause(Math.random() * 300);
   return gapMs;
 }
@@ -90,6 +96,8 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
     { length: integerOption(values, "streams", defaults.streams, 1) },
     (_, n) => `s${n}`,
   );
+  const signal = signals.find((name) => name === (values["signal"] ?? "SIGKILL"));
+  if (signal === undefined) throw new UsageError(`--signal must be one of ${signals.join(", ")}`);
   const usesApache = values["no-apache"] !== true;
   const missing = usesApache ? missingJava() : undefined;
   if (missing !== undefined)
@@ -110,9 +118,9 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
     load = new StreamLoad(namespace, streams, clients);
     onStop(() => void load?.close());
     await load.writeToAll();
-    progress.begin("SIGKILL of a write proxy", kills);
+    progress.begin(`${signal} of a write proxy`, kills);
     while (gapsMs.length < kills) {
-      progress.step(gapsMs.push(await killOwner(proxies, load)));
+      progress.step(gapsMs.push(await killOwner(proxies, load, signal)));
       await progress.yieldToEventLoop();
     }
     await load.finish();
@@ -138,7 +146,7 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
   }
   const sorted = gapsMs.toSorted((a, b) => a - b);
   const { acknowledged, problems } = load;
-  const replay = `npm run soak -- proxy-kills --kills ${kills} --streams ${streams.length} --clients ${clients}`;
+  const replay = `npm run soak -- proxy-kills --kills ${kills} --signal ${signal} --streams ${streams.length} --clients ${clients}`;
   return {
     title: `${clients} clients write to ${streams.length} streams through three proxies`,
     columns: ["kills", "records", "median gap, ms", "longest gap, ms"],

@@ -432,6 +432,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A proxy takes a stream over only with its oldest lock.",
   },
+  "hand-over-is-paced": {
+    subject: "service",
+    sentence: "A stopping proxy releases a few streams at a time, and serves the others meanwhile.",
+  },
   "proxy-stops-cleanly": {
     subject: "service",
     sentence: "A stopping proxy responds to its writes and closes its segments.",

@@ -4,6 +4,7 @@ import { LedgerFault } from "../../core/ledger/fault.ts";
 import type { StreamFault } from "../../core/stream/fault.ts";
 import type { WriteContext, WriteProxy, Written } from "../../core/stream/write-proxy.ts";
 import { sessionTimeout } from "../ledger/ledger-cluster.ts";
+import { HandOverMonitor } from "./hand-over-monitor.ts";
 import { LockMonitor } from "./lock-monitor.ts";
 import { decodeText } from "./stream-formats.ts";
 import { recordName, type StreamModel } from "./stream-model.ts";
@@ -62,9 +63,15 @@ export class ProxyMonitor {
       this.connectedSince = state === "connected" ? world.now() : never;
       this.wasDisconnected ||= state !== "connected";
     });
-    process.onTakeover = (model) => this.checkTakeover(model);
-    // It is no longer the owner, so another writer may take or end the stream before its next write.
-    process.onIdleRelease = (stream) => {
+    const handOver = new HandOverMonitor(process, proxy);
+    process.onTakeover = (model) => {
+      handOver.onTakeover(model.name);
+      this.checkTakeover(model);
+    };
+    process.onRelease = (stream, isIdle) => {
+      handOver.onRelease(stream);
+      if (!isIdle) return;
+      // It is no longer the owner, so another writer may take or end the stream before its next write.
       for (const model of this.ackedAt.keys()) if (model.name === stream) this.ackedAt.delete(model);
       this.servedAt.delete(stream);
     };
@@ -102,6 +109,7 @@ export class ProxyMonitor {
           if (error === undefined && "owner" in written && written.owner === self)
             this.fail(one, "owner-holds-the-lock", "is redirected to the same proxy");
           if (result === "txid-too-low" && (txid ?? model.txidMax) >= model.txidMax) this.checkStale(one);
+          if (result === "closed" && this.isStopping && this.ackedAt.has(model)) handOver.onRefusal(stream);
           if (result === "a redirect") this.taken.delete(stream);
           // The position of a record that an earlier writer stored does not show that this one has won the stream.
           const segment = error === undefined && "dlsn" in written ? written.dlsn.segment : 0;

@@ -56,7 +56,7 @@ export class StreamProcess implements StreamPorts {
   /** The ledgers that it writes, and has neither failed to write nor started to close. */
   readonly openLedgers: Set<bigint> = new Set();
   onTakeover: (model: StreamModel) => void = () => undefined;
-  onIdleRelease: (stream: string) => void = () => undefined;
+  onRelease: (stream: string, isIdle: boolean) => void = () => undefined;
   private draws = 0;
   private takeovers = 0;
   /** The segment of each stream that it last closed before it was full, and its takeovers until that began. */
@@ -82,8 +82,8 @@ export class StreamProcess implements StreamPorts {
     this.events = {
       emit: (event) => {
         host.events.emit(event);
-        if (event.action === "releases the idle")
-          this.onIdleRelease(event.about[0]?.slice("stream ".length) ?? "");
+        if (event.action.startsWith("releases"))
+          this.onRelease(event.about[0]?.slice("stream ".length) ?? "", event.action === "releases the idle");
         if (event.action !== "starts to take over" && event.action !== "recovers the abandoned") return;
         this.takeovers += 1;
         const model = run.models.streams.get(event.about.at(-1)?.slice("stream ".length) ?? "");

@@ -79,7 +79,7 @@ export const streamTakeovers: CreateService = (world) => {
     ...drawn,
     config: { ...drawn.config, writerRunsMax: 8_192, pendingBytesMax: 2_000, segmentBytesMax: 8_000 },
     client: defaultProxyClientLimits,
-    proxy: { idleTimeout: undefined, concurrentStreamsMax: 128 },
+    proxy: { idleTimeout: undefined, concurrentStreamsMax: 16 },
   });
   run.cluster.heal();
   run.cluster.sessionTimeout = 10 * second;

@@ -6,7 +6,7 @@ import { retry } from "#bench/support/processes";
 import { type Pace, ServiceLoad, type Writer } from "../nodes/service-loads.ts";
 
 export const signals = ["SIGTERM", "SIGKILL", "SIGSTOP"] as const;
-type Signal = (typeof signals)[number];
+export type Signal = (typeof signals)[number];
 
 const gapMsMax = { SIGTERM: 1_000, SIGKILL: 2_000, SIGSTOP: 5_000 };
 /** The victim stays away for this long, and until every writer is served without it. */

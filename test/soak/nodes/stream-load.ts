@@ -15,6 +15,8 @@ export interface StoredRecord {
 export class StreamLoad {
   readonly problems: Set<string> = new Set();
   acknowledged = 0;
+  /** Of one append. */
+  longestMs = 0;
   private readonly streams: readonly string[];
   private readonly clients: readonly StreamClient[];
   /** By stream, client and record number. */
@@ -39,11 +41,13 @@ export class StreamLoad {
   private async append(client: number, stream: string): Promise<void> {
     const positions = this.positions.get(stream)?.[client] as string[];
     const number = positions.push("no position") - 1;
+    const startedAt = performance.now();
     try {
       positions[number] = formatDlsn(
         await (this.clients[client] as StreamClient).append(stream, `${client} ${number}`),
       );
       this.acknowledged += 1;
+      this.longestMs = Math.max(this.longestMs, performance.now() - startedAt);
     } catch (error) {
       this.report(`an append failed: ${(error as Error).message}`);
     }
