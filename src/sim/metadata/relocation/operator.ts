@@ -70,11 +70,15 @@ export class RelocationOperator {
     yield* this.settle();
   }
 
-  /** The files of the others keep its former address. */
+  /** The files of the others keep its former address. One of them may be down, and miss the move. */
   private *move(node: NodeId): Task<void> {
     const address = `10.0.100.${this.draws}:40911`;
+    const absent = this.members.find((member) => member.node !== node && this.oneIn(3))?.node;
+    const file = (absent && this.files.get(absent)) ?? [];
+    if (absent !== undefined) yield* this.install(absent, []);
     this.readdress(node, address);
     yield* this.inAnyOrder(this.change({ kind: "add", node, address }), this.install(node, this.members));
+    if (absent !== undefined) yield* this.install(absent, file);
     yield* this.settle();
   }
 
