@@ -39,6 +39,8 @@ export class OutboundLink implements ConnectionEvents {
   private attempts = 0;
   /** Since the last handshake. */
   private dials = 0;
+  /** Consecutive attempts that were refused. */
+  private refusedDials = 0;
   private dialled: Address = "";
   private randomCounter = 0;
   private checks = 0;
@@ -55,10 +57,15 @@ export class OutboundLink implements ConnectionEvents {
     if (this.stopped) return;
     assert(this.connection === undefined, "a link has one connection at a time");
     const service = this.options.lane === "control" ? "peer-control" : "peer-bulk";
-    const { address, groups, peer, ports } = this.options;
-    const addresses = [...new Set([address, ...groups.flatMap((group) => group.fallbackAddresses(peer))])];
+    const { address, ports } = this.options;
+    const addresses = this.addresses();
     this.dialled = addresses[this.dials++ % addresses.length] ?? address;
     this.connection = ports.network.connect(this.dialled, service, this);
+  }
+
+  private addresses(): readonly Address[] {
+    const { address, groups, peer } = this.options;
+    return [...new Set([address, ...groups.flatMap((group) => group.fallbackAddresses(peer))])];
   }
 
   opened(): void {
@@ -175,8 +182,9 @@ export class OutboundLink implements ConnectionEvents {
     this.welcomed.clear();
     this.refused.clear();
     if (this.stopped) return;
-    const gone = reason === "reset" || reason === "refused";
-    if (gone && (wasUp || reason === "refused"))
+    this.refusedDials = reason === "refused" ? this.refusedDials + 1 : 0;
+    // A peer that has moved refuses at its other address, although it is running.
+    if ((wasUp && reason === "reset") || this.refusedDials >= this.addresses().length)
       for (const group of this.options.groups) group.peerLost(this.options.peer);
     this.timer = this.options.ports.clock.at(this.options.ports.clock.monotonic() + this.backoffDelay(), () =>
       this.dial(),
