@@ -48,7 +48,7 @@ export class RelocationOperator {
     if (this.oneIn(2)) for (const { node } of this.members) yield* this.install(node, planned);
     while (this.members.length < planned.length) yield* this.add();
     for (const { node } of planned) {
-      if (this.oneIn(2)) yield* this.move(node);
+      if (this.oneIn(2)) yield* this.move(host, node);
       if (this.oneIn(3)) yield* this.moveAll(host);
       if (this.spares.length > 0) yield* this.replace(node);
     }
@@ -71,12 +71,13 @@ export class RelocationOperator {
   }
 
   /** The files of the others keep its former address. One of them may be down, and miss the move. */
-  private *move(node: NodeId): Task<void> {
+  private *move(host: ClientHost, node: NodeId): Task<void> {
     const address = `10.0.100.${this.draws}:40911`;
     const absent = this.members.find((member) => member.node !== node && this.oneIn(3))?.node;
     const file = (absent && this.files.get(absent)) ?? [];
     if (absent !== undefined) yield* this.install(absent, []);
     this.readdress(node, address);
+    this.connect(host);
     yield* this.inAnyOrder(this.change({ kind: "add", node, address }), this.install(node, this.members));
     if (absent !== undefined) yield* this.install(absent, file);
     yield* this.settle();
