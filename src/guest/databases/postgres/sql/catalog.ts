@@ -153,7 +153,7 @@ create function quorumlog_salt(shape text) returns text strict return (
   from substring(shape from '^(.*[$]|_....|)') as prefix);
 do $do$ begin if to_regproc('real_uuidv4') is not null then
   create function uuidv4() returns uuid return gen_random_uuid();
-  -- A counter follows the time, because the values of one session must ascend while the clock stands still.
+  -- A counter follows the time, because the values of one session must ascend while the clock does not advance.
   create function uuidv7(shift interval default '0') returns uuid strict language plpgsql as $$
   declare
     micros int8 := 1000000 * extract(epoch from clock_timestamp() + shift);
