@@ -138,7 +138,8 @@ export function checkIdentity(
   // change safely.
   const { voters } = expected;
   const bootstrapped = found.stage !== "empty" && found.voters.length > 0;
-  if (voters?.includes(found.node) === true && isSoleVoter(found)) return;
+  // A group of one may list its future members. If each of them could be that one, a list could hide several groups.
+  if (voters?.[0] === found.node && isSoleVoter(found)) return;
   if (voters !== undefined && bootstrapped && found.voters.join() !== voters.join()) {
     const kept =
       "; a group keeps the voters that it was bootstrapped with: configure exactly those as its peers, and change them with `quorumlog log add` and `remove`";
