@@ -1,4 +1,5 @@
 import * as fs from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import { LogError } from "../../core/base/errors.ts";
 
 const pollIntervalMs = 500;
@@ -97,6 +98,8 @@ export class WatchedFiles<T> {
     }
     this.loaded = version;
     this.fault = undefined;
+    // Operators wait for the report of a change, and Kubernetes replaces all files of a secret when one changes.
+    if (isDeepStrictEqual(this.value, previous)) return;
     for (const watcher of [...this.watchers]) watcher.changed?.(this.value, previous);
   }
 

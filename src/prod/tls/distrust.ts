@@ -42,13 +42,26 @@ export function closeWhenDistrusted(material: TlsMaterial, socket: TLSSocket): v
   );
 }
 
-/** Whether signatures lead from the certificate to a root among the CAs. The handshake has checked everything else. */
-function isTrusted(peer: PeerChain, { ca }: TlsMaterial): boolean {
-  const chain: X509Certificate[] = [];
+/** By the fingerprints of a chain. Thousands of connections may share one, and checking it takes milliseconds. */
+const verdicts = new WeakMap<TlsMaterial, Map<string, boolean>>();
+
+function isTrusted(peer: PeerChain, material: TlsMaterial): boolean {
+  const chain: Buffer[] = [];
+  let key = "";
   for (let at = peer; at?.raw !== undefined && chain.length < chainMax; ) {
-    chain.push(new X509Certificate(at.raw));
+    chain.push(at.raw);
+    key += at.fingerprint256;
     at = at.issuerCertificate === at ? null : (at.issuerCertificate ?? null);
   }
+  const known = verdicts.get(material) ?? new Map<string, boolean>();
+  const verdict = known.get(key) ?? leadsToRoot(chain, material);
+  verdicts.set(material, known.set(key, verdict));
+  return verdict;
+}
+
+/** Whether signatures lead from the certificate to a root among the CAs. The handshake has checked everything else. */
+function leadsToRoot(encoded: readonly Buffer[], { ca }: TlsMaterial): boolean {
+  const chain = encoded.map((raw) => new X509Certificate(raw));
   const cas = certificatesIn(ca).map((block) => new X509Certificate(block));
   const issuers = [...cas, ...chain.filter((one) => one.ca)];
   const reached = new Set(chain.slice(0, 1));

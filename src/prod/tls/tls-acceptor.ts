@@ -58,6 +58,7 @@ export class TlsAcceptor {
         handshakeTimeout: handshakeMsMax,
       },
       (socket) => {
+        socket.allowHalfOpen = this.handshaking.get(addressOf(socket))?.allowHalfOpen ?? false;
         this.handshaking.delete(addressOf(socket));
         const presented = presentedBy(socket);
         if (certificate === "require" && presented.identity === undefined) {
@@ -96,7 +97,11 @@ export class TlsAcceptor {
     socket.once("close", () => {
       if (this.handshaking.get(address) === socket) this.handshaking.delete(address);
     });
+    // The TLS socket inherits this. If it stayed half open, each TCP probe would end in a handshake timeout.
+    const { allowHalfOpen } = socket;
+    socket.allowHalfOpen = false;
     this.server.emit("connection", socket);
+    socket.allowHalfOpen = allowHalfOpen;
   }
 
   /** The number of tracked connections. */

@@ -36,6 +36,17 @@ describe("watched files", () => {
     expect(await polled(2)).to.deep.equal(["first", "second"]);
   });
 
+  it("report a change only if their contents differ", async () => {
+    const changes: string[] = [];
+    const unwatch = watched.watch({ changed: (value) => changes.push(value) });
+    for (const text of ["bad", "first", "second"]) {
+      fs.writeFileSync(file, text);
+      await polled(3);
+    }
+    unwatch();
+    expect(changes).to.deep.equal(["second"]);
+  });
+
   it("keep the last valid version while they are missing or invalid, and are tried again", async () => {
     fs.rmSync(file);
     expect(await polled(2)).to.deep.equal(["first", "first!"]);

@@ -49,6 +49,21 @@ describe("reloading certificates and accounts @slow", function () {
     return socket.on("error", () => undefined);
   }
 
+  it("does not take a TCP probe for a failed handshake, and keeps secured connections half open", async () => {
+    const authority = new Authority();
+    const { certificate, key } = authority.node("n0");
+    const material = { ca: authority.certificate, cert: certificate, key };
+    const events: unknown[] = [];
+    const acceptor = new TlsAcceptor(material, {
+      secured: (socket) => events.push(socket.on("error", () => undefined).pipe(socket).allowHalfOpen),
+      failed: (why) => events.push(why),
+    });
+    const port = await listen(net.createServer({ allowHalfOpen: true }, (socket) => acceptor.accept(socket)));
+    await once(net.connect(port, "127.0.0.1").end().resume(), "close");
+    await connect(material, port);
+    expect(events).to.deep.equal([true]);
+  });
+
   it("closes only the connections whose CA was removed, in both directions", async () => {
     // The CAs have the same name, and the one that stays signs through an intermediate.
     const [removed, kept] = [new Authority(), new Authority()];
