@@ -22,7 +22,7 @@ export interface Failure {
    */
   readonly kind: "down" | "silent" | "refused" | "no-report";
   /** Set where the diagnosis depends on more than the kind. `certificate`: it has expired, or is not valid yet. */
-  readonly code?: "closed" | "other-protocol" | "other-server" | "certificate";
+  readonly code?: "closed" | "other-protocol" | "other-server" | "split" | "certificate";
   readonly why: string;
   readonly observation?: Observation | undefined;
 }

@@ -14,7 +14,7 @@ const askIn = (reports: object) => async (protocol: string, address: string) => 
 });
 
 describe("status at a reused address", () => {
-  it("neither counts nor follows the nodes of another log", async () => {
+  it("neither counts nor follows the nodes of another log, and tells them from a split group", async () => {
     const { servers } = groupOf(["voter", "voter", "voter"]);
     const reports = Object.fromEntries(servers.map(({ addresses, report }) => [addresses[0], report]));
     const seeds = [{ address: "h0:1", protocol: "grpc", isOptional: false }];
@@ -26,6 +26,15 @@ describe("status at a reused address", () => {
     expect(services).to.have.length(1);
     expect(problems.map(({ code }) => code)).to.deep.equal(["no-quorum", "down", "down"]);
     expect(problems[1].text).to.contain("another server responds at its address");
+    reports["h1:1"] = withRaft(servers[1], {
+      cluster: "other",
+      role: "leader",
+      leader: servers[1].node,
+    }).report;
+    const codes = async () => overviewOf(await collector.collect()).problems.map(({ code }) => code);
+    expect(await codes()).to.deep.equal(["no-quorum", "split-group", "down"]);
+    reports["h1:1"].raft.members = reports["h1:1"].raft.members.slice(1);
+    expect(await codes()).to.deep.equal(["no-quorum", "down", "down"]);
   });
 
   it("accepts a bookie or write proxy only from the cluster that lists it", () => {

@@ -15,6 +15,8 @@ import { type Answer, onlyFrom, type Prober } from "./prober.ts";
 /** Under load, a healthy member is always a little behind. It has this long to reach what the leader reported. */
 const catchUpPausesMs = [50, 150, 400];
 
+const split: Failure = { kind: "down", code: "split", why: "it serves a separate copy of its group" };
+
 const raftOf = (answer: Answer | undefined): RaftReport | undefined => answer?.report?.raft;
 
 /** The answer with the most authoritative list of members: the latest leader's, or else the longest log's. */
@@ -190,8 +192,21 @@ class GroupSurvey {
     } catch {
       // Where the peer port can be asked, its answer decides.
       const observed = prober.mayAskPeerPorts ? undefined : this.observedClientPort(member)?.failure;
-      this.failures.set(member.node, observed ?? failureAmong(await Promise.all(asked), role));
+      const answers = await Promise.all(asked);
+      const isSplit = [...answers, ...this.answers].some((answer) => this.isRival(answer, member));
+      this.failures.set(member.node, isSplit ? split : (observed ?? failureAmong(answers, role)));
     }
+  }
+
+  /** Whether the member serves another cluster, and both list each other. At a reused address, only one does. */
+  private isRival(answer: Answer, member: RaftMember): boolean {
+    const { group, cluster, leader, members } = this.roster;
+    const raft = raftOf(answer);
+    if (raft?.group !== group || raft.node !== member.node || raft.cluster === cluster) return false;
+    const lists = (ours: RaftMember | undefined): boolean =>
+      raft.members.some(({ node, address }) => node === ours?.node && address === ours.address);
+    const hasOtherLeader = raft.leader !== "" && raft.leader !== leader;
+    return hasOtherLeader && lists(member) && lists(members.find(({ node }) => node === leader));
   }
 
   /** Asks again the members that have not stored what the leader had committed, for as long as they advance. */

@@ -42,6 +42,13 @@ function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> 
         renewAdvice,
         server,
       );
+    if (failure?.code === "split")
+      return yield critical(
+        "split-group",
+        `${where} serves a separate copy of its group, with another leader and different data.`,
+        "Several nodes were restored, or the former group still runs. Stop the servers of all copies but one, set their directories aside, and start them with empty ones.",
+        server,
+      );
     const { kind, why } = failure ?? { kind: "silent", why: "it was not asked" };
     const advice = {
       down: `Start it. ${ifLost(server, snapshot)}`,
