@@ -84,7 +84,9 @@ describe("e2e: membership changes", function () {
         const reason = (await client.members()).find(({ node }) => node === "n3")?.reason;
         return reason === "it is not responding" ? undefined : reason;
       });
-      expect(reported).to.match(/^it rejects the leader: n[012] is no other voter of group default on n0$/);
+      expect(reported).to.match(
+        /^it rejects the leader: n0 does not list n[012] as another member of group default$/,
+      );
     } finally {
       await other.stop();
     }

@@ -2,6 +2,9 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
 import type { Server } from "#bench/servers/server";
+import { withBackup } from "#prod/backup/directory";
+import { backUpLog } from "#prod/backup/log-backup";
+import { restoreLog } from "#prod/backup/log-restore";
 import { LogClient } from "#prod/client/log-client";
 import { eventually } from "./support/cluster.ts";
 import { type TestEnsemble, testEnsemble } from "./support/ensemble.ts";
@@ -51,6 +54,22 @@ describe("e2e: a backup of a metadata server", function () {
     const announced = Number(/needs up to (\d+) MiB/.exec(plan)?.[1]) * 2 ** 20;
     expect(sizes.reduce((sum, size) => sum + size)).to.be.at.most(announced);
   });
+
+  it("is restored on another server only if that one is named", async () => {
+    const [backup, data] = [path.join(ensemble.root, "incremental"), path.join(ensemble.root, "second")];
+    await backUpLog(ensemble.servers[0].data, backup, () => undefined);
+    fs.mkdirSync(data);
+    fs.writeFileSync(path.join(data, "myid"), "2\n");
+    const restore = (id?: string) =>
+      withBackup(
+        backup,
+        () => undefined,
+        (found) => restoreLog(found, data, id),
+      ).catch(String);
+    expect(await restore()).to.contain("Restore only one server");
+    expect(await restore("2")).to.contain("server.N has the id zkN");
+    expect(await restore("zk2")).to.equal("zk2");
+  });
 });
 
 describe("e2e: a metadata server that lost its disk", function () {
@@ -70,6 +89,8 @@ describe("e2e: a metadata server that lost its disk", function () {
     // Operators access the group's log like any other, on the servers' peer port.
     const [, peer] = /^server\.1=(\S+):\d+$/m.exec(fs.readFileSync(leader.config, "utf8")) ?? [];
     const operator = new LogClient({ group: "metadata", peers: peer ?? "" });
+    const added = await quorumlog(["log", "add", "4=127.0.0.1:1", "--group", "metadata", "--peers", peer]);
+    expect(added.stderr).to.contain("server.N has the id zkN");
     const before = (await operator.members()).find(({ node }) => node === lost.id)?.directory;
     await lost.kill();
     fs.rmSync(path.join(lost.data, "quorumlog"), { recursive: true });

@@ -59,7 +59,7 @@ export function restoreProgram(finish: Finish = () => undefined): Command {
         "the data directory of the first log node, metadata server or broker",
       ).conflicts(["metadata", "namespace"]),
     )
-    .option("--self-id <id>", "its id (default: its myid, else the node that was backed up)", idOf)
+    .option("--self-id <id>", "its id (default: the node that was backed up)", idOf)
     .option(
       "--metadata <list>",
       "the metadata servers of the bookies (default: the namespace's)",
@@ -93,7 +93,7 @@ async function restore(run: ClientRun, values: Values): Promise<void> {
       const node = await restoreLog(backup as BackupReader<LogItem>, data, selfId);
       return {
         fields: { ...summary.fields, node },
-        text: `${summary.text}.\nStart ${node} with ${data} now, then the others with empty directories`,
+        text: `${summary.text}.\nStart ${node} with ${data} now, then the others with empty directories.\nRestore no other node: each would lead a separate group`,
       };
     }),
   );

@@ -4,6 +4,7 @@ import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { parseNodes } from "../../prod/base/peer-list.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
 import type { LogClient, MemberStatus } from "../../prod/index.ts";
+import { checkServerId, metadataGroup } from "../../prod/metadata/data-directory.ts";
 import { readClientTls } from "../command/client-tls.ts";
 import type { LogRequest } from "./log-options.ts";
 import { table, write } from "./log-output.ts";
@@ -71,7 +72,10 @@ async function execute(
   request: MembersRequest,
   options: { readonly signal: AbortSignal },
 ): Promise<readonly MemberStatus[]> {
-  if (request.command === "add") return await client.addMember(request.node, request.address, options);
+  if (request.command === "add") {
+    if (request.group === metadataGroup) checkServerId(request.node, await client.members(options));
+    return await client.addMember(request.node, request.address, options);
+  }
   const { command } = request;
   const seen = await client.members(options);
   if (command === "members") return seen;

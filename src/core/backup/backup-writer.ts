@@ -11,7 +11,7 @@ import {
   type CatalogItem,
   filesName,
 } from "./backup-reader.ts";
-import { BackupFault } from "./fault.ts";
+import { BackupFault, corruptBackup } from "./fault.ts";
 import { encodeManifest, type Manifest, manifestName } from "./manifest.ts";
 import { type BackupFile, RecordWriter } from "./record-file.ts";
 
@@ -87,10 +87,18 @@ function* prepare<Item extends CatalogItem>(
   if (previous !== undefined && previous.manifest.cluster !== cluster)
     throw new BackupFault("wrong-backup", `${path} holds a backup of another cluster: use a new directory`);
   yield* wait<void>((done) => disk.makeDirectory(`${path}/${filesName}`, done));
+  if (previous === undefined) yield* refuseLostManifest(directory);
   // The process that renamed the manifest may have been killed before it synced the name.
   yield* wait<void>((done) => disk.syncDirectory(path, done));
   yield* removeUnused(directory, previous);
   return previous;
+}
+
+/** Only a first backup can be interrupted before there is a manifest. Later files belong to one that was complete. */
+function* refuseLostManifest({ disk, path }: BackupDirectory): Task<void> {
+  const names = yield* wait<readonly string[]>((done) => disk.list(`${path}/${filesName}`, done));
+  if (names.some((name) => backupFilePattern.test(name) && !name.startsWith("1-")))
+    throw corruptBackup(`${path}/${manifestName}`, "is missing");
 }
 
 function* removeUnused({ disk, path }: BackupDirectory, kept: BackupReader | undefined): Task<void> {

@@ -20,6 +20,6 @@ export class BackupFault extends QuorumlogError<BackupFaultCode> {
 export function corruptBackup(file: string, problem: string): BackupFault {
   return new BackupFault(
     "corrupt-backup",
-    `${file} ${problem}. Use another copy of the backup, or take a new one`,
+    `${file} ${problem}. Use another copy of the backup, or back up to a new directory`,
   );
 }

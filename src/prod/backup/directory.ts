@@ -66,6 +66,11 @@ export async function withBackup<T>(
   const at = path.resolve(from);
   useNativeCrc32();
   if (!fs.existsSync(at)) throw new BackupFault("wrong-backup", `${from} does not exist`);
+  if (!fs.statSync(at).isDirectory())
+    throw new BackupFault(
+      "wrong-backup",
+      `${from} is a file: specify the backup's directory, and unpack an archive first`,
+    );
   if (!fs.existsSync(path.join(at, manifestName)) && findLog(at) !== undefined)
     throw new BackupFault(
       "wrong-backup",

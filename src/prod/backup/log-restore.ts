@@ -1,8 +1,11 @@
+import fs from "node:fs";
 import path from "node:path";
 import { type BackupReader, totalBytes } from "../../core/backup/backup-reader.ts";
 import { BackupFault, corruptBackup } from "../../core/backup/fault.ts";
+import { manifestName } from "../../core/backup/manifest.ts";
 import type { NodeId } from "../../core/base/brand.ts";
 import { decodeEntry, type Entry, endOf } from "../../core/base/entry.ts";
+import { LogError } from "../../core/base/errors.ts";
 import { type Task, withoutWaiting } from "../../core/base/task.ts";
 import { readSnapshot } from "../../core/commitlog/log-snapshot.ts";
 import { promisedTask } from "../base/promised.ts";
@@ -10,7 +13,7 @@ import type { BaseSnapshot, LogSource } from "../copy/copy-log.ts";
 import { findLog } from "../copy/find-log.ts";
 import { makeNewGroup } from "../copy/new-group.ts";
 import { awaited } from "../ledger/cluster-tools.ts";
-import { metadataGroup, serverNamedIn } from "../metadata/data-directory.ts";
+import { checkServerId, metadataGroup, serverNamedIn } from "../metadata/data-directory.ts";
 import { isImportedFile, restoreImportedFile } from "./imported-files.ts";
 import { isLogFile, type LogItem, readLogItem } from "./log-backup.ts";
 
@@ -35,8 +38,9 @@ export async function restoreLog(
     )
   )
     throw corruptBackup(backup.manifest.catalog.name, "names an invalid directory");
-  const node =
-    selfId ?? (identity.group === metadataGroup ? serverNamedIn(data) : undefined) ?? identity.node;
+  const node = selfId ?? identity.node;
+  if (identity.group === metadataGroup) checkServerId(node, [identity]);
+  checkTarget(data, identity.group, node);
   const source: LogSource = {
     ...item,
     location: { ...location, root: "" },
@@ -49,6 +53,21 @@ export async function restoreLog(
   };
   await makeNewGroup(source, { data, node, last: end.index });
   return node;
+}
+
+/** The id never comes from `myid`: the same command would then succeed on every server, and split the ensemble. */
+function checkTarget(data: string, group: string, node: NodeId): void {
+  const refusal = (text: string): LogError => new LogError("wrong-directory", text);
+  if (fs.existsSync(path.join(data, manifestName)))
+    throw refusal(`${data} holds a backup: restore into an empty directory`);
+  const named = serverNamedIn(data);
+  if (named === undefined) return;
+  if (group !== metadataGroup)
+    throw refusal(`${data} has the myid of a metadata server, but the backup is of group ${group}`);
+  if (named !== node)
+    throw refusal(
+      `${data} has the myid of ${named}, not of ${node}. Restore only one server, and start the others with empty directories. If this is that one, specify --self-id ${named}`,
+    );
 }
 
 function* readBase(

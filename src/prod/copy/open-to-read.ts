@@ -174,6 +174,6 @@ export function faultOf(directory: string, error: Error): Error {
     });
   if (error.code !== "missing")
     return new LogError("disk-error", `${directory}: ${error.message}`, { cause: error });
-  const text = `${directory} does not contain a node's log; specify the node's storePathRootDir`;
+  const text = `${directory} does not contain a node's log; specify the node's storePathRootDir or dataDir`;
   return new LogError("bad-configuration", text, { cause: error });
 }

@@ -16,6 +16,19 @@ export const apacheDirectory = "version-2";
 const apacheFile = /^(snapshot|log)\.[0-9a-f]+(\.\w+)?$/;
 export const myidBytesMax = 64;
 
+/**
+ * @param members of a group named `metadata`, which is an ordinary log if they have other ids.
+ * @throws LogError bad-configuration if no metadata server can have this id.
+ */
+export function checkServerId(node: string, members: readonly { readonly node: string }[]): void {
+  const pattern = /^zk(0|[1-9]\d*)$/;
+  if (!pattern.test(node) && members.every((member) => pattern.test(member.node)))
+    throw new LogError(
+      "bad-configuration",
+      `${node} is not the id of a metadata server: server.N has the id zkN`,
+    );
+}
+
 /** The server that the directory's file `myid` names; undefined if there is no valid one. */
 export function serverNamedIn(directory: string): NodeId | undefined {
   try {

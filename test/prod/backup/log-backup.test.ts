@@ -97,6 +97,25 @@ describe("the backup of a log @slow", function () {
     }
   });
 
+  it("is not erased by the next backup while its manifest is missing", async () => {
+    fs.renameSync(at("backup/backup.json"), at("manifest"));
+    expect(await failureOf(backUpLog(at("data"), at("backup"), proceed))).to.equal("corrupt-backup");
+    fs.renameSync(at("manifest"), at("backup/backup.json"));
+    await verify("backup");
+  });
+
+  it("is restored neither from a file, nor into a backup or a metadata server's directory", async () => {
+    expect(await failureOf(verify("backup/backup.json"))).to.equal("wrong-backup");
+    fs.mkdirSync(at("zk"));
+    fs.writeFileSync(at("zk/myid"), "1");
+    for (const target of ["backup", "zk"]) {
+      const restored = withBackup(at("backup"), proceed, (backup) =>
+        restoreLog(backup, at(target), undefined),
+      );
+      expect(await failureOf(restored)).to.equal("wrong-directory");
+    }
+  });
+
   it("copies a corrupt file again", async () => {
     fs.truncateSync(at("backup/files/1-1.log"), 100);
     await backUpLog(at("data"), at("backup"), proceed);

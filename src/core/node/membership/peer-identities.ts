@@ -238,7 +238,7 @@ export class PeerIdentities {
     if (hello.from === self || !this.mayBeMember(hello)) {
       return {
         code: "unknown-node",
-        message: `${hello.from} is no other voter of group ${group} on ${self}`,
+        message: `${self} does not list ${hello.from} as another member of group ${group}`,
       };
     }
     const configured = this.options.log.members === undefined && hello.listed === undefined;
