@@ -32,6 +32,9 @@ export const mutantSample: readonly string[] = [
   "future-store-time-is-carried-on",
 ];
 
+/** The part of the suite `simulate` that tests its use of Node.js internals. */
+const guestTests = { spec: ["test/guest/**/*.test.ts"] };
+
 /** It runs the commands of all manuals, so each manual is a step of its own. */
 const manualsTest = "test/e2e/docs.test.ts";
 const packageScript = "test/e2e/package-check.mjs";
@@ -75,7 +78,9 @@ export class Plan {
       ...(isRelease ? nodes.flatMap((node) => this.tests("quick", { node })) : []),
       ...this.scenarios(),
       ...this.mutants(),
-      ...nodes.flatMap((node) => this.tests("simulate", { node })),
+      ...nodes.flatMap((node) =>
+        this.tests("simulate", { node, filter: isRelease || node === nodes.at(-1) ? {} : guestTests }),
+      ),
       ...(isRelease
         ? [runningNode, ...nodes].filter(runsBackends).flatMap((node) => this.tests("backends", { node }))
         : []),
