@@ -46,7 +46,7 @@ function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> 
       return yield critical(
         "split-group",
         `${where} serves a separate copy of its group, with another leader and different data.`,
-        "Several nodes were restored, or the former group still runs. Stop the servers of all copies but one, set their directories aside, and start them with empty ones.",
+        "Several nodes were restored, or the former group still runs. Choose the copy to keep: a restored one lacks what was written after the backup. Stop the servers of the others, set their directories aside, and start them with empty ones.",
         server,
       );
     const { kind, why } = failure ?? { kind: "silent", why: "it was not asked" };
