@@ -6,7 +6,7 @@ import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 /** Log nodes and brokers change their members and addresses with the same code. */
 export const growAndMove: Scenario = serviceScenario({
   name: "grow-and-move",
-  summary: "one metadata server grows to three, which move and are replaced",
+  summary: "a metadata ensemble grows, moves and is replaced",
   roles: { server: 1, spare: 5 },
   rolesMin: { server: 1, spare: 2 },
   createService: relocation,

@@ -6,7 +6,7 @@ import { bookieScenario, mildFaults } from "./support/service-scenario.ts";
 /** Backups race with writers, retention and repair. The last one is restored into a cluster that fails too. */
 export const streamBackup: Scenario = bookieScenario({
   name: "stream-backup",
-  summary: "streams and ledgers are backed up under faults, and restored",
+  summary: "streams and ledgers are backed up and restored",
   roles: {
     bookie: [3, 4],
     proxy: 2,

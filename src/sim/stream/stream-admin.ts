@@ -236,7 +236,9 @@ export class StreamAdmin {
       this.expect(scratch, "the number of its segments after retention", left.length, 1);
     yield* this.delete(scratch);
     yield* create();
-    if (!(first instanceof StreamFault) && (yield* attempt(scratch, reader.next())) === undefined)
+    // If a sweep has expired the first two segments, the reader has already delivered the whole stream.
+    const hasUnread = !(first instanceof StreamFault) && (first?.[0]?.dlsn.segment ?? 3) < 3;
+    if (hasUnread && (yield* attempt(scratch, reader.next())) === undefined)
       this.expect(scratch, "the result of its predecessor's reader", "the end", "no-such-stream");
     reader.close();
     yield* this.delete(scratch);
