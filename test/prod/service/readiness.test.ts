@@ -90,7 +90,8 @@ describe("a server whose dependency misbehaves", function () {
     const logger = pino({ level: "warn" }, { write: (line) => void warnings.push(line) });
     const { prototype } = ZookeeperMetadata;
     const { get } = prototype;
-    prototype.get = (znode, done) => {
+    prototype.get = function (znode, done, watch) {
+      if (!znode.startsWith("/ledgers")) return get.call(this, znode, done, watch);
       prototype.get = get;
       setImmediate(done, new MetadataFault("connection-lost", znode));
     };
