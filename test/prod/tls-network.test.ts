@@ -300,3 +300,9 @@ describe("TLS on a node's port", () => {
     half.destroy();
   });
 });
+
+describe("a connection to a member whose address is unknown", () => {
+  it("fails like one to an unknown host, as in the simulator", async () => {
+    expect((await ask("", "peer-channel", helloOf("n2"), undefined)).closed).to.equal("no-host");
+  });
+});

@@ -68,6 +68,7 @@ export interface Network {
     accept: (connection: Connection, service: Service) => ConnectionEvents,
     done: (error: Error | undefined) => void,
   ): Listener;
+  /** @param address "" if it is unknown, as for a member that has just been removed. The connection then fails. */
   connect(address: Address, service: Service, events: ConnectionEvents): Connection;
 }
 

@@ -29,6 +29,10 @@ export interface DialledOptions {
  */
 export function dial(options: DialledOptions): Duplex {
   const { address, service, stream } = options;
+  if (address === "") {
+    setImmediate(() => stream.finish("no-host"));
+    return new SocketDuplex(new net.Socket(), false);
+  }
   const socket = connected(options);
   socket.write(encodeGreeting(service));
   let seen: Buffer = Buffer.alloc(0);
