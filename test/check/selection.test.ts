@@ -27,6 +27,7 @@ const base = edit(new Tree(new Map()), {
   "scenarios/broker.ts": 'import "#core/broker";',
   "test/log.test.ts": 'import "#core/log";',
   "test/broker.test.ts": 'import "#core/broker"; it("x @slow");',
+  "test/guest/a.test.ts": "",
   "test/simulate/a.test.ts": "",
   "test/backends/a.test.ts": "",
   "test/interop/a.test.ts": 'it("x @slow");',
@@ -126,7 +127,7 @@ describe("the selection of a check", () => {
   });
 
   it("compares with the base commit when the cache is empty", () => {
-    const always = ["lint", "quick:test/broker.test.ts", "quick:test/log.test.ts"];
+    const always = ["lint", ...["broker", "guest/a", "log"].map((name) => `quick:test/${name}.test.ts`)];
     const fresh = (files) => due(files, { hasPassed: false });
     expect(fresh({ "docs/A.md": "First run `npm start`." })).to.deep.equal(always);
     expect(fresh({ "docs/A.md": "Run `npm test`." })).to.deep.equal([...always, "e2e:docs/A.md"]);
@@ -140,9 +141,10 @@ describe("the selection of a check", () => {
   it("trusts no commit with --all, and omits nothing with --release", () => {
     const [all, release] = ["all", "release"].map((level) => due({}, { hasPassed: false, level }));
     expect(all).to.include.members(["package", "e2e:docs/A.md", "interop:test/interop/a.test.ts", ...broker]);
-    expect(all.filter((name) => name.startsWith("simulate"))).to.have.length.of.at.least(4);
+    expect(all.filter((name) => name.includes("test/guest/"))).to.have.length.of.at.least(4);
+    expect(all.filter((name) => name.includes("test/simulate/"))).to.have.length(2);
     const added = release.filter((name) => !all.includes(name)).map((name) => name.replace(/(@\d+)?:.*/, ""));
-    expect([...new Set(added)]).to.have.members(["interop-slow", "quick", "mutant", "backends"]);
+    expect([...new Set(added)]).to.have.members(["interop-slow", "quick", "mutant", "simulate", "backends"]);
   });
 
   it("repeats a step that failed, or that passed on another version of Node.js", () => {
