@@ -7,7 +7,7 @@ import { zookeeperProtocol } from "#core/metadata/codes";
 import { Turns } from "#prod/base/turn";
 import { LogClient } from "#prod/index";
 import { GrpcProxies } from "#prod/stream/grpc-proxies";
-import { contextOf } from "#prod/tls/tls-files";
+import { contextOf } from "#prod/tls/tls-context";
 import { WireTcp } from "#prod/wire/wire-tcp";
 
 const [directory, ...hosts] = process.argv.slice(2);
