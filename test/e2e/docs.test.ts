@@ -13,7 +13,7 @@ const skipped: readonly { readonly command: RegExp; readonly reason: string }[] 
     reason: "it kills, suspends and overloads its own servers, and takes 30 s even in its short form",
   },
   {
-    command: /^npm run soak -- (bookies|ledgers|rolling-restart|streams)$/,
+    command: /^npm run soak -- (bookies|ledgers|lifecycle|rolling-restart|streams)$/,
     reason: "it waits for session timeouts and audits, and takes over a minute even in its short form",
   },
   {
