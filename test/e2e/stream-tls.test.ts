@@ -2,7 +2,6 @@ import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { createSecureContext } from "node:tls";
 import { promisify } from "node:util";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { expect } from "chai";
@@ -11,6 +10,7 @@ import { Processes } from "#bench/servers/processes";
 import { type DlogLocal, startDlogLocal } from "#bench/servers/stream-cluster";
 import { Turns } from "#prod/base/turn";
 import { dialProxy } from "#prod/stream/grpc-proxy-link";
+import { contextOf } from "#prod/tls/tls-context";
 import { freePort } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
 import { quorumlog } from "./support/run.ts";
@@ -90,7 +90,7 @@ describe("e2e: write proxies with TLS", function () {
   });
 
   it("accepts a proxy's certificate only for an IP address that it names", async () => {
-    const secure = createSecureContext({ ca: fs.readFileSync(file("ca")) });
+    const secure = contextOf({ ca: fs.readFileSync(file("ca"), "utf8") });
     const server = new Server();
     const pair = { cert_chain: fs.readFileSync(file("n0")), private_key: fs.readFileSync(file("n0-key")) };
     const dial = async (host: string): Promise<string> => {
