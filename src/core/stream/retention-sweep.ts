@@ -6,7 +6,7 @@ import { PeriodicTask } from "../io/periodic-task.ts";
 import { proxiesNode } from "./proxy-members.ts";
 import { type Segment, segmentName } from "./segment.ts";
 import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
-import { removeExpired } from "./stream-removal.ts";
+import { provenAge, removeExpired } from "./stream-removal.ts";
 import type { WriteProxy } from "./write-proxy.ts";
 
 /** The first sweep leaves a proxy time to take over its streams. */
@@ -89,7 +89,7 @@ export class RetentionSweep {
       const isOld =
         last !== undefined &&
         last.completed === undefined &&
-        now - (yield* this.writtenAt(stream, last)) > config.segmentSpan;
+        (yield* this.ageOf(stream, last, now)) > config.segmentSpan;
       if (isOld && !(yield* ports.store.isLocked(stream))) yield* this.options.proxy.recover(stream);
       overdue.delete(stream);
     } catch (error) {
@@ -103,17 +103,15 @@ export class RetentionSweep {
     const { span, truncatedOnly } = config.retention;
     const oldest = segments.find(({ truncation }) => truncation !== "truncated");
     if (oldest === undefined || span === undefined || truncatedOnly) return false;
-    const excess = now - (yield* this.writtenAt(stream, oldest)) - span;
+    const excess = (yield* this.ageOf(stream, oldest, now)) - span;
     // The writer of a busy stream deletes the segment when it starts the next.
     return excess > 2 * config.segmentSpan || (excess > 0 && !(yield* ports.store.isLocked(stream)));
   }
 
-  /** When a segment was completed, or else started. */
-  private *writtenAt(stream: string, segment: Segment): Task<Micros> {
-    if (segment.completed !== undefined) return segment.completed.at * millisecond;
-    const { ports, metadata } = this.options;
-    const path = `${ports.store.pathOf(stream)}/ledgers/${segmentName(segment)}`;
-    return (yield* retried<Znode>(metadata, (done) => metadata.get(path, done))).stat.createdAt * millisecond;
+  /** A segment that has since been completed or deleted has the age 0. */
+  private *ageOf(stream: string, segment: Segment, now: Micros): Task<Micros> {
+    const dated = yield* this.options.ports.store.datedSegment(stream, segmentName(segment));
+    return dated === undefined ? 0 : provenAge(dated, { own: now, metadata: now });
   }
 
   stop(): void {

@@ -9,6 +9,7 @@ import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
 import type { Segment } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
 import { openLedger, type Retention, type StreamPorts } from "./stream-ports.ts";
+import type { DatedSegment } from "./stream-store.ts";
 
 /** A writer that takes a stream over during its deletion can add new segments, so deletion is retried. */
 const removalRoundsMax = 10;
@@ -109,15 +110,22 @@ export function* removeExpired(
   const { store, clock } = ports;
   const names = yield* store.completedNames(stream);
   const excess = yield* ledgersBeyondSize(ports, stream, retention);
+  const now = {
+    own: sweptAt ?? clock.wall(),
+    // A writer has just started a segment, so this time is recent.
+    metadata: sweptAt ?? (yield* store.changedAtMs(stream)) * millisecond,
+  };
   let failure: Fault | undefined;
   const pending: Segment[] = [];
   for (const name of sweptAt === undefined ? names.slice(0, -1) : names) {
-    const next = yield* store.segment(stream, name);
-    if (next === undefined) continue;
+    const dated = yield* store.datedSegment(stream, name);
+    if (dated === undefined) continue;
+    const next = dated.segment;
     pending.push(next);
-    if (!excess.has(next.ledgerId) && !isExpired(next, retention, sweptAt ?? clock.wall())) {
+    const age = provenAge(dated, now);
+    if (!excess.has(next.ledgerId) && !isExpired(next, retention, age)) {
       // A completion time in the future is wrong. The segment is older than its successor, and expires with it.
-      if ((next.completed?.at ?? 0) * millisecond > clock.wall()) continue;
+      if (age < 0) continue;
       break;
     }
     for (const segment of pending.splice(0)) {
@@ -154,12 +162,24 @@ function* ledgersBeyondSize(
   return excess;
 }
 
+/**
+ * The time since a segment was completed, or else started. One wrong clock must not delete records, so it counts only
+ * as far as both the writers' clocks and those of the metadata servers show it.
+ */
+export function provenAge(
+  { segment: { completed }, storedAtMs }: DatedSegment,
+  now: { readonly own: Micros; readonly metadata: Micros },
+): Micros {
+  const stored = now.metadata - storedAtMs * millisecond;
+  return completed === undefined ? stored : Math.min(stored, now.own - completed.at * millisecond);
+}
+
 function isExpired(
   { completed, truncation }: Segment,
   { span, truncatedOnly }: Retention,
-  now: Micros,
+  age: Micros,
 ): boolean {
   if (completed === undefined) return false;
   if (truncation === "truncated") return true;
-  return !truncatedOnly && span !== undefined && now - completed.at * millisecond > span;
+  return !truncatedOnly && span !== undefined && age > span;
 }

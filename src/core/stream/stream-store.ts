@@ -56,6 +56,15 @@ export interface StreamSegments extends StreamCounters {
   readonly all: readonly Segment[];
 }
 
+export interface DatedSegment {
+  readonly segment: Segment;
+  /**
+   * When its znode was created, by the clock of the metadata servers. Every writer, also DistributedLog's, creates a
+   * new one to complete a segment. So does a restore; a truncation does not.
+   */
+  readonly storedAtMs: number;
+}
+
 /** Runs one or more tasks concurrently. @throws the first error, once all have ended. */
 function* concurrently(tasks: readonly Task<void>[]): Task<void> {
   yield* wait<void>((done) => {
@@ -282,14 +291,25 @@ export class StreamStore {
 
   /** @param name the segment's znode. @returns undefined if it has since been completed or deleted. */
   *segment(stream: string, name: string): Task<Segment | undefined> {
+    return (yield* this.datedSegment(stream, name))?.segment;
+  }
+
+  /** As `segment`, with the time of its znode. */
+  *datedSegment(stream: string, name: string): Task<DatedSegment | undefined> {
     const path = `${this.pathOf(stream)}/ledgers/${name}`;
     try {
-      const { data } = yield* this.retried<Znode>((done) => this.metadata.get(path, done));
-      return decodeSegment(decoder.decode(data));
+      const { data, stat } = yield* this.retried<Znode>((done) => this.metadata.get(path, done));
+      return { segment: decodeSegment(decoder.decode(data)), storedAtMs: stat.createdAt };
     } catch (fault) {
       if (isMetadataFault(fault, "no-node")) return undefined;
       throw fault;
     }
+  }
+
+  /** When a segment was last started or completed, by the clock of the metadata servers. */
+  *changedAtMs(stream: string): Task<number> {
+    const path = `${this.pathOf(stream)}/ledgers`;
+    return (yield* this.retried<Znode>((done) => this.metadata.get(path, done))).stat.modifiedAt;
   }
 
   /** The znode names of the completed segments, in order. */

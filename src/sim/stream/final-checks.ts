@@ -67,14 +67,15 @@ export class FinalChecks {
     const { model } = target;
     const { clock, run } = this.process;
     const nowMs = Math.floor(clock.wall() / millisecond);
+    const completed = model.segments.slice(0, model.lastCompleted).map(({ node }) => node);
+    const isWritten = yield* this.direct.write(target, "close");
     const due: bigint[] = [];
-    for (const { node } of model.segments.slice(0, Math.max(0, model.lastCompleted - 1))) {
-      const later = model.segments.slice(node.sequence, model.lastCompleted).map((segment) => segment.node);
-      if (node.truncation !== 2 && !run.models.isExpired(node, nowMs) && !run.models.fillsSizeLimit(later))
+    for (const node of completed.slice(0, -1)) {
+      const isExpired = run.models.isExpired(node, nowMs, run.models.startedAtMs.get(model.name));
+      if (node.truncation !== 2 && !isExpired && !run.models.fillsSizeLimit(completed.slice(node.sequence)))
         break;
       due.push(node.ledgerId);
     }
-    const isWritten = yield* this.direct.write(target, "close");
     yield* this.process.sleep(3 * retryAfter);
     return isWritten && !due.some((ledgerId) => run.models.ledgers.has(ledgerId));
   }

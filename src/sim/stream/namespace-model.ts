@@ -34,6 +34,11 @@ export class NamespaceModel {
   /** The times that writers' clocks have shown, in milliseconds. */
   private readonly wallTimes = new Set<number>();
   private wallMsMax = 0;
+  /** By the clocks of the metadata servers: the latest time, and when each ledger's segment was completed. */
+  private metadataMsMax = 0;
+  private readonly storedAtMs = new Map<bigint, number>();
+  /** By the same clocks, when each stream last started a segment. */
+  readonly startedAtMs: Map<string, number> = new Map();
   private readonly world: ServiceWorld;
   private readonly cluster: LedgerCluster;
   private readonly retention: Retention;
@@ -44,6 +49,7 @@ export class NamespaceModel {
     this.retention = retention;
     const { ensemble, root } = cluster;
     ensemble.observe((path) => {
+      this.metadataMsMax = Math.max(this.metadataMsMax, ensemble.view(path)?.znode.mtime ?? 0);
       if (path.startsWith(`${namespace}/.write_proxy/`)) return this.proxyChanged(path);
       const [, stream = "", kind, name] = streamNode.exec(path) ?? [];
       const model = this.streams.get(stream);
@@ -74,6 +80,10 @@ export class NamespaceModel {
     return this.read(`${namespace}/${stream}/<default>/${path}`);
   }
 
+  znodeAt(stream: string, path: string): { readonly ctime: number; readonly mtime: number } | undefined {
+    return this.cluster.ensemble.view(`${namespace}/${stream}/<default>/${path}`)?.znode;
+  }
+
   private read(path: string): string | undefined {
     const seen = this.cluster.ensemble.view(path);
     return seen && decodeText(dataOf(seen));
@@ -86,10 +96,15 @@ export class NamespaceModel {
 
   readonly isWallTime = (ms: number): boolean => this.wallTimes.has(ms);
 
-  /** @param nowMs by default, the latest time that any writer has seen. */
-  isExpired({ completedAtMs }: SegmentNode, nowMs: number = this.wallMsMax + 1): boolean {
+  /** Both the writers' clocks and the metadata servers' must show it. By default, the latest times count. */
+  isExpired(
+    { completedAtMs, ledgerId }: SegmentNode,
+    nowMs: number = this.wallMsMax + 1,
+    metadataMs: number = this.metadataMsMax,
+  ): boolean {
     const { span, truncatedOnly } = this.retention;
-    return !truncatedOnly && span !== undefined && (nowMs - completedAtMs) * millisecond > span;
+    const ageMs = Math.min(nowMs - completedAtMs, metadataMs - (this.storedAtMs.get(ledgerId) ?? metadataMs));
+    return !truncatedOnly && span !== undefined && ageMs * millisecond > span;
   }
 
   /** Whether these completed segments are large enough for all earlier ones to be deleted. */
@@ -154,13 +169,16 @@ export class NamespaceModel {
       if (found !== String(expected))
         model.fail("segments-are-right", `znode ${path} has "${found}", not "${expected}"`, sequence);
     };
+    const createdAtMs = this.znodeAt(model.name, `ledgers/${name}`)?.ctime ?? 0;
     if (node.summary === undefined) {
+      this.startedAtMs.set(model.name, createdAtMs);
       this.owners.set(node.ledgerId, { model, segment: startSegment(model, node) });
       if (!this.ledgers.has(node.ledgerId))
         model.fail("segments-are-right", `its ledger ${node.ledgerId} does not exist`, sequence);
       expect("ledgers", sequence);
       return expect("allocation", "");
     }
+    this.storedAtMs.set(node.ledgerId, createdAtMs);
     const isNew = sequence > model.lastCompleted;
     // A segment is older than those after it, whatever its own completion time.
     const later = model.segments.slice(sequence, model.lastCompleted).map((segment) => segment.node);

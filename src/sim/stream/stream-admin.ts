@@ -1,6 +1,6 @@
 import { LogError } from "../../core/base/errors.ts";
 import { type Task, wait } from "../../core/base/task.ts";
-import { millisecond, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import type { Metadata, Znode } from "../../core/io/metadata.ts";
 import { type Binding, createNamespace, findBinding } from "../../core/stream/binding.ts";
@@ -198,15 +198,10 @@ export class StreamAdmin {
 
   /** Writes a segment of one record with each clock error, in days. */
   private *writeSegments(errors: readonly number[]): Task<void> {
-    const { clock: own, store, ledgers, run } = this.process;
+    const { store, ledgers, run } = this.process;
     const config = { ...run.settings.config, retention: { span: undefined, truncatedOnly: false } };
     for (const error of errors) {
-      const clock: Clock = {
-        monotonic: () => own.monotonic(),
-        wall: () => own.wall() + error * day,
-        at: (deadline, fire) => own.at(deadline, fire),
-        soon: (fire) => own.soon(fire),
-      };
+      const clock = this.wrongClock(error);
       const writer = yield* wait<StreamWriter>((done) =>
         StreamWriter.open({ clock, store, ledgers }, scratch, config, done),
       );
@@ -218,7 +213,26 @@ export class StreamAdmin {
     }
   }
 
-  /** Two accidents: a segment is completed while the clock is ahead, and a stream is replaced under a reader. */
+  private wrongClock(errorDays: number): Clock {
+    const { clock } = this.process;
+    return {
+      monotonic: () => clock.monotonic(),
+      wall: () => clock.wall() + errorDays * day,
+      at: (deadline, fire) => clock.at(deadline, fire),
+      soon: (fire) => clock.soon(fire),
+    };
+  }
+
+  private *expectAfterRetention(errorDays: number, span: Micros, segments: number): Task<void> {
+    const { store, ledgers } = this.process;
+    const ports = { clock: this.wrongClock(errorDays), store, ledgers };
+    const fault = yield* attempt(scratch, removeExpired(ports, scratch, { span, truncatedOnly: false }));
+    const left = fault ?? (yield* attempt(scratch, store.completedNames(scratch)));
+    if (Array.isArray(left))
+      this.expect(scratch, "the number of its segments after retention", left.length, segments);
+  }
+
+  /** Two accidents: segments are completed while clocks are wrong, and a stream is replaced under a reader. */
   private *replaceStream(): Task<void> {
     const { process } = this;
     const create = () => this.retried(scratch, "creates", () => process.store.create(scratch));
@@ -227,13 +241,12 @@ export class StreamAdmin {
       return yield* this.delete(scratch);
     const reader = new StreamReader(process, scratch, { dlsn: startOf(1) }, { follow: false });
     const first = yield* attempt(scratch, reader.next());
-    const fault = yield* attempt(
-      scratch,
-      removeExpired(process, scratch, { span: day, truncatedOnly: false }),
-    );
-    const left = fault ?? (yield* attempt(scratch, process.store.completedNames(scratch)));
-    if (Array.isArray(left))
-      this.expect(scratch, "the number of its segments after retention", left.length, 1);
+    const { models, settings } = process.run;
+    // The segments are new, although a writer whose clock is ahead finds their completion times old.
+    if (settings.config.retention.expiresIdle !== true) yield* this.expectAfterRetention(4, day, 3);
+    const second = models.znodeAt(scratch, `ledgers/logrecs_${"2".padStart(18, "0")}`);
+    if (second !== undefined && second.ctime < (models.znodeAt(scratch, "ledgers")?.mtime ?? 0))
+      yield* this.expectAfterRetention(0, 0, 1);
     yield* this.delete(scratch);
     yield* create();
     // If a sweep has expired the first two segments, the reader has already delivered the whole stream.

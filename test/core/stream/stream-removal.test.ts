@@ -13,6 +13,7 @@ import { StreamWriter } from "#core/stream/stream-writer";
 import { StreamRig, smallSegments } from "./stream-rig.ts";
 
 const second = 1_000_000;
+const day = 86_400 * second;
 const forEver: Retention = { span: undefined, truncatedOnly: false };
 const behindAll: Dlsn = { segment: Number.MAX_SAFE_INTEGER, entryId: 0, slot: 0 };
 
@@ -28,9 +29,11 @@ class Kept {
     this.writer = this.open(retention);
   }
 
-  open(retention: Retention): StreamWriter {
+  open(retention: Retention, clockError = 0): StreamWriter {
     const config = { ...smallSegments, retention };
-    this.writer = this.rig.ask((done) => StreamWriter.open(this.rig.ports(), "s", config, done));
+    const ports = this.rig.ports();
+    ports.clock.jumpWall(clockError);
+    this.writer = this.rig.ask((done) => StreamWriter.open(ports, "s", config, done));
     return this.writer;
   }
 
@@ -155,6 +158,24 @@ describe("removal from streams", function () {
     kept.write(4);
     expect(kept.segments()).to.deep.equal([4, 5]);
   });
+
+  for (const [what, first, next] of [
+    ["were completed by a writer whose clock is behind", -day, 0],
+    ["look old to a writer whose clock is ahead", 0, day],
+    ["were completed before the writer's clock was corrected", -day, day],
+  ] as const)
+    it(`keeps segments that ${what}, until they are old`, () => {
+      const retention = { span: 72 * second, truncatedOnly: false };
+      const kept = new Kept(retention);
+      kept.open(retention, first);
+      kept.write(8);
+      kept.open(retention, next);
+      kept.write(8);
+      expect(kept.scan()).to.deep.equal(range(0, 16));
+      kept.rig.pass(100 * second);
+      kept.write(1);
+      expect(kept.segments()).to.deep.equal([4, 5]);
+    });
 
   it("fails a reader whose stream was deleted and created again, instead of skipping the new records", () => {
     const kept = new Kept(forEver);
@@ -301,8 +322,9 @@ describe("the retention of an idle stream", () => {
       interval: 5 * second,
     });
   };
-  const idle = (): Kept => {
+  const idle = (clockError = 0): Kept => {
     const kept = new Kept(forEver);
+    kept.open(forEver, clockError);
     kept.write(6);
     kept.rig.ask((done) => kept.writer.close(done));
     return kept;
@@ -323,6 +345,32 @@ describe("the retention of an idle stream", () => {
     kept.open(forEver);
     kept.write(1);
     expect(kept.places.at(-1)?.segment).to.equal(3);
+  });
+
+  it("does not trust the completion times of a writer whose clock was behind", () => {
+    const kept = idle(-day);
+    const reporting = sweepOf(kept, false);
+    kept.rig.pass(15 * second);
+    expect(reporting.overdue.count).to.equal(0);
+    sweepOf(kept, true);
+    kept.rig.pass(15 * second);
+    expect(kept.scan()).to.deep.equal(range(0, 6));
+    kept.rig.pass(span);
+    expect(kept.scan()).to.deep.equal([]);
+  });
+
+  it("counts the age of a restored segment from the restore", () => {
+    const kept = idle();
+    const { rig, ports } = kept;
+    const { all, segments, txid } = rig.run(ports.store.read("s"));
+    rig.pass(2 * span);
+    for (const segment of all) rig.run(ports.store.forget("s", segment));
+    rig.run(ports.store.restore("s", { lastSegment: segments.last, lastTxid: txid.last }, all));
+    sweepOf(kept, true);
+    rig.pass(span - 10 * second);
+    expect(kept.scan()).to.deep.equal(range(0, 6));
+    rig.pass(20 * second);
+    expect(kept.scan()).to.deep.equal([]);
   });
 
   it("does not trust a proxy's clock that is ahead of the metadata servers", () => {
