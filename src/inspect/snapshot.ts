@@ -1,6 +1,6 @@
 import type { Quorums } from "../core/ledger/client/schedule.ts";
 import type { Role } from "../prod/base/roles.ts";
-import type { ServerReport } from "../prod/report/report.ts";
+import type { ReportFailure, ServerReport } from "../prod/report/report.ts";
 
 /** The evidence of one round of requests. It holds no conclusions: those are drawn in `diagnose`. */
 export interface Snapshot {
@@ -12,18 +12,7 @@ export interface Snapshot {
   readonly gaps: readonly Gap[];
 }
 
-/** Why there is no report of a server. */
-export interface Failure {
-  /**
-   * - `down`: nothing accepts connections, or another server has its address.
-   * - `silent`: there is no response in time.
-   * - `refused`: it rejects the credentials, or speaks another protocol.
-   * - `no-report`: it responds, but is an Apache server or an earlier version.
-   */
-  readonly kind: "down" | "silent" | "refused" | "no-report";
-  /** Set where the diagnosis depends on more than the kind. `certificate`: it has expired, or is not valid yet. */
-  readonly code?: "closed" | "other-protocol" | "other-server" | "split" | "certificate";
-  readonly why: string;
+export interface Failure extends ReportFailure {
   readonly observation?: Observation | undefined;
 }
 

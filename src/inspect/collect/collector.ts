@@ -1,4 +1,5 @@
 import { roles } from "../../prod/base/roles.ts";
+import { unknownHost } from "../../prod/report/exchange.ts";
 import type { ServerReport } from "../../prod/report/report.ts";
 import { nouns } from "../diagnose/wording.ts";
 import {
@@ -13,7 +14,6 @@ import {
   serversOf,
 } from "../snapshot.ts";
 import { collectBrokers } from "./broker-services.ts";
-import { unknownHost } from "./exchange.ts";
 import { type Answer, type Credentials, onlyFrom, Prober, type Protocol } from "./prober.ts";
 import { collectGroups } from "./raft-groups.ts";
 import { type StreamParts, StreamServices } from "./stream-services.ts";

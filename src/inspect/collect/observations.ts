@@ -10,9 +10,9 @@ import { encodeRequest } from "../../core/commitlog/request-codec.ts";
 import { decodeResponse } from "../../core/commitlog/response-codec.ts";
 import { zookeeperProtocol } from "../../core/metadata/codes.ts";
 import { connectRequest, connectResponse } from "../../core/metadata/records.ts";
+import { callGrpc, type Exchange, noReport, sendFrame, sendLogFrames } from "../../prod/report/exchange.ts";
 import type { ServerReport } from "../../prod/report/report.ts";
 import { type Failure, type Observation, observedRelease } from "../snapshot.ts";
-import { callGrpc, type Exchange, noReport, sendFrame, sendLogFrames } from "./exchange.ts";
 
 /** Servers of release 0.2 give no report, so they are examined with the requests that their clients use. */
 

@@ -21,10 +21,17 @@ import { reportWord } from "../../core/metadata/codes.ts";
 import { hmac } from "../../prod/broker/access/hmac.ts";
 import type { Cluster } from "../../prod/broker/admin-responses.ts";
 import { type ClusterAccess, tlsTo } from "../../prod/client/cluster-access.ts";
+import {
+  callGrpc,
+  type Exchange,
+  noReport,
+  otherServer,
+  sendFrame,
+  sendWord,
+} from "../../prod/report/exchange.ts";
 import { parseReport, reportField, reportPath, type ServerReport } from "../../prod/report/report.ts";
 import { type TlsContext, wireContextOf } from "../../prod/tls/tls-context.ts";
 import { canonical, type Failure, type RegisteredBroker } from "../snapshot.ts";
-import { callGrpc, type Exchange, noReport, otherServer, sendFrame, sendWord } from "./exchange.ts";
 import { observed, observeGrpc, observeMetadata } from "./observations.ts";
 
 /** How a server is asked. Log nodes, peer ports and both kinds of proxy speak `grpc`. */

@@ -1,5 +1,6 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { joinAddress } from "../../prod/base/address.ts";
+import { noReport, otherServer } from "../../prod/report/exchange.ts";
 import type { RaftMember, RaftReport } from "../../prod/report/report.ts";
 import {
   canonical,
@@ -9,7 +10,6 @@ import {
   type RaftRole,
   type RaftServer,
 } from "../snapshot.ts";
-import { noReport, otherServer } from "./exchange.ts";
 import { type Answer, onlyFrom, type Prober } from "./prober.ts";
 
 /** Under load, a healthy member is always a little behind. It has this long to reach what the leader reported. */

@@ -46,6 +46,11 @@ export function findLog(
   throw new LogError("bad-configuration", `${directory} has several logs: name one of ${names}`);
 }
 
+/** The names of the logs directly in a node's directory. */
+export function logsIn(root: string): readonly string[] {
+  return directoriesIn(root, isInUse).filter((name) => hasLog(path.join(root, name)));
+}
+
 function hasLog(directory: string): boolean {
   return fs.existsSync(path.join(directory, identityName));
 }

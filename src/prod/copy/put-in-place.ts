@@ -3,7 +3,7 @@ import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { identityName } from "../../core/storage/format/identity.ts";
 import { renameWhenFree, syncDirectory } from "../ports/directory.ts";
-import { findLog, type LogLocation } from "./find-log.ts";
+import { findLog, type LogLocation, logsIn } from "./find-log.ts";
 
 const unfinished = ".unfinished";
 
@@ -40,6 +40,20 @@ export function refuseUnfinishedLog(root: string, name: string): void {
   const remedy =
     "Run `quorumlog restore` or `quorumlog recover` again, or delete it to start with an empty log";
   throw new LogError("wrong-directory", `${copy} is from a restore that has not finished. ${remedy}`);
+}
+
+/**
+ * Nor must it start with an empty log beside that of another kind of server, as after the restore of a wrong backup.
+ * @param names the node's own logs. @throws LogError wrong-directory.
+ */
+export function refuseOtherLog(root: string, names: readonly string[]): void {
+  const logs = logsIn(root);
+  const [other] = logs;
+  if (other === undefined || logs.some((name) => names.includes(name))) return;
+  throw new LogError(
+    "wrong-directory",
+    `${path.join(root, other)} is the log of another kind of server, and this one would start empty. Restore its own backup, or use another directory`,
+  );
 }
 
 /** Deletes the remains of an interrupted copy. */

@@ -257,3 +257,17 @@ export function parseReport(json: string): ServerReport | undefined {
     throw error;
   }
 }
+
+/** Why there is no report of a server. */
+export interface ReportFailure {
+  /**
+   * - `down`: nothing accepts connections, or another server has its address.
+   * - `silent`: there is no response in time.
+   * - `refused`: it rejects the credentials, or speaks another protocol.
+   * - `no-report`: it responds, but is an Apache server or an earlier version.
+   */
+  readonly kind: "down" | "silent" | "refused" | "no-report";
+  /** Set where the diagnosis depends on more than the kind. `certificate`: it has expired, or is not valid yet. */
+  readonly code?: "closed" | "other-protocol" | "other-server" | "split" | "certificate";
+  readonly why: string;
+}

@@ -8,7 +8,7 @@ import { Node } from "../../core/node/node.ts";
 import type { GroupStatus } from "../../core/node/status.ts";
 import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
-import { refuseUnfinishedLog } from "../copy/put-in-place.ts";
+import { refuseOtherLog, refuseUnfinishedLog } from "../copy/put-in-place.ts";
 import type { GrpcService } from "../grpc/grpc-port.ts";
 import { Metrics } from "../metrics/metrics.ts";
 import { SystemClock } from "../ports/clock.ts";
@@ -19,12 +19,14 @@ import { logMembershipDifferences, membershipDifferences } from "../report/membe
 import { diskReport } from "../report/own-report.ts";
 import { raftReport } from "../report/raft-report.ts";
 import type { MembershipDifference, NotReadyReason, ServiceFacts } from "../report/report.ts";
+import { contextOf } from "../tls/tls-context.ts";
 import { type Contained, logContained } from "../wire/contained-log.ts";
 import { fanOut, TraceLog } from "./logging.ts";
 import { Monitor, type MonitorOptions, noDescriptors } from "./monitor.ts";
 import { type NetworkOptions, TcpNetwork } from "./network.ts";
 import { fallbacksOf, nodesOf, PeerReachability } from "./peer-reachability.ts";
 import { groupNotReady, PeerRefusals } from "./raft-readiness.ts";
+import { refuseRivalGroup } from "./rival-group.ts";
 import { rejectionEvents } from "./server-network.ts";
 import { startFault } from "./start-fault.ts";
 import { withStartupProgress } from "./startup-progress.ts";
@@ -153,19 +155,41 @@ export class RaftNode {
   /**
    * Opens the HTTP port, the log and the peer port.
    * @param slow is called before each progress line, once the node has locked its directory.
-   * @throws LogError if the directory or a port cannot be used, or the disk fails.
+   * @throws LogError if the directory or a port cannot be used, the disk fails, or the node would split its group.
    */
   async start(slow?: () => void, onWaiting?: (reason: string) => void): Promise<void> {
     try {
       await this.step((done) => this.disk.makeDirectory("", done));
       for (const { directory } of this.node.config.groups)
         refuseUnfinishedLog(this.options.directory, directory);
+      refuseOtherLog(
+        this.options.directory,
+        this.node.config.groups.map(({ directory }) => directory),
+      );
       await this.monitor.start(onWaiting);
       const started = (): Promise<void> => this.step((done) => this.node.start(done));
       await withStartupProgress(this.node, this.options.logger, started, { slow });
+      await this.refuseToSplit();
       this.unwatch = logMembershipDifferences(() => this.differences(), this.options.logger);
     } catch (error) {
       this.monitor.close();
+      throw error;
+    }
+  }
+
+  private async refuseToSplit(): Promise<void> {
+    const { tls } = this.options;
+    try {
+      for (const group of this.node.groups.values()) {
+        const { groupConfig } = group;
+        await refuseRivalGroup(
+          raftReport(group.status(), groupConfig),
+          groupConfig.peers,
+          tls && contextOf(tls),
+        );
+      }
+    } catch (error) {
+      await new Promise<void>((resolve) => this.node.stop(resolve));
       throw error;
     }
   }

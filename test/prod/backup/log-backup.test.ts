@@ -122,7 +122,7 @@ describe("the backup of a log @slow", function () {
     await verify("backup");
   });
 
-  it("includes the files that a broker has imported", async () => {
+  it("includes the files that a broker has imported, and is not ignored by another kind of server", async () => {
     const startBroker = async (name: string) => {
       const lines = [
         `storePathRootDir=${at(name)}`,
@@ -154,6 +154,10 @@ describe("the backup of a log @slow", function () {
     );
     const restored = await startBroker("new-broker");
     await restored.stop();
+    fs.renameSync(at("new-broker/quorumlog/log"), at("new-broker/quorumlog/metadata"));
+    expect(await startBroker("new-broker").catch(String), "beside a metadata server's log").to.contain(
+      "log of another kind of server",
+    );
     expect([...restored.service.state.topics.keys()]).to.include("Orders");
     const file = `commitlog/${fs.readdirSync(at("broker/commitlog"))[0]}`;
     expect(fs.readFileSync(at(`new-broker/${file}`)).equals(fs.readFileSync(at(`broker/${file}`)))).to.equal(

@@ -2,14 +2,14 @@ import * as http2 from "node:http2";
 import * as net from "node:net";
 import type { CloseReason } from "../../core/io/network.ts";
 import type { WireProtocol } from "../../core/io/wire.ts";
-import { splitAddress } from "../../prod/base/address.ts";
-import { Turns } from "../../prod/base/turn.ts";
-import type { TlsContext } from "../../prod/tls/tls-context.ts";
-import { DialNetwork } from "../../prod/wire/dial-network.ts";
-import { closeReasonOf } from "../../prod/wire/dialled.ts";
-import { hostTlsOptions, whyDistrusted } from "../../prod/wire/tls-dial.ts";
-import { dialWire } from "../../prod/wire/wire-dial.ts";
-import type { Failure } from "../snapshot.ts";
+import { splitAddress } from "../base/address.ts";
+import { Turns } from "../base/turn.ts";
+import type { TlsContext } from "../tls/tls-context.ts";
+import { DialNetwork } from "../wire/dial-network.ts";
+import { closeReasonOf } from "../wire/dialled.ts";
+import { hostTlsOptions, whyDistrusted } from "../wire/tls-dial.ts";
+import { dialWire } from "../wire/wire-dial.ts";
+import type { ReportFailure } from "./report.ts";
 
 /** One request on a connection of its own, so that no earlier state can pass for a response. */
 export interface Exchange {
@@ -18,7 +18,7 @@ export interface Exchange {
   readonly timeoutMs: number;
 }
 
-type Outcome = Uint8Array | Failure;
+type Outcome = Uint8Array | ReportFailure;
 
 const responseBytesMax = 4 * 1_024 * 1_024;
 const grpcHeaderBytes = 5;
@@ -48,7 +48,7 @@ function exchange(
   });
 }
 
-function failureOf(reason: CloseReason, { context }: Exchange): Failure {
+function failureOf(reason: CloseReason, { context }: Exchange): ReportFailure {
   if (reason === "refused") return { kind: "down", why: "it accepts no connections" };
   if (reason === "no-host") return unknownHost;
   if (reason === "timeout") return { kind: "silent", why: "the connection timed out" };
@@ -59,13 +59,13 @@ function failureOf(reason: CloseReason, { context }: Exchange): Failure {
   return { kind: "refused", code: "closed", why: `it closed the connection; ${guess}` };
 }
 
-function handshakeFailure(why: string, error: NodeJS.ErrnoException | undefined): Failure {
+function handshakeFailure(why: string, error: NodeJS.ErrnoException | undefined): ReportFailure {
   const code = error?.code;
   const isOutOfDate = code === "CERT_HAS_EXPIRED" || code === "CERT_NOT_YET_VALID";
   return { kind: "refused", why, ...(isOutOfDate && { code: "certificate" }) };
 }
 
-function dial(to: Exchange, end: (failure: Failure) => void, protocols?: string[]): net.Socket {
+function dial(to: Exchange, end: (failure: ReportFailure) => void, protocols?: string[]): net.Socket {
   const at = splitAddress(to.address);
   const socket =
     to.context === undefined
@@ -78,7 +78,7 @@ function dial(to: Exchange, end: (failure: Failure) => void, protocols?: string[
 }
 
 /** Collects a stream's bytes. @returns a function that joins them. */
-function gather(stream: NodeJS.ReadableStream, end: (failure: Failure) => void): () => Buffer {
+function gather(stream: NodeJS.ReadableStream, end: (failure: ReportFailure) => void): () => Buffer {
   const chunks: Buffer[] = [];
   let bytes = 0;
   stream.on("data", (chunk: Buffer) => {
@@ -103,7 +103,7 @@ export function sendWord(to: Exchange, word: string): Promise<Outcome> {
 /** Sends one frame of BookKeeper's or RocketMQ's protocol, and returns the first that arrives. */
 export function sendFrame(to: Exchange, protocol: WireProtocol, request: Uint8Array): Promise<Outcome> {
   return exchange(to, (end) => {
-    let distrust: Failure | undefined;
+    let distrust: ReportFailure | undefined;
     const distrusted = (why: string, error?: Error): void => {
       distrust = handshakeFailure(why, error);
     };
@@ -184,15 +184,15 @@ export function callGrpc(to: Exchange, path: string, requests = 1): Promise<Outc
   });
 }
 
-export const unknownHost: Failure = { kind: "silent", why: "its host name is not known" };
+export const unknownHost: ReportFailure = { kind: "silent", why: "its host name is not known" };
 
-export const otherServer: Failure = {
+export const otherServer: ReportFailure = {
   kind: "down",
   code: "other-server",
   why: "another server responds at its address",
 };
 
-export const noReport: Failure = {
+export const noReport: ReportFailure = {
   kind: "no-report",
   why: "it is an Apache server or an earlier version of quorumlog",
 };

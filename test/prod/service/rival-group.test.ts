@@ -1,0 +1,95 @@
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { expect } from "chai";
+import { withBackup } from "#prod/backup/directory";
+import { backUpLog } from "#prod/backup/log-backup";
+import { restoreLog } from "#prod/backup/log-restore";
+import { loadConfig } from "#prod/log/config";
+import { QuorumServer } from "#prod/log/server";
+import { makeLogger } from "#prod/service/logging";
+import { makeCredentials } from "#prod/tls/credentials";
+import { freePort } from "../../support/free-ports.ts";
+
+const ids = ["n0", "n1", "n2"];
+const proceed = () => undefined;
+
+for (const usesTls of [false, true])
+  describe(`a restored node ${usesTls ? "with" : "without"} TLS @slow`, function () {
+    this.timeout(60_000);
+    let root: string;
+    const ports: number[] = [];
+    const running = new Map<string, QuorumServer>();
+    const at = (name: string) => path.join(root, name);
+    const statusOf = (name: string) => [...running.get(name).node.groups.values()][0].status();
+    const until = async (condition: () => boolean) => {
+      while (!condition()) await pause(10);
+    };
+    /** @param name the directory, which ends in the node's id. @returns why the node did not start. */
+    const start = async (name: string): Promise<string | undefined> => {
+      const id = name.slice(-2);
+      const flags = {
+        dLegerGroup: "default",
+        dLegerPeers: ids.map((one, n) => `${one}-127.0.0.1:${ports[n]}`).join(";"),
+        dLegerSelfId: id,
+        httpPort: String(await freePort()),
+        storePathRootDir: at(name),
+        ...{ segmentBytes: "262144", reserveBytes: "131072", uncommittedBytesMax: "65536" },
+        ...(usesTls && { tlsCa: at("ca.pem"), tlsCert: at(`${id}.pem`), tlsKey: at(`${id}-key.pem`) }),
+      };
+      const server = new QuorumServer(loadConfig({ environment: {}, flags }), makeLogger("silent", 2));
+      return await server.start().then(() => void running.set(name, server), String);
+    };
+    const stop = async (name: string) => {
+      await running.get(name).stop();
+      running.delete(name);
+    };
+    const stopAll = () => Promise.all([...running.keys()].map(stop));
+    const restore = (name: string) =>
+      withBackup(at("backup"), proceed, (backup) => restoreLog(backup, at(name), name.slice(-2)));
+    const hasLeader = (name: string) => statusOf(name).role === "leader";
+
+    before(async () => {
+      root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-rival-"));
+      for (const _ of ids) ports.push(await freePort());
+      const peers = ids.map((node) => ({ node, address: "127.0.0.1:1" }));
+      makeCredentials({ directory: root, peers, clients: [], hosts: [], days: 1, renew: false });
+      await Promise.all(ids.map(start));
+      await until(() => ids.every((id) => statusOf(id).commitIndex >= 0));
+      await backUpLog(at("n0"), at("backup"), proceed);
+    });
+
+    after(async () => {
+      await stopAll();
+      fs.rmSync(root, { recursive: true });
+    });
+
+    it("does not start beside a surviving majority", async () => {
+      await stop("n0");
+      await until(() => ["n1", "n2"].some(hasLeader));
+      await restore("restored-n0");
+      expect(await start("restored-n0")).to.match(/n[12] at .* already leads group default/);
+    });
+
+    it("starts beside a survivor that has no majority", async () => {
+      await stop("n1");
+      await until(() => !hasLeader("n2"));
+      expect(await start("restored-n0")).to.equal(undefined);
+      await stop("n2");
+    });
+
+    it("does not start beside another restored node, also if both start together", async () => {
+      await restore("restored-n1");
+      expect(await start("restored-n1")).to.contain("n0 at");
+      await stopAll();
+      await Promise.all(["restored-n0", "restored-n1"].map(start));
+      expect(running.size).to.be.at.most(1);
+      await stopAll();
+    });
+
+    it("restarts beside an empty node", async () => {
+      for (const name of ["empty-n1", "restored-n0"]) expect(await start(name)).to.equal(undefined);
+      await until(() => statusOf("empty-n1").voters.length === 2);
+    });
+  });
