@@ -19,6 +19,11 @@ export type BackupProgress = BackupDirectory["progress"];
 /** What a first backup may find: the remains of an interrupted one, and the files of a new volume. */
 const harmlessNames = [filesName, `${manifestName}.new`, "lost+found"];
 
+/** Whether a backup to this directory has finished. */
+export function holdsBackup(directory: string): boolean {
+  return fs.existsSync(path.join(directory, manifestName));
+}
+
 /** Creates and locks the directory of a backup. @throws BackupFault wrong-backup; LogError. */
 export async function withBackupDirectory<T>(
   to: string,
@@ -33,7 +38,7 @@ export async function withBackupDirectory<T>(
     const other = names.find(
       (name) => !harmlessNames.includes(name) && !isLockName(name) && !name.startsWith("."),
     );
-    if (other !== undefined && !names.includes(manifestName))
+    if (other !== undefined && !holdsBackup(at))
       throw new BackupFault(
         "wrong-backup",
         `${to} is not a backup, and contains ${other}: use a new directory`,
@@ -71,7 +76,7 @@ export async function withBackup<T>(
       "wrong-backup",
       `${from} is a file: specify the backup's directory, and unpack an archive first`,
     );
-  if (!fs.existsSync(path.join(at, manifestName)) && findLog(at) !== undefined)
+  if (!holdsBackup(at) && findLog(at) !== undefined)
     throw new BackupFault(
       "wrong-backup",
       `${from} is a node's directory, or was written by \`dump --out\`: use \`quorumlog recover --from\``,

@@ -1,8 +1,6 @@
-import fs from "node:fs";
 import path from "node:path";
 import { type BackupReader, totalBytes } from "../../core/backup/backup-reader.ts";
 import { BackupFault, corruptBackup } from "../../core/backup/fault.ts";
-import { manifestName } from "../../core/backup/manifest.ts";
 import type { NodeId } from "../../core/base/brand.ts";
 import { decodeEntry, type Entry, endOf } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
@@ -14,6 +12,7 @@ import { findLog } from "../copy/find-log.ts";
 import { makeNewGroup } from "../copy/new-group.ts";
 import { awaited } from "../ledger/cluster-tools.ts";
 import { checkServerId, metadataGroup, serverNamedIn } from "../metadata/data-directory.ts";
+import { holdsBackup } from "./directory.ts";
 import { isImportedFile, restoreImportedFile } from "./imported-files.ts";
 import { isLogFile, type LogItem, readLogItem } from "./log-backup.ts";
 
@@ -58,8 +57,7 @@ export async function restoreLog(
 /** The id never comes from `myid`: the same command would then succeed on every server, and split the ensemble. */
 function checkTarget(data: string, group: string, node: NodeId): void {
   const refusal = (text: string): LogError => new LogError("wrong-directory", text);
-  if (fs.existsSync(path.join(data, manifestName)))
-    throw refusal(`${data} holds a backup: restore into an empty directory`);
+  if (holdsBackup(data)) throw refusal(`${data} holds a backup: restore into an empty directory`);
   const named = serverNamedIn(data);
   if (named === undefined) return;
   if (group !== metadataGroup)
