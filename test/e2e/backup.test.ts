@@ -1,12 +1,12 @@
 import fs from "node:fs";
 import path from "node:path";
 import { expect } from "chai";
-import { ensureNamespace } from "#cli/client/provision";
 import { defaultStreamConfig } from "#core/stream/stream-ports";
 import { StreamWriter } from "#core/stream/stream-writer";
 import { promised, promisedTask } from "#prod/base/promised";
 import { readAccess } from "#prod/client/cluster-access";
 import { LedgerClient } from "#prod/ledger/ledger-client";
+import { ensureNamespace } from "#prod/stream/provision";
 import { StreamClient } from "#prod/stream/stream-client";
 import { StreamCluster } from "#prod/stream/stream-cluster";
 import { SecureCluster } from "../prod/support/secure-cluster.ts";
@@ -134,6 +134,18 @@ describe("e2e: backup and restore of streams and ledgers, with TLS and ACLs", fu
     expect(results.map(({ code }) => code)).to.deep.equal([1, 64, 1]);
     for (const [at, text] of ["corrupt-backup", "--zk-enable-security", "not-empty"].entries())
       expect(results[at].stderr).to.contain(text);
+  });
+
+  it("refuses to give the login a stream that it could only read", async () => {
+    const [znode, other] = ["/streams/orders/eu", path.join(source.root, "read-only")];
+    const acl = [{ perms: 1, id: { scheme: "sasl", id: source.login.user } }];
+    await source.session(source.secure, accessTo(source), (metadata) =>
+      promised((done) => metadata.setAcl(znode, { acl, version: -1 }, done)),
+    );
+    jsonOf(await run(source, "read", "backup", "--namespace", namespaceOf(source), "--to", other));
+    const into = ["restore", "--from", other, "--namespace", namespaceOf(source), "--zk-enable-security"];
+    expect((await run(source, "append", ...into)).stderr).to.contain("--replace-acls");
+    expect((await run(source, "append", ...into, "--replace-acls")).stderr).to.contain("not-empty");
   });
 
   it("keeps clients out of a cluster whose restore has failed", async () => {

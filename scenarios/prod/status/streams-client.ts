@@ -1,8 +1,9 @@
 /** The client of `prod-status-streams`. */
-import { ensureFormatted, ensureNamespace } from "#cli/client/provision";
+
 import { parseNamespaceUri } from "#core/stream/namespace-uri";
 import { withMetadata } from "#prod/ledger/cluster-tools";
 import { LedgerClient } from "#prod/ledger/ledger-client";
+import { ensureFormatted, ensureNamespace } from "#prod/stream/provision";
 import { StreamClient } from "#prod/stream/stream-client";
 import { type Episode, Episodes, type Sim } from "./episodes.ts";
 import { anyOf, combine, groupVictims, hostFaults } from "./faults.ts";

@@ -1,11 +1,11 @@
 /** The client of `prod-streams`. */
 
-import { ensureFormatted, ensureNamespace } from "#cli/client/provision";
 import { LogError } from "#core/base/errors";
 import { type Metadata, MetadataFault } from "#core/io/metadata";
 import { parseNamespaceUri } from "#core/stream/namespace-uri";
 import { withMetadata } from "#prod/ledger/cluster-tools";
 import { LedgerClient } from "#prod/ledger/ledger-client";
+import { ensureFormatted, ensureNamespace } from "#prod/stream/provision";
 import { StreamClient } from "#prod/stream/stream-client";
 import { formatDlsn } from "#prod/stream/stream-input";
 import type { Simulation } from "#simulate/simulate";

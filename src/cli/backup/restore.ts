@@ -1,24 +1,19 @@
 import { Command, Option } from "commander";
-import { BackupReader } from "../../core/backup/backup-reader.ts";
-import { restoreCluster } from "../../core/backup/cluster-restore.ts";
+import type { BackupReader } from "../../core/backup/backup-reader.ts";
 import type { LedgerContents } from "../../core/backup/manifest.ts";
 import type { NodeId } from "../../core/base/brand.ts";
-import { millisecond } from "../../core/base/units.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { listed } from "../../inspect/diagnose/wording.ts";
-import { retryFor } from "../../prod/backup/cluster-source.ts";
-import { type BackupProgress, withBackup } from "../../prod/backup/directory.ts";
+import { restoreLedgers } from "../../prod/backup/cluster-target.ts";
+import { withBackup } from "../../prod/backup/directory.ts";
 import type { LogItem } from "../../prod/backup/log-backup.ts";
 import { restoreLog } from "../../prod/backup/log-restore.ts";
 import { zkTimeoutMs } from "../../prod/base/defaults.ts";
-import { promisedTask } from "../../prod/base/promised.ts";
+import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import { commandAccess } from "../../prod/client/command-access.ts";
-import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
-import { LedgerTools } from "../../prod/ledger/ledger-tools.ts";
 import { namespaceUri, rootOption, serverList } from "../client/addresses.ts";
 import { withClusterOptions } from "../client/cluster-options.ts";
-import { ensureFormatted, ensureNamespace } from "../client/provision.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "../client/run.ts";
 import { withClientOptions } from "../command/client-options.ts";
 import { type Finish, runActions } from "../command/commander.ts";
@@ -42,6 +37,7 @@ interface Values {
   readonly namespace?: string;
   readonly root?: string;
   readonly unprotected?: boolean;
+  readonly replaceAcls?: boolean;
 }
 
 /** `quorumlog restore`. @returns the exit code. */
@@ -72,6 +68,7 @@ export function restoreProgram(finish: Finish = () => undefined): Command {
     )
     .addOption(rootOption().default(undefined))
     .option("--unprotected", "restore znodes that had an ACL without one")
+    .option("--replace-acls", "give the login all znodes, also those whose ACL limited its access")
     .addHelpText("after", closing);
   return withClientOptions(withClusterOptions(program)).action(async (values: Values) =>
     finish(await runClient(program, (run) => restore(run, values))),
@@ -113,32 +110,28 @@ async function restoreBookies(
     throw new UsageError(`${from} holds ledgers: specify --metadata or --namespace`);
   if (namespace !== undefined && !paths.includes(namespace.path))
     throw new UsageError(`a namespace keeps its path, and ${from} holds ${listed(paths) || "none"}`);
-  if (contents.isProtected && !commandAccess().zkEnableSecurity && !values.unprotected)
+  if (!values.unprotected) refuseWiderAccess(contents, values.replaceAcls === true);
+  await run.reach(zkServers.split(","), "metadata server", values.metadata ? "--metadata" : "--namespace");
+  await restoreLedgers(backup, contents, {
+    metadata: zkServers,
+    namespaceServers: namespace?.servers ?? zkServers,
+    root,
+    zkTimeoutMs,
+    timeoutMs: run.timeoutMs,
+  });
+}
+
+/** A backup has no ACLs. Restored znodes are open to everyone, or belong to the login. */
+function refuseWiderAccess({ isProtected, owners = [] }: LedgerContents, replacesAcls: boolean): void {
+  if (!isProtected) return;
+  const { zkEnableSecurity, login } = commandAccess();
+  if (!zkEnableSecurity || login === undefined)
     throw new UsageError(
       "the znodes in the backup had an ACL: specify --login and --zk-enable-security, or --unprotected",
     );
-  const servers = namespace?.servers ?? zkServers;
-  await run.reach(zkServers.split(","), "metadata server", values.metadata ? "--metadata" : "--namespace");
-  await promisedTask(backup.verify());
-  await withMetadata({ zkServers, zkTimeoutMs }, (metadata) => ensureFormatted(metadata, root));
-  await withMetadata({ zkServers: servers, zkTimeoutMs }, (streamMetadata) =>
-    LedgerTools.use({ zkServers, zkTimeoutMs, ledgersRoot: root }, async (tools, ledgerMetadata) => {
-      for (const one of [ledgerMetadata, streamMetadata]) retryFor(one, run.timeoutMs);
-      for (const { path, binding } of contents.namespaces)
-        await ensureNamespace(streamMetadata, { servers, path }, { servers: zkServers, root }, binding);
-      const cluster = { context: tools.context, streamMetadata, timeout: run.timeoutMs * millisecond };
-      const progress: BackupProgress = (step, bytes) => {
-        // Updates the clock after a slow read, or the next requests would time out at once.
-        tools.turns.enter();
-        backup.directory.progress(step, bytes);
-      };
-      await tools.run(
-        restoreCluster(
-          cluster,
-          new BackupReader({ ...backup.directory, progress }, backup.manifest),
-          contents,
-        ),
-      );
-    }),
+  if (replacesAcls || owners.includes(login.user)) return;
+  const other = owners.length > 0 ? `log in as ${escapeControls(owners.join(" or "))}, or ` : "";
+  throw new UsageError(
+    `${login.user} would gain access to znodes whose ACL limited it: ${other}specify --replace-acls and set the ACLs again afterwards`,
   );
 }

@@ -13,6 +13,7 @@ import { awaited, withMetadata } from "../../prod/ledger/cluster-tools.ts";
 import { LedgerClient } from "../../prod/ledger/ledger-client.ts";
 import type { CreateLedgerOptions } from "../../prod/ledger/ledger-options.ts";
 import { LedgerTools } from "../../prod/ledger/ledger-tools.ts";
+import { ensureFormatted, isFormatted, notFormatted } from "../../prod/stream/provision.ts";
 import {
   type AppendSource,
   type SourceValues,
@@ -28,7 +29,6 @@ import { withClusterOptions } from "./cluster-options.ts";
 import { metadataJson } from "./ledger-json.ts";
 import { dataText } from "./output.ts";
 import { type ProtectValues, protect, withProtectOptions } from "./protect.ts";
-import { ensureFormatted, isFormatted, notFormatted } from "./provision.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "./run.ts";
 
 interface Values {

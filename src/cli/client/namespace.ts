@@ -5,12 +5,12 @@ import { CommandFault } from "../../prod/base/command-fault.ts";
 import { zkTimeoutMs } from "../../prod/base/defaults.ts";
 import { promisedTask } from "../../prod/base/promised.ts";
 import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
+import { ensureNamespace, isFormatted, notFormatted } from "../../prod/stream/provision.ts";
 import { withClientOptions } from "../command/client-options.ts";
 import { type Finish, runActions } from "../command/commander.ts";
 import { namespaceOption, namespaceUri, rootOption, serverList } from "./addresses.ts";
 import { withClusterOptions } from "./cluster-options.ts";
 import { type ProtectValues, protect, withProtectOptions } from "./protect.ts";
-import { ensureNamespace, isFormatted, notFormatted } from "./provision.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "./run.ts";
 
 interface Values extends ProtectValues {

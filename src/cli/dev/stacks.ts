@@ -9,7 +9,7 @@ import type { Role } from "../../prod/base/roles.ts";
 import { RemotingClient } from "../../prod/broker/remoting-client.ts";
 import { plainAccess } from "../../prod/client/cluster-access.ts";
 import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
-import { ensureFormatted, ensureNamespace } from "../client/provision.ts";
+import { ensureFormatted, ensureNamespace } from "../../prod/stream/provision.ts";
 import { confFile } from "../command/home.ts";
 import { Admin } from "../mq/admin-client.ts";
 import type { LocalService } from "./local-services.ts";

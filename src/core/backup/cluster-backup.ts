@@ -14,7 +14,7 @@ import { type CopiedLedger, LedgerBackup } from "./ledger-backup.ts";
 import type { LedgerContents, Manifest } from "./manifest.ts";
 import { copyStream } from "./stream-backup.ts";
 
-export interface BackupScope extends Pick<LedgerContents, "namespaces" | "isProtected"> {
+export interface BackupScope extends Pick<LedgerContents, "namespaces" | "isProtected" | "owners"> {
   /** Called for each ledger of a stream outside the namespaces, with the stream's znode. */
   onForeignLedger(stream: string): void;
 }
@@ -55,7 +55,7 @@ class ClusterBackup {
   *run(): Task<LedgerContents> {
     const { store } = this.cluster.context;
     const { port, root } = store;
-    const { namespaces, isProtected } = this.scope;
+    const { namespaces, isProtected, owners } = this.scope;
     yield* this.ledgers.loadPrevious();
     // Ledgers are listed before streams, so that the stream of each is known.
     const ids: bigint[] = [];
@@ -81,6 +81,7 @@ class ClusterBackup {
       root,
       namespaces,
       isProtected,
+      owners,
       idCounter,
       idChanges,
       streams,

@@ -25,8 +25,10 @@ export interface LedgerContents {
     readonly createdAtMs: number;
     readonly binding: Binding;
   }[];
-  /** Whether an ACL restricted access to the root or a namespace. */
+  /** Whether an ACL restricted access to any znode below the root or a namespace. */
   readonly isProtected: boolean;
+  /** The SASL users to whom all those ACLs gave every permission. */
+  readonly owners?: readonly string[] | undefined;
   /** The upper half of the ids that the cluster was issuing, and how often that counter had changed. */
   readonly idCounter: number;
   readonly idChanges: number;

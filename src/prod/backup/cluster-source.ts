@@ -4,14 +4,13 @@ import { LogError } from "../../core/base/errors.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { Metadata, Znode } from "../../core/io/metadata.ts";
 import { retried, withRetries } from "../../core/io/metadata-retries.ts";
-import { permissions } from "../../core/metadata/codes.ts";
 import { findBinding, ledgerServers } from "../../core/stream/binding.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { promisedTask } from "../base/promised.ts";
 import { LedgerTools } from "../ledger/ledger-tools.ts";
-import type { VersionedAcl } from "../metadata/client/protect-tree.ts";
 import type { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { StreamCluster } from "../stream/stream-cluster.ts";
+import { AclSurvey } from "./acl-survey.ts";
 import { type BackupProgress, withBackupDirectory } from "./directory.ts";
 
 export interface ClusterSource {
@@ -38,10 +37,11 @@ export async function backUpLedgers(
   ): Promise<Manifest> => {
     for (const one of [ledgerMetadata, streamMetadata]) retryFor(one, timeoutMs);
     const namespaces = await readBindings(streamMetadata, uris);
-    let isProtected = await isRestricted(ledgerMetadata, context.store.root);
-    for (const { path } of namespaces) isProtected ||= await isRestricted(streamMetadata, path);
+    const acls = new AclSurvey();
+    await promisedTask(acls.addTree(ledgerMetadata, context.store.root));
+    for (const { path } of namespaces) await promisedTask(acls.addTree(streamMetadata, path));
     const cluster = { context, streamMetadata, timeout: timeoutMs * millisecond };
-    const scope = { namespaces, isProtected, onForeignLedger };
+    const scope = { namespaces, ...acls.protection, onForeignLedger };
     return await withBackupDirectory(
       to,
       progress,
@@ -94,9 +94,4 @@ async function readBindings(
     namespaces.push({ path, createdAtMs: stat.createdAt, binding });
   }
   return namespaces;
-}
-
-async function isRestricted(metadata: ZookeeperMetadata, path: string): Promise<boolean> {
-  const { acl } = await promisedTask(retried<VersionedAcl>(metadata, (done) => metadata.getAcl(path, done)));
-  return !acl.some(({ id, perms }) => id.scheme === "world" && perms === permissions.all);
 }

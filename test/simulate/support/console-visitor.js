@@ -1,4 +1,3 @@
-import { ensureFormatted, ensureNamespace } from "../../../dist/cli/client/provision.js";
 import { BrowserClients } from "../../../dist/console/browse/clients.js";
 import { ledgerPage, ledgersPage } from "../../../dist/console/browse/ledgers.js";
 import { streamPage, streamsPage, streamTail } from "../../../dist/console/browse/streams.js";
@@ -6,6 +5,7 @@ import { parseNamespaceUri } from "../../../dist/core/stream/namespace-uri.js";
 import { Collector } from "../../../dist/inspect/collect/collector.js";
 import { plainAccess } from "../../../dist/prod/client/cluster-access.js";
 import { withMetadata } from "../../../dist/prod/ledger/cluster-tools.js";
+import { ensureFormatted, ensureNamespace } from "../../../dist/prod/stream/provision.js";
 import { StreamClient } from "../../../dist/prod/stream/stream-client.js";
 
 const zkServers = "zk1:2181,zk2:2181,zk3:2181";

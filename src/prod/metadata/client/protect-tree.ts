@@ -13,6 +13,8 @@ export function protectedAcl(user: string): readonly Acl[] {
 export interface VersionedAcl {
   readonly acl: readonly Acl[];
   readonly version: number;
+  /** Of the znode whose ACL was read. */
+  readonly childrenCount?: number;
 }
 
 export interface AclStore {

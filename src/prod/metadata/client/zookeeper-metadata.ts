@@ -469,7 +469,12 @@ export class ZookeeperMetadata implements Metadata {
   getAcl(path: string, done: Done<VersionedAcl>): void {
     const read = (client: Client, settle: Settle<VersionedAcl>): void =>
       client.getACL(path, (error, acl, stat) =>
-        settle(error, error ? (undefined as never) : { acl: aclOf(acl), version: stat.aversion }),
+        settle(
+          error,
+          error
+            ? (undefined as never)
+            : { acl: aclOf(acl), version: stat.aversion, childrenCount: stat.numChildren },
+        ),
       );
     this.call(path, read, done);
   }

@@ -9,10 +9,8 @@ import {
   ledgerServers,
 } from "../../core/stream/binding.ts";
 import type { NamespaceUri } from "../../core/stream/namespace-uri.ts";
-import { CommandFault } from "../../prod/base/command-fault.ts";
-import { promised, promisedTask } from "../../prod/base/promised.ts";
-
-/** The session timeout of commands that use the metadata directly. */
+import { CommandFault } from "../base/command-fault.ts";
+import { promised, promisedTask } from "../base/promised.ts";
 
 async function exists(metadata: Metadata, path: string): Promise<boolean> {
   return (await promised((done) => metadata.exists(path, done))) !== undefined;
@@ -53,6 +51,39 @@ export async function ensureFormatted(metadata: Metadata, root: string): Promise
   }
 }
 
+async function emptyZnode(metadata: Metadata, path: string): Promise<Znode> {
+  const znode = await promised<Znode>((done) => metadata.get(path, done));
+  if (znode.data.length === 0) return znode;
+  throw new CommandFault("not-empty", `${path} holds other data; choose another path`);
+}
+
+/**
+ * Whether a namespace exists, and is bound to a bookie cluster.
+ * @throws CommandFault if it is bound to another, or its znode holds something else.
+ */
+export async function hasNamespace(
+  metadata: Metadata,
+  { servers, path }: NamespaceUri,
+  ledgers: { readonly servers: string; readonly root: string },
+): Promise<boolean> {
+  if (!(await exists(metadata, path))) return false;
+  const bound = await promisedTask(findBinding(metadata, path));
+  if (bound === undefined) {
+    await emptyZnode(metadata, path);
+    return false;
+  }
+  const { bkZkServers, bkLedgersPath } = bound.binding;
+  const isSame =
+    [bkZkServers, ledgerServers(bound.binding, servers)].includes(ledgers.servers) &&
+    bkLedgersPath === ledgers.root;
+  if (isSame) return true;
+  // Streams may exist under an inherited binding too, and would lose their ledgers.
+  throw new CommandFault(
+    "already-bound",
+    `${path} is bound to the ledgers at ${bkZkServers}${bkLedgersPath}; \`dlog admin bind\` changes a binding`,
+  );
+}
+
 /**
  * Creates a namespace whose streams are stored in a bookie cluster.
  * @returns false if it was already bound to that cluster. @throws CommandFault if it is bound to another.
@@ -63,20 +94,7 @@ export async function ensureNamespace(
   ledgers: { readonly servers: string; readonly root: string },
   settings: Partial<Binding> = {},
 ): Promise<boolean> {
-  const bound = await promisedTask(findBinding(metadata, path));
-  if (bound !== undefined) {
-    const { bkZkServers, bkLedgersPath } = bound.binding;
-    const isSame =
-      [bkZkServers, ledgerServers(bound.binding, servers)].includes(ledgers.servers) &&
-      bkLedgersPath === ledgers.root;
-    if (isSame && (await exists(metadata, path))) return false;
-    // Streams may exist under an inherited binding too, and would lose their ledgers.
-    if (await exists(metadata, path))
-      throw new CommandFault(
-        "already-bound",
-        `${path} is bound to the ledgers at ${bkZkServers}${bkLedgersPath}; \`dlog admin bind\` changes a binding`,
-      );
-  }
+  if (await hasNamespace(metadata, { servers, path }, ledgers)) return false;
   const binding: Binding = {
     sanityCheckTxid: true,
     encodeRegionId: false,
@@ -89,8 +107,7 @@ export async function ensureNamespace(
   };
   if (!(await exists(metadata, path))) await promisedTask(createNamespace(metadata, path, binding));
   else {
-    const { data, stat } = await promised<Znode>((done) => metadata.get(path, done));
-    if (data.length > 0) throw new CommandFault("not-empty", `${path} holds other data; choose another path`);
+    const { stat } = await emptyZnode(metadata, path);
     await promised((done) => metadata.set(path, encodeBinding(binding), stat.version, done));
   }
   return true;

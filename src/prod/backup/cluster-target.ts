@@ -1,0 +1,76 @@
+import { BackupReader } from "../../core/backup/backup-reader.ts";
+import { claimCluster, refuseStreams, restoreCluster } from "../../core/backup/cluster-restore.ts";
+import type { LedgerContents } from "../../core/backup/manifest.ts";
+import { millisecond } from "../../core/base/units.ts";
+import type { Metadata } from "../../core/io/metadata.ts";
+import { promisedTask } from "../base/promised.ts";
+import { withMetadata } from "../ledger/cluster-tools.ts";
+import { LedgerTools } from "../ledger/ledger-tools.ts";
+import type { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
+import { ensureFormatted, ensureNamespace, hasNamespace, isFormatted } from "../stream/provision.ts";
+import { retryFor } from "./cluster-source.ts";
+import type { BackupProgress } from "./directory.ts";
+
+export interface ClusterTarget {
+  /** The metadata servers of the bookies, and those of the namespaces. */
+  readonly metadata: string;
+  readonly namespaceServers: string;
+  readonly root: string;
+  readonly zkTimeoutMs: number;
+  readonly timeoutMs: number;
+}
+
+/** Verifies a backup, and fills a bookie cluster from it. A cluster that is refused is not changed. */
+export async function restoreLedgers(
+  backup: BackupReader,
+  contents: LedgerContents,
+  target: ClusterTarget,
+): Promise<void> {
+  const { metadata: zkServers, namespaceServers, root, zkTimeoutMs, timeoutMs } = target;
+  await promisedTask(backup.verify());
+  await withMetadata({ zkServers: namespaceServers, zkTimeoutMs }, async (streamMetadata) => {
+    retryFor(streamMetadata, timeoutMs);
+    await withMetadata({ zkServers, zkTimeoutMs }, (metadata) =>
+      formatIfEmpty(metadata, streamMetadata, contents, target),
+    );
+    await LedgerTools.use({ zkServers, zkTimeoutMs, ledgersRoot: root }, (tools, ledgerMetadata) => {
+      retryFor(ledgerMetadata, timeoutMs);
+      return fill(tools, streamMetadata, backup, contents, target);
+    });
+  });
+}
+
+async function formatIfEmpty(
+  metadata: Metadata,
+  streamMetadata: Metadata,
+  { namespaces }: LedgerContents,
+  { metadata: servers, namespaceServers, root }: ClusterTarget,
+): Promise<void> {
+  for (const { path } of namespaces)
+    await hasNamespace(streamMetadata, { servers: namespaceServers, path }, { servers, root });
+  // A formatted cluster may hold part of this backup, which `restoreCluster` determines.
+  if (await isFormatted(metadata, root)) return;
+  await promisedTask(refuseStreams(streamMetadata, namespaces));
+  await ensureFormatted(metadata, root);
+}
+
+async function fill(
+  tools: LedgerTools,
+  streamMetadata: ZookeeperMetadata,
+  backup: BackupReader,
+  contents: LedgerContents,
+  { metadata: servers, namespaceServers, root, timeoutMs }: ClusterTarget,
+): Promise<void> {
+  const cluster = { context: tools.context, streamMetadata, timeout: timeoutMs * millisecond };
+  await tools.run(claimCluster(cluster, backup.manifest, contents));
+  for (const { path, binding } of contents.namespaces)
+    await ensureNamespace(streamMetadata, { servers: namespaceServers, path }, { servers, root }, binding);
+  const progress: BackupProgress = (step, bytes) => {
+    // Updates the clock after a slow read, or the next requests would time out at once.
+    tools.turns.enter();
+    backup.directory.progress(step, bytes);
+  };
+  await tools.run(
+    restoreCluster(cluster, new BackupReader({ ...backup.directory, progress }, backup.manifest), contents),
+  );
+}
