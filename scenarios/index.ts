@@ -12,7 +12,7 @@ import { corruptSnapshot } from "./corrupt-snapshot.ts";
 import { diskError } from "./disk-error.ts";
 import { diskFull } from "./disk-full.ts";
 import { failover } from "./failover.ts";
-import { growAndMove } from "./grow-and-move.ts";
+import { growAndMove, growAndMoveBrokers, growAndMoveLog } from "./grow-and-move.ts";
 import { idle } from "./idle.ts";
 import { killLeader } from "./kill-leader.ts";
 import { latency } from "./latency.ts";
@@ -82,6 +82,8 @@ export const scenarios: readonly Scenario[] = [
   metadata,
   metadataObservers,
   growAndMove,
+  growAndMoveLog,
+  growAndMoveBrokers,
   ledger,
   brokerFailover,
   brokerPartition,

@@ -169,7 +169,7 @@ export class SimRun {
 
   /** The client operations so far, one history per group. */
   get histories(): readonly History[] {
-    return this.workload.histories;
+    return [...this.workload.histories, ...this.service.histories];
   }
 
   get over(): boolean {
@@ -374,7 +374,7 @@ export class SimRun {
   }
 
   private checkEnd(): void {
-    const end = { nodes: this.settled.nodesAtEnd(), histories: this.workload.histories };
+    const end = { nodes: this.settled.nodesAtEnd(), histories: this.histories };
     this.situations.atEnd(end.histories, (history) => this.checkers.applied.of(history.group).keys);
     for (const checker of this.checkers.all) {
       checker.atEnd?.(end);

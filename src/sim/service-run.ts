@@ -4,6 +4,7 @@ import type { EndOfRun, Report } from "./checker/checker.ts";
 import { ActiveFaults } from "./checker/model/active-faults.ts";
 import type { Cluster } from "./cluster.ts";
 import { type DiskBudget, FaultBudget } from "./fault-budget.ts";
+import type { History } from "./history/history.ts";
 import type { FaultControls } from "./nemesis/fault-controls.ts";
 import type { MachineAddress, MachineCounts, Scenario } from "./scenario.ts";
 import {
@@ -147,6 +148,10 @@ export class ServiceRun {
 
   get acked(): number {
     return this.service?.acked ?? 0;
+  }
+
+  get histories(): readonly History[] {
+    return this.service?.histories ?? [];
   }
 
   start(faults: FaultControls): void {

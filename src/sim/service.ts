@@ -1,6 +1,7 @@
 import type { GroupId, NodeId } from "../core/base/brand.ts";
 import { type Micros, second } from "../core/base/units.ts";
 import type { Checker } from "./checker/checker.ts";
+import type { History } from "./history/history.ts";
 import type { FaultControls } from "./nemesis/fault-controls.ts";
 import type { StartForeign } from "./reused-addresses.ts";
 import type { CreateNode, MachineAddress, WorkloadWorld } from "./scenario.ts";
@@ -22,6 +23,8 @@ export interface SimService extends FinalChecks {
   readonly roles: { readonly [kind: string]: Role };
   /** Properties that are checked on the trace, in addition to the log's. */
   readonly checkers?: readonly Checker[];
+  /** What its own clients of a log have seen. The log's checkers examine them at the end. */
+  readonly histories?: readonly History[];
   /** The time limit for quiescing. Default: 10 s. */
   readonly restWithin?: Micros;
   /** Client operations acknowledged so far. */

@@ -1,6 +1,7 @@
 import { kibibyte, millisecond, second } from "../../core/base/units.ts";
 import { BrokerState } from "../../core/broker/state/broker-state.ts";
 import { type Dice, worldDice } from "../dice.ts";
+import type { MachineAddress } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
 import { groupName } from "./describe.ts";
 import { IndexAccidents } from "./index-accidents.ts";
@@ -76,6 +77,7 @@ export class BrokerGroups implements SimService {
       forwarding: new ForwardingModel(),
       isFinished: () => this.clients.isFinished,
       brokers: new Map(),
+      groups: new Map(),
       nameServers: new Map(),
     };
     this.roles = { broker: brokerRole(this.run), names: nameServerRole(this.run) };
@@ -83,6 +85,10 @@ export class BrokerGroups implements SimService {
 
   get acked(): number {
     return this.clients.acked;
+  }
+
+  protected get members(): readonly MachineAddress[] {
+    return this.run.world.machines["broker"] ?? [];
   }
 
   start(): void {
@@ -130,14 +136,14 @@ export class BrokerGroups implements SimService {
   }
 
   protected waitingForServers(): string | undefined {
-    const { world, brokers, nameServers } = this.run;
-    const leaders = (world.machines["broker"] ?? []).filter(({ node }) => brokers.get(node)?.isServing());
+    const { brokers, nameServers } = this.run;
+    const leaders = this.members.filter(({ node }) => brokers.get(node)?.isServing());
     if (leaders[0] === undefined || leaders.length > 1) return "exactly one broker is the leader";
     const leader = servicePort(leaders[0].address, brokerPort);
     for (const [node, { model }] of nameServers)
       if (model.leaderOf(groupName) !== leader)
         return `${node} reports ${model.leaderOf(groupName) ?? "no leader"}, but the leader is ${leader}`;
-    for (const { node } of world.machines["broker"] ?? []) {
+    for (const { node } of this.members) {
       const waiting = brokers.get(node)?.indexModel.audit();
       if (waiting !== undefined) return `${node} ${waiting}`;
     }

@@ -6,6 +6,7 @@ import { BrokerService } from "../../core/broker/service.ts";
 import { drain } from "../../core/io/drain.ts";
 import type { Address, Listener } from "../../core/io/network.ts";
 import { NameServer } from "../../core/name-server/name-server.ts";
+import type { Group } from "../../core/node/group.ts";
 import { InProcessNetwork } from "../../core/node/peers/in-process-network.ts";
 import { carryingFormatVersion } from "../../core/storage/format/format.ts";
 import { worldDice } from "../dice.ts";
@@ -47,6 +48,7 @@ export interface BrokerRun {
   isFinished(): boolean;
   /** The monitor of each machine's latest process. */
   readonly brokers: Map<string, BrokerMonitor>;
+  readonly groups: Map<string, Group | undefined>;
   readonly nameServers: Map<string, NameServerMonitor>;
 }
 
@@ -60,11 +62,13 @@ export function brokerRole({
   upgrade,
   forwarding,
   brokers,
+  groups,
   isFinished,
 }: BrokerRun): Role {
   const dice = worldDice(world, "ports");
   const { diskLimitAt = Number.POSITIVE_INFINITY } = setup;
   const isOverDiskLimit = (): boolean => world.now() >= diskLimitAt && world.now() < diskLimitAt + second;
+  const machines = ["broker", "spare"].flatMap((kind) => world.machines[kind] ?? []);
   return {
     groups: [group],
     createNode: (spec, ports) => {
@@ -88,7 +92,7 @@ export function brokerRole({
         forwarding,
         fail: failureReporter(world, spec.node),
         node: spec.node,
-        followerId: 1 + spec.peers.findIndex(({ node }) => node === spec.node),
+        followerId: 1 + machines.findIndex(({ node }) => node === spec.node),
         clock: ports.clock,
         brokerClock: clock,
         speed: setup.speed,
@@ -139,6 +143,7 @@ export function brokerRole({
       const network = new InProcessNetwork(spec.address, ports.clock, ports.network);
       const compatibleWith = upgrade?.boot(spec.node);
       const node = coreNode({ ...spec, compatibleWith }, { ...ports, network }, () => replica);
+      groups.set(spec.node, node.groups.get(group));
       let isDraining = false;
       return {
         start: (done) =>

@@ -111,7 +111,7 @@ export class NameServerModel {
     return [...new Set([...this.members.values()].map(({ name }) => name))];
   }
 
-  private membersOf(name: string): readonly Member[] {
+  membersOf(name: string): readonly Member[] {
     return [...this.members.values()].filter((one) => one.name === name).sort((a, b) => a.id - b.id);
   }
 

@@ -185,7 +185,7 @@ export class BrokerClient {
     const { clock, events } = this.host;
     const fields: { [name: string]: string } = {};
     for (const [name, value] of Object.entries(given)) if (value !== undefined) fields[name] = String(value);
-    const isSigned = this.clients.setup.hasAcl && this.brokers.includes(to);
+    const isSigned = this.clients.setup.hasAcl && to.endsWith(`:${brokerPort}`);
     const request = {
       code,
       fields: isSigned ? signedFields(this.dice, { code, fields, body }) : fields,

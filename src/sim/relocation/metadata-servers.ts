@@ -1,24 +1,26 @@
-import type { NodeId } from "../../../core/base/brand.ts";
-import { runTask, type Task, wait } from "../../../core/base/task.ts";
-import { millisecond, second } from "../../../core/base/units.ts";
-import { type Metadata, MetadataFault } from "../../../core/io/metadata.ts";
-import { defaultMetadataLimits } from "../../../core/metadata/limits.ts";
-import type { ServerList } from "../../../core/metadata/server-list.ts";
-import type { Group } from "../../../core/node/group.ts";
-import type { ClientHost, CreateNode } from "../../scenario.ts";
-import type { ServiceWorld, SimService } from "../../service.ts";
-import { clientAddress, metadataGroup, metadataServer } from "../servers.ts";
-import { WireMetadata } from "../wire-metadata.ts";
-import { RelocationOperator } from "./operator.ts";
+import type { NodeId } from "../../core/base/brand.ts";
+import { runTask, type Task, wait } from "../../core/base/task.ts";
+import { millisecond } from "../../core/base/units.ts";
+import { type Metadata, MetadataFault } from "../../core/io/metadata.ts";
+import { defaultMetadataLimits } from "../../core/metadata/limits.ts";
+import type { ServerList } from "../../core/metadata/server-list.ts";
+import type { Group } from "../../core/node/group.ts";
+import { clientAddress, metadataGroup, metadataServer } from "../metadata/servers.ts";
+import { WireMetadata } from "../metadata/wire-metadata.ts";
+import type { ClientHost } from "../scenario.ts";
+import type { ServiceWorld, SimService } from "../service.ts";
+import { RelocationOperator, relocatedWithin } from "./operator.ts";
 
 const defaultClients = 2;
 
 /** An ensemble that grows, moves and is replaced, under clients that were given only its first address. */
-export function relocation(world: ServiceWorld): SimService {
+export function relocatedEnsemble(world: ServiceWorld): SimService {
   const groups = new Map<NodeId, () => Group | undefined>();
   const lists: ServerList[] = [];
   const writing = new Set<string>();
   const operator = new RelocationOperator(world, {
+    group: metadataGroup,
+    kind: "server",
     groupOn: (node) => groups.get(node)?.(),
     areDiscovered: (members) =>
       lists.every(({ addresses }) =>
@@ -28,20 +30,12 @@ export function relocation(world: ServiceWorld): SimService {
   let acked = 0;
   let isFinishing = false;
 
-  const createNode: CreateNode = (spec, ports) => {
-    const peers = operator.files.get(spec.node) ?? [];
-    const own = peers.find(({ node }) => node === spec.node);
-    if (own === undefined) return { start: (done) => done(undefined), stop: (done) => done() };
+  const roles = operator.roles((spec, ports) => {
     const options = { isStandalone: false, serverId: ports.process.index + 1 };
-    const server = metadataServer(
-      { ...spec, ...own, peers, groups: [metadataGroup] },
-      ports,
-      (state) => state,
-      options,
-    );
+    const server = metadataServer(spec, ports, (state) => state, options);
     groups.set(spec.node, server.group);
     return server;
-  };
+  });
 
   function* writeAndVerify({ clock, name }: ClientHost, metadata: Metadata): Task<void> {
     const created: string[] = [];
@@ -91,12 +85,8 @@ export function relocation(world: ServiceWorld): SimService {
   };
 
   return {
-    roles: {
-      server: { createNode, groups: [metadataGroup] },
-      spare: { createNode, observes: [metadataGroup] },
-    },
-    // The operator may have all its steps left.
-    restWithin: 120 * second,
+    roles,
+    restWithin: relocatedWithin,
     get acked() {
       return acked;
     },
@@ -109,7 +99,7 @@ export function relocation(world: ServiceWorld): SimService {
           writing.add(host.name);
           return writeAndVerify(host, metadata);
         });
-      startClient((host) => operator.run(host));
+      operator.start();
     },
     finish() {
       isFinishing = true;

@@ -1,46 +1,75 @@
-import type { NodeId } from "../../../core/base/brand.ts";
-import { LogError } from "../../../core/base/errors.ts";
-import { type Task, wait } from "../../../core/base/task.ts";
-import { type Micros, millisecond, second } from "../../../core/base/units.ts";
-import { Client } from "../../../core/client/client.ts";
-import { clientConfig } from "../../../core/client/client-config.ts";
-import type { Address } from "../../../core/io/network.ts";
-import type { Group } from "../../../core/node/group.ts";
-import type { MembersChange } from "../../../core/raft/members.ts";
-import type { ClientHost, MachineAddress } from "../../scenario.ts";
-import type { ServiceWorld } from "../../service.ts";
-import { metadataGroup } from "../servers.ts";
+import type { GroupId, NodeId } from "../../core/base/brand.ts";
+import { LogError } from "../../core/base/errors.ts";
+import { runTask, type Task, wait } from "../../core/base/task.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
+import { Client } from "../../core/client/client.ts";
+import { clientConfig } from "../../core/client/client-config.ts";
+import type { Address } from "../../core/io/network.ts";
+import type { Group } from "../../core/node/group.ts";
+import type { MembersChange } from "../../core/raft/members.ts";
+import type { ClientHost, CreateNode, MachineAddress } from "../scenario.ts";
+import type { ServiceWorld, SimService } from "../service.ts";
 
 const pollInterval: Micros = 100 * millisecond;
+/** The operator may have all its steps left when the faults end. */
+export const relocatedWithin: Micros = 120 * second;
 
+/** The service that is relocated. */
 export interface Observed {
+  readonly group: GroupId;
+  /** The kind of the first server's machine. The others are of the kind `spare`. */
+  readonly kind: string;
   groupOn(node: NodeId): Group | undefined;
   /** Whether every client knows all these servers. */
   areDiscovered(members: readonly MachineAddress[]): boolean;
+  /** Called once no server has its former peer port. */
+  allMoved?(): void;
 }
 
 /** Grows one server to three, and then moves and replaces each of them, as the manual describes. */
 export class RelocationOperator {
   /** The servers in each machine's configuration file. A machine without one runs nothing. */
-  readonly files: Map<NodeId, readonly MachineAddress[]> = new Map();
+  private readonly files: Map<NodeId, readonly MachineAddress[]> = new Map();
   /** Undefined once it has finished. */
   waitingFor: string | undefined = "the operator to begin";
+  /** The servers that the group has, or is about to have. */
+  members: readonly MachineAddress[];
   private readonly world: ServiceWorld;
   private readonly observed: Observed;
   private readonly spares: MachineAddress[];
-  private members: readonly MachineAddress[];
   private client: Client | undefined;
   private draws = 0;
 
   constructor(world: ServiceWorld, observed: Observed) {
     this.world = world;
     this.observed = observed;
-    this.members = world.machines["server"] ?? [];
+    this.members = world.machines[observed.kind] ?? [];
     this.spares = [...(world.machines["spare"] ?? [])];
     for (const { node } of this.members) this.files.set(node, this.members);
   }
 
-  *run(host: ClientHost): Task<void> {
+  /** The machines of the group, which start their servers as their files describe. */
+  roles(createServer: CreateNode): SimService["roles"] {
+    const { group, kind } = this.observed;
+    const createNode: CreateNode = (spec, ports) => {
+      const peers = this.files.get(spec.node) ?? [];
+      const own = peers.find(({ node }) => node === spec.node);
+      if (own === undefined) return { start: (done) => done(undefined), stop: (done) => done() };
+      return createServer({ ...spec, ...own, peers, groups: [group] }, ports);
+    };
+    return { [kind]: { createNode, groups: [group] }, spare: { createNode, observes: [group] } };
+  }
+
+  start(): void {
+    const host = this.world.client();
+    host.clock.soon(() =>
+      runTask(this.run(host), (error) => {
+        if (error !== undefined) throw error;
+      }),
+    );
+  }
+
+  private *run(host: ClientHost): Task<void> {
     this.connect(host);
     yield* this.settle();
     // A standalone server is restarted with all its future peers. Others grow without a restart.
@@ -89,6 +118,7 @@ export class RelocationOperator {
       this.readdress(node, address.replace(/\d+$/, `${41_000 + this.draws}`));
     for (const { node } of this.members) yield* this.install(node, this.members);
     this.connect(host);
+    this.observed.allMoved?.();
     for (const member of this.members) yield* this.change({ kind: "add", ...member });
     yield* this.settle();
   }
@@ -101,7 +131,7 @@ export class RelocationOperator {
 
   private connect(host: ClientHost): void {
     this.client?.close(() => undefined);
-    const config = { group: metadataGroup, peers: this.members, name: host.name, findsNodes: true };
+    const config = { group: this.observed.group, peers: this.members, name: host.name, findsNodes: true };
     this.client = new Client(clientConfig(config), host);
   }
 
