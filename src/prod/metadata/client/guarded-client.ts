@@ -124,6 +124,7 @@ export interface GuardOptions {
  * - an unknown error code crashed the process;
  * - it printed a leak warning for the eleventh watch on one path;
  * - it re-registered all watches in one request, which servers reject above 1 MiB;
+ * - it made one system call per request;
  * - it has no TLS, no SASL, and no IPv6 addresses.
  */
 export function guardedClient(
@@ -152,6 +153,7 @@ export function guardedClient(
   // A handshake waits for a sync. A caller that probes its server does not need this timer to detect a failure.
   boundHandshake(connection, STATES, dialled === undefined ? 0 : (sessionTimeoutMs * 2) / 3);
   failUnsentOnClose(connection, STATES, exceptions);
+  batchWrites(connection);
   wrapXids(connection);
   splitWatches(connection);
   allowManyWatchers(connection.watcherManager);
@@ -311,6 +313,19 @@ function failUnsentOnClose(connection: ConnectionManager, states: States, except
     const unsent = connection.packetQueue.queue.splice(0);
     const code = expired ? exceptions.SESSION_EXPIRED : exceptions.CONNECTION_LOSS;
     for (const { callback } of unsent) callback?.(exceptions.create(code));
+  };
+}
+
+/** The requests of one turn share a write, so that the server also reads and commits them together. */
+function batchWrites(connection: ConnectionManager): void {
+  const send = connection.onPacketQueueReadable;
+  connection.onPacketQueueReadable = () => {
+    const { socket } = connection;
+    if (socket?.writableCorked === 0) {
+      socket.cork();
+      process.nextTick(() => socket.uncork());
+    }
+    send.call(connection);
   };
 }
 
