@@ -1,4 +1,5 @@
 import { sameBytes } from "../base/bytes.ts";
+import { sharedCall } from "../base/shared-call.ts";
 import { type Call, forEachConcurrently, runTask, type Task, wait } from "../base/task.ts";
 import {
   anyVersion,
@@ -83,10 +84,13 @@ function* concurrently(tasks: readonly Task<void>[]): Task<void> {
 export class StreamStore {
   private readonly metadata: Metadata;
   private readonly namespace: string;
+  /** It goes through the metadata servers' log, and a takeover needs four. */
+  private readonly barrier: Call<void>;
 
   constructor(metadata: Metadata, namespace: string) {
     this.metadata = metadata;
     this.namespace = namespace;
+    this.barrier = sharedCall((done) => metadata.sync(namespace, done));
   }
 
   /** The root znode of a stream's metadata. */
@@ -207,7 +211,7 @@ export class StreamStore {
 
   /** Makes later reads see every change that was committed before this call. */
   *sync(): Task<void> {
-    yield* this.retried<void>((done) => this.metadata.sync(this.namespace, done));
+    yield* this.retried(this.barrier);
   }
 
   /** The full names of all streams, sorted. @throws as `list`. */

@@ -1,4 +1,5 @@
-import type { Task } from "../../base/task.ts";
+import { sharedCall } from "../../base/shared-call.ts";
+import { type Call, runTask, type Task, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import type { Events } from "../../io/events.ts";
 import type { Random } from "../../io/random.ts";
@@ -29,7 +30,7 @@ export class Bookies {
   readonly replacements: Replacements;
   readonly identities: BookieIdentities;
   private readonly ports: LedgerPorts;
-  private readonly root: string;
+  private readonly listWritable: Call<readonly BookieId[]>;
   private readonly limits: LedgerClientLimits;
   private readonly links = new Map<BookieId, BookieLink>();
   private readonly suspectedAt = new Map<BookieId, Micros>();
@@ -39,7 +40,9 @@ export class Bookies {
 
   constructor(ports: LedgerPorts, root: string, limits: LedgerClientLimits) {
     this.ports = ports;
-    this.root = root;
+    this.listWritable = sharedCall((done) =>
+      runTask(bookieIds(ports.metadata, root), (error, ids) => done(error, ids?.writable ?? [])),
+    );
     this.limits = limits;
     this.identities = new BookieIdentities(ports, root);
     this.replacements = new Replacements(ports, ports.metadata, root);
@@ -111,7 +114,7 @@ export class Bookies {
     excluded: ReadonlySet<BookieId>,
     beside: readonly BookieId[],
   ): Task<readonly BookieId[]> {
-    const { writable } = yield* bookieIds(this.ports.metadata, this.root);
+    const writable = yield* wait(this.listWritable);
     const candidates = writable.filter((id) => !excluded.has(id));
     if (candidates.length < count) {
       const others = excluded.size === 0 ? "" : `, excluding ${excluded.size} that failed or are in use`;
