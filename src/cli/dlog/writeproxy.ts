@@ -31,7 +31,11 @@ export async function runWriteProxy(
     const options = { ...optionsOf(process.env), ...given };
     const file = conf ?? (process.env["WP_CONF_FILE"] || confFile("write_proxy.conf"));
     const settings = loadProxySettings(file);
-    return { logLevel: settings.logLevel, create: (logger) => new ProxyServer(settings, options, logger) };
+    return {
+      logLevel: settings.logLevel,
+      hasBurstsOfColdCode: true,
+      create: (logger) => new ProxyServer(settings, options, logger),
+    };
   });
 }
 
