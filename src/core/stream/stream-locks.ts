@@ -19,7 +19,7 @@ import type { StreamPorts } from "./stream-ports.ts";
 const tenure: Micros = 20 * second;
 /** How long an owner has to answer a challenge, in addition to the time that metadata writes take. */
 const challengeTimeout: Micros = 750 * millisecond;
-/** An unanswered challenge also counts for the owner's other streams, for this long. */
+/** An unanswered challenge also counts for the owner's other streams that are requested up to this much later. */
 const verdictTime: Micros = second;
 const watchRetryTime: Micros = 250 * millisecond;
 /** How often one acquisition looks for the oldest lock. */
@@ -32,6 +32,14 @@ export interface StreamLock {
   readonly stream: string;
   /** Empty before the znode is created, and after it is released. */
   path: string;
+}
+
+/** Why a proxy wants a stream. */
+export interface LockRequest {
+  /** The proxies that clients have failed to reach. */
+  readonly unreachable: ReadonlySet<string>;
+  /** When the first record arrived. It may have waited for many other streams since. */
+  readonly since: Micros;
 }
 
 interface Holder extends Znode {
@@ -64,6 +72,8 @@ export class StreamLocks {
   /** The streams whose lock was deleted within the last tenure, oldest first. */
   private readonly deposedAt = new Map<string, Micros>();
   private unresponsive: { readonly session: bigint; readonly until: Micros } | undefined;
+  /** By the owner's session: the acquisitions that wait for the result of another one's challenge. */
+  private readonly challenges = new Map<bigint, Done<void>[]>();
 
   constructor(options: StreamLocksOptions) {
     this.options = options;
@@ -71,10 +81,9 @@ export class StreamLocks {
 
   /**
    * The caller releases the lock whatever the result.
-   * @param unreachable the proxies that clients have failed to reach.
    * @returns the owner if it is another proxy.
    */
-  *acquire(lock: StreamLock, unreachable: ReadonlySet<string>): Task<string | undefined> {
+  *acquire(lock: StreamLock, { unreachable, since }: LockRequest): Task<string | undefined> {
     const { metadata, self } = this.options;
     const { stream } = lock;
     this.forgetDepositions();
@@ -93,7 +102,7 @@ export class StreamLocks {
           );
         // An earlier process at this address, or a lost response, has left a lock that answers no challenge.
         if (address === self) yield* wait<void>((done) => metadata.remove(path, anyVersion, done));
-        else if (!unreachable.has(address) || !(yield* this.depose(lock, holder))) return address;
+        else if (!unreachable.has(address) || !(yield* this.depose(lock, holder, since))) return address;
       } catch (fault) {
         if (!isMetadataFault(fault, "no-node") && !isMetadataFault(fault, "bad-version")) throw fault;
       }
@@ -138,10 +147,10 @@ export class StreamLocks {
   }
 
   /** @returns false if the owner keeps the stream. */
-  private *depose(own: StreamLock, holder: Holder): Task<boolean> {
+  private *depose(own: StreamLock, holder: Holder, since: Micros): Task<boolean> {
     const { metadata, ports, onTakeover } = this.options;
     const { stream } = own;
-    if ((yield* this.hasTenure(own, holder)) && (yield* this.isResponsive(holder))) return false;
+    if ((yield* this.hasTenure(own, holder)) && (yield* this.isResponsive(holder, since))) return false;
     // Also change the version of the segment list, so that an owner that is alive cannot race with the recovery.
     const path = `${ports.store.pathOf(stream)}/ledgers`;
     const { data, stat } = yield* this.read(path);
@@ -172,13 +181,25 @@ export class StreamLocks {
     return Math.abs(ageMs) * millisecond < tenure;
   }
 
-  private *isResponsive(holder: Holder): Task<boolean> {
+  /** One unanswered challenge decides for all waiting streams of that owner. An answer counts only for its lock. */
+  private *isResponsive(holder: Holder, since: Micros): Task<boolean> {
     const { clock } = this.options.ports;
     const session = holder.stat.ephemeralOwner;
-    if (this.unresponsive?.session === session && clock.monotonic() < this.unresponsive.until) return false;
-    if (yield* this.challenge(holder)) return true;
-    this.unresponsive = { session, until: clock.monotonic() + verdictTime };
-    return false;
+    const isKnownSilent = (): boolean =>
+      this.unresponsive?.session === session && since < this.unresponsive.until;
+    const earlier = this.challenges.get(session);
+    if (earlier !== undefined && !isKnownSilent()) yield* wait<void>((done) => earlier.push(done));
+    if (isKnownSilent()) return false;
+    const waiting: Done<void>[] = [];
+    this.challenges.set(session, waiting);
+    try {
+      if (yield* this.challenge(holder)) return true;
+      this.unresponsive = { session, until: clock.monotonic() + verdictTime };
+      return false;
+    } finally {
+      if (this.challenges.get(session) === waiting) this.challenges.delete(session);
+      for (const resume of waiting) resume(undefined, undefined);
+    }
   }
 
   /** @returns whether the owner has answered. */

@@ -31,6 +31,7 @@ interface Owned {
   writer: StreamWriter | undefined;
   readonly lock: StreamLock;
   readonly waiting: Write[];
+  readonly requestedAt: Micros;
   lastWriteAt: Micros;
   /** Set while the stream is being released. Called when that has finished. */
   onReleased?: () => void;
@@ -135,8 +136,9 @@ export class WriteProxy {
   }
 
   private own(stream: string, waiting: Write[]): Owned {
-    const lastWriteAt = this.options.ports.clock.monotonic();
-    const owned: Owned = { writer: undefined, lock: { stream, path: "" }, waiting, lastWriteAt };
+    const now = this.options.ports.clock.monotonic();
+    const lock = { stream, path: "" };
+    const owned: Owned = { writer: undefined, lock, waiting, requestedAt: now, lastWriteAt: now };
     this.owned.set(stream, owned);
     this.scheduleSweep();
     return owned;
@@ -184,7 +186,7 @@ export class WriteProxy {
   private *acquire(stream: string, owned: Owned): Task<string | undefined> {
     const { ports, config } = this.options;
     const unreachable = new Set(owned.waiting.flatMap(({ context }) => context.unreachable ?? []));
-    const owner = yield* this.locks.acquire(owned.lock, unreachable);
+    const owner = yield* this.locks.acquire(owned.lock, { unreachable, since: owned.requestedAt });
     if (owner !== undefined) {
       yield* this.locks.release(owned.lock);
       return owner;

@@ -70,6 +70,31 @@ describe("write proxies", function () {
     expect(b.write("s", "four", { unreachable: "a:1" })).to.have.property("dlsn");
   });
 
+  it("challenge a silent owner once for all waiting streams, however long they wait for a slot", () => {
+    const names = Array.from({ length: 12 }, (_, n) => `s${n}`);
+    const rig = withStreams(...names);
+    const [a, b, ports] = [proxyOf(rig, "a:1"), proxyOf(rig, "b:1"), rig.ports()];
+    for (const name of names) {
+      a.write(name, "one");
+      b.write(name, "two", { unreachable: "a:1" });
+    }
+    b.metadata.partitioned = true;
+    const { metadata, clock } = ports;
+    const limits = { idleTimeout: undefined, concurrentStreamsMax: 3 };
+    const proxy = new WriteProxy({ ports, metadata, config: smallSegments, limits, self: "c:1" });
+    let [challenges, acked] = [0, 0];
+    const [set, multi] = [metadata.set.bind(metadata), metadata.multi.bind(metadata)];
+    metadata.set = (path, ...rest) => {
+      if (path.includes("/lock/")) challenges += 1;
+      set(path, ...rest);
+    };
+    metadata.multi = (...args) => void clock.at(clock.monotonic() + second / 8, () => multi(...args));
+    const done = (_: unknown, written: Written) => (acked += "dlsn" in written ? 1 : 0);
+    for (const name of names) proxy.write(name, bytes("three"), undefined, done, { unreachable: "b:1" });
+    rig.settle(() => acked === names.length);
+    expect(challenges).to.equal(1);
+  });
+
   it("keep a stream that has returned after a takeover", () => {
     const rig = withStreams("s");
     const [a, b, c] = [proxyOf(rig, "a:1"), proxyOf(rig, "b:1"), proxyOf(rig, "c:1")];
