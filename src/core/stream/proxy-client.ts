@@ -33,6 +33,8 @@ export const defaultProxyClientLimits: ProxyClientLimits = {
 const sweepEvery: Micros = 250 * millisecond;
 /** A silent proxy is pinged after half a second, and abandoned two seconds later. */
 const silentSweeps = { ping: 2, max: 10 };
+/** Streams wait this long for a new connection to a proxy that was unreachable. */
+const redialSweepsMax = 2;
 /** A session that is unused for this long is renewed, because the stream forgets idle clients. */
 const sessionIdleMax: Micros = 60 * second;
 /** Each character has six random bits. */
@@ -121,7 +123,8 @@ export class ProxyClient {
     this.active.add(route);
     const startedAt = this.clock.monotonic();
     if (!route.hasPending) {
-      route.unreachable = undefined;
+      if (route.unreachable !== undefined && !this.isUnreachable(route.unreachable))
+        route.unreachable = undefined;
       if (startedAt - route.lastWriteAt >= sessionIdleMax) {
         route.session = "";
         route.isServed = false;
@@ -242,7 +245,7 @@ export class ProxyClient {
     const { proxies, links } = this;
     const { stream, owner } = route;
     if (owner !== undefined) {
-      if (!proxies.isUnreachable(owner)) return this.linkTo(owner);
+      if (!this.isUnreachable(owner)) return this.linkTo(owner);
       route.unreachable = owner;
       route.owner = undefined;
     }
@@ -256,6 +259,11 @@ export class ProxyClient {
     return best === undefined ? undefined : this.linkTo(best);
   }
 
+  private isUnreachable(address: string): boolean {
+    const link = this.links.get(address);
+    return this.proxies.isUnreachable(address) || (link !== undefined && isStillSilent(link));
+  }
+
   private linkTo(address: string): Link {
     const known = this.links.get(address);
     if (known !== undefined) return known;
@@ -264,6 +272,7 @@ export class ProxyClient {
       startedAt: this.clock.monotonic(),
       inFlight: new NumberMap(),
       isOpen: false,
+      isRedial: this.proxies.wasUnreachable(address),
       heardAt: 0,
       deduplicates: false,
       silentSweeps: 0,
@@ -273,6 +282,7 @@ export class ProxyClient {
           opened: (deduplicates) => {
             link.deduplicates = deduplicates;
             link.isOpen = true;
+            link.silentSweeps = 0;
             for (const route of this.active) if (route.link === link) this.pump(route);
           },
           answered: (id, outcome) => this.handleResponse(link, id, outcome),
@@ -338,6 +348,8 @@ export class ProxyClient {
       route.reason = `: ${address}: ${reason}`;
       // By the next write, the stream has probably moved, and dialling a dead host takes long.
       if (!route.hasPending) route.owner = undefined;
+      // If it does own the stream, the next proxy need not redirect the client to it first.
+      if (isUnreachable && route.owner === undefined) route.unreachable ??= address;
     }
     if (link.deduplicates)
       for (const write of unanswered) {
@@ -400,6 +412,7 @@ export class ProxyClient {
     for (const route of this.active) {
       // Records that wait for one in flight share its limits.
       if (route.sent === 0) this.expire(route);
+      if (route.link !== undefined && isStillSilent(route.link)) route.link = undefined;
       this.pump(route);
       if (!route.hasPending) this.active.delete(route);
     }
@@ -470,6 +483,7 @@ function takeInFlight({ inFlight }: Link): Write[] {
  * @returns whether the ping has timed out.
  */
 function checkSilence(link: Link): boolean {
+  if (!link.isOpen) link.silentSweeps += 1;
   if (!link.deduplicates || link.inFlight.size === 0) return false;
   link.silentSweeps += 1;
   if (link.silentSweeps === silentSweeps.ping)
@@ -477,6 +491,11 @@ function checkSilence(link: Link): boolean {
       link.silentSweeps = 0;
     });
   return link.silentSweeps >= silentSweeps.max;
+}
+
+/** The attempt to connect continues, but no stream waits for it. */
+function isStillSilent({ isRedial, isOpen, silentSweeps }: Link): boolean {
+  return isRedial && !isOpen && silentSweeps >= redialSweepsMax;
 }
 
 function isInDoubt(write: Write): boolean {

@@ -22,8 +22,12 @@ export class ProxyDirectory {
   }
 
   isUnreachable(address: string): boolean {
+    return this.wasUnreachable(address, redialTime);
+  }
+
+  wasUnreachable(address: string, within: Micros = demotionTime): boolean {
     const failure = this.failures.get(address);
-    return failure?.isUnreachable === true && this.clock.monotonic() - failure.at < redialTime;
+    return failure?.isUnreachable === true && this.clock.monotonic() - failure.at < within;
   }
 
   /**

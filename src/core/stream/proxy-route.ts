@@ -27,10 +27,12 @@ export interface Link {
   /** Writes in flight, by id. */
   readonly inFlight: NumberMap<Write>;
   isOpen: boolean;
+  /** The proxy was unreachable shortly before this connection was dialled. */
+  readonly isRedial: boolean;
   deduplicates: boolean;
   /** When the proxy last responded to any write; 0 before that. */
   heardAt: Micros;
-  /** Sweeps with writes in flight since its last sign of life. Unlike time, they exclude the client's own stalls. */
+  /** Sweeps spent waiting for it since its last sign of life. Unlike time, they exclude the client's own stalls. */
   silentSweeps: number;
 }
 

@@ -99,6 +99,33 @@ describe("a client of write proxies", function () {
     return read;
   };
 
+  it("does not wait again for a proxy that is still silent", () => {
+    const rig = new StreamRig(1, 0);
+    const { clock } = rig.ports();
+    let redirects = 0;
+    const dial: ProxyNetwork["dial"] = (address, events) => {
+      if (address === "b:1") clock.soon(() => events.opened(true));
+      const send = ({ id, unreachable }) => {
+        if (unreachable !== "a:1") redirects += 1;
+        clock.soon(() => events.answered(id, unreachable === "a:1" ? { dlsn: firstDlsn } : { owner: "a:1" }));
+      };
+      return { send, ping: (onResponse) => clock.soon(onResponse), close: () => undefined };
+    };
+    const client = new ProxyClient({ clock, random: { draw: () => 0 } }, { dial });
+    client.setProxies(["b:1"]);
+    const timeOf = (stream: string): number => {
+      const startedAt = clock.monotonic();
+      rig.ask((done) => client.write(stream, bytes("one"), undefined, done));
+      return clock.monotonic() - startedAt;
+    };
+    expect(timeOf("s")).to.be.at.least(3 * second);
+    for (let n = 0; n < 10; n++) {
+      rig.pass(second);
+      expect(timeOf(`s${n}`)).to.be.below(0.6 * second);
+    }
+    expect(redirects).to.be.at.least(11);
+  });
+
   it("writes every record once and in order while proxies stop and start", () => {
     const rig = new StreamRig();
     for (const name of ["s", "t"]) rig.run(rig.ports().store.create(name));
