@@ -97,3 +97,13 @@ export function* openLedger(
 ): Task<LedgerReader> {
   return yield* wait<LedgerReader>((done) => ledgers.open(ledgerId, { password, recover, isBrief }, done));
 }
+
+/** Appends wait for these reads, so they do not wait for a slow bookie. */
+export function* openForTakeover(
+  { ledgers }: StreamPorts,
+  ledgerId: bigint,
+  { recover }: { readonly recover: boolean },
+): Task<LedgerReader> {
+  const options = { password, recover, isBrief: true, isUrgent: true };
+  return yield* wait<LedgerReader>((done) => ledgers.open(ledgerId, options, done));
+}

@@ -9,7 +9,7 @@ import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
 import { decodeRecords, type StreamRecord } from "./record.ts";
 import type { Segment } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
-import { openLedger, type StreamPorts } from "./stream-ports.ts";
+import { openForTakeover, type StreamPorts } from "./stream-ports.ts";
 import { removeSegment } from "./stream-removal.ts";
 import type { StreamCounters, StreamSegments } from "./stream-store.ts";
 
@@ -35,7 +35,7 @@ interface LastRecord {
 function* lastRecordOf(ports: StreamPorts, { ledgerId }: Segment): Task<LastRecord | undefined> {
   let reader: LedgerReader;
   try {
-    reader = yield* openLedger(ports, ledgerId, true);
+    reader = yield* openForTakeover(ports, ledgerId, { recover: true });
   } catch (fault) {
     // An earlier takeover found the segment empty and deleted its ledger, but did not finish.
     if (fault instanceof LedgerFault && fault.code === "no-such-ledger") return undefined;

@@ -10,7 +10,7 @@ import { otherOwnerOf } from "./next-ledger.ts";
 import { decodeRecords } from "./record.ts";
 import type { Segment } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
-import { openLedger, type StreamPorts } from "./stream-ports.ts";
+import { openForTakeover, type StreamPorts } from "./stream-ports.ts";
 import { WriterTable } from "./writer-table.ts";
 
 /** At about 35 bytes each, a full checkpoint takes 280 KiB. */
@@ -54,7 +54,7 @@ function* readTrailers(
   let reader: LedgerReader | undefined;
   try {
     if ((yield* otherOwnerOf(ports, stream, ledgerId)) !== undefined) return [];
-    reader = yield* openLedger(ports, ledgerId, false, true);
+    reader = yield* openForTakeover(ports, ledgerId, { recover: false });
     // The ledger's metadata may be on other servers than the stream's, and stale.
     if (!reader.isClosed) return [];
     return yield* readFromCheckpoint(ports, reader);

@@ -15,7 +15,12 @@ import { Bookies, type LedgerPorts } from "./bookies.ts";
 import { type ClientContext, isClosed, type LedgerKeys, ledgerFaultOf, writeFaultOf } from "./context.ts";
 import { LedgerReader } from "./ledger-reader.ts";
 import { LedgerWriter } from "./ledger-writer.ts";
-import { defaultLedgerClientLimits, type LedgerClientLimits, writeQuorumMax } from "./limits.ts";
+import {
+  defaultLedgerClientLimits,
+  type LedgerClientLimits,
+  urgentReadDelay,
+  writeQuorumMax,
+} from "./limits.ts";
 import { arrangeEnsemble } from "./placement.ts";
 import { recoverLedger } from "./recovery.ts";
 
@@ -49,6 +54,8 @@ export interface OpenLedger {
   readonly recover: boolean;
   /** See `ReaderOptions`. */
   readonly isBrief?: boolean;
+  /** Writers wait for this reader's few reads, so it asks another bookie after `urgentReadDelay`. */
+  readonly isUrgent?: boolean;
 }
 
 export interface LedgersOptions {
@@ -208,9 +215,12 @@ export class Ledgers {
 
   private *openLedger(
     ledgerId: bigint,
-    { password, recover, isBrief = false }: OpenLedger,
+    { password, recover, isBrief = false, isUrgent = false }: OpenLedger,
   ): Task<LedgerReader> {
-    const context = yield* this.begin();
+    const shared = yield* this.begin();
+    const context = isUrgent
+      ? { ...shared, limits: { ...this.limits, speculativeReadDelay: urgentReadDelay } }
+      : shared;
     let current: VersionedMetadata;
     try {
       current = yield* context.store.read(ledgerId);

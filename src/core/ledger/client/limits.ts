@@ -46,6 +46,9 @@ export const defaultLedgerClientLimits: LedgerClientLimits = {
  */
 export const portableRequestBytes: number = 4 * mebibyte;
 
+/** Replaces `speculativeReadDelay` where a wait costs more than a second copy of the entry. */
+export const urgentReadDelay: Micros = 50 * millisecond;
+
 /** Buffers for entries in flight are allocated in blocks of this size. */
 export const entrySpaceBytes: number = 64 * kibibyte;
 
