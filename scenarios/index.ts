@@ -47,6 +47,7 @@ import { streamFailover } from "./stream-failover.ts";
 import { streamOperations } from "./stream-operations.ts";
 import { streamOutage } from "./stream-outage.ts";
 import { streamPartition } from "./stream-partition.ts";
+import { streamPause } from "./stream-pause.ts";
 import { streamResend } from "./stream-resend.ts";
 import { streamRetention } from "./stream-retention.ts";
 import { streamTakeover } from "./stream-takeover.ts";
@@ -105,6 +106,7 @@ export const scenarios: readonly Scenario[] = [
   streamFailover,
   streamOutage,
   streamTakeover,
+  streamPause,
   streamResend,
   streamRetention,
   streamBackup,

@@ -1,14 +1,14 @@
 import type { Task } from "../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { defaultProxyClientLimits } from "../../core/stream/proxy-client.ts";
+import type { StreamConfig } from "../../core/stream/stream-ports.ts";
 import { gracefulStop } from "../nemesis/fault-controls.ts";
-import type { CreateService, ServiceWorld } from "../service.ts";
-import { StreamProcess, type StreamRun } from "./stream-process.ts";
+import type { CreateService, ServiceWorld, SimService } from "../service.ts";
+import { StreamProcess, type StreamRun, type Target } from "./stream-process.ts";
 import { drawSettings } from "./stream-settings.ts";
 import { StreamWriterClient } from "./stream-writers.ts";
 import { Streams } from "./streams.ts";
 
-const streamNames = ["orders", "clicks", "jobs"];
 /** The longest wait for an acknowledgement. A client that is cut off may have to try all proxies. */
 const bounds = { stop: second, kill: 2 * second, silence: 5 * second, cutOff: 10 * second };
 /** A stream is taken from a healthy owner at most this often. */
@@ -16,15 +16,34 @@ const moveInterval: Micros = 18 * second;
 /** Servers are still starting before this. */
 const readyAt: Micros = 2 * second;
 
+interface Load {
+  readonly streamNames: readonly string[];
+  readonly concurrentStreamsMax: number;
+  readonly config?: Partial<StreamConfig>;
+  /** The bound before any fault. */
+  readonly bound: Micros;
+  /** The streams that a client writes to next. */
+  next(process: StreamProcess, targets: readonly Target[]): readonly Target[];
+  readonly pauseMax: Micros;
+}
+
 /** Derives from the worst fault so far how long each client may wait. The scenario's faults do not overlap. */
 class WaitBounds {
   private readonly world: ServiceWorld;
-  private bound = bounds.stop;
+  private bound: Micros;
+  /** Each of these sets of bookies suffices for every stream. */
+  private readonly quorums: readonly (readonly string[])[];
   /** When each machine was first and last cut off from another. */
   private readonly cuts = new Map<string, { readonly first: Micros; readonly last: Micros }>();
 
-  constructor(world: ServiceWorld) {
+  constructor({ world, settings: { config } }: StreamRun, bound: Micros) {
     this.world = world;
+    this.bound = bound;
+    const bookies = (world.machines["bookie"] ?? []).map(({ node }) => node);
+    this.quorums =
+      config.writeQuorumSize > config.ackQuorumSize
+        ? bookies.map((spare) => bookies.filter((bookie) => bookie !== spare))
+        : [bookies];
     world.world.trace.add({
       kinds: ["fault"],
       onEvent: (event) => {
@@ -44,9 +63,8 @@ class WaitBounds {
 
   /** When a record that the client wrote at `since` must be acknowledged. */
   deadline(client: string, since: Micros): Micros {
-    const { world } = this;
-    const bookies = (world.machines["bookie"] ?? []).map(({ node }) => node);
-    const from = Math.max(since, readyAt, world.undisturbedSince(bookies));
+    const quorumSince = Math.min(...this.quorums.map((bookies) => this.world.undisturbedSince(bookies)));
+    const from = Math.max(since, readyAt, quorumSince);
     const cut = this.cuts.get(client);
     if (cut === undefined) return from + this.bound;
     // A client that keeps losing its proxies must wait, or ownership would flap.
@@ -73,18 +91,25 @@ function watchMoves({ world, models }: StreamRun): (stream: string, owner: strin
 }
 
 /** Clients with the production timeouts write steadily. Each record must be acknowledged within its bound. */
-export const streamTakeovers: CreateService = (world) => {
+function takeovers(world: ServiceWorld, load: Load): SimService {
+  const { streamNames, concurrentStreamsMax } = load;
   const drawn = drawSettings(world);
   const { run, roles } = new Streams(world, false, {
     ...drawn,
-    config: { ...drawn.config, writerRunsMax: 8_192, pendingBytesMax: 2_000, segmentBytesMax: 8_000 },
+    config: {
+      ...drawn.config,
+      writerRunsMax: 8_192,
+      pendingBytesMax: 2_000,
+      segmentBytesMax: 8_000,
+      ...load.config,
+    },
     client: defaultProxyClientLimits,
-    proxy: { idleTimeout: undefined, concurrentStreamsMax: 16 },
+    proxy: { idleTimeout: undefined, concurrentStreamsMax },
   });
   run.cluster.heal();
   run.cluster.sessionTimeout = 10 * second;
   run.onDeposed = watchMoves(run);
-  const waitBounds = new WaitBounds(world);
+  const waitBounds = new WaitBounds(run, load.bound);
   const targets = streamNames.map((name) => ({ plan: { name, weight: 1 }, model: run.models.add(name) }));
   const clients: StreamWriterClient[] = [];
 
@@ -92,15 +117,17 @@ export const streamTakeovers: CreateService = (world) => {
     for (const name of streamNames) yield* process.store.create(name);
     const client = new StreamWriterClient(process, process.name, { withdraws: false });
     clients.push(client);
-    while (!run.isFinished) {
-      const [target, since] = [process.pick(targets), world.now()];
-      const check = (result: string, text: string): void => {
+    const write = (target: Target): void => {
+      const since = world.now();
+      client.write(target, (result, text) => {
         if (result === "ok" && world.now() <= waitBounds.deadline(process.host.process.id, since)) return;
         const what = `a record of ${process.name} ends with ${result} after ${world.now() - since} microseconds`;
         target.model.fail("stream-rides-through", what, undefined, text);
-      };
-      for (let left = process.pick([1, 1, 3]); left > 0; left--) client.write(target, check);
-      yield* process.sleep(process.draw(150 * millisecond));
+      });
+    };
+    while (!run.isFinished) {
+      for (const target of load.next(process, targets)) write(target);
+      yield* process.sleep(process.draw(load.pauseMax));
     }
   }
 
@@ -129,4 +156,27 @@ export const streamTakeovers: CreateService = (world) => {
     },
     waitingFor: () => clients.map(({ waitingFor }) => waitingFor).find((what) => what !== undefined),
   };
-};
+}
+
+export const streamTakeovers: CreateService = (world) =>
+  takeovers(world, {
+    streamNames: ["orders", "clicks", "jobs"],
+    concurrentStreamsMax: 16,
+    bound: bounds.stop,
+    next: (process, targets) => {
+      const target = process.pick(targets);
+      return Array.from({ length: process.pick([1, 1, 3]) }, () => target);
+    },
+    pauseMax: 150 * millisecond,
+  });
+
+/** So many streams for each slot of a proxy that opening all takes over a second, as hundreds do in production. */
+export const massTakeovers: CreateService = (world) =>
+  takeovers(world, {
+    streamNames: Array.from({ length: 36 }, (_, n) => `s${n}`),
+    concurrentStreamsMax: 4,
+    config: { writeQuorumSize: 3, segmentSpan: 3_600 * second },
+    bound: bounds.silence,
+    next: (process, targets) => targets.filter(() => process.draw(3) === 0),
+    pauseMax: 400 * millisecond,
+  });
