@@ -246,7 +246,13 @@ export class IndexStore implements DerivedFiles {
     });
     this.isFailing = false;
     this.tasks?.record("index-write", undefined);
-    if (isWanted()) this.replace(inputs, written);
+    // An input may expire while the file is synced and renamed. The file still replaces the others.
+    const remaining = this.sealed.filter(({ from, to }) => to >= span.from && from <= span.to);
+    const isCurrent =
+      remaining.length > 0 &&
+      remaining.every((run) => inputs.includes(run)) &&
+      inputs.every((run) => remaining.includes(run) || run.to < this.expired);
+    if (isCurrent) this.replace(remaining, written);
     else if (this.closed === undefined) this.remove(written);
     else written.retire(this.begin());
   }

@@ -158,7 +158,7 @@ describe("the message index", () => {
     );
   });
 
-  it("completes a flush although one of its runs expires meanwhile", () => {
+  it("completes a flush, and keeps its file, although one of its runs expires meanwhile", () => {
     const rig = new Rig();
     const { index } = rig.state;
     const expired = rig.send("t", 0);
@@ -168,7 +168,8 @@ describe("the message index", () => {
       index.flush(kept, done);
       index.expire(expired + 1);
     });
-    expect(index.files.map(({ from, to }) => [from, to])).to.deep.equal([[kept, kept]]);
+    expect(index.files.map(({ from, to }) => [from, to])).to.deep.equal([[0, kept]]);
+    expect(rig.withKey("t", "k")).to.include(kept);
   });
 
   it("keeps a logarithmic number of files, and a snapshot of constant size", () => {
