@@ -34,9 +34,9 @@ export const growAndMoveLog: Scenario = {
   createService: relocatedLog,
 };
 
-export const growAndMoveBrokers: Scenario = {
+export const brokerRelocation: Scenario = {
   ...growAndMove,
-  name: "grow-and-move-brokers",
+  name: "broker-relocation",
   summary: "a broker group grows, moves and is replaced",
   roles: { broker: 1, spare: 5, names: 1 },
   rolesMin: { broker: 1, spare: 2 },

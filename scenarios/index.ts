@@ -12,7 +12,7 @@ import { corruptSnapshot } from "./corrupt-snapshot.ts";
 import { diskError } from "./disk-error.ts";
 import { diskFull } from "./disk-full.ts";
 import { failover } from "./failover.ts";
-import { growAndMove, growAndMoveBrokers, growAndMoveLog } from "./grow-and-move.ts";
+import { brokerRelocation, growAndMove, growAndMoveLog } from "./grow-and-move.ts";
 import { idle } from "./idle.ts";
 import { killLeader } from "./kill-leader.ts";
 import { latency } from "./latency.ts";
@@ -84,7 +84,7 @@ export const scenarios: readonly Scenario[] = [
   metadataObservers,
   growAndMove,
   growAndMoveLog,
-  growAndMoveBrokers,
+  brokerRelocation,
   ledger,
   brokerFailover,
   brokerPartition,

@@ -30,7 +30,7 @@ function pauses(world: FaultControls): void {
 /** A takeover repeats no wait for each stream, and does not wait for a bookie that its quorums do not need. */
 export const streamPause: Scenario = {
   name: "stream-pause",
-  summary: "a proxy with many busy streams pauses, and appends succeed within 5 s",
+  summary: "a proxy with many busy streams pauses; appends wait briefly",
   nodes: [],
   roles: { bookie: 3, proxy: [2, 2, 3], writer: 2 },
   clientRoles: ["writer"],
