@@ -1,6 +1,4 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
-import { relocatedBrokers } from "#sim/relocation/brokers";
-import { relocatedLog } from "#sim/relocation/log-nodes";
 import { relocatedEnsemble } from "#sim/relocation/metadata-servers";
 import type { Scenario } from "#sim/scenario";
 import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
@@ -26,27 +24,3 @@ export const growAndMove: Scenario = serviceScenario({
     partition: { min: 5 * second, max: 16 * second, last: { min: 500 * millisecond, max: 4 * second } },
   },
 });
-
-export const growAndMoveLog: Scenario = {
-  ...growAndMove,
-  name: "grow-and-move-log",
-  summary: "a log grows, moves and is replaced",
-  createService: relocatedLog,
-};
-
-export const brokerRelocation: Scenario = {
-  ...growAndMove,
-  name: "broker-relocation",
-  summary: "a broker group grows, moves and is replaced",
-  roles: { broker: 1, spare: 5, names: 1 },
-  rolesMin: { broker: 1, spare: 2 },
-  // A follower registers under the number in its id.
-  machineNames: { spare: ["broker1", "broker2", "broker3", "broker4", "broker5"] },
-  createService: relocatedBrokers,
-  faults: {
-    ...growAndMove.faults,
-    "load.clients": 1,
-    "log.keepBytes": { oneIn: 2, low: 64 * kibibyte, high: 512 * kibibyte },
-    "log.checkpointBytes": { oneIn: 2, low: 32 * kibibyte, high: 256 * kibibyte },
-  },
-};
