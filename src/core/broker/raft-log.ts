@@ -15,6 +15,7 @@ export interface BrokerGroup {
   readonly cluster: string;
   readonly leader: NodeId | "";
   readonly term: number;
+  readonly nodes: readonly { readonly node: NodeId }[];
   /** Whether the log is left with the space that it has preallocated. */
   readonly isDiskFull: boolean;
   /** Confirms the commit index with a majority, and waits until it is applied. It writes nothing. */

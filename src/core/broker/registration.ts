@@ -26,6 +26,16 @@ export interface BrokerIdentity {
 /** Our own header field of a registration, which Apache's name servers ignore. */
 export const nodeField = "quorumlogNode";
 
+/**
+ * The broker id of a member that is not the leader. As in Apache's DLedger mode, `n2` has the id 3. If that would give
+ * two members the same id, so that each replaced the other in the routes, they are numbered by name instead.
+ */
+export function followerId(self: string, members: readonly { readonly node: string }[]): number {
+  const numberOf = (node: string): number => Number(/\d+$/.exec(node)?.[0] ?? 0);
+  const names = [...new Set([self, ...members.map(({ node }) => node)])].sort();
+  return 1 + (new Set(names.map(numberOf)).size === names.length ? numberOf(self) : names.indexOf(self));
+}
+
 const repeatTime: Micros = 3 * second;
 /**
  * A name server that does not respond within this time is considered down, even if the connection is open.

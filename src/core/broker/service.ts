@@ -14,7 +14,7 @@ import { defaultOperationSettings, type OperationSettings } from "./operation-se
 import { defaultTopic, permissions } from "./protocol/codes.ts";
 import { type Fields, remotingProtocol } from "./protocol/remoting.ts";
 import type { BrokerGroup, LegacyLog } from "./raft-log.ts";
-import { Registration } from "./registration.ts";
+import { followerId, Registration } from "./registration.ts";
 import { BrokerState } from "./state/broker-state.ts";
 import type { Topic } from "./state/entries.ts";
 
@@ -99,7 +99,6 @@ export class BrokerService {
         if (error !== undefined) return done(error);
         this.storeHost.ip = this.listener?.ip?.() ?? this.storeHost.ip;
         this.broker.start();
-        const number = Number(/\d+$/.exec(self)?.[0] ?? 0);
         this.registrations = nameServices.map(
           (service) =>
             new Registration({ clock, network: wires }, service, () =>
@@ -110,7 +109,7 @@ export class BrokerService {
                     name,
                     address,
                     node: self,
-                    id: this.broker.isLeaderReady ? 0 : number + 1,
+                    id: this.broker.isLeaderReady ? 0 : followerId(self, this.options.group()?.nodes ?? []),
                     term: this.broker.term,
                     groupId: this.options.group()?.cluster,
                     topics: this.routedTopics(),

@@ -127,6 +127,9 @@ export class LogTap {
       get cluster() {
         return group.cluster;
       },
+      get nodes() {
+        return group.nodes;
+      },
       get leader() {
         return group.leader;
       },
