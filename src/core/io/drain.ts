@@ -22,17 +22,36 @@ const pollInterval: Micros = 5 * millisecond;
  * Prepares a server to be closed. Every step has a time limit.
  * @param lingerMax for how long from now the server may stay because it is needed.
  */
-export function drain(clock: Clock, server: Drainable, lingerMax: Micros, done: () => void): void {
-  runSteps(drainSteps(clock, server, clock.monotonic() + lingerMax), done);
+export function drain(
+  clock: Clock,
+  server: Drainable,
+  lingerMax: Micros,
+  done: () => void,
+  report: (progress: DrainProgress) => void = () => undefined,
+): void {
+  runSteps(drainSteps(clock, server, clock.monotonic() + lingerMax, report), done);
 }
 
-function* drainSteps(clock: Clock, server: Drainable, lingerUntil: Micros): Task<void> {
+/** The server stays because clients still need it, or stops although they do. */
+export type DrainProgress = "lingering" | "expired";
+
+function* drainSteps(
+  clock: Clock,
+  server: Drainable,
+  lingerUntil: Micros,
+  report: (progress: DrainProgress) => void,
+): Task<void> {
   let isHandingOver = server.handOver !== undefined;
   server.handOver?.(() => {
     isHandingOver = false;
   });
   yield* waitWhile(clock, handOverTimeMax, () => isHandingOver);
-  yield* waitWhile(clock, lingerUntil - clock.monotonic(), () => server.isNeeded?.() === true);
+  const isNeeded = (): boolean => server.isNeeded?.() === true;
+  if (isNeeded()) {
+    report("lingering");
+    yield* waitWhile(clock, lingerUntil - clock.monotonic(), isNeeded);
+    if (isNeeded()) report("expired");
+  }
   server.stopAccepting?.();
   yield* waitWhile(clock, finishTimeMax, () => server.isBusy?.() === true);
 }

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import type { Logger } from "pino";
 import { second } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
-import { type Drainable, drain } from "../../core/io/drain.ts";
+import { type Drainable, type DrainProgress, drain } from "../../core/io/drain.ts";
 import { TaskHealth } from "../../core/io/task-health.ts";
 import { isLoopback, originOf } from "../base/address.ts";
 import { sourceOf } from "../base/watched-files.ts";
@@ -158,7 +158,20 @@ export class Monitor {
   drain(clock: Clock, server: Drainable, drainSeconds = 0): Promise<void> {
     this.isStopping = true;
     this.wait.cancel();
-    return new Promise((resolve) => clock.soon(() => drain(clock, server, drainSeconds * second, resolve)));
+    const { logger } = this.options;
+    const report = (progress: DrainProgress): void => {
+      if (progress === "lingering")
+        logger.info(
+          `draining: clients still send here, so serving them for up to ${drainSeconds} s; a second signal exits immediately`,
+        );
+      else
+        logger.warn(
+          `stopping after drainSeconds=${drainSeconds} although clients still send here; their sends may fail until they refresh their route`,
+        );
+    };
+    return new Promise((resolve) =>
+      clock.soon(() => drain(clock, server, drainSeconds * second, resolve, report)),
+    );
   }
 
   close(): void {

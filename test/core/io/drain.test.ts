@@ -26,6 +26,24 @@ describe("draining a server", () => {
     expect(timeline(steps, 35)).to.deep.equal([2, 2.5]);
   });
 
+  it("reports that it lingers, and whether clients outlast that", () => {
+    const reports = (neededSeconds: number) => {
+      const clock = new FakeClock(0);
+      const [until, reported] = [clock.monotonic() + neededSeconds * second, []];
+      const server = { isNeeded: () => clock.monotonic() < until };
+      drain(
+        clock,
+        server,
+        5 * second,
+        () => undefined,
+        (progress) => reported.push(progress),
+      );
+      clock.pass(60 * second);
+      return reported;
+    };
+    expect([0, 2, 9].map(reports)).to.deep.equal([[], ["lingering"], ["lingering", "expired"]]);
+  });
+
   it("limits every step, and counts the hand-over as lingering", () => {
     const stuck = () => ({ handOver() {}, isNeeded: () => true, isBusy: () => true });
     expect([timeline(stuck, 0), timeline(stuck, 8)]).to.deep.equal([
