@@ -245,8 +245,9 @@ export class ProxyServer {
     this.metrics.count(outcome, bytes);
     if (this.isStopping || !("fault" in outcome) || !isRejected(outcome)) return;
     const { message } = outcome.fault;
-    if (this.rateLimiter.admit(message, sameFaultMs) !== undefined)
-      this.logger.warn(`cannot accept records: ${message}`);
+    // One cause usually affects many streams.
+    const more = this.rateLimiter.admit(message.replace(/^stream .*?: /, ""), sameFaultMs);
+    if (more !== undefined) this.logger.warn(more === 0 ? {} : { more }, `cannot accept records: ${message}`);
   }
 
   private announce(): Promise<void> {
