@@ -91,7 +91,8 @@ export class Bookies {
   inReadOrder(bookies: readonly BookieId[]): readonly BookieId[] {
     if (this.slowAt.size === 0) return bookies;
     const since = this.ports.clock.monotonic() - this.limits.suspicionTime;
-    const slowAt = (bookie: BookieId): Micros => Math.max(since, this.slowAt.get(bookie) ?? since);
+    for (const [bookie, at] of this.slowAt) if (at <= since) this.slowAt.delete(bookie);
+    const slowAt = (bookie: BookieId): Micros => this.slowAt.get(bookie) ?? since;
     return bookies.toSorted((a, b) => slowAt(a) - slowAt(b));
   }
 
