@@ -3,7 +3,7 @@ import { millisecond, second } from "#core/base/units";
 import type { FaultControls } from "#sim/nemesis/fault-controls";
 import type { Scenario } from "#sim/scenario";
 import { massTakeovers } from "#sim/stream/takeovers";
-import { noWorkload } from "#sim/workload/loads";
+import { streamTakeover } from "./stream-takeover.ts";
 
 /** Pauses the proxies in turn, so that the later ones have contested locks. A bookie often pauses with them. */
 function pauses(world: FaultControls): void {
@@ -29,20 +29,11 @@ function pauses(world: FaultControls): void {
 
 /** A takeover repeats no wait for each stream, and does not wait for a bookie that its quorums do not need. */
 export const streamPause: Scenario = {
+  ...streamTakeover,
   name: "stream-pause",
   summary: "a proxy with many busy streams pauses; appends wait briefly",
-  nodes: [],
   roles: { bookie: 3, proxy: [2, 2, 3], writer: 2 },
-  clientRoles: ["writer"],
   createService: massTakeovers,
   duration: 24 * second,
-  // A recoverable run loses messages around its last appends.
-  budget: "unrestricted",
-  workload: noWorkload,
-  faults: {
-    "network.latencyMax": [200, 2 * millisecond],
-    "disk.syncMax": [1 * millisecond, 5 * millisecond],
-    "clock.driftMax": [0, 10_000],
-  },
   nemesis: pauses,
 };
