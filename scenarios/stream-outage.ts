@@ -43,6 +43,8 @@ export const streamOutage: Scenario = bookieScenario({
     interruptHandOver: { first: 14 * second, min: 4 * second, max: 10 * second },
     metadataOutage: { first: 14 * second, min: 4 * second, max: 10 * second },
     interleave: { first: 14 * second, about: 1 * second },
+    race: { first: 14 * second, about: 1 * second },
+    stepError: { first: 14 * second, about: 2 * second },
     laneLag: { min: 10 * second, max: 40 * second },
   },
   nemesis: bookieOutage,

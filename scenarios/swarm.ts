@@ -144,5 +144,6 @@ export const swarm: Scenario = {
     reuseAddresses: sometimes(20),
     secondFault: sometimes(10),
     corruptSnapshots: sometimes(6),
+    stepError: sometimes(6),
   },
 };

@@ -35,7 +35,7 @@ export function bookieScenario({ roles, rolesMin, ...specifics }: Specifics): Sc
     ...specifics,
     roles: { ...roles, metadata: roles?.["metadata"] ?? [0, 0, 3] },
     rolesMin: { ...rolesMin, metadata: 0 },
-    disturbances: { metadataOutage: sometimes(2), ...specifics.disturbances },
+    disturbances: { metadataOutage: sometimes(2), race: sometimes(0.3), ...specifics.disturbances },
   });
 }
 
@@ -55,6 +55,7 @@ const commonFaults: NemesisPlan = {
   snapshotCrash: sometimes(12),
   diskError: sometimes(30),
   corruptSnapshots: sometimes(12),
+  stepError: sometimes(2),
 };
 
 /** Mild network, disk and clock faults. */

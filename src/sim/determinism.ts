@@ -80,6 +80,7 @@ const traceKinds = [
     "match",
     "commit",
     "apply",
+    "read-arrived",
     "read",
   ],
   ...["session", "duplicate", "refuse", "transfer", "damage", "standing", "disk", "peer", "client", "fault"],

@@ -50,8 +50,8 @@ describe("the scenarios", () => {
     expect(lostDisk?.disturbances).to.have.property("duplicateProcess");
     // Only services have hand-overs and metadata clients.
     const streams = swarm.services?.find(({ name }) => name === "stream-failover");
-    expect(streams?.disturbances).to.include.keys("interruptHandOver", "metadataOutage");
-    const elsewhere = ["duplicateProcess", "interruptHandOver", "metadataOutage"];
+    expect(streams?.disturbances).to.include.keys("interruptHandOver", "metadataOutage", "race");
+    const elsewhere = ["duplicateProcess", "interruptHandOver", "metadataOutage", "race"];
     expect([...Object.keys(swarm.disturbances ?? {}), ...elsewhere]).to.have.members(faultNames);
     for (const { name, faults } of scenarios.filter(({ nodes }) => nodes.length > 0))
       expect(Object.keys(swarm.faults), name).to.include.members(Object.keys(faults));

@@ -278,6 +278,11 @@ export class Broker {
     return this.isServing && this.leaderWork.carrier.isHolding;
   }
 
+  /** As `LeaderWork.nextDue`. */
+  get nextDue(): number | undefined {
+    return this.leaderWork.nextDue;
+  }
+
   /** Messages per second, in the format that RocketMQ's tools expect. */
   get rates(): { readonly taken: string; readonly deliveryRate: string } {
     return { taken: this.sends.rate.text, deliveryRate: this.statistics.deliveryRate.text };

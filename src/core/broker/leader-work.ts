@@ -63,6 +63,11 @@ export class LeaderWork {
     this.context.tasks?.forget(this.task);
   }
 
+  /** Between rounds: the time before which the leader looks for no delayed message. */
+  get nextDue(): number | undefined {
+    return this.task.isRunning ? undefined : this.delayed.nextDue;
+  }
+
   private poll(): void {
     const { clock, state } = this.context;
     this.timer?.cancel();

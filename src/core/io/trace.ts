@@ -153,9 +153,17 @@ export interface ApplyEvent extends At {
   readonly entries: readonly Entry[];
 }
 
+/** A client's linearizable read has reached the node. */
+export interface ReadArrivedEvent extends At {
+  readonly kind: "read-arrived";
+  /** Identifies it within the process and the group. */
+  readonly request: number;
+}
+
 /** A linearizable read was confirmed at `index`. */
 export interface ReadEvent extends At {
   readonly kind: "read";
+  readonly request?: number;
   readonly term: number;
   readonly index: number;
 }
@@ -311,6 +319,7 @@ export type TraceEvent =
   | MatchEvent
   | CommitEvent
   | ApplyEvent
+  | ReadArrivedEvent
   | ReadEvent
   | ReadsAbortedEvent
   | SessionEvent

@@ -13,6 +13,7 @@ const forwardIdSpacing = 2 ** 20;
 /** Linearizable reads without a log entry. Source: Raft §8; dissertation §6.4. */
 
 export function read(s: RaftState, request: number): void {
+  if (s.trace.detailed) s.trace.emit({ kind: "read-arrived", node: s.self, group: s.group, request });
   if (pendingReads(s) >= s.config.pendingReadsMax) reject(s, "", request, "pending-full");
   else if (s.role === "leader") admit(s, "", request);
   else if (s.leader === "") reject(s, "", request, "unavailable");
@@ -100,7 +101,8 @@ function respond(s: RaftState, from: NodeId | "", request: number, index: number
 
 function ready(s: RaftState, request: number, index: number): void {
   s.out.push({ type: "read-ready", request, index });
-  if (s.trace.detailed) s.trace.emit({ kind: "read", node: s.self, group: s.group, term: s.term, index });
+  if (s.trace.detailed)
+    s.trace.emit({ kind: "read", node: s.self, group: s.group, term: s.term, index, request });
 }
 
 /** Forwards all waiting reads to the leader in one request. */

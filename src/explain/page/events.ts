@@ -27,6 +27,7 @@ const routineKinds: ReadonlySet<TraceKind> = new Set([
   "match",
   "commit",
   "apply",
+  "read-arrived",
   "read",
   "session",
   "duplicate",

@@ -54,6 +54,8 @@ function rareText(event: TraceEvent): string {
       return event.intake === "open"
         ? `${event.node} accepts appends`
         : `${event.node} rejects appends: it is ${event.intake}`;
+    case "read-arrived":
+      return `${event.node} receives a read from a client`;
     case "read":
       return `${event.node} confirms a read at entry ${event.index}`;
     case "reads-aborted":

@@ -364,6 +364,14 @@ export const properties: { readonly [checker: string]: Property } = {
     sentence: "A read delivers exactly the stored records from where it was asked to start.",
   },
   "segments-are-right": { subject: "service", sentence: "A segment's metadata matches its records." },
+  "segments-are-listed": {
+    subject: "service",
+    sentence: "A list of a stream's segments has each one that existed throughout the call.",
+  },
+  "writer-table-is-complete": {
+    subject: "service",
+    sentence: "A checkpoint of the writer table lists the last record of every client after its horizon.",
+  },
   "counts-are-right": {
     subject: "service",
     sentence: "Record counts and sequence ids match the stream's records.",

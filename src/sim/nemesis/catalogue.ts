@@ -62,6 +62,8 @@ export const faultDescriptions = {
   interleave: "a single disk operation or message is held while something else happens, or is interrupted",
   reelectLeader: "the leader is deposed during a step of its work, and then leads again",
   metadataOutage: "a process loses the metadata during one of its calls, for longer than its session",
+  race: "a step on a ledger or a stream is held while a competing operation runs, or starts and stalls",
+  stepError: "a disk operation at a rare call site fails",
 } as const;
 
 export type NemesisFault = keyof typeof faultDescriptions;
@@ -111,6 +113,8 @@ const appliesToAnyMachine: ReadonlySet<NemesisFault> = new Set([
   "reuseAddresses",
   "interleave",
   "metadataOutage",
+  "race",
+  "stepError",
   "idleClients",
 ] as const);
 

@@ -41,8 +41,11 @@ export interface FaultControls {
    * the event, so use `afterTurns` to crash the node.
    */
   watch(kinds: readonly TraceKind[], act: (event: TraceEvent) => void): void;
-  /** Calls `act` before every disk operation and message, until the faults end. That also releases held steps. */
-  watchSteps(act: StepWatcher): void;
+  /**
+   * Calls `act` before every disk operation and message, until the faults end. That also releases held steps.
+   * @returns a function that stops the calls sooner.
+   */
+  watchSteps(act: StepWatcher): () => void;
   /** Calls `act` before a node creates a file, until the faults end. */
   watchNewFiles(act: (node: NodeId, path: string) => void): void;
   /** Calls `act` whenever a node overwrites earlier data, until the faults end. */

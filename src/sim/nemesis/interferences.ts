@@ -22,6 +22,8 @@ export const interferenceNames = [
   "shut-down",
   "pause",
   "crash-peer",
+  "overlap",
+  "overlap-and-lose",
 ] as const;
 export type InterferenceName = (typeof interferenceNames)[number];
 
@@ -41,6 +43,7 @@ const quickRestartMax: Micros = 100 * millisecond;
 const waitMax: Micros = 1_500 * millisecond;
 const pollInterval: Micros = 2 * millisecond;
 const crashTurnsMax = 6;
+const writeResponses = /^await (create|set|remove|multi) /;
 
 const interferences: Readonly<Record<InterferenceName, Interference>> = {
   delay: (context) => holding(context, sleep(context.world, pickSpan(context))),
@@ -49,7 +52,9 @@ const interferences: Readonly<Record<InterferenceName, Interference>> = {
   /** Only in runs that have disk errors anyway: not every service is meant to survive them. */
   fail: ({ world, step: { medium } }, machine) => {
     if (medium === "message" || machine === undefined) return undefined;
-    const hasNemesis = world.settings["nemesis.diskError"] > 0 && world.nodes.includes(machine);
+    const hasNemesis =
+      world.settings["nemesis.stepError"] > 0 ||
+      (world.settings["nemesis.diskError"] > 0 && world.nodes.includes(machine));
     if (!hasNemesis && world.settings[errorKnobs[medium]] === 0) return undefined;
     return () => world.failDisk(machine, medium);
   },
@@ -65,6 +70,9 @@ const interferences: Readonly<Record<InterferenceName, Interference>> = {
   compete: (context) => competing(context, false),
   /** The retry then finds the competitor's result. */
   "compete-and-lose": (context) => (context.step.medium === "message" ? competing(context, true) : undefined),
+  overlap: (context) => overlapping(context, false),
+  "overlap-and-lose": (context) =>
+    context.step.medium === "message" ? overlapping(context, true) : undefined,
   "change-leader": (context) => changingLeader(context, false),
   "change-leader-and-back": (context) => changingLeader(context, true),
   crash: (context, machine) => machine && (() => crash(context, machine)),
@@ -107,6 +115,36 @@ function competing(context: Context, isLost: boolean): (() => void) | undefined 
     yield* until(context.world, () => isDone);
   }
   return compete && holding(context, meanwhile(), isLost);
+}
+
+/**
+ * Unlike `compete`, it stalls the other operation after one of its first metadata writes, so that the step meets the
+ * state in the middle of that operation. Any other process may be that writer.
+ */
+function overlapping(context: Context, isLost: boolean): (() => void) | undefined {
+  const { world, step, draw } = context;
+  const compete = world.competitor(step.objects);
+  function* meanwhile(): Task<void> {
+    let writesLeft = draw("writes", 0, 3) === 0 ? 2 : 1;
+    const unwatch = world.watchSteps((other) => {
+      const isWrite = other.process !== step.process && writeResponses.test(other.site.name);
+      if (!isWrite || !areRelated(step.objects, other.objects) || --writesLeft !== 0) return false;
+      holding({ ...context, step: other }, sleep(world, pickSpan(context)))();
+      return true;
+    });
+    compete?.(() => undefined);
+    yield* until(world, () => writesLeft <= 0);
+    unwatch();
+  }
+  return compete && holding(context, meanwhile(), isLost);
+}
+
+/** Whether they name the same znode, or a parent and its child. A step that names no znode is related to all. */
+function areRelated(objects: readonly string[], [written = ""]: readonly string[]): boolean {
+  const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/"));
+  return objects.some(
+    (path) => !path.startsWith("/") || [path, parentOf(path)].includes(written) || path === parentOf(written),
+  );
 }
 
 function changingLeader(context: Context, returns: boolean): (() => void) | undefined {

@@ -37,7 +37,8 @@ export function interleave(world: FaultControls, every: Every): void {
     kind: "interleave",
     // Holds cost the run less progress than crashes, and few steps have a competitor, so those get more turns.
     interferences: [
-      ...interferenceNames,
+      // The fault `race` has those.
+      ...interferenceNames.filter((name) => !name.startsWith("overlap")),
       "delay",
       "compete",
       "delay",
@@ -53,10 +54,16 @@ export function interleave(world: FaultControls, every: Every): void {
     isOncePerSite: true,
     waitingMax: 4,
     sitesOf: (n) => {
-      const countMax = countsMax[world.draw("interleave.rarity", n) % countsMax.length] ?? 1;
-      return ({ count, hash }) => count <= countMax && (hash + world.seed) % shares === 0;
+      const isRare = rareSites(world, "interleave", n);
+      return (site) => isRare(site) && (site.hash + world.seed) % shares === 0;
     },
   });
+}
+
+/** Accepts the sites that the run has seldom reached. How seldom varies by occurrence. */
+export function rareSites(world: FaultControls, kind: string, n: number): (site: CallSite) => boolean {
+  const countMax = countsMax[world.draw(`${kind}.rarity`, n) % countsMax.length] ?? 1;
+  return ({ count }) => count <= countMax;
 }
 
 /**

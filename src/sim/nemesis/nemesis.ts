@@ -148,8 +148,8 @@ export class Nemesis implements FaultControls {
     });
   }
 
-  watchSteps(act: StepWatcher): void {
-    if (!this.ended) this.world.steps.watch(act);
+  watchSteps(act: StepWatcher): () => void {
+    return this.ended ? () => undefined : this.world.steps.watch(act);
   }
 
   watchNewFiles(act: (node: NodeId, path: string) => void): void {

@@ -52,10 +52,12 @@ import {
   interruptDownload,
   interruptHandOver,
   metadataOutage,
+  race,
   reelectLeader,
   removalCrash,
   rollCrash,
   snapshotCrash,
+  stepError,
 } from "./step-faults.ts";
 import { wipe } from "./wipe.ts";
 
@@ -142,6 +144,8 @@ const starts: { readonly [name in NemesisFault]: Start<name> } = {
   interleave,
   reelectLeader,
   metadataOutage,
+  race,
+  stepError,
 };
 
 /** Picks the knobs `nemesis.NAME` of a run: the mean interval of each enabled fault, and 0 for the others. */

@@ -1,7 +1,7 @@
 // Faults that concentrate `interleave` on some call sites.
 import type { FaultControls } from "./fault-controls.ts";
-import type { Every } from "./helpers.ts";
-import { interfereWithSteps, type StepTarget } from "./interleave.ts";
+import { type Every, nodeNamed } from "./helpers.ts";
+import { interfereWithSteps, rareSites, type StepTarget } from "./interleave.ts";
 
 type StartFault = (world: FaultControls, every: Every) => void;
 
@@ -59,3 +59,34 @@ export const metadataOutage: StartFault = at(/./, 11, {
   waitingMax: 4,
   interferences: ["cut-off"],
 });
+
+/** `interleave` gives a step a competitor in about one run of fifty. */
+export const race: StartFault = (world, every) =>
+  at(/./, 2, {
+    kind: "race",
+    ignores: ({ objects }) => world.competitor(objects) === undefined,
+    isOncePerSite: true,
+    waitingMax: 4,
+    interferences: [
+      "overlap",
+      "overlap-and-lose",
+      "compete",
+      "overlap",
+      "overlap-and-lose",
+      "compete-and-lose",
+    ],
+  })(world, every);
+
+/** Errors at a fixed rate nearly always hit appends, and never the rare steps of background work. */
+export const stepError: StartFault = (world, every) =>
+  interfereWithSteps(world, every, {
+    kind: "step-error",
+    sitesOf: (n) => rareSites(world, "step-error", n),
+    ignores: ({ medium, process }) => {
+      const machine = nodeNamed(world, process);
+      return medium === "message" || machine === undefined || !world.hasStarted(machine);
+    },
+    isOncePerSite: true,
+    waitingMax: 4,
+    interferences: ["fail"],
+  });

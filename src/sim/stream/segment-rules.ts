@@ -12,7 +12,7 @@ export function startSegment(model: StreamModel, node: SegmentNode): ModelSegmen
   if (previous !== undefined && previous.summary === undefined)
     model.fail("one-owner-acknowledges", "it starts before its predecessor is completed", sequence);
   if (model.isEnded) model.fail("end-is-final", "it starts after the end of the stream", sequence);
-  const segment = { node, first: model.records.length, entries: [], isClosed: false };
+  const segment = { node, first: model.records.length, entries: [], stamps: [], isClosed: false };
   model.segments.push(segment);
   model.segmentsStarted += 1;
   return segment;

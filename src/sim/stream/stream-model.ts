@@ -1,4 +1,5 @@
 import type { Dlsn } from "../../core/stream/dlsn.ts";
+import type { Stamp } from "../../core/stream/entry-trailer.ts";
 import type { Report } from "../checker/checker.ts";
 import type { SegmentNode, Slot } from "./stream-formats.ts";
 
@@ -22,6 +23,8 @@ export interface ModelSegment {
   /** The index of its first record. */
   readonly first: number;
   readonly entries: (readonly Slot[])[];
+  /** By entry. Those of other writers than ours have none. */
+  readonly stamps: (readonly Stamp[] | undefined)[];
   /** Whether its ledger is closed. */
   isClosed: boolean;
 }
@@ -40,6 +43,7 @@ interface Submission {
  */
 export class StreamModel {
   readonly name: string;
+  readonly isFirstOfItsName: boolean;
   /** The records at the end may still be dropped by a recovery. */
   readonly records: ModelRecord[] = [];
   readonly segments: ModelSegment[] = [];
@@ -67,6 +71,7 @@ export class StreamModel {
   constructor(name: string, report: Report, predecessor?: StreamModel) {
     this.submissions = predecessor?.submissions ?? new Map();
     this.name = name;
+    this.isFirstOfItsName = predecessor === undefined;
     this.report = report;
   }
 

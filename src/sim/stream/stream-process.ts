@@ -6,17 +6,21 @@ import type { Metadata } from "../../core/io/metadata.ts";
 import type { LedgerWriter } from "../../core/ledger/client/ledger-writer.ts";
 import type { Ledgers } from "../../core/ledger/client/ledgers.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
+import { decodeTrailer } from "../../core/stream/entry-trailer.ts";
 import { StreamFault, streamFaultOf } from "../../core/stream/fault.ts";
+import { decodeRecords } from "../../core/stream/record.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
 import type { ClientHost, MachinePorts } from "../scenario.ts";
 import type { ServiceWorld } from "../service.ts";
 import type { EnsembleMonitor } from "./ensemble-monitor.ts";
+import { withCheckedListings } from "./listing-rules.ts";
 import type { NamespaceModel } from "./namespace-model.ts";
 import { envelopeBytes, parseEntry, type Slot, withoutTrailer } from "./stream-formats.ts";
 import { type StreamModel, startOf } from "./stream-model.ts";
 import { namespace, plans, type StreamPlan, type StreamSettings } from "./stream-settings.ts";
+import { checkTrailer } from "./trailer-rules.ts";
 
 /** What the processes of a run share. */
 export interface StreamRun {
@@ -94,7 +98,7 @@ export class StreamProcess implements StreamPorts {
     };
     const metadata = run.cluster.metadata(host);
     this.metadata = metadata;
-    this.store = new StreamStore(metadata, namespace);
+    this.store = withCheckedListings(new StreamStore(metadata, namespace), run.models, this.name);
     this.ledgers = this.observed(run.cluster.ledgers(host, metadata));
   }
 
@@ -175,6 +179,7 @@ export class StreamProcess implements StreamPorts {
         this.openLedgers.delete(ledgerId);
         throw error;
       }
+      if (foreign === undefined) checkTrailer(model, segment, decodeTrailer(decodeRecords(entry)));
       model.send(segment, slots, models.isWallTime);
     };
   }

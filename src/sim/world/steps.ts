@@ -80,7 +80,8 @@ export class Steps {
   readonly scheduler: Scheduler;
   private readonly trace: TraceSink;
   private readonly processes = new Map<string, SimProcess>();
-  private readonly watchers: StepWatcher[] = [];
+  private watchers: readonly StepWatcher[] = [];
+  private isWatched = false;
   private readonly holds = new Set<Hold>();
   /** By verb and path. */
   private readonly operations = new Table((verb, path) => `${verb} ${pathPattern(path)}`);
@@ -97,7 +98,7 @@ export class Steps {
 
   add(process: SimProcess): void {
     this.processes.set(process.id, process);
-    if (this.watchers.length > 0) process.steps = new ProcessSteps(this, process);
+    if (this.isWatched) process.steps = new ProcessSteps(this, process);
   }
 
   /** Hides a process that only sets up or observes the run. */
@@ -106,8 +107,17 @@ export class Steps {
     process.steps = undefined;
   }
 
-  watch(watcher: StepWatcher): void {
-    if (this.watchers.push(watcher) > 1) return;
+  /** @returns a function that removes the watcher. */
+  watch(watcher: StepWatcher): () => void {
+    this.watchers = [...this.watchers, watcher];
+    if (!this.isWatched) this.startWatching();
+    return () => {
+      this.watchers = this.watchers.filter((other) => other !== watcher);
+    };
+  }
+
+  private startWatching(): void {
+    this.isWatched = true;
     for (const process of this.processes.values()) this.add(process);
     this.trace.add({
       kinds: causeKinds,
@@ -121,7 +131,8 @@ export class Steps {
 
   /** Stops watching, and releases every step. */
   end(): void {
-    this.watchers.length = 0;
+    this.watchers = [];
+    this.isWatched = false;
     for (const process of this.processes.values()) process.steps = undefined;
     for (const hold of this.holds) hold.release();
   }

@@ -76,6 +76,8 @@ export class TraceHash {
         return entriesDigest(event.entries);
       case "sync":
         return number(event.index);
+      case "read-arrived":
+        return number(event.request);
       case "match":
       case "read":
         return mix(number(event.index), event.term);

@@ -273,6 +273,7 @@ export class BrokerMonitor implements ServerModel {
     this.indexModel.tick();
     // A legacy master's messages expire only once those that wait have been carried forward.
     this.timers.tick(this.replica.model.expired < this.options.history.base ? 0 : this.retainedFrom());
+    this.timers.checkNextDue(this.service.broker.nextDue);
     this.retention.tick(this.options.legacyStart(), this.timers.isBusy);
   }
 

@@ -164,6 +164,19 @@ export class TimerModel {
         fail("broker-progress", [aboutMessage(at)], "the postponed message is not read again");
   }
 
+  /** A leader that would sleep too long is usually saved by a later message, so the delay itself is seldom seen. */
+  checkNextDue(nextDue: number | undefined): void {
+    const { context } = this;
+    if (nextDue === undefined || !context.isServing() || context.state().format === 1) return;
+    for (const [at, due] of context.state().delayed)
+      if (due < nextDue && !this.isLost(at))
+        return context.fail(
+          "broker-progress",
+          [aboutMessage(at)],
+          `the delayed message is due at ${due}, but the leader expects none before ${nextDue}`,
+        );
+  }
+
   /** @param start where the log is known to start. */
   tick(start: number): void {
     const { context } = this;

@@ -37,7 +37,14 @@ export interface MessageRule {
 /** Decodes the frames between Raft nodes, and passes them to the rules of their sender and their receiver. */
 export class PeerWire implements PeerObserver, Checker {
   readonly name = "peer-wire";
-  readonly kinds: readonly TraceKind[] = ["recovered", "append", "truncate", "commit", "read"];
+  readonly kinds: readonly TraceKind[] = [
+    "recovered",
+    "append",
+    "truncate",
+    "commit",
+    "read-arrived",
+    "read",
+  ];
   readonly nameOf: PeerObserver["nameOf"] = peerFrameName;
   private readonly model: ClusterModel;
   private readonly createRules: (member: Member) => readonly MessageRule[];

@@ -4,10 +4,16 @@ import type { Member } from "../model/cluster-model.ts";
 import { listOrNone } from "../precondition.ts";
 import { type Fail, type MessageRule, nodeName, type PeerMessage } from "./peer-wire.ts";
 
+/** What a process had sent and committed when a read reached it. */
+interface Arrival {
+  readonly round: number;
+  readonly commitIndex: number;
+}
+
 /**
- * A leader confirms a read only after it has committed an entry of its term. For a follower's read, the index is at
- * least the commit index at its arrival, and a majority has answered a heartbeat that was sent after that. A follower
- * uses the leader's response to its latest request.
+ * A leader confirms a read only after it has committed an entry of its term. The index is at least the commit index at
+ * the read's arrival, and a majority has answered a heartbeat that was sent after that. A follower uses the leader's
+ * response to its latest request, which it first sent after the read arrived.
  * Source: Raft §8; dissertation §6.4.
  */
 export class ValidReadIndex implements MessageRule {
@@ -18,10 +24,9 @@ export class ValidReadIndex implements MessageRule {
   private sentRound = 0;
   private readonly answeredRounds = new Map<string, number>();
   /** The state at the first arrival of each process's latest request. */
-  private readonly arrivals = new Map<
-    string,
-    { readonly request: number; readonly round: number; readonly commitIndex: number }
-  >();
+  private readonly arrivals = new Map<string, Arrival & { readonly request: number }>();
+  /** The reads of its own clients, each with the last request that it had sent to the leader before. */
+  private readonly ownReads = new Map<number, Arrival & { readonly forwarded: number }>();
   private latestRequest = 0;
   private arriving: ReadIndexResult | undefined;
 
@@ -47,11 +52,11 @@ export class ValidReadIndex implements MessageRule {
         Math.max(message.round, this.answeredRounds.get(nodeName(peer)) ?? 0),
       );
     else if (message.type === "read-index" && message.request > (this.arrivals.get(peer)?.request ?? 0))
-      this.arrivals.set(peer, {
-        request: message.request,
-        round: this.sentRound,
-        commitIndex: this.member.commitIndex,
-      });
+      this.arrivals.set(peer, { request: message.request, ...this.arrival() });
+  }
+
+  private arrival(): Arrival {
+    return { round: this.sentRound, commitIndex: this.member.commitIndex };
   }
 
   received(): void {
@@ -66,10 +71,26 @@ export class ValidReadIndex implements MessageRule {
   }
 
   onEvent(event: TraceEvent): void {
-    if (event.kind !== "read") return;
-    const { term, index } = event;
-    if (this.member.role === "leader") return this.checkOwnTerm(term, index);
+    if (event.kind !== "read-arrived" && event.kind !== "read") return;
+    this.enterTerm();
+    if (event.kind === "read-arrived")
+      return void this.ownReads.set(event.request, { forwarded: this.latestRequest, ...this.arrival() });
+    const { term, index, request = -1 } = event;
+    const arrival = this.ownReads.get(request);
+    this.ownReads.delete(request);
+    if (this.member.role !== "leader") return this.checkForwarded(index, arrival?.forwarded ?? 0);
+    this.checkOwnTerm(term, index);
+    if (arrival !== undefined) this.checkConfirmed(`confirms a read at index ${index}`, index, arrival);
+  }
+
+  private checkForwarded(index: number, forwardedBefore: number): void {
     const { arriving, latestRequest } = this;
+    if (arriving !== undefined && arriving.request <= forwardedBefore)
+      this.fail(
+        `confirms a read at index ${index}`,
+        "the response to a request that it first sent after the read arrived",
+        `it had sent request ${arriving.request} before`,
+      );
     if (arriving !== undefined && arriving.request >= latestRequest && arriving.index <= index) return;
     const actual = arriving
       ? `it has received index ${arriving.index} for request ${arriving.request}`
@@ -92,11 +113,13 @@ export class ValidReadIndex implements MessageRule {
   }
 
   private checkResponse({ term, index, request }: ReadIndexResult, peer: string): void {
-    const { member, answeredRounds } = this;
     this.checkOwnTerm(term, index);
     const arrival = this.arrivals.get(peer);
-    if (arrival?.request !== request) return;
-    const action = `confirms a read of ${peer}`;
+    if (arrival?.request === request) this.checkConfirmed(`confirms a read of ${peer}`, index, arrival);
+  }
+
+  private checkConfirmed(action: string, index: number, arrival: Arrival): void {
+    const { member, answeredRounds } = this;
     if (index < arrival.commitIndex)
       this.fail(action, `index ${arrival.commitIndex} or later`, `it states ${index}`);
     const { voters, majority } = member.group.lists.votersBy(member);
