@@ -57,6 +57,8 @@ function inject(world: FaultControls, variant: string, node: NodeId, n: number):
   const crash = (one: NodeId, downMax: number): void =>
     world.crash(one, { how: "kill", downFor: draw(`down.${one}`, 10 * millisecond, downMax) });
   if (variant === "running") {
+    // A start rightly fails if a file disappears between its listing and its opening.
+    if (world.isUp(node) && !world.hasStarted(node)) return false;
     if (!world.corruptSnapshots(node, "on-node", value)) return false;
     for (const other of others.slice(0, 1)) crash(other, 3 * second);
     return true;
