@@ -1,5 +1,5 @@
 import { forEachInPool, type Task, withoutWaiting } from "../base/task.ts";
-import type { Disk } from "../io/disk.ts";
+import { type Disk, DiskFault } from "../io/disk.ts";
 import { readWholeFile } from "../ledger/bookie/small-file.ts";
 import { BackupFault, corruptBackup } from "./fault.ts";
 import { decodeManifest, type Manifest, manifestName } from "./manifest.ts";
@@ -67,7 +67,7 @@ export class BackupReader<Item extends CatalogItem = CatalogItem> {
       yield* this.verifyFile(file);
       return true;
     } catch (error) {
-      if (error instanceof BackupFault) return false;
+      if (error instanceof BackupFault || (error instanceof DiskFault && error.code === "io")) return false;
       throw error;
     }
   }

@@ -3,8 +3,10 @@ import { millisecond } from "../base/units.ts";
 import { retried, withRetries } from "../io/metadata-retries.ts";
 import { readInstanceId } from "../ledger/metadata/cluster.ts";
 import { currentIdCounter, idCounterChanges } from "../ledger/metadata/ledger-ids.ts";
+import { RestoreRecords } from "../ledger/metadata/restore.ts";
 import { refuseUnfinishedRestore } from "../ledger/metadata/restore-marker.ts";
 import { streamOfLedger } from "../stream/next-ledger.ts";
+import { decodeSegment } from "../stream/segment.ts";
 import { StreamStore } from "../stream/stream-store.ts";
 import type { BackupDirectory } from "./backup-reader.ts";
 import { type BackupWriter, writeBackup } from "./backup-writer.ts";
@@ -35,6 +37,10 @@ export function* backUpCluster(
   );
 }
 
+function refusal(what: string): BackupFault {
+  return new BackupFault("wrong-backup", `the backup would lose ${what}: use a new directory`);
+}
+
 class ClusterBackup {
   private readonly cluster: BackupCluster;
   private readonly scope: BackupScope;
@@ -42,6 +48,8 @@ class ClusterBackup {
   private readonly ledgers: LedgerBackup;
   private readonly copiedIds = new Set<string>();
   private readonly streamPaths = new Set<string>();
+  /** By ledger id: the stream of each segment that the previous backup has, and this one has not met yet. */
+  private readonly unlisted = new Map<bigint, string>();
   private streams = 0;
   private entries = 0;
 
@@ -56,11 +64,13 @@ class ClusterBackup {
     const { store } = this.cluster.context;
     const { port, root } = store;
     const { namespaces, isProtected, owners } = this.scope;
-    yield* this.ledgers.loadPrevious();
+    if (this.writer.previous !== undefined)
+      yield* this.writer.previous.forEachItem(withoutWaiting((item) => this.remember(item)));
     // Ledgers are listed before streams, so that the stream of each is known.
     const ids: bigint[] = [];
     yield* retried<void>(port, (done) => port.sync(root, done));
-    yield* this.refuseToLoseData();
+    const acceptedRestores = yield* withRetries(port, () => new RestoreRecords(port, root).acceptedTokens());
+    yield* this.refuseToLoseData(acceptedRestores);
     yield* store.list(
       withoutWaiting((batch) => {
         for (const id of batch) ids.push(id);
@@ -84,25 +94,35 @@ class ClusterBackup {
       owners,
       idCounter,
       idChanges,
+      acceptedRestores,
       streams,
       ledgers: copiedIds.size,
       entries,
     };
   }
 
+  private remember(item: ClusterItem): void {
+    if (item.type === "ledger") return this.ledgers.remember(item);
+    for (const { ledgerId, truncation } of item.segments.map(decodeSegment))
+      if (truncation !== "truncated") this.unlisted.set(ledgerId, item.name);
+  }
+
   /** What the cluster lacks leaves the backup. That must mean that it was deleted, not that the metadata has lost it. */
-  private *refuseToLoseData(): Task<void> {
+  private *refuseToLoseData(acceptedRestores: readonly string[]): Task<void> {
     const { port, root } = this.cluster.context.store;
     const before = this.writer.previous?.manifest.contents;
     if (before?.kind !== "ledgers") return;
-    const refusal = (what: string): BackupFault =>
-      new BackupFault("wrong-backup", `the backup would lose ${what}: use a new directory`);
     for (const { path, createdAtMs } of before.namespaces)
       if (!this.scope.namespaces.some((one) => one.path === path && one.createdAtMs === createdAtMs))
         throw refusal(
           `the streams of ${path}, which is not among the given namespaces, or was created again`,
         );
-    if ((yield* withRetries(port, () => idCounterChanges(port, root, before.idCounter))) < before.idChanges)
+    const idChanges = yield* withRetries(port, () => idCounterChanges(port, root, before.idCounter));
+    // Accepting a restore advances the counter.
+    if (
+      idChanges < before.idChanges ||
+      acceptedRestores.some((token) => !before.acceptedRestores?.includes(token))
+    )
       throw refusal("ledgers, because the cluster's metadata was restored to an earlier state");
   }
 
@@ -113,6 +133,7 @@ class ClusterBackup {
     if (copied === undefined) return;
     const { ledgers, ...stream } = copied;
     for (const ledger of ledgers) yield* this.addLedger(ledger);
+    for (const segment of stream.segments) this.unlisted.delete(decodeSegment(segment).ledgerId);
     this.streams += 1;
     yield* this.writer.add({ type: "stream", namespace, name, ...stream, files: [] });
   }
@@ -120,6 +141,11 @@ class ClusterBackup {
   private *addOtherLedger(id: bigint): Task<void> {
     if (this.copiedIds.has(String(id))) return;
     const copied = yield* this.ledgers.copy(id, (metadata) => {
+      // A segment is deleted after its ledger, so the stream's metadata has lost this one.
+      if (this.unlisted.has(id))
+        throw refusal(
+          `ledger ${id}, which still exists although stream ${this.unlisted.get(id)} no longer lists it`,
+        );
       const stream = streamOfLedger(metadata);
       if (stream === undefined) return true;
       // The other ledgers of a copied stream are truncated or unused.

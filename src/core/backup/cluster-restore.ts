@@ -30,17 +30,19 @@ export function* restoreCluster(
   const nowSeconds = Math.floor(context.clock.wall() / second);
   yield* withRetries(port, () => startIdCounterAfter(port, root, contents.idCounter, nowSeconds));
   yield* backup.forEachItem(function* (item) {
-    if (item.type === "ledger") yield* untilAvailable(cluster, () => restoreLedger(context, backup, item));
+    if (item.type === "ledger")
+      yield* untilAvailable(cluster, (reached) => restoreLedger(context, backup, item, reached));
   }, itemsInFlightMax);
   // Streams come last, because Apache's clients do not know the marker.
   yield* backup.forEachItem(function* (item) {
     if (item.type !== "stream") return;
     const counters = { lastSegment: item.lastSegment, lastTxid: BigInt(item.lastTxid) };
-    yield* new StreamStore(streamMetadata, item.namespace).restore(
-      item.name,
-      counters,
-      item.segments.map(decodeSegment),
-    );
+    const store = new StreamStore(streamMetadata, item.namespace);
+    if (!(yield* store.restore(item.name, counters, item.segments.map(decodeSegment))))
+      throw new BackupFault(
+        "not-empty",
+        `a client has created stream ${item.name} in ${item.namespace} during the restore: stop it, and delete the stream`,
+      );
     backup.directory.progress("copied", 0);
   }, itemsInFlightMax);
   yield* withRetries(port, () => setSwitch(port, root, restoreMarkerPath, false));

@@ -53,14 +53,22 @@ export const itemsInFlightMax = 16;
 export const entriesInFlightMax = 128;
 const retryDelay: Micros = 200 * millisecond;
 
-/** Repeats a step until `timeout` after its first transient fault. */
+/**
+ * Repeats a step until `timeout` after its first transient fault.
+ * @param step may report its position. The time starts again whenever it gets further than before.
+ */
 export function* untilAvailable<T>(
   { context: { clock }, timeout }: BackupCluster,
-  step: () => Task<T>,
+  step: (reached: (position: number) => void) => Task<T>,
 ): Task<T> {
-  for (let deadline: Micros | undefined; ; yield* pause(clock, retryDelay)) {
+  let deadline: Micros | undefined;
+  let furthest = 0;
+  const reached = (position: number): void => {
+    if (position > furthest) [furthest, deadline] = [position, undefined];
+  };
+  for (; ; yield* pause(clock, retryDelay)) {
     try {
-      return yield* step();
+      return yield* step(reached);
     } catch (error) {
       const isTransient =
         (error instanceof LedgerFault && error.retry === "later") || isMetadataFault(error, "bad-version");

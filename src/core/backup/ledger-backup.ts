@@ -1,4 +1,4 @@
-import { type Task, withoutWaiting } from "../base/task.ts";
+import type { Task } from "../base/task.ts";
 import { mebibyte } from "../base/units.ts";
 import { isClosed } from "../ledger/client/context.ts";
 import { ReadWindow } from "../ledger/client/read-window.ts";
@@ -36,14 +36,9 @@ export class LedgerBackup {
     this.writer = writer;
   }
 
-  *loadPrevious(): Task<void> {
-    const { previousFiles, writer } = this;
-    if (writer.previous === undefined) return;
-    yield* writer.previous.forEachItem(
-      withoutWaiting((item) => {
-        if (item.type === "ledger") previousFiles.set(`${item.id} ${item.creation}`, item.files);
-      }),
-    );
+  /** Takes note of a ledger of the previous backup. */
+  remember({ id, creation, files }: LedgerItem): void {
+    this.previousFiles.set(`${id} ${creation}`, files);
   }
 
   /** @returns undefined if the ledger has been deleted, or is not wanted. */

@@ -18,7 +18,12 @@ const unfinishedKey = "quorumlog.restoring";
  * Writes a ledger to new bookies, with all copies of every entry, and closes it. Another attempt overwrites the
  * metadata: if it deleted the ledger first, garbage collection could delete the new entries too.
  */
-export function* restoreLedger(context: ClientContext, backup: BackupReader, item: LedgerItem): Task<void> {
+export function* restoreLedger(
+  context: ClientContext,
+  backup: BackupReader,
+  item: LedgerItem,
+  onStored: (entries: number) => void,
+): Task<void> {
   const { store } = context;
   const id = BigInt(item.id);
   const saved = decodeLedgerMetadata(Uint8Array.from(item.metadata));
@@ -49,6 +54,7 @@ export function* restoreLedger(context: ClientContext, backup: BackupReader, ite
       yield* forEachInPool(bodies, entriesInFlightMax, (body) =>
         addEntry(context, keys, closed, next++, body),
       );
+      onStored(next);
     });
   if (next <= saved.lastEntryId) throw corruptBackup(`ledger ${id}`, `lacks entry ${next}`);
   yield* store.write(id, closed, version);

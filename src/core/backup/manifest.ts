@@ -32,6 +32,8 @@ export interface LedgerContents {
   /** The upper half of the ids that the cluster was issuing, and how often that counter had changed. */
   readonly idCounter: number;
   readonly idChanges: number;
+  /** The tokens of the restores of its metadata that an operator has accepted. */
+  readonly acceptedRestores?: readonly string[] | undefined;
   readonly streams: number;
   readonly ledgers: number;
   readonly entries: number;

@@ -4,7 +4,7 @@ import { isMetadataFault, type Metadata, type Znode } from "../io/metadata.ts";
 import { retried } from "../io/metadata-retries.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
 import { proxiesNode } from "./proxy-members.ts";
-import { type Segment, segmentName } from "./segment.ts";
+import { isCompletedName } from "./segment.ts";
 import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
 import { provenAge, removeExpired } from "./stream-removal.ts";
 import type { WriteProxy } from "./write-proxy.ts";
@@ -49,14 +49,21 @@ export class RetentionSweep {
     this.task.runWithin(Math.min(interval, firstDelayMax));
   }
 
+  /** The age at which records expire, if they do. */
+  private get span(): Micros | undefined {
+    const { span, truncatedOnly } = this.options.config.retention;
+    return truncatedOnly ? undefined : span;
+  }
+
   private *sweep(): Task<void> {
     const { ports, config } = this.options;
+    if (config.retention.expiresIdle !== true && this.span === undefined) return;
     // One wrong clock must not expire a whole namespace.
     const now = config.retention.expiresIdle
       ? Math.min(yield* this.metadataTime(), ports.clock.wall())
       : ports.clock.wall();
     const overdue = new Set<string>();
-    for (const stream of yield* ports.store.listNested()) {
+    for (const stream of yield* ports.store.listNested((visit) => this.task.attempt(visit))) {
       if (this.task.isStopped) return;
       yield* this.task.attempt(this.visit(stream, now, overdue));
     }
@@ -80,15 +87,15 @@ export class RetentionSweep {
   private *visit(stream: string, now: Micros, overdue: Set<string>): Task<void> {
     const { ports, config } = this.options;
     try {
-      const found = yield* ports.store.read(stream);
-      if (yield* this.isOverdue(stream, found.all, now)) overdue.add(stream);
+      const names = yield* ports.store.segmentNames(stream);
+      if (yield* this.isOverdue(stream, names, now)) overdue.add(stream);
       if (config.retention.expiresIdle !== true) return;
       yield* removeExpired(ports, stream, config.retention, now);
-      const last = found.all.at(-1);
+      const last = names.at(-1);
       // A writer has died, and no append has followed. Any writer would have replaced a segment of this age.
       const isOld =
         last !== undefined &&
-        last.completed === undefined &&
+        !isCompletedName(last) &&
         (yield* this.ageOf(stream, last, now)) > config.segmentSpan;
       if (isOld && !(yield* ports.store.isLocked(stream))) yield* this.options.proxy.recover(stream);
       overdue.delete(stream);
@@ -98,19 +105,23 @@ export class RetentionSweep {
     }
   }
 
-  private *isOverdue(stream: string, segments: readonly Segment[], now: Micros): Task<boolean> {
+  private *isOverdue(stream: string, segmentNames: readonly string[], now: Micros): Task<boolean> {
     const { ports, config } = this.options;
-    const { span, truncatedOnly } = config.retention;
-    const oldest = segments.find(({ truncation }) => truncation !== "truncated");
-    if (oldest === undefined || span === undefined || truncatedOnly) return false;
-    const excess = (yield* this.ageOf(stream, oldest, now)) - span;
-    // The writer of a busy stream deletes the segment when it starts the next.
-    return excess > 2 * config.segmentSpan || (excess > 0 && !(yield* ports.store.isLocked(stream)));
+    const { span } = this;
+    if (span === undefined) return false;
+    for (const name of segmentNames) {
+      const dated = yield* ports.store.datedSegment(stream, name);
+      if (dated === undefined || dated.segment.truncation === "truncated") continue;
+      const excess = provenAge(dated, { own: now, metadata: now }) - span;
+      // The writer of a busy stream deletes the segment when it starts the next.
+      return excess > 2 * config.segmentSpan || (excess > 0 && !(yield* ports.store.isLocked(stream)));
+    }
+    return false;
   }
 
   /** A segment that has since been completed or deleted has the age 0. */
-  private *ageOf(stream: string, segment: Segment, now: Micros): Task<Micros> {
-    const dated = yield* this.options.ports.store.datedSegment(stream, segmentName(segment));
+  private *ageOf(stream: string, segmentName: string, now: Micros): Task<Micros> {
+    const dated = yield* this.options.ports.store.datedSegment(stream, segmentName);
     return dated === undefined ? 0 : provenAge(dated, { own: now, metadata: now });
   }
 

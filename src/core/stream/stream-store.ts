@@ -32,6 +32,8 @@ const listBatchMax = 128;
 const segmentReadsMax = 32;
 /** So many fit into one transaction, even under the longest name. */
 const segmentWritesMax = 32;
+/** Distinguishes a restored stream from one that a client has created. */
+const restoreToken = "restored";
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -45,6 +47,11 @@ export interface StreamCounters {
   /** `createdIn` is the zxid that created the stream. Versions restart in a new stream of the same name. */
   readonly segments: { readonly last: number; readonly version: number; readonly createdIn: bigint };
   readonly txid: { readonly last: bigint; readonly version: number };
+}
+
+interface RestoredCounters {
+  readonly lastSegment: number;
+  readonly lastTxid: bigint;
 }
 
 interface ZnodeContent {
@@ -115,17 +122,18 @@ export class StreamStore {
     return yield* this.holds({ path: `${this.pathOf(stream)}/readLock`, data: text(token) });
   }
 
-  private *createOnce(stream: string, token: string): Task<boolean> {
+  /** @param restored its counters, if the stream comes from a backup. It then lacks the parent of its locks. */
+  private *createOnce(stream: string, token: string, restored?: RestoredCounters): Task<boolean> {
     const root = `${this.namespace}/${stream}`;
     const base = this.pathOf(stream);
     const nodes: readonly (readonly [string, Uint8Array])[] = [
       [root, nothing],
       [base, nothing],
-      [`${base}/maxtxid`, text(0)],
+      [`${base}/maxtxid`, text(restored?.lastTxid ?? 0)],
       [`${base}/version`, new Uint8Array(4).fill(255)],
-      [`${base}/lock`, nothing],
+      ...(restored ? [] : [[`${base}/lock`, nothing] as const]),
       [`${base}/readLock`, text(token)],
-      [`${base}/ledgers`, text(0)],
+      [`${base}/ledgers`, text(restored?.lastSegment ?? 0)],
       [`${base}/allocation`, nothing],
     ];
     const operations = nodes.map(([path, data]) => ({
@@ -162,21 +170,20 @@ export class StreamStore {
     }
   }
 
-  /** Creates a stream from a backup. It is safe to repeat until the stream is used. */
-  restore(
-    stream: string,
-    { lastSegment, lastTxid }: { readonly lastSegment: number; readonly lastTxid: bigint },
-    segments: readonly Segment[],
-  ): Task<void> {
+  /**
+   * Creates a stream from a backup, or continues to. No writer can lock it before it has all its segments.
+   * @returns false if a client has created a stream of that name.
+   */
+  restore(stream: string, counters: RestoredCounters, segments: readonly Segment[]): Task<boolean> {
     const store = this;
     const { metadata } = this;
     const base = this.pathOf(stream);
     return withRetries(metadata, function* () {
-      yield* store.createOnce(stream, "");
-      yield* store.multi([
-        { type: "set", path: `${base}/ledgers`, data: text(lastSegment), version: anyVersion },
-        { type: "set", path: `${base}/maxtxid`, data: text(lastTxid), version: anyVersion },
-      ]);
+      if (!(yield* store.createOnce(stream, restoreToken, counters))) {
+        const isComplete = yield* store.existsAt(`${base}/lock`);
+        if (!(yield* store.holds({ path: `${base}/readLock`, data: text(restoreToken) }))) return false;
+        if (isComplete) return true;
+      }
       const existing = new Set(
         yield* wait<readonly string[]>((done) => metadata.children(`${base}/ledgers`, done)),
       );
@@ -190,7 +197,9 @@ export class StreamStore {
             kind: "persistent",
           }),
         );
+      creations.push({ type: "create", path: `${base}/lock`, data: nothing, kind: "persistent" });
       while (creations.length > 0) yield* store.multi(creations.splice(0, segmentWritesMax));
+      return true;
     });
   }
 
@@ -214,13 +223,16 @@ export class StreamStore {
     yield* this.retried(this.barrier);
   }
 
-  /** The full names of all streams, sorted. @throws as `list`. */
-  *listNested(): Task<readonly string[]> {
+  /**
+   * The full names of all streams, sorted. @throws as `list`.
+   * @param attempt runs the visit of each name, and may contain its fault.
+   */
+  *listNested(attempt: (visit: Task<void>) => Task<void> = (visit) => visit): Task<readonly string[]> {
     const unvisited = [...(yield* this.list())];
     const streams: string[] = [];
     while (unvisited.length > 0)
       yield* concurrently(
-        unvisited.splice(-listBatchMax).map((name) => this.visit(name, streams, unvisited)),
+        unvisited.splice(-listBatchMax).map((name) => attempt(this.visit(name, streams, unvisited))),
       );
     return streams.sort();
   }
@@ -318,9 +330,15 @@ export class StreamStore {
 
   /** The znode names of the completed segments, in order. */
   *completedNames(stream: string): Task<readonly string[]> {
+    return (yield* this.segmentNames(stream)).filter(isCompletedName);
+  }
+
+  /** The znode names of all segments, in order. */
+  *segmentNames(stream: string): Task<readonly string[]> {
     const path = `${this.pathOf(stream)}/ledgers`;
     const names = yield* this.retried<readonly string[]>((done) => this.metadata.children(path, done));
-    return names.filter(isCompletedName).sort();
+    const sorted = names.filter(isSegmentName).sort();
+    return [...sorted.filter(isCompletedName), ...sorted.filter((name) => !isCompletedName(name))];
   }
 
   /** Records the ledger id for the next segment. @throws MetadataFault as `begin`. */

@@ -11,7 +11,7 @@ import { directoryFault, makeDirectories } from "../ports/directory.ts";
 import { FileDisk } from "../ports/disk.ts";
 import { lockDirectory } from "../ports/lock.ts";
 import { useNativeCrc32 } from "../ports/native-crc32.ts";
-import { OverlayDisk } from "../ports/overlay-disk.ts";
+import { lockToRead, OverlayDisk } from "../ports/overlay-disk.ts";
 import { isLockName } from "../ports/socket-lock.ts";
 
 export type BackupProgress = BackupDirectory["progress"];
@@ -62,7 +62,7 @@ function createPrivate(directory: string): void {
   fs.mkdirSync(directory, { mode: 0o700 });
 }
 
-/** Opens a backup, which may be on a read-only disk. @throws BackupFault, LogError. */
+/** Opens a backup, which may be on a read-only disk, and keeps the next one from replacing it. @throws BackupFault, LogError. */
 export async function withBackup<T>(
   from: string,
   progress: BackupProgress,
@@ -83,7 +83,8 @@ export async function withBackup<T>(
     );
   try {
     const directory = { disk: new OverlayDisk(path.dirname(at)), path: path.basename(at), progress };
-    return await work(await promisedTask(BackupReader.open(directory)));
+    const release = await lockToRead(at);
+    return await promisedTask(BackupReader.open(directory)).then(work).finally(release);
   } catch (error) {
     throw faultOf(from, error as Error);
   }

@@ -254,7 +254,7 @@ export class OverlayDisk implements Disk {
 }
 
 /** @returns a function that releases the lock. */
-async function lockToRead(directory: string): Promise<() => Promise<void>> {
+export async function lockToRead(directory: string): Promise<() => Promise<void>> {
   try {
     const lock = await lockDirectory(directory);
     return () => lock.release().catch(() => undefined);

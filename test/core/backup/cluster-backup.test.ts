@@ -1,11 +1,17 @@
 import { expect } from "chai";
 import { BackupReader } from "#core/backup/backup-reader";
+import { untilAvailable } from "#core/backup/cluster";
 import { backUpCluster } from "#core/backup/cluster-backup";
-import { restoreCluster } from "#core/backup/cluster-restore";
+import { claimCluster, restoreCluster } from "#core/backup/cluster-restore";
 import { second } from "#core/base/units";
+import { DiskFault } from "#core/io/disk";
+import { MetadataFault } from "#core/io/metadata";
+import { pause } from "#core/io/pause";
+import { LedgerFault } from "#core/ledger/fault";
+import { RestoreRecords } from "#core/ledger/metadata/restore";
 import { firstDlsn } from "#core/stream/dlsn";
 import { StreamReader } from "#core/stream/stream-reader";
-import { deleteStream } from "#core/stream/stream-removal";
+import { deleteStream, removeSegment } from "#core/stream/stream-removal";
 import { StreamWriter } from "#core/stream/stream-writer";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
 import { StreamRig, smallSegments } from "../stream/stream-rig.ts";
@@ -108,6 +114,96 @@ describe("the backup of streams", () => {
     expect(() => one.backUp([{ path: "/ns", createdAtMs: 1 }])).to.throw("was created again");
     one.rig.ask((done) => one.ports.metadata.remove("/ledgers/idgen", -1, done));
     expect(() => one.backUp()).to.throw("restored to an earlier state");
+  });
+
+  it("is not replaced after an operator has accepted restored metadata", () => {
+    const one = new BackedUp();
+    const records = new RestoreRecords(one.ports.metadata, "/ledgers");
+    const accept = (token) =>
+      one.rig.run(records.accept(new Map([["gone:3181", { token, highestLedgerId: 9n }]]), "keep"));
+    one.write(1);
+    accept("before the first backup");
+    one.backUp();
+    one.backUp();
+    accept("later");
+    expect(() => one.backUp()).to.throw("restored to an earlier state");
+  });
+
+  it("is not replaced after a stream has lost a segment whose ledger still exists", () => {
+    const one = new BackedUp();
+    one.write(9);
+    one.backUp();
+    const [first, , last] = one.rig.run(one.ports.store.read("s")).all;
+    one.rig.run(removeSegment(one.ports, "s", first));
+    expect(one.backUp().contents.ledgers).to.equal(2);
+    one.rig.run(one.ports.store.forget("s", last));
+    expect(() => one.backUp()).to.throw(`would lose ledger ${last.ledgerId}, which still exists`);
+  });
+
+  it("copies a ledger again if its file cannot be read", () => {
+    const one = new BackedUp();
+    one.write(1);
+    const { bytes } = one.backUp();
+    const { disk } = one.directory;
+    const open = disk.open.bind(disk);
+    disk.open = (path, mode, done) =>
+      /1-\d+\.ledger/.test(path)
+        ? one.ports.clock.soon(() => done(new DiskFault("io", "bad sector")))
+        : open(path, mode, done);
+    expect(one.backUp().copiedBytes).to.equal(bytes);
+  });
+
+  it("is not merged into a stream that a client has created during the restore", () => {
+    const one = new BackedUp();
+    const { rig, ports, cluster } = one;
+    const positions = one.write(8);
+    one.backUp();
+    const backup = rig.run(BackupReader.open(one.directory));
+    const restore = () => rig.run(restoreCluster(cluster, backup, backup.manifest.contents));
+    rig.run(deleteStream(ports, "s"));
+    rig.pass(20 * second);
+    rig.run(claimCluster(cluster, backup.manifest, backup.manifest.contents));
+    rig.run(ports.store.create("s"));
+    expect(restore).to.throw("a client has created stream s in /ns");
+    expect(rig.run(ports.store.read("s")).segments.last).to.equal(0);
+    rig.run(deleteStream(ports, "s"));
+    restore();
+    expect(one.positions()).to.deep.equal(positions);
+  });
+
+  it("restores a stream that cannot be locked until it is complete, and is not changed afterwards", () => {
+    const one = new BackedUp();
+    const { rig } = one;
+    const { store, metadata } = one.ports;
+    one.write(8);
+    const { all } = rig.run(store.read("s"));
+    const restore = (segments) => rig.run(store.restore("t", { lastSegment: 2, lastTxid: 8n }, segments));
+    const multi = metadata.multi.bind(metadata);
+    metadata.multi = (operations, done) =>
+      operations[0].path.includes("logrecs")
+        ? one.ports.clock.soon(() => done(new MetadataFault("not-authorised", "")))
+        : multi(operations, done);
+    expect(() => restore(all)).to.throw(MetadataFault);
+    expect(rig.run(store.existsAt(`${store.pathOf("t")}/lock`))).to.equal(false);
+    metadata.multi = multi;
+    expect(restore(all)).to.equal(true);
+    expect(rig.run(store.isLocked("t"))).to.equal(false);
+    rig.run(store.forget("t", all[0]));
+    expect(restore(all)).to.equal(true);
+    expect(rig.run(store.read("t")).all).to.deep.equal(all.slice(1));
+  });
+
+  it("retries a step beyond the timeout only while it gets further", () => {
+    const { rig, cluster } = new BackedUp();
+    const attempts = (positions) =>
+      untilAvailable(cluster, function* (reached) {
+        yield* pause(cluster.context.clock, 30 * second);
+        if (positions.length === 0) return "done";
+        reached(positions.shift());
+        throw new LedgerFault("bookies-unavailable", "down");
+      });
+    expect(rig.run(attempts([1, 2]))).to.equal("done");
+    expect(() => rig.run(attempts([1, 1]))).to.throw("down");
   });
 
   it("starts another id counter in each restore", () => {

@@ -1,5 +1,6 @@
 import { expect } from "chai";
 import { runTask, type Task, wait } from "#core/base/task";
+import { MetadataFault } from "#core/io/metadata";
 import { LedgerFault } from "#core/ledger/fault";
 import { type Dlsn, firstDlsn } from "#core/stream/dlsn";
 import { type StreamFault, streamFaultOf } from "#core/stream/fault";
@@ -309,8 +310,12 @@ describe("the deletion of segments", () => {
 
 describe("the retention of an idle stream", () => {
   const span = 100 * second;
-  const sweepOf = (kept: Kept, expiresIdle: boolean, clockError = 0): RetentionSweep => {
-    const ports = kept.rig.ports();
+  const sweepOf = (
+    kept: Kept,
+    expiresIdle: boolean,
+    clockError = 0,
+    ports = kept.rig.ports(),
+  ): RetentionSweep => {
     const config = { ...smallSegments, retention: { span, truncatedOnly: false, expiresIdle } };
     ports.clock.jumpWall(clockError);
     kept.rig.run(identifyNamespace(ports.metadata, "/ns"));
@@ -359,12 +364,27 @@ describe("the retention of an idle stream", () => {
     expect(kept.scan()).to.deep.equal([]);
   });
 
+  it("expires other streams if one cannot be listed", () => {
+    const kept = idle();
+    const ports = kept.rig.ports();
+    kept.rig.run(ports.store.create("denied"));
+    const children = ports.metadata.children.bind(ports.metadata);
+    ports.metadata.children = (path, done, watch) =>
+      path === "/ns/denied"
+        ? ports.clock.soon(() => done(new MetadataFault("not-authorised", path)))
+        : children(path, done, watch);
+    sweepOf(kept, true, 0, ports);
+    kept.rig.pass(2 * span);
+    expect(kept.scan()).to.deep.equal([]);
+  });
+
   it("counts the age of a restored segment from the restore", () => {
     const kept = idle();
     const { rig, ports } = kept;
     const { all, segments, txid } = rig.run(ports.store.read("s"));
     rig.pass(2 * span);
     for (const segment of all) rig.run(ports.store.forget("s", segment));
+    rig.run(ports.store.remove("s"));
     rig.run(ports.store.restore("s", { lastSegment: segments.last, lastTxid: txid.last }, all));
     sweepOf(kept, true);
     rig.pass(span - 10 * second);

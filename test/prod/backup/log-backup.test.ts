@@ -62,6 +62,15 @@ describe("the backup of a log @slow", function () {
     fs.rmSync(root, { recursive: true });
   });
 
+  it("is not replaced while it is read", async () => {
+    await backUpLog(at("data"), at("in-use"), proceed);
+    const refusal = await withBackup(at("in-use"), proceed, () =>
+      backUpLog(at("data"), at("in-use"), proceed).catch(({ message }) => message),
+    );
+    expect(refusal).to.include("in use");
+    expect((await backUpLog(at("data"), at("in-use"), proceed)).generation).to.equal(2);
+  });
+
   it("is refused until it is complete, and survives an interrupted successor", async () => {
     expect(await failureOf(backUpLog(at("data"), at("backup"), interrupt))).to.equal("interrupted");
     expect(await failureOf(verify("backup"))).to.equal("incomplete-backup");

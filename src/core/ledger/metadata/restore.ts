@@ -142,6 +142,16 @@ export class RestoreRecords {
     return bookiesKeepingOrphans;
   }
 
+  /** The token of each bookie's latest decision. A new one shows that the metadata has been restored. */
+  *acceptedTokens(): Task<readonly string[]> {
+    const tokens: string[] = [];
+    for (const bookie of yield* this.children(decisionsPath)) {
+      const decision = yield* this.decisionFor(bookie);
+      if (decision !== undefined) tokens.push(decision.token);
+    }
+    return tokens;
+  }
+
   /** Lets a bookie delete the orphans that it has kept. */
   release(bookie: BookieId, { token }: RestoreDecision): Task<void> {
     return this.write(`${decisionsPath}/${bookie}`, { token, orphans: "delete" }, "persistent");
