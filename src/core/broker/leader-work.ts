@@ -93,15 +93,19 @@ export class LeaderWork {
     clock.soon(() => log.handOver());
   }
 
+  /** One batch of each kind at a time: under a steady load, some message is always due. */
   private *round(): Task<void> {
     yield* this.upgrade();
-    yield* this.releaseAndExpire();
-    while (this.timer !== undefined && (yield* this.carrier.step())) yield* this.releaseAndExpire();
+    while (this.timer !== undefined) {
+      const hasReleased = yield* this.delayed.release();
+      yield* this.expire();
+      const hasCarried = this.timer !== undefined && (yield* this.carrier.step());
+      if (!hasReleased && !hasCarried) return;
+    }
   }
 
-  private *releaseAndExpire(): Task<void> {
+  private *expire(): Task<void> {
     const { clock } = this.context;
-    while (this.timer !== undefined && (yield* this.delayed.release()));
     if (this.timer === undefined || clock.monotonic() < this.nextExpiry) return;
     this.nextExpiry = clock.monotonic() + expireEvery;
     yield* expireMessages(this.context, this.carrier);
