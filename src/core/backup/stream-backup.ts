@@ -1,3 +1,4 @@
+import { LogError } from "../base/errors.ts";
 import type { Task } from "../base/task.ts";
 import { isMetadataFault } from "../io/metadata.ts";
 import { StreamFault } from "../stream/fault.ts";
@@ -24,6 +25,8 @@ export function* copyStream(
       const copied = yield* copyOnce(store, name, ledgers);
       if (copied !== undefined) return copied;
     } catch (error) {
+      if (error instanceof LogError && error.code === "malformed-frame")
+        throw new StreamFault("damaged", `stream ${name} is corrupt: ${error.message}`, error);
       if (isMetadataFault(error, "no-node") && !(yield* store.existsAt(store.pathOf(name)))) return undefined;
       if (!isMetadataFault(error, "no-node") && !isMetadataFault(error, "bad-version")) throw error;
     }

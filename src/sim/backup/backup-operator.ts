@@ -17,6 +17,7 @@ import { StreamStore } from "../../core/stream/stream-store.ts";
 import { processDice } from "../dice.ts";
 import type { MachinePorts } from "../scenario.ts";
 import type { Role } from "../service.ts";
+import { scratch } from "../stream/stream-admin.ts";
 import { StreamProcess, type StreamRun } from "../stream/stream-process.ts";
 import { namespace } from "../stream/stream-settings.ts";
 import { ExpectedBackup, failBackup } from "./expected-backup.ts";
@@ -97,7 +98,7 @@ export class BackupOperator {
       } catch (error) {
         const { code, message } = asFault(error);
         this.lastFault = message;
-        if (!transientCodes.test(code))
+        if (!transientCodes.test(code) && !message.startsWith(`stream ${scratch} is corrupt`))
           failBackup(run, "backup-is-complete", `the operator fails with ${code}: ${message}`);
       }
     }

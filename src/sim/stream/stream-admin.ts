@@ -31,8 +31,8 @@ const binding: Binding = {
 };
 /** A namespace inside ours. Its streams are not ours. */
 const tenant = "tenant";
-/** A stream that has no model, for accidents. */
-const scratch = "restored";
+/** A stream that has no model, for accidents. Its metadata is corrupt at times. */
+export const scratch = "restored";
 const day = 86_400 * second;
 
 /** Binds the namespace, and creates the one inside it. */
