@@ -92,9 +92,20 @@ describe("access control of brokers", () => {
     const trace = "RMQ_SYS_TRACE_TOPIC";
     const callerOf = (text: string) => controlOf(text).authenticate(signed("app"), "10.9.9.9");
     const caller = callerOf(accounts.replace("Perm: SUB", "Perm: DENY"));
-    expect(caller([publish(trace)])).to.equal(undefined);
+    const send = (fields = {}, code = requests.sendMessageV2) =>
+      accessOf(code)({ fields: { b: trace, ...fields } });
+    expect(caller(send())).to.equal(undefined);
+    for (const needs of [
+      send({ i: "DELAY\u00013\u0002" }),
+      send({ i: "TRAN_MSG\u0001true\u0002" }),
+      send({ f: "4" }),
+      send({ m: "true" }),
+      send({}, requests.sendBatch),
+      send({}, requests.sendReplyV2),
+    ])
+      expect(caller(needs)).to.contain("needs PUB");
     expect(caller([subscribe(trace)])).to.contain("needs SUB");
-    expect(callerOf(accounts.replace("other", trace))([publish(trace)])).to.contain("needs PUB");
+    expect(callerOf(accounts.replace("other", trace))(send())).to.contain("needs PUB");
   });
 
   it("ignores the lists of an admin account only with aclAdminUnrestricted", () => {

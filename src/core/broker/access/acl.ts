@@ -1,4 +1,4 @@
-import { deadLetterTopicOf, defaultTraceTopic, retryTopicOf } from "../protocol/codes.ts";
+import { deadLetterTopicOf, retryTopicOf } from "../protocol/codes.ts";
 import type { RemotingCommand } from "../protocol/remoting.ts";
 import type { AddressPattern } from "./address-pattern.ts";
 import type { Need } from "./needs.ts";
@@ -42,7 +42,7 @@ function permits(account: Account, need: Need): boolean {
   const { kind, name } = need;
   if (kind === "group") return mayJoin(name);
   // Clients send traces with the application's account, and do not report a refusal.
-  if (kind === "publish" && name === defaultTraceTopic) return topicPerms.get(name) !== "DENY";
+  if (kind === "trace") return topicPerms.get(name) !== "DENY";
   // An entry for a system topic opens its messages, except those of a topic that is denied by name.
   if (need.kind === "origin" && topicPerms.get(need.holder)?.includes("SUB"))
     return topicPerms.get(name) !== "DENY";
@@ -65,7 +65,7 @@ function describe(need: Need): string {
   if (need.kind === "group") return `SUB on the group ${name}`;
   if (need.kind === "origin") return `SUB on the topic ${name}, from which a message in ${need.holder} came`;
   if (name.startsWith(retryPrefix)) return `SUB on the group ${name.slice(retryPrefix.length)}`;
-  return `${need.kind === "publish" ? "PUB" : "SUB"} on the topic ${name}`;
+  return `${need.kind === "subscribe" ? "SUB" : "PUB"} on the topic ${name}`;
 }
 
 interface ClientConnection {

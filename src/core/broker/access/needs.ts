@@ -1,4 +1,6 @@
-import { requests } from "../protocol/codes.ts";
+import { delayPropertyNames } from "../produce/delay.ts";
+import { defaultTraceTopic, propertyNames, requests, sysFlags } from "../protocol/codes.ts";
+import { propertiesOf } from "../protocol/message.ts";
 import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { jsonBody, list, optional, record, text } from "../protocol/shapes.ts";
 import { originsOf } from "../state/origins.ts";
@@ -8,7 +10,8 @@ export type Need =
   | { readonly kind: "admin" }
   /** To read a message of the topic `name` that is now in the system topic `holder`. */
   | { readonly kind: "origin"; readonly name: string; readonly holder: string }
-  | { readonly kind: "publish" | "subscribe" | "group"; readonly name: string };
+  /** `trace` is to send one ordinary message to the topic for traces. */
+  | { readonly kind: "publish" | "trace" | "subscribe" | "group"; readonly name: string };
 
 /** All the rights that a request needs, given valid header fields. @throws InvalidRequest */
 export type Access = (request: Pick<RemotingCommand, "fields" | "body">) => readonly Need[];
@@ -26,6 +29,18 @@ const anyAccount: Access = () => [];
 const publisher =
   (field: string): Access =>
   ({ fields }) => [publish(fields[field] ?? "")];
+/** The parameters are the names of the header's fields. */
+const sender =
+  (topic: string, sysFlag: string, properties: string, batch: string): Access =>
+  ({ fields }) => {
+    const name = fields[topic] ?? "";
+    if (name !== defaultTraceTopic || fields[batch] === "true") return [publish(name)];
+    const known = propertiesOf(fields[properties] ?? "");
+    const waits =
+      (Number(fields[sysFlag]) & sysFlags.transaction) !== 0 ||
+      [propertyNames.transaction, ...delayPropertyNames].some((one) => known.has(one));
+    return [{ kind: waits ? "publish" : "trace", name }];
+  };
 const subscriber: Access = ({ fields }) => [subscribe(fields["topic"] ?? "")];
 /** Handlers read the group from either field, so both count. */
 const groupsIn = ({ consumerGroup, group }: Fields): readonly Need[] =>
@@ -70,8 +85,8 @@ const locks: Access = ({ body }) => {
  * finds a message by its offset must also check the message's topic, with `Reply.refusalOf`.
  */
 const accessByCode: ReadonlyMap<number, Access> = new Map([
-  [requests.sendMessage, publisher("topic")],
-  [requests.sendMessageV2, publisher("b")],
+  [requests.sendMessage, sender("topic", "sysFlag", "properties", "batch")],
+  [requests.sendMessageV2, sender("b", "f", "i", "m")],
   [requests.sendBatch, publisher("b")],
   [requests.sendReply, publisher("topic")],
   [requests.sendReplyV2, publisher("b")],

@@ -18,6 +18,14 @@ export const delayOfRetry = (levelsMs: readonly number[], reconsumed: number): n
 /** The longest delay of a message. */
 export const delayMsMax: number = 3 * 24 * 60 * minute;
 
+/** The properties that can delay a message. */
+export const delayPropertyNames: readonly string[] = [
+  propertyNames.delayLevel,
+  propertyNames.deliverAtMs,
+  propertyNames.delayMs,
+  propertyNames.delayS,
+];
+
 /**
  * When a message is due for delivery.
  * @returns undefined for immediately; NaN if the time is invalid or too far ahead.
