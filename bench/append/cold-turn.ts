@@ -6,7 +6,9 @@ async function run({ choice, directory: parent, load, seconds }: ColdRequest): P
   const directory = fs.mkdtempSync(`${parent}/`);
   const running = await systemOf(choice).start(directory);
   try {
-    return { version: running.version, turn: await running.drive(load, seconds) };
+    const { version, readyMs } = running;
+    const turn = await running.drive(load, seconds);
+    return { version, turn: readyMs === undefined ? turn : { ...turn, readyMs } };
   } finally {
     await running.stop();
     fs.rmSync(directory, { recursive: true, force: true });

@@ -1,4 +1,4 @@
-import { quantile, round, sum } from "../support/figures.ts";
+import { median, quantile, round, sum } from "../support/figures.ts";
 import type { Figures, Load, Turn } from "./system.ts";
 import type { WarmUp } from "./warm-up.ts";
 
@@ -12,6 +12,8 @@ export interface Totals {
   /** CPU time per operation for each server process. The leader comes first if it is known. */
   readonly serverCpuMicros: readonly number[];
   readonly clientCpuMicros: number;
+  /** The median time to ready, if every turn started new servers. */
+  readonly readyMs?: number;
   readonly more: Figures;
 }
 
@@ -33,6 +35,7 @@ export function totalsOf(turns: readonly Turn[]): Totals {
   const micros = (seconds: number): number => Math.round((seconds * 1e7) / latencies.length) / 10;
   const seconds = total((turn) => turn.seconds);
   const syncs = total((turn) => turn.syncs);
+  const readyMs = turns.flatMap((turn) => turn.readyMs ?? []);
   return {
     perSecond: Math.round(latencies.length / seconds),
     turnsPerSecond: turns.map((turn) => Math.round(turn.latenciesMs.length / turn.seconds)),
@@ -42,6 +45,7 @@ export function totalsOf(turns: readonly Turn[]): Totals {
       micros(total((turn) => turn.serverCpuSeconds[at])),
     ),
     clientCpuMicros: micros(total((turn) => turn.clientCpuSeconds)),
+    ...(readyMs.length > 0 && { readyMs: Math.round(median(readyMs)) }),
     more: syncs > 0 ? { "leader syncs/s": Math.round(syncs / seconds) } : {},
   };
 }

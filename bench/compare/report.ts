@@ -35,6 +35,7 @@ export function cellTable(cells: readonly Cell[]): string[] {
     ["CPU µs: servers", (cell) => cell.serverCpuMicros.map(figure).join(" + ")],
     ["client", (cell) => cell.clientCpuMicros],
     ["warm-up s", ({ warmUp }) => (warmUp ? `${warmUp.seconds}${warmUp.isSteady ? "" : "*"}` : "cold")],
+    ["ready ms", (cell) => cell.readyMs],
     ...more.map((title) => [title, (cell: Cell) => cell.more[title]] as const),
   ];
   const used = columns.filter(([, of]) => cells.some((cell) => of(cell) !== undefined));

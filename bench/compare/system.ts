@@ -18,6 +18,8 @@ export interface Turn {
   readonly clientCpuSeconds: number;
   /** Syncs on the leader, if the system reports them. */
   readonly syncs?: number;
+  /** `Running.readyMs`, if new servers were started for this turn. */
+  readonly readyMs?: number;
 }
 
 /** Further results, by column title. */
@@ -42,6 +44,8 @@ export interface System {
 export interface Running {
   /** The version of the servers that are running. */
   readonly version: string;
+  /** The time from spawning the servers until the first write was acknowledged, if the system reports it. */
+  readonly readyMs?: number;
   drive(load: Load, seconds: number): Promise<Turn>;
   /** Called after the last turn of a load. */
   finishLoad?(): Promise<Figures>;

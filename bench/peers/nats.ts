@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import * as net from "node:net";
 import * as os from "node:os";
 import * as path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { drive } from "../compare/drive.ts";
 import type { Running, System } from "../compare/system.ts";
 import { Processes } from "../servers/processes.ts";
@@ -38,6 +39,8 @@ export function nats({ program = "nats-server", always, streams = 1 }: NatsOptio
 const replyTimeoutMs = 10_000;
 /** Time limit for creating all streams. */
 const createMsMax = 60_000;
+/** The interval of `retry`, at which quorumlog's nodes are polled. */
+const probeIntervalMs = 100;
 
 /** Servers before 2.10 do not support the setting. */
 export function checkSyncAlways(program: string): string | undefined {
@@ -95,6 +98,7 @@ export async function spawnServers(children: Processes, program: string, always:
 
 async function start({ program, always, directory, streams }: StartOptions): Promise<Running> {
   const children = new Processes(directory);
+  const begun = performance.now();
   const ports = await spawnServers(children, program, always);
   let client: NatsClient | undefined;
   const stop = (): Promise<void> => {
@@ -104,6 +108,7 @@ async function start({ program, always, directory, streams }: StartOptions): Pro
   try {
     const first = await retry("nats-server", () => NatsClient.connect(ports[0] ?? 0));
     client = first;
+    await waitForJetStream(first);
     const leaders: number[] = [];
     const until = performance.now() + createMsMax;
     // Create streams in small batches: three servers on one machine time out if they elect a hundred leaders
@@ -123,10 +128,12 @@ async function start({ program, always, directory, streams }: StartOptions): Pro
     const append = async (payload: Uint8Array, worker: number): Promise<void> =>
       throwOnError(await own.request(streams[worker % streams.length] ?? "", payload));
     await Promise.all(streams.map((_, at) => retry("JetStream", () => append(Buffer.from("first"), at))));
+    const readyMs = performance.now() - begun;
     const { pids } = children;
     const leaderFirst = [pids[leader] ?? 0, ...pids.filter((_, at) => at !== leader)];
     return {
       version: own.serverVersion,
+      readyMs,
       drive: (load, seconds) => drive({ pids: leaderFirst, send: append }, load, seconds),
       stop,
     };
@@ -134,6 +141,20 @@ async function start({ program, always, directory, streams }: StartOptions): Pro
     await stop();
     throw error;
   }
+}
+
+/**
+ * Waits until the servers have elected their metadata leader. Earlier requests may get no response, so the probes
+ * overlap; otherwise a request's timeout would count as time to ready.
+ */
+export async function waitForJetStream(client: NatsClient): Promise<void> {
+  const until = performance.now() + createMsMax;
+  const probes: Promise<boolean>[] = [];
+  do {
+    if (performance.now() > until) throw new Error(`JetStream has no leader after ${createMsMax / 1_000} s`);
+    const probe = client.request("$JS.API.STREAM.NAMES", Buffer.alloc(0)).then(throwOnError);
+    probes.push(new Promise((resolve) => probe.then(() => resolve(true), () => undefined)));
+  } while (!(await Promise.race([...probes, sleep(probeIntervalMs, false)])));
 }
 
 /** @returns the index of the stream's leader. */
@@ -188,8 +209,11 @@ export class NatsClient {
     });
   }
 
+  /** Requests that are in flight fail at once, so that their timers do not delay the exit. */
   close(): void {
     this.socket.destroy();
+    for (const respond of this.waiting.values()) respond("the client was closed");
+    this.waiting.clear();
   }
 
   request(subject: string, payload: Uint8Array, timeoutMs: number = replyTimeoutMs): Promise<string> {

@@ -44,6 +44,7 @@ interface StartOptions extends LogGroupOptions {
 }
 
 async function start({ build, directory, flags = [], ...options }: StartOptions): Promise<Running> {
+  const begun = performance.now();
   const cluster = await startLogGroup(new Processes(directory, build?.root), {
     ...options,
     flags: ["--log-level", "error", ...flags],
@@ -56,7 +57,10 @@ async function start({ build, directory, flags = [], ...options }: StartOptions)
     await cluster.stop();
   };
   try {
+    // An append before the election would add the client's backoff to the time to ready.
+    await cluster.leader();
     await retry("quorumlog", () => client.append("first"));
+    const readyMs = performance.now() - begun;
     const leader = await cluster.leader();
     const driven = {
       pids: leaderFirst(cluster.nodes, leader),
@@ -65,6 +69,7 @@ async function start({ build, directory, flags = [], ...options }: StartOptions)
     };
     return {
       version: build ? "other" : ownVersion,
+      readyMs,
       drive: (load, seconds) => drive(driven, load, seconds),
       stop,
     };
