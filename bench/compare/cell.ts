@@ -26,19 +26,25 @@ export interface Cell extends Load, Totals {
   readonly warmUp?: WarmUp;
 }
 
+export function operationsOf({ operations, latenciesMs }: Turn): number {
+  return operations ?? latenciesMs.length;
+}
+
 /** @throws Error if no operation completed. */
 export function totalsOf(turns: readonly Turn[]): Totals {
   const latencies = turns.flatMap(({ latenciesMs }) => latenciesMs).sort((a, b) => a - b);
   if (latencies.length === 0) throw new Error("no operation completed; increase --seconds");
   const total = (figure: (turn: Turn) => number | undefined): number =>
     sum(turns.map((turn) => figure(turn) ?? 0));
-  const micros = (seconds: number): number => Math.round((seconds * 1e7) / latencies.length) / 10;
+  const operations = total(operationsOf);
+  const micros = (seconds: number): number => Math.round((seconds * 1e7) / operations) / 10;
   const seconds = total((turn) => turn.seconds);
   const syncs = total((turn) => turn.syncs);
+  const readBytes = total((turn) => turn.serverReadBytes);
   const readyMs = turns.flatMap((turn) => turn.readyMs ?? []);
   return {
-    perSecond: Math.round(latencies.length / seconds),
-    turnsPerSecond: turns.map((turn) => Math.round(turn.latenciesMs.length / turn.seconds)),
+    perSecond: Math.round(operations / seconds),
+    turnsPerSecond: turns.map((turn) => Math.round(operationsOf(turn) / turn.seconds)),
     p50Ms: round(quantile(latencies, 0.5)),
     p99Ms: round(quantile(latencies, 0.99)),
     serverCpuMicros: (turns[0]?.serverCpuSeconds ?? []).map((_, at) =>
@@ -46,7 +52,10 @@ export function totalsOf(turns: readonly Turn[]): Totals {
     ),
     clientCpuMicros: micros(total((turn) => turn.clientCpuSeconds)),
     ...(readyMs.length > 0 && { readyMs: Math.round(median(readyMs)) }),
-    more: syncs > 0 ? { "leader syncs/s": Math.round(syncs / seconds) } : {},
+    more: {
+      ...(syncs > 0 && { "leader syncs/s": Math.round(syncs / seconds) }),
+      ...(readBytes > 0 && { "server bytes read": Math.round(readBytes / operations) }),
+    },
   };
 }
 

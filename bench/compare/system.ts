@@ -11,13 +11,17 @@ export interface Load {
 /** The raw measurements of one uninterrupted period of load. */
 export interface Turn {
   readonly seconds: number;
-  /** One for each operation that completed during the turn. */
+  /** One for each operation that completed during the turn, or for each group of operations. */
   readonly latenciesMs: readonly number[];
+  /** The number of operations, if they were timed in groups. */
+  readonly operations?: number;
   /** For each server process. The leader comes first if it is known. */
   readonly serverCpuSeconds: readonly number[];
   readonly clientCpuSeconds: number;
   /** Syncs on the leader, if the system reports them. */
   readonly syncs?: number;
+  /** Bytes that all servers read, if the system reports them. */
+  readonly serverReadBytes?: number;
   /** `Running.readyMs`, if new servers were started for this turn. */
   readonly readyMs?: number;
 }

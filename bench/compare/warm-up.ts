@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { sum } from "../support/figures.ts";
+import { operationsOf } from "./cell.ts";
 import type { System, Turn } from "./system.ts";
 
 export interface WarmUp {
@@ -27,7 +28,7 @@ export async function warmUp(
   const period = limits.periodSeconds;
   const rates: number[] = [];
   while (rates.length < (secondsMax ?? limits.secondsMax)) {
-    rates.push(await rateOf(kind, driveOneSecond));
+    rates.push(...(await ratesOf(kind, driveOneSecond)));
     if (rates.length < 2 * period) continue;
     const [earlier, latest] = [sum(rates.slice(-2 * period, -period)), sum(rates.slice(-period))];
     if (Math.abs(latest - earlier) < tolerance * earlier) return { seconds: rates.length, isSteady: true };
@@ -35,14 +36,15 @@ export async function warmUp(
   return { seconds: rates.length, isSteady: false };
 }
 
-async function rateOf(kind: System["warmUp"], driveOneSecond: () => Promise<Turn>): Promise<number> {
+/** One rate per second. A turn that cannot stop after one second counts for as many as it took. */
+async function ratesOf(kind: System["warmUp"], driveOneSecond: () => Promise<Turn>): Promise<number[]> {
   try {
-    const { latenciesMs, seconds } = await driveOneSecond();
-    return latenciesMs.length / seconds;
+    const turn = await driveOneSecond();
+    return new Array(Math.max(1, Math.round(turn.seconds))).fill(operationsOf(turn) / turn.seconds);
   } catch (error) {
     // A new JVM can be so slow that it refuses requests or loses an election. If that lasts, the turns fail too.
     if (kind !== "jvm") throw error;
     await sleep(1_000);
-    return 0;
+    return [0];
   }
 }

@@ -88,7 +88,7 @@ export class ApacheBookKeeper {
   }
 
   /** Starts a load generator of bench/peers/bookkeeper. Stopping it also stops the servers. */
-  startClient(args: readonly string[]): Promise<Required<Running>> {
+  startClient(args: readonly string[]): Promise<Required<Omit<Running, "readyMs">>> {
     return this.java.startClient("bookkeeper-server", [...memory("1g"), ...args]);
   }
 

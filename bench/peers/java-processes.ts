@@ -68,7 +68,7 @@ export class JavaProcesses {
    * Starts a load generator that is built on Turns.java. If that fails, it stops the servers.
    * @param artifact the library that determines the system's version.
    */
-  async startClient(artifact: string, args: readonly string[]): Promise<Required<Running>> {
+  async startClient(artifact: string, args: readonly string[]): Promise<Required<Omit<Running, "readyMs">>> {
     const errors = fs.openSync(path.join(this.directory, "client.err"), "w");
     const child = spawnOwned("java", [...this.options, ...args], ["pipe", "pipe", errors]);
     fs.closeSync(errors);

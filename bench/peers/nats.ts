@@ -153,7 +153,14 @@ export async function waitForJetStream(client: NatsClient): Promise<void> {
   do {
     if (performance.now() > until) throw new Error(`JetStream has no leader after ${createMsMax / 1_000} s`);
     const probe = client.request("$JS.API.STREAM.NAMES", Buffer.alloc(0)).then(throwOnError);
-    probes.push(new Promise((resolve) => probe.then(() => resolve(true), () => undefined)));
+    probes.push(
+      new Promise((resolve) =>
+        probe.then(
+          () => resolve(true),
+          () => undefined,
+        ),
+      ),
+    );
   } while (!(await Promise.race([...probes, sleep(probeIntervalMs, false)])));
 }
 
@@ -183,11 +190,18 @@ export function throwOnError(answer: string): void {
   if (!answer.startsWith("{") || answer.includes('"error"')) throw new Error(answer.trim());
 }
 
-/** The subset of the NATS client protocol that request and reply need. */
+const lineEnd = Buffer.from("\r\n");
+
+type Subscriber = (payload: Buffer, replyTo: string | undefined) => void;
+
+/** The subset of the NATS client protocol that requests and pull consumers need. */
 export class NatsClient {
   serverVersion = "unknown";
   private readonly socket: net.Socket;
   private readonly waiting = new Map<string, (answer: string) => void>();
+  /** By subscription id. Id 1 is the inbox of the requests. */
+  private readonly subscribers = new Map<string, Subscriber>();
+  private subscriptions = 1;
   private received: Buffer = Buffer.alloc(0);
   private requests = 0;
   private outgoing: Uint8Array[] = [];
@@ -228,13 +242,23 @@ export class NatsClient {
         clearTimeout(late);
         resolve(answer);
       });
-      if (this.outgoing.length === 0) setImmediate(() => this.flush());
-      this.outgoing.push(
-        Buffer.from(`PUB ${subject} ${inbox} ${payload.length}\r\n`),
-        payload,
-        Buffer.from("\r\n"),
-      );
+      this.publish(subject, inbox, payload);
     });
+  }
+
+  publish(subject: string, replyTo: string, payload: Uint8Array): void {
+    if (this.outgoing.length === 0) setImmediate(() => this.flush());
+    this.outgoing.push(Buffer.from(`PUB ${subject} ${replyTo} ${payload.length}\r\n`), payload, lineEnd);
+  }
+
+  /** @returns a function that unsubscribes. */
+  subscribe(subject: string, subscriber: Subscriber): () => void {
+    const id = `${++this.subscriptions}`;
+    this.subscribers.set(id, subscriber);
+    this.socket.write(`SUB ${subject} ${id}\r\n`);
+    return () => {
+      if (this.subscribers.delete(id)) this.socket.write(`UNSUB ${id}\r\n`);
+    };
   }
 
   private flush(): void {
@@ -242,22 +266,34 @@ export class NatsClient {
     this.outgoing = [];
   }
 
-  private take(bytes: Buffer): void {
-    this.received = this.received.length === 0 ? bytes : Buffer.concat([this.received, bytes]);
-    for (let end = this.received.indexOf("\r\n"); end >= 0; end = this.received.indexOf("\r\n")) {
-      const words = this.received.toString("latin1", 0, end).split(" ");
+  private take(chunk: Buffer): void {
+    const bytes = this.received.length === 0 ? chunk : Buffer.concat([this.received, chunk]);
+    let at = 0;
+    for (let end = bytes.indexOf(lineEnd); end >= 0; end = bytes.indexOf(lineEnd, at)) {
+      const words = bytes.toString("latin1", at, end).split(" ");
       let next = end + 2;
       if (words[0] === "INFO") this.serverVersion = JSON.parse(words.slice(1).join(" ")).version;
       if (words[0] === "PING") this.socket.write("PONG\r\n");
       if (words[0] === "MSG" || words[0] === "HMSG") {
         const length = Number(words.at(-1));
-        if (this.received.length < next + length + 2) return;
-        const subject = words[1] ?? "";
-        this.waiting.get(subject)?.(this.received.toString("utf8", next, next + length));
-        this.waiting.delete(subject);
+        if (bytes.length < next + length + 2) break;
+        this.deliver(words, bytes.subarray(next, next + length));
         next += length + 2;
       }
-      this.received = this.received.subarray(next);
+      at = next;
+    }
+    this.received = bytes.subarray(at);
+  }
+
+  /** @param words `MSG subject id [replyTo] size`, or `HMSG subject id [replyTo] headerSize size`. */
+  private deliver(words: readonly string[], payload: Buffer): void {
+    const [kind, subject = "", id = "", replyTo] = words;
+    if (id === "1") {
+      this.waiting.get(subject)?.(payload.toString());
+      this.waiting.delete(subject);
+    } else {
+      const hasReplyTo = words.length === (kind === "MSG" ? 5 : 6) && replyTo !== "";
+      this.subscribers.get(id)?.(payload, hasReplyTo ? replyTo : undefined);
     }
   }
 }

@@ -28,6 +28,12 @@ function statOf(pid: number): string[] | undefined {
   return stat?.slice(stat.lastIndexOf(")") + 2).split(" ");
 }
 
+/** The bytes that processes have read from files and sockets, including the page cache. Undefined without /proc. */
+export function bytesReadBy(pids: readonly number[]): number | undefined {
+  const counts = pids.map((pid) => Number(/^rchar: (\d+)$/m.exec(read(`/proc/${pid}/io`) ?? "")?.[1]));
+  return counts.some(Number.isNaN) ? undefined : counts.reduce((sum, count) => sum + count, 0);
+}
+
 export interface Memory {
   readonly residentMiB: number;
   /** Peak resident memory. */
