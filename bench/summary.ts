@@ -5,18 +5,22 @@ import { command, inSession, printReport } from "./compare/command.ts";
 import type { Report } from "./compare/session.ts";
 import { zookeeperUsage } from "./metadata/ensembles.ts";
 import { natsUsage } from "./peers/nats.ts";
+import { backlogUsage } from "./read/systems.ts";
 import { chartOf } from "./summary/chart.ts";
-import { linesOf, measureRows, rows } from "./summary/rows.ts";
+import { linesOf } from "./summary/lines.ts";
+import { measureRows } from "./summary/measure.ts";
+import { rows } from "./summary/rows.ts";
 import { summaryMarkdown, summaryText } from "./summary/tables.ts";
 
-const ids = rows.map(({ id }) => id);
-const usage = `Compares the log, the metadata servers, ledgers and streams with their peers and with quorumlog's targets, using writes
-of 1 KiB. It takes up to ten minutes. A peer that is not installed is skipped.
+const ids = [...new Set(rows.map(({ id }) => id))];
+const usage = `Compares the log, the metadata servers, ledgers, streams and brokers with their peers, by writing and reading records of
+1 KiB. It takes up to twelve minutes. A peer that is not installed is skipped.
 
   --only ROW,ROW     any of ${ids.join(", ")}
   --from FILE        read the result that --json printed earlier, instead of measuring
   --chart FILE       also write a chart, as SVG
   --markdown FILE    also write the table, as Markdown
+${backlogUsage}
 ${natsUsage}
 ${zookeeperUsage}`;
 
@@ -34,12 +38,13 @@ export function benchmark(args: readonly string[]): Promise<number> {
         ? await inSession(options, (session) => measureRows(session, options, wanted))
         : readReport(from);
     const lines = linesOf(wanted, report.cells);
-    const summary = lines.map(({ row, goal, ratio, p99Ratio, isMet }) => ({
-      row,
-      ...goal,
-      ratio,
-      p99Ratio,
-      isMet,
+    const summary = lines.map(({ row, inFlight, ours, theirs, ratio }) => ({
+      row: row.id,
+      work: row.title,
+      inFlight,
+      ...(row.result === "ready"
+        ? { readyMs: ours.readyMs, peerReadyMs: theirs?.readyMs }
+        : { ratio, p99Ratio: theirs && ours.p99Ms / theirs.p99Ms }),
     }));
     const withSummary = { ...report, summary };
     const code = printReport(options, withSummary, summaryText(report, lines));

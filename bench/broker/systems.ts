@@ -1,5 +1,6 @@
 import { drive } from "../compare/drive.ts";
 import type { Load, System, Turn } from "../compare/system.ts";
+import { quorumlog } from "../peers/quorumlog.ts";
 import { ApacheRocketMq, benchTopic } from "../peers/rocketmq.ts";
 import { startBrokerGroup } from "../servers/broker-group.ts";
 import { Processes } from "../servers/processes.ts";
@@ -46,6 +47,9 @@ export const quorumlogBrokers: System = {
     };
   },
 };
+
+/** The log that brokers are built on, without them. */
+export const plainLog: System = { ...quorumlog, name: "quorumlog, plain log" };
 
 export const apacheBrokers: System = {
   name: "RocketMQ in DLedger mode",

@@ -1,5 +1,5 @@
-import type { Line } from "./rows.ts";
-import { peerOf, resultOf, targetOf } from "./tables.ts";
+import type { Line } from "./lines.ts";
+import { inFlightOf, peerOf, resultOf } from "./tables.ts";
 
 const width = 900;
 const plot = { left: 440, right: 760, top: 76 };
@@ -17,7 +17,6 @@ text { font: 13px system-ui, sans-serif; fill: var(--text) }
 .back { fill: var(--back) }
 .grid { stroke: var(--grid) }
 .even { stroke: var(--muted) }
-.target { fill: var(--text); stroke: var(--back) }
 .ahead { fill: var(--ahead) }
 .behind { fill: var(--behind) }
 `;
@@ -29,14 +28,17 @@ function text(x: number, y: number, content: string, attributes = ""): string {
 
 /** One bar per line, from 1× to its ratio. The scale is logarithmic, so half and double are equally long. */
 export function chartOf(lines: readonly Line[]): string {
-  const exponents = lines.flatMap(({ ratio, goal }) => [ratio || 1, goal.ratioMin ?? 1]).map(Math.log2);
+  const exponents = lines.map(({ ratio }) => Math.log2(ratio || 1));
   const [low, high] = [Math.floor(Math.min(-1, ...exponents)), Math.ceil(Math.max(1, ...exponents))];
   const xOf = (ratio: number): number =>
     Math.round(plot.left + ((Math.log2(ratio) - low) / (high - low)) * (plot.right - plot.left));
-  const bottom = plot.top + lines.filter(({ peerName }) => peerName !== undefined).length * lineHeight;
+  // The grid skips the lines that have text instead of a bar.
+  const barTops = lines.flatMap(({ row }, at) =>
+    row.result === "ratio" ? [plot.top + at * lineHeight] : [],
+  );
   const height = plot.top + lines.length * lineHeight + 14;
   const grid = Array.from({ length: high - low + 1 }, (_, at) => 2 ** (low + at)).flatMap((ratio) => [
-    `<path class="${ratio === 1 ? "even" : "grid"}" d="M${xOf(ratio)} ${plot.top}V${bottom}"/>`,
+    `<path class="${ratio === 1 ? "even" : "grid"}" d="${barTops.map((top) => `M${xOf(ratio)} ${top}v${lineHeight}`).join("")}"/>`,
     text(
       xOf(ratio),
       plot.top - 8,
@@ -45,19 +47,16 @@ export function chartOf(lines: readonly Line[]): string {
     ),
   ]);
   const marks = lines.flatMap((line, at) => {
-    const { work, peerName, goal, ratio } = line;
     const y = plot.top + at * lineHeight + lineHeight / 2;
-    const label = text(16, y + 4, work);
-    if (peerName === undefined)
-      return [label, text(plot.left, y + 4, `${resultOf(line)} (target: ${targetOf(line)})`)];
-    const [even, end] = [xOf(1), xOf(ratio || 1)];
-    const target = goal.ratioMin === undefined ? [] : [xOf(goal.ratioMin)];
+    const label = text(16, y + 4, line.row.title);
+    const peer = text(186, y + 4, peerOf(line));
+    if (line.row.result !== "ratio") return [label, peer, text(plot.left, y + 4, resultOf(line))];
+    const [even, end] = [xOf(1), xOf(line.ratio || 1)];
     return [
       label,
-      text(170, y + 4, `${goal.inFlight}`, 'text-anchor="end"'),
-      text(186, y + 4, peerOf(line)),
+      text(170, y + 4, inFlightOf(line), 'text-anchor="end"'),
+      peer,
       `<rect class="${end < even ? "behind" : "ahead"}" x="${Math.min(even, end)}" y="${y - 7}" width="${Math.abs(end - even)}" height="14"/>`,
-      ...target.map((x) => `<path class="target" d="M${x} ${y - 7}l6 7l-6 7l-6 -7z"/>`),
       text(plot.right + 14, y + 4, resultOf(line)),
     ];
   });
@@ -71,7 +70,7 @@ export function chartOf(lines: readonly Line[]): string {
     text(
       16,
       45,
-      "Writes of 1 KiB. Right of 1× is faster, on a logarithmic scale. ◆ marks the target.",
+      "Records of 1 KiB. Right of 1× is faster, on a logarithmic scale. Pairs are quorumlog / peer.",
       'class="muted"',
     ),
     text(16, plot.top - 8, "work", 'class="muted"'),

@@ -3,52 +3,53 @@ import { cellTable, figure, machineOf, problemsOf } from "../compare/report.ts";
 import type { Report } from "../compare/session.ts";
 import { sum } from "../support/figures.ts";
 import { table } from "../support/table.ts";
-import type { Line } from "./rows.ts";
+import type { Line } from "./lines.ts";
 
-const head = ["work", "in flight", "peer", "ours/s", "peer/s", "result", "target", "met", "p99 ms", "CPU µs"];
-const numericColumns = new Set([1, 3, 4, 8, 9]);
+const head = ["work", "in flight", "peer", "ours/s", "peer/s", "result", "p99 ms", "CPU µs"];
+const numericColumns = new Set([1, 3, 4, 6, 7]);
 
 /** The peer with its version, such as "JetStream 2.15.3, synced". */
-export function peerOf({ peerName = "", theirs }: Line): string {
-  if (theirs === undefined) return peerName;
-  return peerName.replace(/(?=,| as |$)/, ` ${theirs.version}`);
+export function peerOf({ row, theirs }: Line): string {
+  const name = row.peer?.name ?? "";
+  return theirs === undefined ? name : name.replace(/(?=,| as |$)/, ` ${theirs.version}`);
 }
 
-export function resultOf({ peerName, ours, ratio, p99Ratio, goal }: Line): string {
-  if (peerName === undefined) return `p50 ${figure(ours.p50Ms)} ms, p99 ${figure(ours.p99Ms)} ms`;
-  if (ratio === undefined) return "not measured";
-  return `${ratio.toFixed(2)}×${goal.p99RatioMax === undefined ? "" : `, p99 ${p99Ratio?.toFixed(2)}×`}`;
+/** Empty for lines that the number of requests in flight does not describe. */
+export function inFlightOf({ row, inFlight }: Line): string {
+  return row.result === "ready" || row.work.isRead ? "" : `${inFlight}`;
 }
 
-export function targetOf({ goal: { ratioMin, p99RatioMax, p50MsMax, p99MsMax } }: Line): string {
-  const parts = [
-    ratioMin && `${ratioMin}×`,
-    p99RatioMax && `p99 ${p99RatioMax}×`,
-    p50MsMax && `p50 ${p50MsMax} ms`,
-    p99MsMax && `p99 ${p99MsMax} ms`,
-  ];
-  return parts.filter(Boolean).join(", ");
+export function resultOf({ row, ours, theirs, ratio }: Line): string {
+  switch (row.result) {
+    case "ratio":
+      return ratio === undefined ? "not measured" : `${ratio.toFixed(2)}×`;
+    case "latency":
+      return `p50 ${figure(ours.p50Ms)} ms, p99 ${figure(ours.p99Ms)} ms`;
+    case "ready":
+      return [ours.readyMs, theirs?.readyMs]
+        .map((ms) => (ms === undefined ? "not measured" : `${(ms / 1_000).toFixed(1)} s`))
+        .join(" / ");
+  }
 }
 
 function cellsOf(line: Line): string[] {
-  const { work, goal, ours, theirs, isMet } = line;
+  const { row, ours, theirs } = line;
   const rate = (cell: Cell | undefined): string =>
-    // With a pause between operations, the rate says nothing about the system.
-    cell === undefined || cell.pauseMs !== undefined
+    cell === undefined || row.result !== "ratio"
       ? ""
       : `${figure(cell.perSecond)}${cell.warmUp?.isSteady === false ? "†" : ""}`;
   const both = (of: (cell: Cell) => number): string =>
-    (theirs ? [ours, theirs] : [ours]).map((cell) => figure(of(cell))).join(" / ");
+    row.result === "ready"
+      ? ""
+      : (theirs ? [ours, theirs] : [ours]).map((cell) => figure(of(cell))).join(" / ");
   return [
-    work,
-    `${goal.inFlight}`,
+    row.title,
+    inFlightOf(line),
     peerOf(line),
     rate(ours),
     rate(theirs),
     resultOf(line),
-    targetOf(line),
-    isMet === undefined ? "" : isMet ? "yes" : "no",
-    both((cell) => cell.p99Ms),
+    row.work.isRead ? "" : both((cell) => cell.p99Ms),
     both((cell) => sum(cell.serverCpuMicros) + cell.clientCpuMicros),
   ];
 }
@@ -69,6 +70,9 @@ export function summaryText(report: Report, lines: readonly Line[]): string {
     machineOf(report),
     "",
     ...details,
+    ...(lines.some(({ row }) => row.work.isRead)
+      ? ["read: an operation is one record, but p50 and p99 are the times to read the whole backlog."]
+      : []),
     "",
     ...summary,
     "",

@@ -2,13 +2,11 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { type Cell, totalsOf } from "#bench/compare/cell";
+import { totalsOf } from "#bench/compare/cell";
 import { Options } from "#bench/compare/command";
 import { Session } from "#bench/compare/session";
 import type { System, Turn } from "#bench/compare/system";
 import { warmUp } from "#bench/compare/warm-up";
-import { chartOf } from "#bench/summary/chart";
-import { linesOf, rows } from "#bench/summary/rows";
 
 function turn(operations: number, latencyMs = 1): Turn {
   const latenciesMs = new Array(operations).fill(latencyMs);
@@ -36,6 +34,28 @@ describe("bench: comparisons", () => {
       serverCpuMicros: [1_000, 500],
       clientCpuMicros: 200,
     });
+  });
+
+  it("counts operations that were timed in groups", () => {
+    const pass = { ...turn(1, 2_000), seconds: 2, operations: 1_000, serverReadBytes: 1_100_000 };
+    expect(totalsOf([pass, pass])).to.deep.include({
+      perSecond: 500,
+      turnsPerSecond: [500, 500],
+      serverCpuMicros: [500, 250],
+      more: { "server bytes read": 1_100 },
+    });
+  });
+
+  it("counts a long turn toward the warm-up's limit with its whole duration", async () => {
+    let turns = 0;
+    const slow = async () => ({ ...turn(100 * 2 ** ++turns), seconds: 2 });
+    expect(await warmUp(undefined, slow)).to.deep.equal({ seconds: 12, isSteady: false });
+    expect(turns).to.equal(6);
+  });
+
+  it("reports the median time to ready, and none for servers that kept running", () => {
+    expect(totalsOf([900, 300, 400].map((readyMs) => ({ ...turn(1), readyMs }))).readyMs).to.equal(400);
+    expect(totalsOf([turn(1)])).to.not.have.property("readyMs");
   });
 
   it("alternates the order of turns, and keeps the other results if a peer fails @slow", async function () {
@@ -69,19 +89,5 @@ describe("bench: comparisons", () => {
     expect(() => options("--rounds", "1e3").method).to.throw(/expected integers/);
     expect(() => options("--rounds", "1,2").method).to.throw(/expected one number/);
     expect(() => options("--only", "a,c").names("only", ["a", "b"])).to.throw(/any of a, b/);
-  });
-
-  it("meets a target only if all of its parts hold and the peer was measured", () => {
-    const cell = (name: string, operations: number, latencyMs: number): Cell => ({
-      ...{ name, version: "4.17", note: "", operation: "ledger add", bytes: 1_024, inFlight: 256 },
-      ...totalsOf([turn(operations, latencyMs)]),
-    });
-    const lines = (...peer: Cell[]) => linesOf(rows, [cell("quorumlog", 300, 1), ...peer]);
-    expect(lines(cell("BookKeeper", 100, 2))[0]).to.include({ ratio: 3, p99Ratio: 0.5, isMet: true });
-    expect(lines(cell("BookKeeper", 101, 2))[0]).to.include({ isMet: false });
-    expect(lines(cell("BookKeeper", 100, 1.9))[0]).to.include({ isMet: false });
-    expect(lines()[0]).to.include({ isMet: undefined });
-    expect(chartOf(lines(cell("BookKeeper", 100, 2)))).to.include("BookKeeper 4.17");
-    expect(chartOf(lines())).to.include("not measured").and.not.include("NaN");
   });
 });
