@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { startClocks } from "../compare/drive.ts";
 import type { Running, System, Turn } from "../compare/system.ts";
 import { Processes } from "../servers/processes.ts";
@@ -8,6 +9,10 @@ import { recordBytes, recordOf, SequenceCheck } from "./records.ts";
 const fillInFlight = 256;
 /** The servers must read at least this share of the records' bytes from files. */
 const fileShareMin = 0.9;
+/** Three checkpoint intervals of a bookie. */
+const flushMsMax = 30_000;
+
+class ServedFromMemory extends Error {}
 
 /** Running servers with an empty log, stream or topic. */
 export interface Store {
@@ -31,6 +36,7 @@ export function backlogOf(records: number, open: (processes: Processes) => Promi
     try {
       const store = await open(processes);
       await fill(store, records);
+      await waitForFlush(store, records);
       return {
         version: store.version,
         drive: (_, seconds) => catchUp(store, { records, seconds }),
@@ -50,6 +56,20 @@ async function fill(store: Store, records: number): Promise<void> {
       await store.append(recordOf(number), number % store.partitions);
   };
   await Promise.all(Array.from({ length: fillInFlight }, work));
+}
+
+/** Servers keep the newest records in memory for a while. Repeats unmeasured passes until one is served from files. */
+export async function waitForFlush(store: Store, records: number): Promise<void> {
+  const until = performance.now() + flushMsMax;
+  for (;;) {
+    try {
+      await catchUp(store, { records, seconds: 0 });
+      return;
+    } catch (error) {
+      if (!(error instanceof ServedFromMemory) || performance.now() > until) throw error;
+      await sleep(1_000);
+    }
+  }
 }
 
 /**
@@ -77,7 +97,7 @@ export async function catchUp(
   const serverReadBytes = bytesAfter - bytesBefore;
   const share = serverReadBytes / (turn.operations * recordBytes);
   if (share < fileShareMin)
-    throw new Error(
+    throw new ServedFromMemory(
       `the servers read only ${Math.floor(share * 100)}% of the records' bytes from files, and had the rest in memory; increase --backlog`,
     );
   return { ...turn, serverReadBytes };

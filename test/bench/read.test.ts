@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { catchUp, type Store } from "#bench/read/backlog";
+import { catchUp, type Store, waitForFlush } from "#bench/read/backlog";
 import { recordBytes, recordOf, SequenceCheck } from "#bench/read/records";
 import { needsLinux } from "../support/skip.ts";
 
@@ -25,6 +25,13 @@ describe("bench: reading a backlog", () => {
     expect(() => pass([0, 1, 2, 3, 4])).to.throw("read 5 records; expected 4");
     const check = new SequenceCheck({ records: 1, partitions: 1 });
     expect(() => check.receive(recordOf(0).subarray(0, 8), 0)).to.throw("a record of 8 bytes");
+  });
+
+  it("does not retry a wrong result while it waits for the servers to flush", async () => {
+    let passes = 0;
+    const store = { pids: [process.pid], partitions: 1, readAll: async () => void passes++ };
+    expect(await waitForFlush(store, 1).catch(String)).to.include("read 0 records");
+    expect(passes).to.equal(1);
   });
 
   it("fails a turn unless the servers read all records from files", async function () {
