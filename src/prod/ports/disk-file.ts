@@ -2,6 +2,7 @@ import * as fs from "node:fs";
 import type { Done } from "../../core/base/task.ts";
 import { DiskFault, type DiskFile } from "../../core/io/disk.ts";
 import { syncedWriteFlag } from "../base/platform.ts";
+import { ReadBuffers } from "./read-buffers.ts";
 
 /** Buffers per writev. The system limit is 1,024. */
 const partsMax = 512;
@@ -13,6 +14,7 @@ const partsMax = 512;
 const readsMax = 2;
 const readsWaiting: (() => void)[] = [];
 let reads = 0;
+const readBuffers = new ReadBuffers();
 
 function whenReadable(read: () => void): void {
   if (reads === readsMax) return void readsWaiting.push(read);
@@ -85,15 +87,14 @@ export class OpenFile implements DiskFile {
       readDone();
       answer(error, value);
     };
-    // Skip zero-filling: the read overwrites the buffer.
-    const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+    const bytes = readBuffers.take(length);
     const more = (filled: number): void => {
       fs.read(this.fd, bytes, filled, length - filled, offset + filled, (error, count) => {
         if (error !== null) return complete(error, bytes);
         // Only a read of zero bytes means end of file.
         if (count > 0 && filled + count < length) return more(filled + count);
         this.meter?.read(filled + count);
-        complete(undefined, filled + count === length ? bytes : bytes.slice(0, filled + count));
+        complete(undefined, readBuffers.finish(bytes, filled + count));
       });
     };
     whenReadable(() => more(0));
