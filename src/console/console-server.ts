@@ -1,10 +1,11 @@
 import { once } from "node:events";
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Sources } from "../inspect/collect/collector.ts";
 import type { TailEvent } from "../page/console/api.ts";
 import { joinAddress, originOf } from "../prod/base/address.ts";
 import { CommandFault, commandFaultOf } from "../prod/base/command-fault.ts";
+import { createHttpServer } from "../prod/base/http-server.ts";
 import { createHttpsServer } from "../prod/tls/https-server.ts";
 import { readAssets } from "./assets.ts";
 import { BrowserClients } from "./browse/clients.ts";
@@ -53,7 +54,7 @@ export class ConsoleServer {
       void this.serve(request, response);
     this.server =
       https === undefined
-        ? createServer(limits, serve)
+        ? createHttpServer(limits, serve)
         : createHttpsServer(https, { ...limits, handshakeTimeout: 10_000 }, serve);
     this.server.maxConnections = connectionsMax;
     this.scheme = https === undefined ? "http" : "https";

@@ -1,8 +1,9 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type * as net from "node:net";
 import { LogError } from "../../core/base/errors.ts";
 import { joinAddress } from "../base/address.ts";
 import { descriptorsKept } from "../base/descriptors.ts";
+import { createHttpServer } from "../base/http-server.ts";
 import { descriptorsMax } from "../base/platform.ts";
 import { createHttpsServer } from "../tls/https-server.ts";
 import type { TlsMaterial } from "../tls/tls-files.ts";
@@ -67,7 +68,7 @@ export class HttpServer {
     };
     this.server =
       tls === undefined
-        ? createServer(options, serve)
+        ? createHttpServer(options, serve)
         : createHttpsServer(tls, { ...options, handshakeTimeout: headersMsMax }, serve);
     this.server.on("connection", (socket: net.Socket) => this.admit(socket));
   }
