@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import { serveProgram } from "#cli/start/serve";
 import { loadedFirst } from "./support/source-rules.ts";
 import { sourcesUnder } from "./support/sources.ts";
 
@@ -15,20 +16,84 @@ const commands: { readonly [entry: string]: readonly string[] } = {
   "src/cli/dlog/zkshell.ts": ["node-zookeeper-client"],
 };
 
+/** The modules that `quorumlog serve ROLE` imports on demand, and the code that only some servers may load. */
+const servers: { readonly [role: string]: { entries: readonly string[]; parts: readonly Part[] } } = {
+  log: {
+    entries: ["src/cli/start/start.ts", "src/prod/log/config.ts", "src/prod/log/run-node.ts"],
+    parts: ["log node", "Raft node", "store", "gRPC", "protobuf"],
+  },
+  metadata: {
+    entries: ["src/cli/dlog/zookeeper.ts"],
+    parts: ["metadata server", "Raft node", "store", "gRPC", "protobuf"],
+  },
+  bookie: { entries: ["src/cli/dlog/bookie.ts"], parts: ["bookie", "store", "ZooKeeper client"] },
+  "write-proxy": {
+    entries: ["src/cli/dlog/writeproxy.ts"],
+    parts: ["write proxy", "gRPC", "ZooKeeper client"],
+  },
+  broker: { entries: ["src/cli/mq/broker.ts"], parts: ["broker", "Raft node", "store", "gRPC", "protobuf"] },
+  "name-server": { entries: ["src/cli/mq/name-server.ts"], parts: ["name server"] },
+  "broker-proxy": { entries: ["src/cli/mq/proxy.ts"], parts: ["broker proxy", "gRPC", "protobuf"] },
+};
+
+const parts = {
+  "log node": /^src\/prod\/log\/server\.ts/,
+  "metadata server": /^src\/core\/metadata\/tree\//,
+  bookie: /^src\/core\/ledger\/bookie\//,
+  "write proxy": /^src\/core\/stream\/(?!namespace-uri\.ts)/,
+  broker: /^src\/core\/broker\/(index|retention)\//,
+  "name server": /^src\/core\/name-server\//,
+  "broker proxy": /^src\/prod\/broker\/proxy\/grpc-/,
+  "Raft node": /^src\/core\/raft\/(?!config\.ts)/,
+  store: /^src\/core\/storage\/recovery\//,
+  gRPC: /^package:@grpc\//,
+  protobuf: /^package:protobufjs/,
+  "ZooKeeper client": /^package:node-zookeeper-client/,
+  simulator: /^(src\/(sim|simulate|guest|explain|mutants|cli\/sim)|scenarios)\//,
+  console: /^src\/(console|inspect|page)\//,
+  "all of prom-client": /^package:prom-client$/,
+  // See src/prod/base/http-server.ts.
+  "an import of node:http": /^package:node:http$/,
+};
+type Part = keyof typeof parts;
+
 describe("the start of a command", () => {
   const sources = new Map(sourcesUnder("src", (name) => name.endsWith(".ts")).map((one) => [one.path, one]));
+  const imports = new Map<string, readonly string[]>();
+
+  /** The entries, and all that they import statically. */
+  function loadedBy(entries: readonly string[]): string[] {
+    const seen = new Set(entries);
+    for (const name of seen) {
+      const source = sources.get(name);
+      if (source !== undefined && !imports.has(name)) imports.set(name, loadedFirst(source));
+      for (const loaded of imports.get(name) ?? []) seen.add(loaded);
+    }
+    expect(seen.size, "the imports are followed").to.be.greaterThan(entries.length);
+    return [...seen];
+  }
 
   for (const [entry, packages] of Object.entries(commands))
     it(`${entry} loads ${packages.join(", ") || "no package"} before it runs`, () => {
-      const seen = new Set([entry]);
-      for (const name of seen) {
-        const source = sources.get(name);
-        if (source !== undefined) for (const loaded of loadedFirst(source)) seen.add(loaded);
-      }
-      expect(seen.size, "the imports are followed").to.be.greaterThan(1);
-      const foreign = [...seen]
+      const foreign = loadedBy([entry])
         .filter((name) => /^package:(?!node:)/.test(name))
-        .map((name) => name.slice("package:".length).replace(/^(node-zookeeper-client)\/.*/, "$1"));
+        .map((name) =>
+          name.slice("package:".length).replace(/^(node-zookeeper-client|prom-client)\/.*/, "$1"),
+        );
       expect([...new Set(foreign)].sort()).to.deep.equal([...packages]);
+    });
+
+  it("lists the code of every role", () => {
+    expect(Object.keys(servers)).to.have.members(serveProgram().commands.map((role) => role.name()));
+  });
+
+  for (const [role, { entries, parts: expected }] of Object.entries(servers))
+    it(`quorumlog serve ${role} loads neither another service nor the simulator`, () => {
+      const loaded = loadedBy(["src/cli/quorumlog.ts", "src/cli/start/serve.ts", ...entries]);
+      const found = Object.entries(parts).flatMap(([part, pattern]) => {
+        const name = loaded.find((one) => pattern.test(one));
+        return name === undefined ? [] : [[part, name]];
+      });
+      expect(Object.fromEntries(found), found.join("; ")).to.have.all.keys(...expected);
     });
 });

@@ -1,7 +1,7 @@
-import { Counter, Gauge, Registry } from "prom-client";
 import { required } from "../../core/base/assert.ts";
 import type { DurationHistogram } from "./counters.ts";
 import { metricSections } from "./metric-table.ts";
+import { Counter, Gauge, Registry } from "./prom-client.ts";
 
 type Labels = { readonly [label: string]: string };
 type Collect = (add: (value: number, labels?: Labels) => void) => void | Promise<void>;
@@ -70,7 +70,7 @@ export class MetricRegistry extends Registry {
       });
       return { name, help, type: "histogram", aggregator: "sum", values };
     };
-    type Registered = Parameters<Registry["registerMetric"]>[0];
+    type Registered = Parameters<MetricRegistry["registerMetric"]>[0];
     this.registerMetric({ name, get, reset: () => undefined } as unknown as Registered);
   }
 }
