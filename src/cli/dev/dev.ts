@@ -32,6 +32,8 @@ const name = "quorumlog dev";
 const [basePortMin, basePortMax] = [1_024, 65_536 - portCount] as const;
 /** Records the ports of a data directory: the stored group members and bookie ids contain them. */
 const portsFile = "dev.json";
+/** Loading its modules grows a server's young generation by up to 25 MiB, which a light load does not need. */
+const nodeFlags = ["--max-semi-space-size=2"];
 
 const closing = `
   log      three log nodes on ports 40911 to 40913, with HTTP on 41911 to 41913
@@ -84,6 +86,7 @@ export async function devCommand(args: readonly string[]): Promise<number> {
   return await runLocal({
     name,
     directory: kept,
+    nodeFlags,
     async start(services, directory) {
       fs.writeFileSync(
         path.join(directory, portsFile),

@@ -32,14 +32,20 @@ const isAlive = (child: ChildProcess): boolean =>
 /** Local services, each in its own process, which exit with this one. */
 export class LocalServices {
   private readonly logs: string;
+  private readonly nodeFlags: readonly string[];
   /** The processes of each call of `start`. */
   private readonly batches: ChildProcess[][] = [];
   private readonly onExit: (service: RunningService, left: number) => void;
   private isStopping = false;
 
   /** @param onExit is called when a service exits unexpectedly, with the number that still run. */
-  constructor(logs: string, onExit: (service: RunningService, left: number) => void) {
+  constructor(
+    logs: string,
+    nodeFlags: readonly string[],
+    onExit: (service: RunningService, left: number) => void,
+  ) {
     this.logs = logs;
+    this.nodeFlags = nodeFlags;
     this.onExit = onExit;
     fs.mkdirSync(logs, { recursive: true });
   }
@@ -59,13 +65,17 @@ export class LocalServices {
     const log = path.join(this.logs, `${service.name.replace(/\W+/g, "-")}.log`);
     const output = fs.openSync(log, "a");
     const inherited = Object.entries(process.env).filter(([name]) => !configuringVariable.test(name));
-    const child = spawn(process.execPath, [program, "serve", service.role, ...service.args], {
-      // Only this process must receive a terminal's Ctrl-C, so that it can stop the services in order.
-      detached: true,
-      windowsHide: true,
-      stdio: ["ignore", output, output, "ipc"],
-      env: { ...Object.fromEntries(inherited), [logFileVariable]: log, [boundVariable]: "1" },
-    });
+    const child = spawn(
+      process.execPath,
+      [...this.nodeFlags, program, "serve", service.role, ...service.args],
+      {
+        // Only this process must receive a terminal's Ctrl-C, so that it can stop the services in order.
+        detached: true,
+        windowsHide: true,
+        stdio: ["ignore", output, output, "ipc"],
+        env: { ...Object.fromEntries(inherited), [logFileVariable]: log, [boundVariable]: "1" },
+      },
+    );
     fs.closeSync(output);
     batch.push(child);
     const running = { ...service, pid: child.pid as number, log };

@@ -15,6 +15,8 @@ export interface LocalCluster {
   readonly name: string;
   /** Undefined for a temporary directory, which is deleted on exit. */
   readonly directory: string | undefined;
+  /** Options for the Node.js process of each service. */
+  readonly nodeFlags?: readonly string[];
   /** Starts the services and prints how to use them. */
   start(services: LocalServices, directory: string): Promise<void>;
   /** Reports a service that exited unexpectedly. */
@@ -37,7 +39,7 @@ export async function runLocal(cluster: LocalCluster): Promise<never> {
     const prefix = path.join(os.tmpdir(), `${cluster.name.replace(" ", "-")}-`);
     const directory = cluster.directory ?? fs.mkdtempSync(prefix);
     if (cluster.directory === undefined) temporary = directory;
-    services = new LocalServices(path.join(directory, "logs"), (service, left) => {
+    services = new LocalServices(path.join(directory, "logs"), cluster.nodeFlags ?? [], (service, left) => {
       const again = [commandFrom(process.cwd()), "serve", service.role, ...service.args.map(quoted)].join(
         " ",
       );
