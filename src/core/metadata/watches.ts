@@ -1,6 +1,7 @@
 import { type Identity, permits } from "./acl.ts";
 import { type EventType, eventTypes, permissions } from "./codes.ts";
 import { parentOf } from "./path.ts";
+import { serversPath } from "./server-list.ts";
 import type { Change } from "./transaction.ts";
 
 /** The owner of a watch: a connection. */
@@ -79,7 +80,7 @@ class WatchTable {
 
   /**
    * Notifies the watchers of the path, and the recursive watchers of its ancestors. A watcher without read
-   * permission gets no event, but its one-time watch is still consumed.
+   * permission gets no event, but its one-time watch is still consumed. The list of servers has no ancestors.
    * @returns the watchers whose watches matched.
    */
   fire(
@@ -99,7 +100,7 @@ class WatchTable {
       this.set(path, watcher, modes & ~watchModes.once);
       if ((modes & ~watchModes.recursive) !== 0) notify(watcher);
     }
-    if (this.recursive === 0) return notified;
+    if (this.recursive === 0 || path === serversPath) return notified;
     for (let above = path; ; above = parentOf(above)) {
       for (const [watcher, modes] of this.byPath.get(above) ?? [])
         if ((modes & watchModes.recursive) !== 0) notify(watcher);
