@@ -49,9 +49,12 @@ export class PopConsumer {
     yield* client.pause((afterMs + (dice.oneIn(5) ? dice.below(1_000) : 0)) * millisecond);
     for (let steps = dice.pick([0, 1, 1, 1, 1, 1, 1, 2]); steps > 0; steps--) {
       const invisibleTime = dice.pick([0, client.spanMs(1_500)]);
-      if (dice.oneIn(5))
-        yield* client.send({ code: requests.changeInvisibleTime, fields: { ...receipt, invisibleTime } });
-      else
+      if (dice.oneIn(5)) {
+        const change = { code: requests.changeInvisibleTime, fields: { ...receipt, invisibleTime } };
+        // A repetition in the same millisecond sets the deadline that the message already has.
+        if (invisibleTime % 2 === 1) client.fork(client.send(change));
+        yield* client.send(change);
+      } else
         yield* client.send({
           code: dice.oneIn(12) ? requests.sendMessageBack : requests.ackMessage,
           fields: receipt,

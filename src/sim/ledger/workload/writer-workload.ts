@@ -301,7 +301,10 @@ export class WriterWorkload {
     }
     this.isClosing = true;
     model.idleWriter = undefined;
-    for (let attempt = dice.pick([1, 1, 2]); attempt > 0; attempt--) {
+    const attempts = dice.pick([1, 1, 2]);
+    // The next call then overlaps this one, and its result must be as true.
+    if (attempts === 2 && model.acknowledged % 2 === 0) writer.close(() => undefined);
+    for (let attempt = attempts; attempt > 0; attempt--) {
       const last = yield* client.call<number>("close", model, (done) => {
         writer.close(done);
         this.expectRefusal(
