@@ -91,7 +91,8 @@ export const properties: { readonly [checker: string]: Property } = {
   },
   "valid-transfer": {
     subject: "votes",
-    sentence: "A leader transfers leadership only to a node that has its whole log.",
+    sentence:
+      "A leader transfers leadership only to a node that has its whole log, and gives up after a timeout.",
   },
   "deposed-steps-down": {
     subject: "votes",
