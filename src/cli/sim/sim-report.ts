@@ -80,7 +80,8 @@ export function report(options: {
   const checked = args.plan.checkDeterminism ? [determinismText(result)] : [];
   if (violation !== undefined) {
     lines.push(`${verdictText(result.verdict)}`, "", ...(short ?? story.failure(violation, histories)), "");
-    lines.push(end, ...checked, "", "Run it again:");
+    // The shrunk run has other times, and may have another seed.
+    lines.push(short === undefined ? end : `Before shrinking: ${end}`, ...checked, "", "Run it again:");
     lines.push(`  ${replayCommand(args.plan, seed, args.replayFile)}`);
   } else {
     lines.push(...story.lines(result, histories), "");
