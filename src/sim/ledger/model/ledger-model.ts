@@ -26,6 +26,8 @@ export class LedgerModel {
   idleWriter: { readonly name: string; readonly isRunning: boolean } | undefined;
   /** A client has started to delete the ledger. */
   isDeleted = false;
+  /** The number of calls that have tried to delete it. */
+  deletions = 0;
   /** Readers do not recover it while faults are injected, so it may stay open for a long time. */
   isLeftOpen = false;
   /** Whether the entries were appended in the order of their ids. Only then do their headers ascend. */

@@ -208,11 +208,13 @@ export class AdminWorkload {
     const { client } = this;
     if (model === client.workload.models[0]) return;
     model.isDeleted = true;
+    model.deletions += 1;
     client.emit("deletes", model);
     try {
       yield* client.call<boolean>("delete", model, (done) => client.ledgers.remove(model.ledgerId, done));
     } catch (error) {
-      if (error instanceof LedgerFault && error.retry !== "unknown" && model.metadata === undefined)
+      const isDeletedByThisCall = model.metadata === undefined && model.deletions === 1;
+      if (error instanceof LedgerFault && error.retry !== "unknown" && isDeletedByThisCall)
         client.fail("ledger-errors", model, `it was deleted, but the call failed with retry=${error.retry}`);
       throw error;
     }
