@@ -23,7 +23,7 @@ import { entryFact, type Fact, fenceFact, JournalRecords } from "./journal-recor
 
 const obsolete = "removes-only-obsolete";
 
-/** The preconditions for changing a bookie's files. Source: ARCHITECTURE.md, "Where data is removed or overwritten". */
+/** The preconditions for changing a bookie's files. Source: docs/architecture/safety.md. */
 export class BookieFiles {
   readonly journal: JournalRecords;
   private readonly disk: DiskWorld;
