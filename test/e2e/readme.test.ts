@@ -9,11 +9,14 @@ const opening = ["npm ci && npm run sim -- --seed 42 --scenario failover", "npm 
 
 /** Expected output of the tour's commands. Commands not listed here only have to succeed. */
 const shows: readonly (readonly [command: string, pattern: RegExp])[] = [
-  ["bin/quorumlog log append --data hello", /^appended at index 1, term \d+\n$/],
+  ["bin/quorumlog log append hello", /^appended at index 1, term \d+\n$/],
   ["bin/quorumlog log append --file LICENSE --json", /^\{"index":3,"term":\d+\}\n$/],
-  ["bin/quorumlog log get --index 1", /^hello$/],
+  ["bin/quorumlog log get 1", /^hello$/],
   ["bin/quorumlog log tail --from 2 --json", /^\{"index":2,"term":\d+,"data":"from a pipe\\n"\}\n/],
   ["bin/quorumlog log tail --follow", /^ +1 {2}term \d+ {2}hello\n/],
+  ["bin/quorumlog stream tail orders", /^1:0:0 +first\n$/],
+  ["bin/quorumlog topic tail events --last 10", /:0 +hello\n$/],
+  ["bin/quorumlog status", /Healthy/],
   ["bin/quorumlog log status", /^group default, leader n\d\nnode +role/],
   ["bin/quorumlog log transfer --to n1", /^n1 is now the leader\n$/],
   ["curl http://127.0.0.1:41912/readyz", /"ready":true/],
@@ -32,8 +35,10 @@ describe("e2e: the README", function () {
   });
   after(() => terminal.close());
 
-  it("opens with the two commands that do their own set-up, and `npm start`", () => {
-    expect(commands.slice(0, 3).map(({ text }) => text)).to.deep.equal([...opening, "npm start"]);
+  it("opens with the two commands that do their own set-up, then shows `dev` and `npm start`", () => {
+    const texts = commands.map(({ text }) => text);
+    expect(texts.slice(0, 3)).to.deep.equal([...opening, "bin/quorumlog dev"]);
+    expect(texts).to.include("npm start");
     const scripts = JSON.parse(fs.readFileSync(path.join(projectRoot, "package.json"), "utf8")) as {
       readonly scripts: Readonly<Record<string, string>>;
     };

@@ -2,7 +2,8 @@ import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { freePorts, isFree } from "../../support/free-ports.ts";
+import { portCount } from "#cli/dev/ports";
+import { freePortRange, freePorts, isFree } from "../../support/free-ports.ts";
 import { projectRoot } from "../../support/sources.ts";
 import { eventually, program } from "./cluster.ts";
 import { killGroup, type Run, run } from "./run.ts";
@@ -34,8 +35,10 @@ const simulated = "3s";
 export class Terminal {
   readonly directory: string = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-terminal-"));
   private readonly base: number;
-  /** `npm start`, and nodes that were restarted separately. */
+  /** `npm start` or `quorumlog dev`, and nodes that were restarted separately. */
   private readonly running: ChildProcess[] = [];
+  /** While `quorumlog dev` runs: the variables that it has printed. */
+  private devVariables: Record<string, string> | undefined;
 
   private constructor(base: number) {
     this.base = base;
@@ -55,7 +58,15 @@ export class Terminal {
    */
   async type(command: string): Promise<Run | undefined> {
     const text = await this.adapt(command);
+    if (command === "bin/quorumlog dev") {
+      const output = await this.started(`exec ${text} --base-port ${await freePortRange(portCount)}`);
+      const exported = [...output.matchAll(/^ *export (\w+)=(['"]?)(.*)\2$/gm)];
+      this.devVariables = Object.fromEntries(exported.map(([, name, , value]) => [name, value]));
+      return undefined;
+    }
     if (/^npm start$/.test(command)) {
+      // Their default ports are the same, so a reader stops `dev` first.
+      if (this.devVariables !== undefined) await this.interruptAll();
       await this.started(`${text} -- --base-port ${this.base} --data ${this.directory}/data`);
       return undefined;
     }
@@ -74,7 +85,7 @@ export class Terminal {
   }
 
   private get env(): Record<string, string> {
-    return { QUORUMLOG_PEERS: this.peers };
+    return { QUORUMLOG_PEERS: this.peers, ...this.devVariables };
   }
 
   /** Adapts a document's command to this terminal. */
@@ -141,17 +152,19 @@ export class Terminal {
     return { child, said: () => output, complained: () => errorOutput };
   }
 
-  private async started(text: string): Promise<void> {
+  /** @returns what the command has printed when its servers are ready. */
+  private async started(text: string): Promise<string> {
     const { child, said: output, complained: errorOutput } = this.spawn(text);
     this.running.push(child);
     await eventually(
-      "the table of three nodes",
+      "the table of servers",
       async () => {
         if (child.exitCode !== null) throw new Error(`ended with ${child.exitCode}: ${errorOutput()}`);
         return /What to type next/.test(output()) ? true : undefined;
       },
-      20_000,
+      commandMsMax,
     );
+    return output();
   }
 
   private async restarted(text: string): Promise<void> {
@@ -191,13 +204,20 @@ export class Terminal {
   }
 
   /** Sends Ctrl-C to every running command. @returns the exit codes. */
-  async close(): Promise<(number | null)[]> {
+  private async interruptAll(): Promise<(number | null)[]> {
+    this.devVariables = undefined;
     const codes: (number | null)[] = [];
     for (const child of this.running.splice(0)) {
       const ended = new Promise<number | null>((resolve) => child.once("exit", resolve));
       if (child.exitCode === null) process.kill(-(child.pid ?? 0), "SIGINT");
       codes.push(child.exitCode ?? (await ended));
     }
+    return codes;
+  }
+
+  /** Stops every running command, and deletes their data. @returns the exit codes. */
+  async close(): Promise<(number | null)[]> {
+    const codes = await this.interruptAll();
     fs.rmSync(this.directory, { recursive: true, force: true });
     return codes;
   }
