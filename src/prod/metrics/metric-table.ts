@@ -83,7 +83,7 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_metadata_connections", "gauge", [], "Open connections of ZooKeeper clients; at most `maxCnxns`."],
     ["quorumlog_metadata_requests_total", "counter", [], "Requests completed."],
     ["quorumlog_metadata_refusals_total", "counter", ["kind"], "[Refused](METADATA.md#refusals) connections and requests, and expired sessions."],
-    ["quorumlog_metadata_request_seconds_total", "counter", [], "Their total latency. Divide its rate by the rate of requests for the mean."],
+    ["quorumlog_metadata_request_seconds_total", "counter", [], "The total latency of completed requests. Divide its rate by the rate of requests for the mean."],
   ],
   Bookie: [
     ["quorumlog_bookie_ledgers", "gauge", [], "Ledgers with entries on this bookie."],
