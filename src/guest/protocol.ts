@@ -180,6 +180,7 @@ export interface Statement {
   end?: { readonly at: Micros; readonly result: string; readonly isError: boolean };
 }
 
+/** One event of a run's timeline. `at` is the simulated time in microseconds. */
 export type TimelineEvent =
   | HttpExchange
   | Statement

@@ -25,6 +25,7 @@ import type { Decision } from "./world/decisions.ts";
 import type { SimProcess } from "./world/process.ts";
 import type { TimedTraceEvent } from "./world/trace-sink.ts";
 
+/** The number of voters in a simulated group. */
 export type NodeCount = 1 | 2 | 3 | 5 | 7;
 export const nodeCounts: readonly NodeCount[] = [1, 2, 3, 5, 7];
 
@@ -210,6 +211,7 @@ export interface SimNode {
   ended?(how: "kill" | "power"): void;
 }
 
+/** The configuration of a simulated node, for one start of its process. */
 export interface NodeSpec extends MachineAddress {
   /** The configured voters of its groups, including itself. */
   readonly peers: readonly MachineAddress[];
@@ -238,13 +240,26 @@ export interface NodeSpec extends MachineAddress {
   readonly checkpointBytes: number;
 }
 
+/** Creates a machine's process, at every start. */
 export type CreateNode = (spec: NodeSpec, ports: MachinePorts) => SimNode;
+/** Creates the clients of one run. */
 export type CreateWorkload = (world: WorkloadWorld, options: WorkloadOptions) => WorkloadPort;
 
+/**
+ * How a run ended.
+ * - `pass`: no property was violated.
+ * - `safety`: an invariant was violated.
+ * - `liveness`: expected progress did not occur in time.
+ * - `crash`: simulated code threw an exception.
+ * - `nondeterminism`: two runs of one seed differ.
+ */
 export type Verdict = "pass" | "safety" | "liveness" | "crash" | "nondeterminism";
 
+/** The options of `runSeed` and `SimRun`. They take precedence over the scenario. */
 export interface RunOptions {
+  /** How long faults are injected. Default: the scenario's duration. */
   readonly duration?: Micros;
+  /** The number of log nodes. By default the seed picks one of the scenario's. */
   readonly nodes?: number;
   /** Machine counts for the service's kinds. The seed picks those that are omitted. */
   readonly roles?: MachineCounts;
@@ -252,6 +267,7 @@ export interface RunOptions {
   readonly overrides?: Readonly<Record<string, string>>;
   /** False disables core's assertions during the run. */
   readonly assertions?: boolean;
+  /** Receives every trace event. */
   readonly listener?: (event: TimedTraceEvent) => void;
   /** "record" returns the decisions in the result. A list is replayed instead of making random decisions. */
   readonly decisions?: "record" | readonly Decision[];
@@ -264,23 +280,31 @@ export interface RunOptions {
   readonly createWorkload?: CreateWorkload;
 }
 
+/** The violation that ended a run, and its simulated time. */
 export interface RunViolation extends Pick<Violation, "message" | "explanation" | "about"> {
   /** The name under which the checker was first released. `checkerName` returns the one that reports use. */
   readonly checker: string;
   readonly atMicros: Micros;
 }
 
+/** The verdict and the statistics of a finished run. */
 export interface RunResult {
   readonly scenario: string;
   readonly seed: number;
   readonly verdict: Verdict;
   readonly simulatedMicros: Micros;
+  /** The number of events that the scheduler executed. */
   readonly events: number;
+  /** The number of acknowledged client operations. */
   readonly acked: number;
   readonly elections: number;
+  /** How often each kind of fault occurred. */
   readonly faults: Readonly<Record<string, number>>;
+  /** Identifies the run: the same scenario, seed and options produce the same hash. */
   readonly traceHash: string;
+  /** Absent if the run passed. */
   readonly violation?: RunViolation;
+  /** Present if the option `decisions` was set. */
   readonly decisions?: readonly Decision[];
   readonly settings: Readonly<FaultSettings>;
   readonly nodes: number;
@@ -288,6 +312,7 @@ export interface RunResult {
   readonly roles: MachineCounts;
   /** The number of log nodes plus service machines. */
   readonly machines: number;
+  /** How often each rare situation occurred. */
   readonly situations: Readonly<Partial<Record<Situation, number>>>;
   /** How often each nemesis fault was injected. */
   readonly disturbances: Readonly<Partial<Record<Disturbance, number>>>;

@@ -98,6 +98,7 @@ const settings: readonly KnobPath[] = [...randomFaults, ...shares, ...times, ...
 
 type Settings<Paths extends readonly string[], Value> = { readonly [path in Paths[number]]?: Ranged<Value> };
 
+/** The faults that a simulation injects at random, and the settings of its network, disks and processes. */
 export interface Faults
   extends RepeatedFaults,
     Settings<typeof randomFaults | typeof shares | typeof counts, number>,

@@ -17,6 +17,7 @@ export interface ProgramOptions {
 
 export type Environment = Readonly<Record<string, string | number | undefined>>;
 
+/** A host that runs a Node.js program. */
 export interface HostOptions extends ProgramOptions {
   /** The main module. A relative path is tried next to the calling file, in `root`, and in the working directory. */
   readonly entry: string | URL;
@@ -48,10 +49,13 @@ export type Host = string | URL | HostOptions | Handler | StandInOptions | Datab
 /** Only its source is run, in the simulation, so it cannot use variables or imports from outside its body. */
 export type Client<Value, Data> = (sim: Simulation<Data>) => Value | Promise<Value>;
 
+/** A client with options for its process, such as arguments and environment variables. */
 export interface ClientOptions<Value, Data> extends ProgramOptions {
+  /** A function, or a module whose default export is one. */
   readonly entry: Client<Value, Data> | string | URL;
 }
 
+/** The options of `simulate`. `Value` is what the client returns, and `Data` is the type of `data`. */
 export interface SimulateOptions<Value = unknown, Data = undefined> {
   /** The simulated machines, by host name. Each runs one Node.js process. */
   readonly hosts: Readonly<Record<string, Host>>;
@@ -63,6 +67,7 @@ export interface SimulateOptions<Value = unknown, Data = undefined> {
   readonly check?: (value: Value, run: Run<Value> & Queries) => unknown;
   /** Environment variables of every process. */
   readonly env?: Environment;
+  /** The faults to inject at random. */
   readonly faults?: Faults;
   /** Runs only this seed. */
   readonly seed?: number;

@@ -42,6 +42,7 @@ export const faultCodes = {
   "program-failed": 37,
 } as const;
 
+/** The error codes of a `LogError`. */
 export type FaultCode = keyof typeof faultCodes;
 
 /**

@@ -46,6 +46,7 @@ export interface ReadOptions extends CallOptions {
   readonly linearizable?: boolean;
 }
 
+/** The positions of a committed batch of entries, and their outcomes. */
 export interface AppendResult {
   /** The term of the last entry. */
   readonly term: number;

@@ -241,6 +241,7 @@ export interface ReadIndexConfirmed {
   readonly index: number;
 }
 
+/** One node's view of its group, as `LogClient.status` returns it. */
 export interface NodeStatus {
   readonly id: NodeId;
   readonly group: GroupId;
@@ -248,6 +249,7 @@ export interface NodeStatus {
   readonly role: Role;
   readonly standing: Standing;
   readonly term: number;
+  /** "" if the node knows no leader. */
   readonly leader: NodeId | "";
   readonly commitIndex: number;
   readonly lastIndex: number;

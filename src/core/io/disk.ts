@@ -3,6 +3,7 @@ import type { Done } from "../base/task.ts";
 /** Disk error codes. `io` is a failed read, write or sync, after which the file's state is unknown. */
 export type DiskFaultCode = "missing" | "exists" | "full" | "io" | "locked";
 
+/** The error of a failed operation of a `Disk` or a `DiskFile`. Callers branch on the code. */
 export class DiskFault extends Error {
   override readonly name = "DiskFault";
   readonly code: DiskFaultCode;

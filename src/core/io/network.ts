@@ -45,6 +45,7 @@ export interface ConnectionEvents {
   closed(reason: CloseReason): void;
 }
 
+/** An address at which connections are accepted, until `close` is called. */
 export interface Listener {
   /** The IP address that it is bound to, if the port can tell. */
   ip?(): string | undefined;
@@ -57,6 +58,7 @@ export interface Listener {
  */
 export const frameBytesMax: number = 8 * 1_024 * 1_024;
 
+/** The network port: connections that carry frames between nodes and clients. */
 export interface Network {
   /**
    * Accepts connections for all services at one address.

@@ -303,6 +303,7 @@ export interface ServiceEvent extends ObjectEvent, At {
   readonly kind: "service";
 }
 
+/** An event that a node, a client or the simulator reports. Its `kind` identifies the variant. */
 export type TraceEvent =
   | RecoveredEvent
   | RoleEvent

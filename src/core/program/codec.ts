@@ -7,7 +7,9 @@ export interface CommandCodec<Command, Outcome> {
   decode(outcome: Uint8Array): Outcome;
 }
 
+/** The type of a program's commands: what its `encode` takes, or else bytes. */
 export type CommandOf<P> = P extends { encode(command: infer Command): Uint8Array } ? Command : Uint8Array;
+/** The type of a program's outcomes: what its `decode` returns, or else bytes. */
 export type OutcomeOf<P> = P extends { decode(outcome: Uint8Array): infer Outcome } ? Outcome : Uint8Array;
 
 /** Encodes a command. @throws the program's error for an invalid command. */

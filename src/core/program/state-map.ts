@@ -46,6 +46,7 @@ export class StateMap<V> implements Iterable<[string, Readonly<V>]> {
     return stored;
   }
 
+  /** @throws TypeError unless a command is being executed. */
   set(key: string, value: V): this {
     const before = this.map.get(key);
     this.recordUndo(() => {

@@ -5,6 +5,7 @@ export type Key = string | number;
 /** Makes one request. It may return a fetch `Response`, whose status and body are then interpreted. */
 export type Send = (signal: AbortSignal) => unknown;
 
+/** A request that a `History` has recorded, with its outcome. */
 export interface Operation {
   /** `add`, `write`, `read`, `compareAndSet`, or the type of a `call`. */
   readonly type: string;
@@ -27,6 +28,7 @@ export interface Moment {
   readonly order: number;
 }
 
+/** How a `History` sends operations and classifies their errors. */
 export interface HistoryOptions {
   /** After this long, an attempt's signal is aborted and its outcome is unknown. Default: 1,000. */
   readonly timeoutMs?: number;

@@ -9,6 +9,7 @@ export interface TlsOptions {
   readonly key?: string | Uint8Array;
 }
 
+/** The options of the `LogClient` constructor. */
 export interface LogClientOptions {
   /**
    * As in `dLegerPeers`: `n0-127.0.0.1:40911;n1-...`, or the address of one node or more: `127.0.0.1:40911`. By default
@@ -45,16 +46,21 @@ export const optionNames: readonly (keyof LogClientOptions)[] = [
 /** An AbortSignal, if the program is compiled with that type. */
 type Signal = typeof globalThis extends { AbortSignal: { prototype: infer Given } } ? Given : never;
 
+/** The options that limit how long a call waits. */
 export interface CallOptions {
+  /** The longest time to wait. By default the client's `timeoutMs`. */
   readonly timeoutMs?: number;
+  /** An `AbortSignal` that cancels the call. If it is already aborted, the call does nothing. */
   readonly signal?: Signal;
 }
 
+/** The options of `LogClient.get` and `QuorumServer.query`. */
 export interface ReadOptions extends CallOptions {
   /** With false, the node responds from its local state, which may be stale. By default true. */
   readonly linearizable?: boolean;
 }
 
+/** The options of `LogClient.tail`. */
 export interface TailOptions {
   /** The first index. By default that of the first retained entry. */
   readonly from?: number;
@@ -64,9 +70,11 @@ export interface TailOptions {
   readonly follow?: boolean;
   /** With `follow: false`, how long to wait for the next entries. By default the client's timeout. */
   readonly timeoutMs?: number;
+  /** Aborting it makes the loop throw LogError `cancelled`. */
   readonly signal?: Signal;
 }
 
+/** A committed entry, as it is delivered to readers of the log. */
 export interface LogEntry {
   readonly index: number;
   readonly term: number;

@@ -2,6 +2,7 @@
 import type { CallOptions } from "../client/client-options.ts";
 import { type ClusterOptions, clusterOptionNames } from "../client/cluster-options.ts";
 
+/** The options of the `LedgerClient` constructor. */
 export interface LedgerClientOptions extends ClusterOptions {
   /**
    * Metadata servers, ours or Apache ZooKeeper's, as a comma-separated list of `host:port`. By default
@@ -24,6 +25,7 @@ export const clientOptionNames: readonly (keyof LedgerClientOptions)[] = [
   ...clusterOptionNames,
 ];
 
+/** The options of `LedgerClient.create`. */
 export interface CreateLedgerOptions extends CallOptions {
   /** The number of bookies that the entries are striped across. By default 3. */
   readonly ensembleSize?: number;
@@ -65,7 +67,9 @@ export const createOptionNames: readonly (keyof CreateLedgerOptions)[] = [
   "deferredSync",
 ];
 
+/** The options of `LedgerClient.open`. */
 export interface OpenLedgerOptions extends CallOptions {
+  /** The password that the ledger was created with. By default empty. */
   readonly password?: string | Uint8Array;
   /**
    * By default true: an open ledger is fenced, and closed after its last entry. With false, the ledger is
@@ -76,16 +80,19 @@ export interface OpenLedgerOptions extends CallOptions {
 
 export const openOptionNames: readonly (keyof OpenLedgerOptions)[] = ["password", "recover"];
 
+/** An entry as it is delivered to readers of a ledger. */
 export interface LedgerEntry {
   readonly entryId: number;
   readonly data: Uint8Array;
 }
 
+/** The options of `WriteHandle.append`. */
 export interface AppendEntryOptions extends CallOptions {
   /** Required if the ledger was created with `ownEntryIds`, and refused otherwise. */
   readonly entryId?: number;
 }
 
+/** The entries that `read` and `tail` of a ledger yield. Both ends are inclusive. */
 export interface LedgerRange extends CallOptions {
   /** The first entry; by default 0. */
   readonly from?: number;

@@ -101,6 +101,7 @@ export class WriteHandle {
     });
   }
 
+  /** Reads one confirmed entry. @throws LedgerFault no-such-entry, damaged, bookies-unavailable. */
   get(entryId: number, options?: CallOptions): Promise<LedgerEntry> {
     return this.reader(true).get(entryId, options);
   }

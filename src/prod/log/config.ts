@@ -45,9 +45,12 @@ export interface ServerConfig {
   /** Undefined for plaintext. */
   readonly tls: ServerTls | undefined;
   readonly httpHost: string;
+  /** The port for health checks and metrics. */
   readonly httpPort: number;
   readonly logLevel: string;
+  /** How long a graceful shutdown may take. */
   readonly stopTimeoutMs: number;
+  /** The effective value and the origin of each key. */
   readonly settings: readonly Setting[];
   readonly warnings: readonly string[];
 }

@@ -23,6 +23,7 @@ import type { ServerConfig } from "./config.ts";
 import { checkServerOptions } from "./option-names.ts";
 import { ProgramCalls, withProgram } from "./program-calls.ts";
 
+/** The options of the `QuorumServer` constructor. */
 export interface QuorumServerOptions<P extends Application = Application> {
   /** Creates the program that runs on this node's log. See docs/PROGRAMS.md. */
   readonly application?: () => P;

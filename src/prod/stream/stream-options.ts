@@ -3,6 +3,7 @@ import type { Dlsn } from "../../core/stream/dlsn.ts";
 import type { CallOptions } from "../client/client-options.ts";
 import type { ClusterOptions } from "../client/cluster-options.ts";
 
+/** The options of the `StreamClient` constructor. */
 export interface StreamClientOptions extends ClusterOptions {
   /** `distributedlog://HOST:PORT/PATH`. */
   readonly namespace: string;
@@ -18,15 +19,18 @@ export type StreamPosition = Dlsn | (string & {});
 /** A record as it is delivered to readers. */
 export interface StreamRecord {
   readonly dlsn: Dlsn;
+  /** The transaction id that the writer or its proxy assigned. It never decreases within a stream. */
   readonly txid: bigint;
   readonly data: Uint8Array;
 }
 
+/** The options of `StreamClient.append`. */
 export interface AppendRecordOptions extends CallOptions {
   /** Must not be lower than the previous record's. Default: the proxy's time in milliseconds. */
   readonly txid?: bigint;
 }
 
+/** The options of `StreamClient.tail` and `StreamClient.read`. */
 export interface ReadStreamOptions extends CallOptions {
   /**
    * Where to start: the first record, the current last record, after it, at a position, or at a transaction

@@ -39,6 +39,7 @@ export interface TlsMaterial {
 /** A server's TLS settings. */
 export interface ServerTls {
   readonly material: TlsMaterial;
+  /** Whether every client must present a certificate. */
   readonly clientAuth: boolean;
 }
 

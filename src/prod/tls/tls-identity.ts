@@ -2,6 +2,7 @@ import type { PeerCertificate } from "node:tls";
 
 /** Client permissions. Each one includes those before it. */
 export const actions = ["read", "append", "admin"] as const;
+/** What a client asks permission for. By default `append` includes `read`, and `admin` includes both. */
 export type Action = (typeof actions)[number];
 
 /** The role that a certificate's units (OU) grant: a cluster node, or a client with a permission. */

@@ -32,6 +32,7 @@ export interface TimedCall<Call> {
   readonly returnedAt: number;
 }
 
+/** The result of `linearizable`. */
 export interface Linearizability {
   /**
    * Whether some order of the calls is consistent with real time and with all results. Undefined if the
@@ -45,7 +46,10 @@ export interface Linearizability {
 /** A search state takes about 100 bytes. */
 const defaultStatesMax = 2_000_000;
 
-/** @param options.statesMax gives up after this many distinct search states in one part. */
+/**
+ * Searches for an order of the calls that is consistent with real time and with the model. It gives up after
+ * `statesMax` distinct search states in one part, by default 2,000,000.
+ */
 export function linearizable<State, Call>(
   model: SequentialModel<State, Call>,
   calls: readonly TimedCall<Call>[],

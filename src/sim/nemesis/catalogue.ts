@@ -66,6 +66,7 @@ export const faultDescriptions = {
   stepError: "a disk operation at a rare call site fails",
 } as const;
 
+/** The name of a fault that the nemesis can inject. */
 export type NemesisFault = keyof typeof faultDescriptions;
 
 /** The group sizes that a fault applies to, where that is not every size. */

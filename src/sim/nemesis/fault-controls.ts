@@ -196,6 +196,7 @@ export interface FaultControls {
  */
 export type PeerLane = "control" | "bulk";
 
+/** A network partition, which lasts until `heal` is called. */
 export interface Cut {
   heal(): void;
 }

@@ -9,6 +9,7 @@ import { checkedString, fieldsOf, integerOf, invalid, listOf, OptionError, pathO
 import type { DatabaseHost, DatabaseKind, DatabaseOptions } from "./hosts.ts";
 import { findPostgres, installationHint, serverDirectory } from "./postgres-installation.ts";
 
+/** The options of `postgres`. */
 export interface PostgresOptions extends DatabaseOptions {
   /** SQL, the path of a file, the path of a directory of migrations, or a list of these. Every run starts from it. */
   readonly schema?: string | URL | readonly (string | URL)[];

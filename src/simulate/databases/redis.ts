@@ -2,6 +2,7 @@ import type { RedisSettings } from "../../guest/databases/redis/database.ts";
 import { checkedString, invalid } from "../values.ts";
 import type { DatabaseHost, DatabaseKind, DatabaseOptions } from "./hosts.ts";
 
+/** The options of `redis`. */
 export interface RedisOptions extends DatabaseOptions {
   /** A crash keeps everything (`always`, the default), loses up to a second (`everysec`), or loses all (`none`). */
   readonly persistence?: "always" | "everysec" | "none";
