@@ -274,7 +274,7 @@ export interface RunOptions {
   /** If set, only faults of these kinds occur. The kinds are those of the recorded decisions. */
   readonly faultKinds?: readonly string[];
   /** The effective settings of the run that is replayed, before overrides. */
-  readonly settings?: Readonly<FaultSettings>;
+  readonly settings?: Readonly<Partial<FaultSettings>>;
   /** Replaces core's node, for example in tests of the simulator itself. */
   readonly createNode?: CreateNode;
   readonly createWorkload?: CreateWorkload;
