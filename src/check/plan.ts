@@ -68,6 +68,7 @@ export class Plan {
     const isRelease = this.level === "release";
     return [
       this.lint(),
+      this.api(),
       ...this.tests("quick"),
       this.package(),
       ...this.tests("slow"),
@@ -145,6 +146,19 @@ export class Plan {
       .filter((file) => !file.endsWith(".md"))
       .map((file): Input => `text:${file}`);
     return { name: "lint", action: { type: "script", args }, context: this.context, inputs };
+  }
+
+  /** The reference contains doc comments, so the sources count with their whole text. */
+  private api(): Step {
+    const args = ["dist/check/api/main.js", "--check"];
+    const files = this.tree.paths.filter((file) => /^src\/.*\.ts$|^api\/|^docs\/API\.md$/.test(file));
+    const inputs: Input[] = [
+      "names:api",
+      "exists:docs/API.md",
+      ...files.map((file): Input => `text:${file}`),
+      ...this.shared,
+    ];
+    return { name: "api", action: { type: "script", args }, context: this.context, inputs };
   }
 
   private package(): Step {

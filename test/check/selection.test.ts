@@ -108,15 +108,15 @@ describe("the selection of a check", () => {
   }
   const broker = ["quick:test/broker.test.ts", "slow:test/broker.test.ts", "scenario:broker"];
 
-  it("has only the linter for a comment", () => {
+  it("has only the linter and the API guard for a comment", () => {
     expect(due({})).to.deep.equal([]);
-    expect(due({ "src/core/raft.ts": "// Why.\nexport const term = 1;" })).to.deep.equal(["lint"]);
+    expect(due({ "src/core/raft.ts": "// Why.\nexport const term = 1;" })).to.deep.equal(["lint", "api"]);
   });
 
   it("has the steps that load a changed or deleted module, and the mutants of that module", () => {
     for (const text of ["", undefined])
-      expect(due({ "src/core/broker.ts": text })).to.deep.equal(["lint", ...broker]);
-    const log = ["lint", "quick:test/log.test.ts", "scenario:log"];
+      expect(due({ "src/core/broker.ts": text })).to.deep.equal(["lint", "api", ...broker]);
+    const log = ["lint", "api", "quick:test/log.test.ts", "scenario:log"];
     expect(due({ "src/core/raft.ts": "" })).to.have.members([...log, ...broker]);
     expect(due({ "src/core/log.ts": "" })).to.have.members([...log, "mutant:of-log"]);
   });
@@ -127,7 +127,11 @@ describe("the selection of a check", () => {
   });
 
   it("compares with the base commit when the cache is empty", () => {
-    const always = ["lint", ...["broker", "guest/a", "log"].map((name) => `quick:test/${name}.test.ts`)];
+    const always = [
+      "lint",
+      "api",
+      ...["broker", "guest/a", "log"].map((name) => `quick:test/${name}.test.ts`),
+    ];
     const fresh = (files) => due(files, { hasPassed: false });
     expect(fresh({ "docs/A.md": "First run `npm start`." })).to.deep.equal(always);
     expect(fresh({ "docs/A.md": "Run `npm test`." })).to.deep.equal([...always, "e2e:docs/A.md"]);
