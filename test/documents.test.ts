@@ -6,7 +6,14 @@ import { projectRoot, sourcesUnder } from "./support/sources.ts";
 const read = (file: string): string => fs.readFileSync(path.join(projectRoot, file), "utf8");
 const withoutCode = (text: string): string => text.replace(/^ *```[\s\S]*?^ *```/gm, "");
 const pages = sourcesUnder("docs", (name) => name.endsWith(".md")).map((source) => source.path);
-const documents = ["README.md", "CONTRIBUTING.md", "scenarios/README.md", ...pages];
+const documents = [
+  "README.md",
+  "CHANGELOG.md",
+  "CONTRIBUTING.md",
+  "SECURITY.md",
+  "scenarios/README.md",
+  ...pages,
+];
 
 function anchorsOf(file: string): string[] {
   return [...withoutCode(read(file)).matchAll(/^#+ (.*)$/gm)].map(([, heading = ""]) =>
@@ -32,7 +39,7 @@ describe("the documents", () => {
   });
 
   it("name only source files that exist", () => {
-    const files = ["src", "test", "bench", "examples", "scenarios"].flatMap((folder) =>
+    const files = ["api", "src", "test", "bench", "examples", "scenarios"].flatMap((folder) =>
       sourcesUnder(folder, (name) => name.endsWith(".ts")).map((source) => `/${source.path}`),
     );
     const missing = documents.flatMap((document) =>
