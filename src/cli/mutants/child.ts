@@ -3,7 +3,7 @@ import { limitRuns } from "../../mutants/cpu-limit.ts";
 import type { Request } from "../../mutants/runner.ts";
 import { switchboard } from "../../mutants/switchboard.ts";
 import type { TrialOutcome, TrialRun } from "../../mutants/trial.ts";
-import { tuneHeapGrowth } from "../../prod/service/heap-growth.ts";
+import { tuneGarbageCollection } from "../../prod/service/garbage-collection.ts";
 import { runSeed } from "../../sim/run-seed.ts";
 import { tuneCompiler } from "../sim/engine.ts";
 
@@ -27,7 +27,7 @@ function outcomeOf({ scenario: name, seed, assertions }: TrialRun): TrialOutcome
 
 // Each mutant and scenario makes V8 optimize some functions again, as in a first run.
 tuneCompiler(1);
-tuneHeapGrowth();
+tuneGarbageCollection();
 const runBegins = limitRuns(runSecondsMax);
 
 const reachedAtLoad = [...(switchboard.reached ?? [])];

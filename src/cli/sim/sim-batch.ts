@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { SingleBar } from "cli-progress";
-import { tuneHeapGrowth } from "../../prod/service/heap-growth.ts";
+import { tuneGarbageCollection } from "../../prod/service/garbage-collection.ts";
 import type { RunResult } from "../../sim/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { runInWorkers } from "./seed-workers.ts";
@@ -57,7 +57,7 @@ async function inThisThread(
   interrupt: Interrupt,
   add: (result: RunResult) => void,
 ): Promise<void> {
-  tuneHeapGrowth();
+  tuneGarbageCollection();
   for (let seed = args.firstSeed; seed <= args.lastSeed; seed++) {
     const result = await simulateSeed(args.simulation, seed, {
       run: runOptionsOf(args.plan),

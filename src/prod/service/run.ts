@@ -2,7 +2,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Logger } from "pino";
 import { exitCodes } from "../base/exit-codes.ts";
 import { stopMessage } from "../base/platform.ts";
-import { tuneHeapGrowth } from "./heap-growth.ts";
+import { tuneGarbageCollection } from "./garbage-collection.ts";
 import { LogFile, logFileVariable } from "./log-file.ts";
 import { makeLogger } from "./logging.ts";
 import { optimizeSooner } from "./optimizer.ts";
@@ -59,7 +59,7 @@ export async function runUntilStopped(plan: ServicePlan): Promise<number> {
     drainSeconds = 0,
     stopTimeoutMs = Math.max(stopTimeoutMsDefault, drainSeconds * 1_000 + closeMsMax),
   } = plan;
-  tuneHeapGrowth();
+  tuneGarbageCollection();
   if (plan.hasBurstsOfColdCode !== true) optimizeSooner();
   // By default the resolver waits five seconds for an unresponsive DNS server, on every lookup, before trying
   // the next.

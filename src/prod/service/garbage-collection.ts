@@ -16,8 +16,11 @@ function heapGrowthPercent(usedBytes: number): number {
   return usedBytes <= smallHeapBytesMax ? smallHeapGrowthPercent : 0;
 }
 
-/** Adjusts the heap's growth to its size for as long as the process runs. */
-export function tuneHeapGrowth(): void {
+/** Configures V8's garbage collector for as long as the process runs. */
+export function tuneGarbageCollection(): void {
+  // A parallel collection of the young generation waits for each of its helper threads. On a busy machine,
+  // the event loop then stalls for 5 to 50 ms, for about 1 ms of work.
+  v8.setFlagsFromString("--no-parallel-scavenge");
   let current: number | undefined;
   const adjust = (): void => {
     const percent = heapGrowthPercent(v8.getHeapStatistics().used_heap_size);
