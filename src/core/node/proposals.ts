@@ -3,6 +3,7 @@ import { type Entry, type EntryContent, recordOverheadBytes } from "../base/entr
 import { type FaultCode, LogError } from "../base/errors.ts";
 import { HighWaterMark } from "../base/high-water.ts";
 import type { Done } from "../base/task.ts";
+import { kibibyte } from "../base/units.ts";
 import type { Admission, AppendBatch } from "../commitlog/admission.ts";
 
 /** Where a client's entries ended up; `indexes` has one for each body, in order. */
@@ -57,6 +58,17 @@ interface InLog {
   readonly done: Done<Appended>;
 }
 
+/** What Raft is deciding on: one append, or several that were combined. */
+interface Proposal {
+  readonly appends: readonly Submitted[];
+  readonly duplicateIndexes: readonly number[];
+  isRejected: boolean;
+}
+
+/** The size of a proposal that combines appends. */
+const combinedEntriesMax = 512;
+const combinedBytesMax = 512 * kibibyte;
+
 /**
  * In-flight appends. They first wait for the leader to be ready, then for their entries to be committed and
  * applied; only then is the client answered. Bounded in count and bytes, beyond which appends fail with
@@ -75,9 +87,7 @@ export class Proposals {
   private count = 0;
   private bytes = 0;
   private requests = 0;
-  private current:
-    | { readonly submitted: Submitted; readonly duplicateIndexes: readonly number[] }
-    | undefined;
+  private current: Proposal | undefined;
   private flushing = false;
 
   constructor(limits: ProposalLimits, proposer: Proposer) {
@@ -121,7 +131,10 @@ export class Proposals {
     const admission = this.proposer.admission;
     if (admission === undefined || this.unproposed.length === 0 || this.flushing) return;
     this.flushing = true;
-    for (const submitted of this.takeUnproposed()) this.admit(admission, submitted);
+    for (const appends of combinable(this.takeUnproposed())) {
+      if (appends.length > 1 && this.admitCombined(admission, appends)) continue;
+      for (const submitted of appends) this.admit(admission, submitted);
+    }
     this.proposer.sendProposed();
     this.flushing = false;
     if (this.unproposed.length > 0) this.proposer.flushSoon();
@@ -135,19 +148,22 @@ export class Proposals {
     if (this.proposer.admission === undefined || this.flushing)
       return fail(done, new LogError("leader-not-ready", "the leader has not applied its log yet"));
     this.count += 1;
-    this.proposeOne({ batch: undefined, bytes: 0, done }, [], [content]);
+    this.propose([{ batch: undefined, bytes: 0, done }], [], [content]);
     this.proposer.sendProposed();
   }
 
-  private proposeOne(
-    submitted: Submitted,
+  /** @returns whether Raft accepted the proposal. */
+  private propose(
+    appends: readonly Submitted[],
     duplicateIndexes: readonly number[],
     contents: readonly EntryContent[],
-  ): void {
+  ): boolean {
+    const proposal: Proposal = { appends, duplicateIndexes, isRejected: false };
     this.requests += 1;
-    this.current = { submitted, duplicateIndexes };
+    this.current = proposal;
     this.proposer.propose(this.requests, contents);
     assert(this.current === undefined, "Raft accepts or rejects a proposal synchronously");
+    return !proposal.isRejected;
   }
 
   private takeUnproposed(): Submitted[] {
@@ -174,31 +190,54 @@ export class Proposals {
     // The disk may have filled up while the append was waiting.
     const refusal = this.proposer.refusal(recordBytesOf(submitted));
     if (refusal?.code === "disk-full") return this.refuse(submitted, refusal);
-    this.proposeOne(submitted, duplicateIndexes, contents);
+    this.propose([submitted], duplicateIndexes, contents);
+  }
+
+  /**
+   * Proposes several appends in one step of Raft. A broker's producers send one message per request.
+   * @returns false if nothing was proposed. Some of the appends may still be acceptable separately.
+   */
+  private admitCombined(admission: Admission, appends: readonly Submitted[]): boolean {
+    const bodies: Uint8Array[] = [];
+    let recordBytes = 0;
+    for (const submitted of appends) {
+      for (const body of submitted.batch?.bodies ?? []) bodies.push(body);
+      recordBytes += recordBytesOf(submitted);
+    }
+    const admitted = admission.admit({ session: 0, firstSequence: 0, bodies });
+    if (admitted.kind === "refused" || this.proposer.refusal(recordBytes) !== undefined) return false;
+    return this.propose(appends, [], admitted.contents);
   }
 
   /** Raft appended the proposal. */
   proposed(request: number, entries: readonly Entry[]): void {
-    const current = this.takeCurrent(request);
+    const { appends, duplicateIndexes } = this.takeCurrent(request);
     const admission = required(
       this.proposer.admission,
       "an append is proposed only through the leader's admission check",
     );
     admission.appended(entries);
-    const indexes = current.duplicateIndexes.slice();
-    for (const { index } of entries) indexes.push(index);
-    this.awaitApplied(current.submitted, indexes);
+    let next = 0;
+    for (const submitted of appends) {
+      const indexes = duplicateIndexes.slice();
+      const count = submitted.batch?.bodies.length ?? 1;
+      while (indexes.length < count) indexes.push((entries[next++] as Entry).index);
+      this.awaitApplied(submitted, indexes);
+    }
+    assert(next === entries.length, "every proposed entry belongs to an append");
   }
 
   /** Raft rejected the proposal: nothing was appended. */
   refused(request: number, code: FaultCode): void {
-    this.refuse(
-      this.takeCurrent(request).submitted,
-      new LogError(code, "the leader cannot accept the append now"),
-    );
+    const proposal = this.takeCurrent(request);
+    proposal.isRejected = true;
+    // Combined appends are proposed again, one by one.
+    if (proposal.appends.length > 1) return;
+    for (const submitted of proposal.appends)
+      this.refuse(submitted, new LogError(code, "the leader cannot accept the append now"));
   }
 
-  private takeCurrent(request: number): { submitted: Submitted; duplicateIndexes: readonly number[] } {
+  private takeCurrent(request: number): Proposal {
     assert(request === this.requests, "one proposal at a time");
     const current = required(this.current, "Raft answers a proposal once");
     this.current = undefined;
@@ -261,6 +300,30 @@ export class Proposals {
       );
     }
   }
+}
+
+/**
+ * Divides appends into groups, in order. Only appends outside a session share a group: in a session, each must
+ * be in the log before the next is checked for duplicates.
+ */
+function combinable(appends: readonly Submitted[]): Submitted[][] {
+  const groups: Submitted[][] = [];
+  let open: Submitted[] | undefined;
+  let [entries, bytes] = [0, 0];
+  for (const submitted of appends) {
+    const count = submitted.batch?.session === 0 ? submitted.batch.bodies.length : 0;
+    entries += count;
+    bytes += submitted.bytes;
+    if (open !== undefined && count > 0 && entries <= combinedEntriesMax && bytes <= combinedBytesMax) {
+      open.push(submitted);
+      continue;
+    }
+    const group = [submitted];
+    groups.push(group);
+    open = count > 0 ? group : undefined;
+    [entries, bytes] = [count, submitted.bytes];
+  }
+  return groups;
 }
 
 /** An upper bound of the records' size on disk. */

@@ -1,7 +1,10 @@
 import { expect } from "chai";
-import { recordOverheadBytes } from "#core/base/entry";
+import fc from "fast-check";
+import { bodyOf, type Entry, emptyLogEnd, encodeEntries, endOf, recordOverheadBytes } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
-import type { Admission } from "#core/commitlog/admission";
+import { Admission } from "#core/commitlog/admission";
+import { defaultCommitLogLimits } from "#core/commitlog/limits";
+import { SessionTable } from "#core/commitlog/session-table";
 import { Proposals, type Proposer } from "#core/node/proposals";
 
 describe("pending appends", () => {
@@ -57,7 +60,69 @@ describe("pending appends", () => {
     expect(answers).to.deep.equal(["disk-full"]);
     expect(proposals.inFlight).to.equal(0);
   });
+
+  it("outside a session share a proposal, up to a limit in entries and one in bytes", () => {
+    const appendsOf = (count, bytes) => Array.from({ length: count }, () => [new Uint8Array(bytes)]);
+    expect(propose(appendsOf(600, 1)).proposalSizes).to.deep.equal([512, 88]);
+    expect(propose(appendsOf(5, 200_000)).proposalSizes).to.deep.equal([2, 2, 1]);
+  });
+
+  it("get the same results and log together as one by one, also if some are refused", () => {
+    const appends = fc.array(fc.array(fc.uint8Array({ maxLength: 12 }), { maxLength: 4 }), { maxLength: 12 });
+    const limits = fc.record({
+      appendEntriesMax: fc.integer({ min: 1, max: 30 }),
+      entryBodyBytesMax: fc.integer({ min: 8, max: 14 }),
+      logEntriesMax: fc.integer({ min: 0, max: 30 }),
+    });
+    fc.assert(
+      fc.property(appends, limits, (appends, limits) => {
+        const together = propose(appends, limits);
+        const oneByOne = propose(appends, { ...limits, flushesEach: true });
+        expect(together.results).to.have.lengthOf(appends.length);
+        expect(together.results).to.deep.equal(oneByOne.results);
+        expect(together.bodies).to.deep.equal(oneByOne.bodies);
+        for (const [at, result] of together.results.entries())
+          if (Array.isArray(result))
+            expect(result.map((index) => together.bodies[index])).to.deep.equal(appends[at]);
+      }),
+    );
+  });
 });
+
+/** Appends outside a session, and commits them. Raft rejects what would exceed `logEntriesMax`. */
+function propose(appends, { logEntriesMax = Number.POSITIVE_INFINITY, flushesEach = false, ...given } = {}) {
+  const limits = { ...defaultCommitLogLimits, ...given };
+  const log: Entry[] = [];
+  const proposalSizes: number[] = [];
+  const results: (readonly number[] | string)[] = [];
+  const proposals = new Proposals(
+    { pendingAppendsMax: 1_000, pendingAppendBytesMax: 10_000_000 },
+    {
+      ...leaderWith(Number.POSITIVE_INFINITY),
+      admission: new Admission(new SessionTable(limits), -1, limits),
+      propose: (request, contents) => {
+        if (log.length + contents.length > logEntriesMax) return proposals.refused(request, "pending-full");
+        const entries = encodeEntries(log.length === 0 ? emptyLogEnd : endOf(log.at(-1)), 1, contents);
+        log.push(...entries);
+        proposalSizes.push(entries.length);
+        proposals.proposed(request, entries);
+      },
+      sendProposed: () => undefined,
+      termAt: () => 1,
+      outcomesOf: () => undefined,
+    },
+  );
+  for (const [at, bodies] of appends.entries()) {
+    proposals.submit({ session: 0, firstSequence: 0, bodies }, (error, appended) => {
+      results[at] = error?.code ?? appended.indexes;
+    });
+    if (flushesEach) proposals.flush();
+  }
+  proposals.flush();
+  proposals.applied(log.length - 1);
+  expect(proposals.inFlight).to.equal(0);
+  return { results, proposalSizes, bodies: log.map(bodyOf) };
+}
 
 /** A leader that is not ready yet, with `room` bytes of space for records. */
 function leaderWith(room: number): Proposer {

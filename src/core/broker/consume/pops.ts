@@ -349,6 +349,7 @@ export class Pops {
   /** Wakes one waiting pop of each consumer group. */
   arrived(topic: string): void {
     this.changes += 1;
+    if (this.waiting.size === 0) return;
     const groups = new Set<string>();
     for (const pending of this.waiting) {
       if (pending.topic !== topic || groups.has(pending.group) || pending.hasSkipped === true) continue;

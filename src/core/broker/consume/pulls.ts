@@ -211,6 +211,7 @@ export class Pulls {
   }
 
   arrived(topic: string, queue: number): void {
+    if (this.waiting.size === 0) return;
     const all = this.waiting.get(queueKey(topic, queue));
     if (all === undefined) return;
     for (const pending of all) {
