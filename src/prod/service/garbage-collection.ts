@@ -21,6 +21,9 @@ export function tuneGarbageCollection(): void {
   // A parallel collection of the young generation waits for each of its helper threads. On a busy machine,
   // the event loop then stalls for 5 to 50 ms, for about 1 ms of work.
   v8.setFlagsFromString("--no-parallel-scavenge");
+  // V8 would conclude from one burst of requests that their objects are long-lived, and allocate them in the
+  // old generation from then on. There they keep everything that they refer to alive until a full collection.
+  v8.setFlagsFromString("--no-allocation-site-pretenuring");
   let current: number | undefined;
   const adjust = (): void => {
     const percent = heapGrowthPercent(v8.getHeapStatistics().used_heap_size);
