@@ -352,6 +352,26 @@ describe("ledger client with unavailable or newer metadata", () => {
     expect(read).to.throw().with.property("code", "metadata-unavailable");
   });
 
+  it("does not report an entry as missing because a lagging metadata server names its former bookies", () => {
+    const cluster = new LedgerCluster(2);
+    const client = cluster.client();
+    const writer = cluster.create(client, { ensembleSize: 1, writeQuorumSize: 1, ackQuorumSize: 1 });
+    const { metadata } = client.ports;
+    const reader = cluster.open(client, writer.ledgerId, false);
+    const before = cluster.call((done) => metadata.get("/ledgers/00/0000/L0000", done));
+    const first = cluster.bookie(cluster.stored(writer).fragments[0]?.bookies[0]);
+    first.crash();
+    cluster.append(writer, "moved");
+    first.restart();
+    const [get, sync] = [metadata.get.bind(metadata), metadata.sync.bind(metadata)];
+    metadata.get = (_, done) => done(undefined, before);
+    metadata.sync = (path, done) => {
+      metadata.get = get;
+      sync(path, done);
+    };
+    expect(cluster.call<Entry>((done) => reader.read(0, done)).entryId).equal(0);
+  });
+
   it("reads an entry whose bookies were replaced after the ledger was opened", () => {
     const cluster = new LedgerCluster(4);
     const client = cluster.client();

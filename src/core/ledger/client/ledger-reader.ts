@@ -1,7 +1,6 @@
 import { type Done, runTask, type Task, wait } from "../../base/task.ts";
 import { type Micros, millisecond, second } from "../../base/units.ts";
 import { rethrowBug } from "../../io/faults.ts";
-import { retried } from "../../io/metadata-retries.ts";
 import { bookieDenial } from "../denial.ts";
 import { LedgerFault } from "../fault.ts";
 import { type BookieId, type LedgerMetadata, lastFragment } from "../metadata/ledger-metadata.ts";
@@ -85,19 +84,23 @@ export class LedgerReader {
     const { context, keys, current } = this;
     readEntry(context, keys, current.metadata, entryId, (error, entry) => {
       if (error === undefined) return done(undefined, entry);
-      // Re-replication may have moved the entry to other bookies, so reread the metadata.
-      runTask(context.store.read(this.ledgerId), (failure, found) => {
+      // Re-replication or an ensemble change may have put the entry on other bookies, so reread the metadata.
+      const isMissing = error instanceof LedgerFault && error.code === "no-such-entry";
+      runTask(this.readMetadata(isMissing), (failure, found) => {
         if (found !== undefined) this.adoptMetadata(found);
         if (this.current.version > current.version) return this.read(entryId, done);
         // Only current metadata proves that the right bookies were asked.
         const cause = failure === undefined ? undefined : ledgerFaultOf(this.ledgerId, failure);
-        const isUnproven =
-          cause?.code === "metadata-unavailable" &&
-          error instanceof LedgerFault &&
-          error.code === "no-such-entry";
+        const isUnproven = isMissing && cause?.code === "metadata-unavailable";
         done(isUnproven ? cause : error, entry);
       });
     });
+  }
+
+  private *readMetadata(mustBeCurrent: boolean): Task<VersionedMetadata> {
+    const { store } = this.context;
+    if (mustBeCurrent) yield* store.sync(this.ledgerId);
+    return yield* store.read(this.ledgerId);
   }
 
   private adoptMetadata(found: VersionedMetadata): void {
@@ -210,10 +213,9 @@ export class LedgerReader {
    * @returns the highest stored entry; undefined if no entry is beyond the last add confirmed.
    */
   *readLastUnconfirmed(): Task<Entry | undefined> {
-    const { store } = this.context;
     try {
       // Stale metadata could name an ensemble that the writer has left.
-      yield* retried<void>(store.port, (done) => store.port.sync(store.pathOf(this.ledgerId), done));
+      yield* this.context.store.sync(this.ledgerId);
     } catch (error) {
       throw ledgerFaultOf(this.ledgerId, error);
     }

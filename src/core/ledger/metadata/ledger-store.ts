@@ -76,11 +76,16 @@ export class LedgerStore {
     } catch (fault) {
       if (!isMetadataFault(fault, "no-node")) throw fault;
       // The server may be a follower that has not applied the creation yet.
-      yield* this.retried<void>((done) => this.port.sync(path, done));
+      yield* this.sync(id);
       found = yield* get();
     }
     const { version, createdIn, modifiedIn } = found.stat;
     return { metadata: decodeLedgerMetadata(found.data), version, createdIn, modifiedIn };
+  }
+
+  /** Waits until the server, which may be a lagging follower, has applied all earlier changes. */
+  sync(id: bigint): Task<void> {
+    return this.retried<void>((done) => this.port.sync(this.pathOf(id), done));
   }
 
   /** @returns undefined if the ledger does not exist. */
