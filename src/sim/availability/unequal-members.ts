@@ -111,9 +111,10 @@ class UnequalMembers implements SimService {
     if (!dice.oneIn(4)) faults.clog(leader(), slow, faults.now() + 2 * second, "bulk");
     yield* this.sleep(second);
     faults.crash(leader(), { how: "kill" });
+    // After a split vote, the slow disk writes its own vote twice and then the next vote, in up to 2 s each.
     yield* this.until(
       "a slow and a fast server elect a leader",
-      6 * second,
+      8 * second,
       () => faults.leaderOf(metadataGroup) !== undefined,
     );
   }

@@ -96,7 +96,8 @@ export class EntryCorruption implements BookieObserver {
   private strike(bookie: BookieProcess, draw: (name: string, below: number) => number): void {
     const { world } = this.cluster;
     const logs = bookie.node.entries?.entryLogs ?? [];
-    const { path = "" } = logs[draw("log", logs.length)] ?? {};
+    const log = logs[draw("log", logs.length)];
+    const path = log?.path ?? "";
     const file = path === "" ? undefined : world.diskOf(bookie.machine).tree.find(path);
     if (file === undefined) return;
     const part = parts[draw("part", parts.length)];
@@ -106,6 +107,8 @@ export class EntryCorruption implements BookieObserver {
     const region = regions[draw("region", regions.length)];
     if (region === undefined) return;
     const { from, to, ledgerId, entryIds } = region;
+    // Compaction has copied a corrupt record here. The bookie knows of it, and does not report it twice.
+    if (part === "record" && log?.findingOf(ledgerId, entryIds[0] ?? -1) !== undefined) return;
     const bytes = to - from;
     if (draw("how", 4) === 0) file.corrupt(from, new Uint8Array(bytes));
     // Headers are a small part of a record, so aim at them.
