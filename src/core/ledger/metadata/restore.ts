@@ -134,22 +134,21 @@ export class RestoreRecords {
 
   /** Bookies that were instructed to keep their orphans. */
   *bookiesKeepingOrphans(): Task<ReadonlyMap<BookieId, RestoreDecision>> {
-    const bookiesKeepingOrphans = new Map<BookieId, RestoreDecision>();
-    for (const bookie of yield* this.children(decisionsPath)) {
-      const decision = yield* this.decisionFor(bookie);
-      if (decision?.orphans === "keep") bookiesKeepingOrphans.set(bookie, decision);
-    }
-    return bookiesKeepingOrphans;
+    return new Map([...(yield* this.decisions())].filter(([, { orphans }]) => orphans === "keep"));
   }
 
   /** The token of each bookie's latest decision. A new one shows that the metadata has been restored. */
   *acceptedTokens(): Task<readonly string[]> {
-    const tokens: string[] = [];
+    return [...(yield* this.decisions()).values()].map(({ token }) => token);
+  }
+
+  private *decisions(): Task<ReadonlyMap<BookieId, RestoreDecision>> {
+    const decisions = new Map<BookieId, RestoreDecision>();
     for (const bookie of yield* this.children(decisionsPath)) {
       const decision = yield* this.decisionFor(bookie);
-      if (decision !== undefined) tokens.push(decision.token);
+      if (decision !== undefined) decisions.set(bookie, decision);
     }
-    return tokens;
+    return decisions;
   }
 
   /** Lets a bookie delete the orphans that it has kept. */
