@@ -66,22 +66,23 @@ export class Plan {
   steps(): Step[] {
     const nodes = this.level === "change" ? [] : otherNodes(this.checkout.root);
     const isRelease = this.level === "release";
+    const newest = [runningNode, ...nodes].reduce((a, b) => (majorOf(b) > majorOf(a) ? b : a));
+    const simulate = (node: NodeInstallation): Step[] =>
+      this.tests("simulate", { node, filter: isRelease || node === newest ? {} : guestTests });
     return [
       this.lint(),
       this.api(),
       ...this.tests("quick"),
       this.package(),
       ...this.tests("slow"),
-      ...this.tests("simulate"),
+      ...simulate(runningNode),
       ...this.tests("e2e"),
       ...this.tests("interop", { filter: { fgrep: "@slow", invert: true } }),
       ...(isRelease ? this.tests("interop", { group: "interop-slow", filter: { fgrep: "@slow" } }) : []),
       ...(isRelease ? nodes.flatMap((node) => this.tests("quick", { node })) : []),
       ...this.scenarios(),
       ...this.mutants(),
-      ...nodes.flatMap((node) =>
-        this.tests("simulate", { node, filter: isRelease || node === nodes.at(-1) ? {} : guestTests }),
-      ),
+      ...nodes.flatMap(simulate),
       ...(isRelease
         ? [runningNode, ...nodes].filter(runsBackends).flatMap((node) => this.tests("backends", { node }))
         : []),
@@ -237,9 +238,13 @@ export class Plan {
   }
 }
 
+function majorOf({ suffix, version }: NodeInstallation): number {
+  return Number.parseInt((suffix || version).slice(1), 10);
+}
+
 /** The oldest version that their packages support, and the newest. */
-function runsBackends({ suffix, version }: NodeInstallation): boolean {
-  return /^[@v](22|26)\b/.test(suffix || version);
+function runsBackends(node: NodeInstallation): boolean {
+  return [22, 26].includes(majorOf(node));
 }
 
 function globPattern(globs: readonly string[]): RegExp {

@@ -146,7 +146,8 @@ describe("the selection of a check", () => {
     const [all, release] = ["all", "release"].map((level) => due({}, { hasPassed: false, level }));
     expect(all).to.include.members(["package", "e2e:docs/A.md", "interop:test/interop/a.test.ts", ...broker]);
     expect(all.filter((name) => name.includes("test/guest/"))).to.have.length.of.at.least(4);
-    expect(all.filter((name) => name.includes("test/simulate/"))).to.have.length(2);
+    expect(all.filter((name) => name.includes("test/simulate/"))).to.have.length(1);
+    expect(release.filter((name) => name.includes("test/simulate/"))).to.have.length.of.at.least(4);
     const added = release.filter((name) => !all.includes(name)).map((name) => name.replace(/(@\d+)?:.*/, ""));
     expect([...new Set(added)]).to.have.members(["interop-slow", "quick", "mutant", "simulate", "backends"]);
   });
