@@ -1,7 +1,7 @@
 import { sameBytes } from "../../../core/base/bytes.ts";
 import type { Micros } from "../../../core/base/units.ts";
 import type { CreateLedger } from "../../../core/ledger/client/ledgers.ts";
-import type { LedgerMetadata } from "../../../core/ledger/metadata/ledger-metadata.ts";
+import { type LedgerMetadata, lastFragment } from "../../../core/ledger/metadata/ledger-metadata.ts";
 import type { Entry } from "../../../core/ledger/protocol/entry.ts";
 import type { LedgerRegistry } from "./ledger-registry.ts";
 
@@ -52,6 +52,15 @@ export class LedgerModel {
 
   get metadata(): LedgerMetadata | undefined {
     return this.registry.of(this.ledgerId);
+  }
+
+  /** What a client should see, for a report. */
+  get summary(): string {
+    const { metadata, confirmed } = this;
+    if (metadata === undefined) return "The ledger has no metadata.";
+    const { firstEntryId, bookies } = lastFragment(metadata);
+    const ensemble = `its ensemble from entry ${firstEntryId} is ${bookies.join(" ")}`;
+    return `The ledger is ${metadata.state} and confirmed up to entry ${confirmed}; ${ensemble}.`;
   }
 
   get appendedCount(): number {

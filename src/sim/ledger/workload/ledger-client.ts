@@ -295,7 +295,8 @@ export class SimLedgerClient {
       checker,
       kind: checker === "ledger-progress" ? "liveness" : "safety",
       message: `${[this.name, ...about].join(", ")}: ${what}`,
-      explanation: "The ledger's model expects another result.",
+      explanation:
+        (model && this.workload.models.find(({ ledgerId }) => ledgerId === model.ledgerId)?.summary) ?? "",
       about,
     });
   }
