@@ -32,8 +32,9 @@ const listBatchMax = 128;
 const segmentReadsMax = 32;
 /** So many fit into one transaction, even under the longest name. */
 const segmentWritesMax = 32;
-/** Distinguishes a restored stream from one that a client has created. */
-const restoreToken = "restored";
+/** Distinguish a stream that is being restored, and a restored one, from one that a client has created. */
+const restoringToken = "restoring";
+const restoredToken = "restored";
 const nothing = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -172,17 +173,20 @@ export class StreamStore {
 
   /**
    * Creates a stream from a backup, or continues to. No writer can lock it before it has all its segments.
-   * @returns false if a client has created a stream of that name.
+   * @returns false if a client has created a stream of that name, or has opened it before it was complete.
    */
   restore(stream: string, counters: RestoredCounters, segments: readonly Segment[]): Task<boolean> {
     const store = this;
     const { metadata } = this;
     const base = this.pathOf(stream);
+    const tokenPath = `${base}/readLock`;
     return withRetries(metadata, function* () {
-      if (!(yield* store.createOnce(stream, restoreToken, counters))) {
-        const isComplete = yield* store.existsAt(`${base}/lock`);
-        if (!(yield* store.holds({ path: `${base}/readLock`, data: text(restoreToken) }))) return false;
-        if (isComplete) return true;
+      if (!(yield* store.createOnce(stream, restoringToken, counters))) {
+        // Apache's writer creates a missing lock, so only the token proves that the stream is complete.
+        const hasLock = yield* store.existsAt(`${base}/lock`);
+        const token = text(hasLock ? restoredToken : restoringToken);
+        if (!(yield* store.holds({ path: tokenPath, data: token }))) return false;
+        if (hasLock) return true;
       }
       const existing = new Set(
         yield* wait<readonly string[]>((done) => metadata.children(`${base}/ledgers`, done)),
@@ -197,8 +201,12 @@ export class StreamStore {
             kind: "persistent",
           }),
         );
-      creations.push({ type: "create", path: `${base}/lock`, data: nothing, kind: "persistent" });
-      while (creations.length > 0) yield* store.multi(creations.splice(0, segmentWritesMax));
+      while (creations.length > segmentWritesMax) yield* store.multi(creations.splice(0, segmentWritesMax));
+      yield* store.multi([
+        ...creations,
+        { type: "create", path: `${base}/lock`, data: nothing, kind: "persistent" },
+        { type: "set", path: tokenPath, data: text(restoredToken), version: anyVersion },
+      ]);
       return true;
     });
   }

@@ -3,6 +3,7 @@ import { BackupReader } from "#core/backup/backup-reader";
 import { untilAvailable } from "#core/backup/cluster";
 import { backUpCluster } from "#core/backup/cluster-backup";
 import { claimCluster, restoreCluster } from "#core/backup/cluster-restore";
+import { wait } from "#core/base/task";
 import { second } from "#core/base/units";
 import { DiskFault } from "#core/io/disk";
 import { MetadataFault } from "#core/io/metadata";
@@ -169,6 +170,26 @@ describe("the backup of streams", () => {
     rig.run(deleteStream(ports, "s"));
     restore();
     expect(one.positions()).to.deep.equal(positions);
+  });
+
+  it("does not take a stream for restored because Apache's writer has created its lock", () => {
+    const one = new BackedUp();
+    const { rig } = one;
+    const { store, metadata } = one.ports;
+    one.write(8);
+    const { all } = rig.run(store.read("s"));
+    const restore = () => rig.run(store.restore("t", { lastSegment: 2, lastTxid: 8n }, all));
+    const multi = metadata.multi.bind(metadata);
+    metadata.multi = (operations, done) =>
+      operations[0].path.includes("logrecs")
+        ? one.ports.clock.soon(() => done(new MetadataFault("not-authorised", "")))
+        : multi(operations, done);
+    expect(restore).to.throw(MetadataFault);
+    metadata.multi = multi;
+    rig.run(
+      wait((done) => metadata.create(`${store.pathOf("t")}/lock`, new Uint8Array(0), "persistent", done)),
+    );
+    expect(restore()).to.equal(false);
   });
 
   it("restores a stream that cannot be locked until it is complete, and is not changed afterwards", () => {
