@@ -114,7 +114,7 @@ function* readZnode({ store }: ClientContext, id: bigint): Task<LedgerZnode> {
   const { port } = store;
   const path = store.pathOf(id);
   try {
-    yield* retried<void>(port, (done) => port.sync(path, done));
+    yield* store.sync();
     const { data, stat } = yield* retried<Znode>(port, (done) => port.get(path, done));
     return {
       metadata: decodeLedgerMetadata(data),

@@ -54,8 +54,10 @@ function* readTrailers(
   let reader: LedgerReader | undefined;
   try {
     if ((yield* otherOwnerOf(ports, stream, ledgerId)) !== undefined) return [];
-    reader = yield* openForTakeover(ports, ledgerId, { recover: false });
+    const opened = yield* openForTakeover(ports, ledgerId, { recover: false });
+    reader = opened;
     // The ledger's metadata may be on other servers than the stream's, and stale.
+    if (!opened.isClosed) yield* wait<number>((done) => opened.update(done));
     if (!reader.isClosed) return [];
     return yield* readFromCheckpoint(ports, reader);
   } catch (error) {

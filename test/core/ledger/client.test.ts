@@ -7,6 +7,7 @@ import { LedgerFault } from "#core/ledger/fault";
 import { encodeLedgerMetadata } from "#core/ledger/metadata/metadata-codec";
 import { type Entry, payloadBytesMax } from "#core/ledger/protocol/entry";
 import { faultOf, utf8 } from "./support/golden.ts";
+import { lagUntilSync } from "./support/lagging-metadata.ts";
 import { LedgerCluster, password } from "./support/ledger-cluster.ts";
 
 /** Appends without waiting. @returns the result of each append, in completion order. */
@@ -363,13 +364,22 @@ describe("ledger client with unavailable or newer metadata", () => {
     first.crash();
     cluster.append(writer, "moved");
     first.restart();
-    const [get, sync] = [metadata.get.bind(metadata), metadata.sync.bind(metadata)];
-    metadata.get = (_, done) => done(undefined, before);
-    metadata.sync = (path, done) => {
-      metadata.get = get;
-      sync(path, done);
-    };
+    lagUntilSync(metadata, before);
     expect(cluster.call<Entry>((done) => reader.read(0, done)).entryId).equal(0);
+  });
+
+  it("finds the end of a ledger that a lagging metadata server still shows as open", () => {
+    const cluster = new LedgerCluster(3);
+    const client = cluster.client();
+    const writer = cluster.create(client);
+    const { metadata } = client.ports;
+    const before = cluster.call((done) => metadata.get("/ledgers/00/0000/L0000", done));
+    writer.append(new Uint8Array(1), () => undefined);
+    cluster.call((done) => writer.close(done));
+    lagUntilSync(metadata, before);
+    const reader = cluster.open(client, writer.ledgerId, false);
+    expect(reader.lastAddConfirmed).equal(-1);
+    expect(cluster.call((done) => reader.update(done))).equal(0);
   });
 
   it("reads an entry whose bookies were replaced after the ledger was opened", () => {

@@ -85,13 +85,13 @@ export class LedgerReader {
     readEntry(context, keys, current.metadata, entryId, (error, entry) => {
       if (error === undefined) return done(undefined, entry);
       // Re-replication or an ensemble change may have put the entry on other bookies, so reread the metadata.
-      const isMissing = error instanceof LedgerFault && error.code === "no-such-entry";
-      runTask(this.readMetadata(isMissing), (failure, found) => {
+      const isFinal = error instanceof LedgerFault && ["no-such-entry", "damaged"].includes(error.code);
+      runTask(this.readMetadata(isFinal), (failure, found) => {
         if (found !== undefined) this.adoptMetadata(found);
         if (this.current.version > current.version) return this.read(entryId, done);
         // Only current metadata proves that the right bookies were asked.
         const cause = failure === undefined ? undefined : ledgerFaultOf(this.ledgerId, failure);
-        const isUnproven = isMissing && cause?.code === "metadata-unavailable";
+        const isUnproven = isFinal && cause?.code === "metadata-unavailable";
         done(isUnproven ? cause : error, entry);
       });
     });
@@ -99,7 +99,7 @@ export class LedgerReader {
 
   private *readMetadata(mustBeCurrent: boolean): Task<VersionedMetadata> {
     const { store } = this.context;
-    if (mustBeCurrent) yield* store.sync(this.ledgerId);
+    if (mustBeCurrent) yield* store.sync();
     return yield* store.read(this.ledgerId);
   }
 
@@ -213,22 +213,26 @@ export class LedgerReader {
    * @returns the highest stored entry; undefined if no entry is beyond the last add confirmed.
    */
   *readLastUnconfirmed(): Task<Entry | undefined> {
-    try {
-      // Stale metadata could name an ensemble that the writer has left.
-      yield* this.context.store.sync(this.ledgerId);
-    } catch (error) {
-      throw ledgerFaultOf(this.ledgerId, error);
-    }
-    const confirmed = yield* this.readLastAddConfirmed();
+    const confirmed = yield* this.readCurrentLastAddConfirmed();
     const { lastStored } = this;
     return !this.isClosed && lastStored !== undefined && lastStored.entryId > confirmed
       ? lastStored
       : undefined;
   }
 
+  /** Stale metadata could name an ensemble that the writer has left, or hide that it has closed the ledger. */
+  private *readCurrentLastAddConfirmed(): Task<number> {
+    try {
+      if (!this.isClosed) yield* this.context.store.sync();
+    } catch (error) {
+      throw ledgerFaultOf(this.ledgerId, error);
+    }
+    return yield* this.readLastAddConfirmed();
+  }
+
   /** @param done receives the last add confirmed. */
   update(done: Done<number>): void {
-    runTask(this.readLastAddConfirmed(), (error, last) => done(error, last ?? this.confirmed));
+    runTask(this.readCurrentLastAddConfirmed(), (error, last) => done(error, last ?? this.confirmed));
   }
 
   private requestLac(bookie: BookieId, done: (isKnown: boolean, isDenied?: boolean) => void): void {

@@ -1,4 +1,5 @@
 import { sameBytes } from "../../base/bytes.ts";
+import { sharedCall } from "../../base/shared-call.ts";
 import { type Call, type Task, wait } from "../../base/task.ts";
 import {
   isMetadataFault,
@@ -30,11 +31,14 @@ export class LedgerStore {
   /** The root znode of all ledgers. */
   readonly root: string;
   readonly layout: LedgerLayout;
+  /** A sync goes through the metadata servers' log, so concurrent callers share one. */
+  private readonly barrier: Call<void>;
 
   constructor(port: Metadata, root: string, layout: LedgerLayout) {
     this.port = port;
     this.root = root;
     this.layout = layout;
+    this.barrier = sharedCall((done) => port.sync(root, done));
   }
 
   pathOf(id: bigint): string {
@@ -76,7 +80,7 @@ export class LedgerStore {
     } catch (fault) {
       if (!isMetadataFault(fault, "no-node")) throw fault;
       // The server may be a follower that has not applied the creation yet.
-      yield* this.sync(id);
+      yield* this.sync();
       found = yield* get();
     }
     const { version, createdIn, modifiedIn } = found.stat;
@@ -84,8 +88,8 @@ export class LedgerStore {
   }
 
   /** Waits until the server, which may be a lagging follower, has applied all earlier changes. */
-  sync(id: bigint): Task<void> {
-    return this.retried<void>((done) => this.port.sync(this.pathOf(id), done));
+  sync(): Task<void> {
+    return this.retried(this.barrier);
   }
 
   /** @returns undefined if the ledger does not exist. */

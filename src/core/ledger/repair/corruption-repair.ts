@@ -67,6 +67,8 @@ export class CorruptionRepair {
     const { id, corrupt } = this.options;
     const corruption = corrupt.all.get(ledgerId);
     if (corruption === undefined) return fullyReplicated;
+    // Stale metadata may not name this bookie yet. Its corrupt copy would be dropped without a replacement.
+    yield* context.store.sync();
     const current = yield* findForRepair(context.store, ledgerId);
     if (current === undefined) {
       this.deleted.add(ledgerId);
