@@ -22,12 +22,21 @@ import { OpenFiles, openSegmentsDefault } from "./open-files.ts";
 /** Zeros are written in chunks of this size. */
 const zeroChunkBytes = 4 * 1_024 * 1_024;
 const zeroBlockBytes = 65_536;
+/** How much of the next segment is zeroed with one sync when preallocation is behind. */
+const overdueChunksMax = 32;
+const overdueBytesMax = 8 * 1_024 * 1_024;
 /**
  * How many trimmed segments are kept for recycling: one, or this fraction of a long log, which is how much is
  * trimmed at a time.
  */
 const recycledSegmentsMin = 1;
 const recycledSegmentsFraction = 1 / 8;
+
+/**
+ * Waits until the zeros at this offset may be written, or throws to cancel.
+ * @returns the highest offset at which a write may start now.
+ */
+type Pace = (offset: number) => Task<number>;
 
 /** The position of the log's first record. */
 export interface LogStart {
@@ -149,10 +158,9 @@ export class LogFiles {
   /**
    * Creates a zero-filled segment, durably and under its final name. On an error, a partial file may remain
    * under the temporary name.
-   * @param pace waits until the zeros at this offset may be written, or throws to cancel. Omit it if there
-   * are no concurrent appends to delay.
+   * @param pace omit it if there are no concurrent appends to delay.
    */
-  *create(number: number, pace?: (offset: number) => Task<void>): Task<Segment> {
+  *create(number: number, pace?: Pace): Task<Segment> {
     const unfinished = this.unfinishedPath(number);
     const file = yield* wait<DiskFile>((done) => this.disk.open(unfinished, "new", done));
     try {
@@ -180,11 +188,24 @@ export class LogFiles {
     yield* wait<void>((done) => file.sync(done));
   }
 
-  /** Syncs each chunk, so that no append waits behind a large sync. */
-  private *fillGradually(file: DiskFile, pace: (offset: number) => Task<void>): Task<void> {
-    for (let at = 0; at < this.segmentBytes; at += this.aheadBytes) {
-      yield* pace(at);
-      yield* this.zeroSynced(file, at, Math.min(this.segmentBytes, at + this.aheadBytes));
+  /**
+   * Syncs each chunk, so that no append waits behind a large sync. Overdue chunks share a sync, because one sync
+   * of the log covers many times as much: with slow syncs or long turns, the zeros would never catch up.
+   */
+  private *fillGradually(file: DiskFile, pace: Pace): Task<void> {
+    const { aheadBytes, segmentBytes } = this;
+    const chunkEnd = (start: number): number => Math.min(segmentBytes, start + aheadBytes);
+    const chunksMax = Math.min(overdueChunksMax, Math.ceil(overdueBytesMax / aheadBytes));
+    for (let at = 0; at < segmentBytes; ) {
+      const allowed = Math.min(yield* pace(at), segmentBytes - 1);
+      const count = Math.min(chunksMax, 1 + Math.floor((allowed - at) / aheadBytes));
+      if (count === 1) yield* this.zeroSynced(file, at, chunkEnd(at));
+      else {
+        const starts = Array.from({ length: count }, (_, chunk) => at + chunk * aheadBytes);
+        yield* forEachConcurrently(starts, count, (start) => this.zero(file, start, chunkEnd(start)));
+        yield* wait<void>((done) => file.sync(done));
+      }
+      at += count * aheadBytes;
     }
   }
 

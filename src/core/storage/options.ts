@@ -10,7 +10,7 @@ export interface StoreLimits {
   /** The last preallocated bytes, kept for what must still be written on a full disk. */
   readonly reserveBytes: number;
   /**
-   * The next segment is zeroed and synced in chunks of this size, which bounds how long an append is delayed.
+   * The next segment is zeroed in chunks of this size. Each has its own sync, unless several are overdue.
    */
   readonly aheadBytes: number;
   /** Record bytes of one write; a larger entry is written alone. */

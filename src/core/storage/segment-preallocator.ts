@@ -135,7 +135,7 @@ export class SegmentPreallocator {
     this.files.pinNext(segment);
   }
 
-  private *pace(offset: number): Task<void> {
+  private *pace(offset: number): Task<number> {
     while (offset > this.allowedBytes && !this.isUrgent) {
       yield* wait<void>((done) => {
         this.paused = done;
@@ -144,6 +144,7 @@ export class SegmentPreallocator {
     // The next start removes the partial file.
     if (this.stopped) throw new LogError("stopping", "the log is closing");
     if (this.abandoned) throw new Abandoned();
+    return this.isUrgent ? this.files.segmentBytes : this.allowedBytes;
   }
 
   /**

@@ -324,7 +324,7 @@ const limitKeys: readonly ConfigKey[] = [
     "aheadBytes",
     "Bytes",
     [4_096, 64 * mebi],
-    "Bytes zero-filled at a time when the next segment is preallocated.",
+    "Bytes zero-filled per write when the next segment is preallocated.",
   ),
   limit(
     "checkpointBytes",

@@ -39,6 +39,24 @@ describe("the preallocated segment", () => {
     expect(log.failures).to.deep.equal([]);
   });
 
+  it("keeps up with large appends, with about as many syncs as they take", () => {
+    const disk = new MemoryDisk();
+    const log = new TestLog(disk, { ...options, segmentBytes: 1 << 20, batchBytesMax: 65_536 });
+    disk.run();
+    disk.done.length = 0;
+    const all = makeEntries(emptyLogEnd, 1, new Array(20).fill(60_000));
+    log.store.append(all);
+    disk.run();
+    expect(log.synced.at(-1)).to.equal(19);
+    const calls = disk.done.filter(({ path }) => path === "g0/segment-0000000001.new");
+    const firstAppend = calls.findIndex(({ bytes }) => bytes > 60_000);
+    const zeroing = calls.slice(0, firstAppend);
+    const writes = zeroing.filter(({ kind }) => kind === "write");
+    expect(new Set(writes.map(({ bytes }) => bytes))).to.deep.equal(new Set([4_096]));
+    expect(zeroing.filter(({ kind }) => kind === "sync").length).to.be.within(8, 20);
+    expect(log.readAll().map(recordOf)).to.deep.equal(all.map(recordOf));
+  });
+
   it("is completed before a write that needs it immediately, however far its zeroing had got", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
