@@ -10,6 +10,11 @@ import { executeAsClient, type ForwardingHost } from "./host.ts";
 import { type HeldRequest, LeaderLink, type Origin } from "./leader-link.ts";
 import { RequestQueue } from "./request-queue.ts";
 
+const notForwarded = {
+  ...notLeader,
+  remark: "this broker is not the leader of its group, and the leader is unavailable or overloaded",
+};
+
 const requestBytesMax = frameBytesMax - kibibyte;
 const redialDelay: Micros = 50 * millisecond;
 /** After the leader has rejected the channel, as earlier releases do. */
@@ -33,7 +38,7 @@ export class Forwarder {
     this.contact = new GroupContact(host.clock);
     this.queue = new RequestQueue(host.clock, {
       dispatch: (request) => this.dispatch(request),
-      refuse: ({ reply }) => reply(notLeader),
+      refuse: ({ reply }) => reply(notForwarded),
     });
   }
 
