@@ -1,32 +1,40 @@
 import type { Done } from "../../../core/base/task.ts";
 import { type Micros, second } from "../../../core/base/units.ts";
-import type { Watch } from "../../../core/io/metadata.ts";
+import { isMetadataFault, type Watch } from "../../../core/io/metadata.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
 import type { ClientRequestObserver, SentRequest } from "./client-requests.ts";
 
 /** A reader without a watch reads the metadata this often. */
 const refreshInterval: Micros = second;
 
-interface Interest {
-  readonly watches: Set<Watch>;
+interface Calls {
   callsInFlight: number;
   /** By the client's clock. */
   lastCallEndedAt: Micros;
+}
+
+interface Interest extends Calls {
+  readonly watches: Set<Watch>;
+  /** The latest read found no ledger, so it is repeated after a sync. */
+  isMissing: boolean;
 }
 
 /** Checks that a reader which waits at a bookie will learn of a change in its ledger's metadata. */
 export class WatchMonitor implements ClientRequestObserver {
   private readonly client: SimLedgerClient;
   private readonly interests = new Map<bigint, Interest>();
+  /** A client's ledgers share their syncs. */
+  private readonly syncs: Calls = { callsInFlight: 0, lastCallEndedAt: 0 };
 
   constructor(client: SimLedgerClient) {
     this.client = client;
     const { metadata } = client;
     const [get, sync] = [metadata.get.bind(metadata), metadata.sync.bind(metadata)];
-    metadata.sync = (path, done) => sync(path, this.tracked(this.interestIn(path), done));
+    metadata.sync = (path, done) => sync(path, this.tracked(this.syncs, done));
     metadata.get = (path, done, watch) => {
       const interest = this.interestIn(path);
       const answered: typeof done = (error, znode) => {
+        interest.isMissing = isMetadataFault(error, "no-node");
         if (error === undefined && watch !== undefined) interest.watches.add(watch);
         done(error, znode);
       };
@@ -42,6 +50,7 @@ export class WatchMonitor implements ClientRequestObserver {
     const ledgerId = this.client.workload.cluster.ledgerAt(path);
     const interest = this.interests.get(ledgerId) ?? {
       watches: new Set(),
+      isMissing: false,
       callsInFlight: 0,
       lastCallEndedAt: 0,
     };
@@ -49,11 +58,11 @@ export class WatchMonitor implements ClientRequestObserver {
     return interest;
   }
 
-  private tracked<T>(interest: Interest, done: Done<T>): Done<T> {
-    interest.callsInFlight += 1;
+  private tracked<T>(calls: Calls, done: Done<T>): Done<T> {
+    calls.callsInFlight += 1;
     return (error, value) => {
-      interest.callsInFlight -= 1;
-      interest.lastCallEndedAt = this.client.ports.clock.monotonic();
+      calls.callsInFlight -= 1;
+      calls.lastCallEndedAt = this.client.ports.clock.monotonic();
       done(error, value);
     };
   }
@@ -61,8 +70,11 @@ export class WatchMonitor implements ClientRequestObserver {
   sending({ bookie, request }: SentRequest): void {
     if (request.type !== "read" || request.flag !== "ENTRY_PIGGYBACK") return;
     const interest = this.interests.get(request.ledgerId);
-    if (interest === undefined || interest.watches.size + interest.callsInFlight > 0) return;
-    if (this.client.ports.clock.monotonic() > interest.lastCallEndedAt + refreshInterval)
+    if (interest === undefined || interest.watches.size > 0) return;
+    const now = this.client.ports.clock.monotonic();
+    const isRecent = ({ callsInFlight, lastCallEndedAt }: Calls): boolean =>
+      callsInFlight > 0 || now <= lastCallEndedAt + refreshInterval;
+    if (!isRecent(interest) && !(interest.isMissing && isRecent(this.syncs)))
       this.client.fail(
         "reader-is-woken",
         request,
