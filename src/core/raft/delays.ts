@@ -60,6 +60,23 @@ export class AckTime {
   latest: Micros = 0;
   private readonly samples: Micros[] = [];
   private count = 0;
+  private lastSent = -1;
+
+  /**
+   * Entries up to `index` were sent. A retransmission is not timed, because the follower may have been syncing
+   * the original for most of the time. Source: Karn and Partridge (1987).
+   */
+  sent(index: number, now: Micros): void {
+    if (index <= this.lastSent) return;
+    this.lastSent = index;
+    this.stopwatch.start(index, now);
+  }
+
+  /** The follower did not take the entries that were sent. */
+  rejected(): void {
+    this.lastSent = -1;
+    this.stopwatch.cancel();
+  }
 
   acknowledged(index: number, now: Micros): void {
     const elapsed = this.stopwatch.stop(index, now);

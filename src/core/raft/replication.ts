@@ -180,7 +180,7 @@ function sendAppend(
 ): void {
   p.commitSent = s.commitIndex;
   p.commitNotice.carriedByAppend();
-  if (entries.length > 0) p.ackTime.stopwatch.start(prevIndex + entries.length, s.now);
+  if (entries.length > 0) p.ackTime.sent(prevIndex + entries.length, s.now);
   if (p.state === "probe") {
     p.probeSent = true;
     p.waitingSince = s.now;

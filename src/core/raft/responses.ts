@@ -94,7 +94,7 @@ export function onMatchAdvanced(s: RaftState): void {
 /** Raft §5.3, last paragraphs: the logs differ, so backtrack by whole terms to where they may agree. */
 function backtrack(s: RaftState, p: Progress, m: AppendRejected): void {
   if (!p.isCurrentRejection(m.rejectedIndex)) return;
-  p.ackTime.stopwatch.cancel();
+  p.ackTime.rejected();
   const { start } = s.log;
   if (m.rejectedIndex <= start.index) {
     // Probe again periodically until a snapshot has caught the follower up.
