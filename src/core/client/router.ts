@@ -76,13 +76,13 @@ export class Router {
       return named?.state === "ready" ? named : undefined;
     }
     const skip = target === "follower" && this.links.length > 1 ? this.leader : undefined;
-    if (attempt === 0) {
-      const ready = this.links.find((link) => link.state === "ready" && link !== skip);
-      if (ready !== undefined) return ready;
-    }
+    const ready = this.links.find((link) => link.state === "ready" && link !== skip);
+    if (attempt === 0 && ready !== undefined) return ready;
     const link = this.firstUsable(this.probe + attempt, turn.now, skip) ?? this.firstUsable(0, turn.now);
     link?.ensureConnected(turn);
-    return link?.state === "ready" ? link : undefined;
+    if (link?.state === "ready") return link;
+    // A node that has already failed may be paused, and every attempt to connect would take the whole timeout.
+    return link?.lastError === undefined ? undefined : ready;
   }
 
   private firstUsable(start: number, now: Micros, skip?: NodeLink): NodeLink | undefined {

@@ -28,6 +28,22 @@ describe("client reads", () => {
     expect(index.value).to.equal(9);
   });
 
+  it("returns to a connected node instead of waiting for unresponsive ones again", () => {
+    for (const h of withEachFirstNode(() => [soleLeader(), soleLeader(), soleLeader()])) {
+      get(h, 4);
+      h.run(second);
+      const connected = h.nodes.find(({ requests }) => requests.length > 0);
+      for (const node of h.nodes) node.greets = node === connected;
+      connected.script = (request) => {
+        connected.script = soleLeader();
+        return fault(request, "not-leader");
+      };
+      const entry = get(h, 4);
+      h.run(1_200 * millisecond);
+      expect(codeOf(entry)).to.equal("ok");
+    }
+  });
+
   it("fails immediately on a non-retryable error, and retries any other until the deadline", () => {
     const h = new Harness([soleLeader()]);
     const beyond = get(h, 10);
