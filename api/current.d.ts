@@ -2209,7 +2209,10 @@ interface TransferEvent extends At {
   readonly to: NodeId;
   readonly change: "begun" | "sent" | "done" | "failed";
   readonly timeout?: Micros;
+  readonly reason?: TransferReason;
 }
+
+type TransferReason = "slow" | "full" | "read-only";
 
 interface Trial {
   readonly parameters: Parameters;

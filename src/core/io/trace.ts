@@ -203,7 +203,12 @@ export interface TransferEvent extends At {
   readonly change: "begun" | "sent" | "done" | "failed";
   /** With `begun`: the transfer is aborted after this long. */
   readonly timeout?: Micros;
+  /** With `begun`: why the leader hands over without a request. */
+  readonly reason?: TransferReason;
 }
+
+/** The leader's disk is slow or full, or the leader is read-only. */
+export type TransferReason = "slow" | "full" | "read-only";
 
 /** A node has adapted its election timeouts to the delays that it measures. */
 export interface TimeoutsEvent extends At {

@@ -72,5 +72,6 @@ export function transferIfUnfit(s: RaftState): void {
   const transferee = bestTransferee(s);
   // A transfer blocks appends, so a failed one is repeated only on new evidence.
   forgetSlowSyncs(s);
-  if (transferee !== "") beginTransfer(s, automaticTransferId, transferee);
+  const reason = s.intake === "open" ? "slow" : s.intake;
+  if (transferee !== "") beginTransfer(s, automaticTransferId, transferee, reason);
 }

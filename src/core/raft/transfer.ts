@@ -1,5 +1,6 @@
 import type { NodeId } from "../base/brand.ts";
 import type { FaultCode } from "../base/errors.ts";
+import type { TransferReason } from "../io/trace.ts";
 import type { Progress } from "./progress.ts";
 import { pump } from "./replication.ts";
 import { isActive, type RaftState, send, type Transfer } from "./state.ts";
@@ -8,7 +9,7 @@ import { counts, isVoter } from "./voters.ts";
 
 /** Leadership transfer. Source: dissertation §3.10. */
 
-export function beginTransfer(s: RaftState, request: number, to: NodeId): void {
+export function beginTransfer(s: RaftState, request: number, to: NodeId, reason?: TransferReason): void {
   const code = immediateResult(s, to);
   if (code !== undefined) {
     s.out.push({ type: "transferred", request, code });
@@ -25,6 +26,7 @@ export function beginTransfer(s: RaftState, request: number, to: NodeId): void {
     to,
     change: "begun",
     timeout,
+    ...(reason && { reason }),
   });
   if (progress === undefined) return;
   pump(s, progress);

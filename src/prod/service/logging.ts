@@ -2,6 +2,12 @@ import { type DestinationStream, destination, type Logger, pino } from "pino";
 import type { Intake, Standing, Trace, TraceEvent } from "../../core/io/trace.ts";
 import type { LogFile } from "./log-file.ts";
 
+const transferReasons = {
+  slow: "this node's disk is far slower than a follower's",
+  full: "this node's disk is full",
+  "read-only": "this node is read-only",
+} as const;
+
 type Level = "debug" | "info" | "warn" | "error";
 
 /** A repeated refusal is logged at most this often, with a count of the suppressed lines. */
@@ -135,7 +141,7 @@ function logLineOf(event: TraceEvent): readonly [Level, string] | undefined {
     case "transfer":
       return [
         event.change === "failed" ? "warn" : "info",
-        `leadership transfer to ${event.to}: ${event.change}`,
+        `leadership transfer to ${event.to}: ${event.change}${event.reason ? `, because ${transferReasons[event.reason]}` : ""}`,
       ];
     case "damage":
       return [
