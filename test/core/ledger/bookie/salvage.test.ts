@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { crc32c } from "#core/base/crc32c";
-import { runTask } from "#core/base/task";
+import { runTask, wait } from "#core/base/task";
 import { defaultBookieLimits } from "#core/ledger/bookie/limits";
 import { type SalvageReport, salvage } from "#core/ledger/bookie/salvage/salvage";
 import { scanEntryLog } from "#core/ledger/bookie/salvage/scan-entry-log";
@@ -162,6 +162,21 @@ describe("a salvage", () => {
       expect(rig.salvage().problems).to.deep.equal([]);
       expect(rig.start()).to.equal(left);
     });
+
+  it("syncs an intact entry log that a killed process had only written", () => {
+    const rig = new Rig();
+    const { host, cluster } = rig;
+    const bytes = rig.file(firstLog).read(0, rig.file(firstLog).length).slice();
+    rig.remove(firstLog);
+    rig.remove("ledgers/checkpoint");
+    cluster.world.begin(host.machine);
+    const file = cluster.run(wait((done) => new SimDisk(host.disk).open(firstLog, "new", done)));
+    cluster.run(wait((done) => file.write(0, [bytes], done)));
+    host.kill();
+    expect(rig.file(firstLog).isDurable).to.equal(false);
+    expect(rig.salvage().entries).to.equal(entries);
+    expect(rig.start()).to.equal(entries);
+  });
 
   it("changes nothing on an intact bookie", () => {
     const rig = new Rig();

@@ -1,5 +1,5 @@
 import { type Task, wait } from "../../../base/task.ts";
-import type { Disk, DiskLock } from "../../../io/disk.ts";
+import type { Disk, DiskFile, DiskLock } from "../../../io/disk.ts";
 import type { Random } from "../../../io/random.ts";
 import { replaceFile } from "../../../io/replace-file.ts";
 import { identityName } from "../../../storage/format/identity.ts";
@@ -171,6 +171,7 @@ class Rebuild {
     const numbers: number[] = [];
     for (const { number, directory, isIntact } of logs) {
       if (isIntact) {
+        yield* this.syncLog(directory, number);
         numbers.push(number);
         continue;
       }
@@ -187,6 +188,18 @@ class Rebuild {
     if (!memtable.isEmpty)
       numbers.push(yield* this.writeLog(memtable.bytes, (writer) => addMemtable(writer, memtable)));
     return numbers;
+  }
+
+  /** A killed process may have written a complete log without syncing it. */
+  private *syncLog(directory: string, number: number): Task<void> {
+    const path = `${directory}/${entryLogName(number)}`;
+    const file = yield* wait<DiskFile>((done) => this.disk.open(path, "existing", done));
+    try {
+      yield* wait<void>((done) => file.sync(done));
+    } finally {
+      yield* wait<void>((done) => file.close(() => done(undefined, undefined)));
+    }
+    yield* wait<void>((done) => this.disk.syncDirectory(directory, done));
   }
 
   private *writeLog(bytes: number, fill: (writer: EntryLogWriter) => Task<void>): Task<number> {
