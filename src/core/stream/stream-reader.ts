@@ -314,7 +314,11 @@ export class StreamReader {
     for (const segment of [...all].reverse()) {
       const { sequence, ledgerId, truncation } = segment;
       if (ledgerId === this.emptyLedger && segment.completed === undefined) continue;
-      if (truncation === "truncated") return undefined;
+      if (truncation === "truncated") {
+        // Segments are read one by one, so earlier ones may still appear to be active.
+        this.from = { segment: sequence + 1, entryId: 0, slot: 0 };
+        return undefined;
+      }
       this.current = segment;
       // The metadata of a completed segment may name a control record as its last, so read the ledger.
       const reader = yield* openLedger(this.ports, ledgerId, false, !this.follow);

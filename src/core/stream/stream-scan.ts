@@ -89,7 +89,9 @@ function* scanSegment(
 
 /** The newest confirmed record; undefined if no record is active. */
 export function* lastRecordOf(ports: StreamPorts, all: readonly Segment[]): Task<ReadRecord | undefined> {
-  for (const { segment, first } of [...activeSegments(all)].reverse()) {
+  // Segments are read one by one, so those before a truncated one may still appear to be active.
+  const retained = all.slice(all.findLastIndex(({ truncation }) => truncation === "truncated") + 1);
+  for (const { segment, first } of activeSegments(retained).toReversed()) {
     const reader = yield* openLedger(ports, segment.ledgerId, false);
     try {
       for (let entryId = reader.lastAddConfirmed; entryId >= first.entryId; entryId--) {

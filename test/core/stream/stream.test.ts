@@ -1,10 +1,11 @@
 import { expect } from "chai";
-import { runTask } from "#core/base/task";
+import { runTask, wait } from "#core/base/task";
 import { compareDlsn, type Dlsn, firstDlsn } from "#core/stream/dlsn";
 import type { StreamFault } from "#core/stream/fault";
 import type { Segment } from "#core/stream/segment";
 import { createLedger, type StreamPorts } from "#core/stream/stream-ports";
 import { type ReadFrom, type ReadRecord, StreamReader } from "#core/stream/stream-reader";
+import { lastRecordOf } from "#core/stream/stream-scan";
 import { StreamWriter } from "#core/stream/stream-writer";
 import { StreamRig, smallSegments } from "./stream-rig.ts";
 
@@ -62,6 +63,23 @@ describe("a stream", function () {
     expect(newest?.map(({ payload }) => text(payload))).to.deep.equal(["record 300"]);
     expect(() => append(rig, writer, "late", 5n)).to.throw("transaction id 5 is lower than");
     rig.ask((done) => writer.close(done));
+  });
+
+  it("has no last record if its newest segment was truncated while the segments were being read", () => {
+    const rig = new StreamRig();
+    const ports = rig.ports();
+    rig.run(ports.store.create("s"));
+    for (const payload of ["older", "newer"]) {
+      const writer = writerOf(rig);
+      append(rig, writer, payload);
+      rig.ask((done) => writer.close(done));
+    }
+    const listed = rig.run(ports.store.read("s"));
+    expect(text(rig.run(lastRecordOf(ports, listed.all)).payload)).to.equal("newer");
+    listed.all[1] = { ...listed.all[1], truncation: "truncated" };
+    expect(rig.run(lastRecordOf(ports, listed.all))).to.equal(undefined);
+    ports.store.read = () => wait((done) => ports.clock.soon(() => done(undefined, listed)));
+    expect(rig.run(new StreamReader(ports, "s", "last", { follow: false }).next())).to.equal(undefined);
   });
 
   it("has one writer: a takeover keeps all acknowledged records, and the old writer is notified", () => {
