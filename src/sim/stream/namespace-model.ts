@@ -1,5 +1,5 @@
 import { type Micros, millisecond } from "../../core/base/units.ts";
-import { ledgerIdOf } from "../../core/ledger/metadata/ledger-path.ts";
+import { ledgerIdOf, ledgerPath } from "../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../core/ledger/metadata/metadata-codec.ts";
 import type { Retention } from "../../core/stream/stream-ports.ts";
 import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
@@ -175,6 +175,8 @@ export class NamespaceModel {
       this.owners.set(node.ledgerId, { model, segment: startSegment(model, node) });
       if (!this.ledgers.has(node.ledgerId))
         model.fail("segments-are-right", `its ledger ${node.ledgerId} does not exist`, sequence);
+      // A bookie that has lost its disk may have closed the ledger before the segment was created.
+      this.ledgerChanged(node.ledgerId, `${this.cluster.root}/${ledgerPath("hierarchical", node.ledgerId)}`);
       expect("ledgers", sequence);
       return expect("allocation", "");
     }
