@@ -33,7 +33,7 @@ export class Comparison {
   private readonly isReport: (file: string) => boolean;
   private readonly visited = new Set<string>();
 
-  /** @param isReport tells the two reports from the declarations of Node.js and other packages. */
+  /** @param isReport distinguishes the two reports from the declarations of Node.js and other packages. */
   constructor(checker: Checker, isReport: (file: string) => boolean) {
     this.checker = checker;
     this.isReport = isReport;
