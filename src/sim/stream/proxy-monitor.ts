@@ -149,7 +149,8 @@ export class ProxyMonitor {
   /** A proxy takes a stream over only if it has had the oldest lock since the write or the sweep that makes it do so. */
   private checkTakeover(model: StreamModel): void {
     this.taken.add(model.name);
-    const first = [...this.pending].find((one) => one.model === model);
+    // The stream may have been deleted and created again since that write.
+    const first = [...this.pending].find((one) => one.model.name === model.name);
     if (first === undefined) return;
     const since = Math.min(first.since, this.recoveringSince.get(model.name) ?? never);
     if (this.connectedSince <= since && (this.ownedUntil.get(model.name) ?? -1) < since)
