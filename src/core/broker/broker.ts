@@ -85,7 +85,7 @@ export interface BrokerOptions extends ForwardingPorts {
   readonly diskShortage?: (() => string | undefined) | undefined;
   readonly tasks?: TaskHealth | undefined;
   readonly warn: (text: string) => void;
-  /** Called when the broker gains or loses leadership, and when topics change. */
+  /** Called when the broker gains or loses leadership. */
   readonly changed: () => void;
   /** The table that GET_BROKER_RUNTIME_INFO returns. */
   /** Receives the header fields of the request. */
@@ -136,7 +136,7 @@ export class Broker {
 
   constructor(options: BrokerOptions) {
     this.options = options;
-    const { state, clock, changed } = options;
+    const { state, clock } = options;
     this.statistics = new Statistics(clock);
     this.disk = new DiskGuard(options);
     this.index = new MessageIndex(state);
@@ -177,16 +177,6 @@ export class Broker {
       this.pops.arrived(topic);
     };
     state.topicDeleted = (topic) => this.pulls.deleted(topic);
-    // A registration carries every topic, so changes in the same turn share one.
-    let isPending = false;
-    state.topicsChanged = () => {
-      if (isPending) return;
-      isPending = true;
-      clock.soon(() => {
-        isPending = false;
-        changed();
-      });
-    };
   }
 
   private forwardingHost(): ForwardingHost {

@@ -42,6 +42,8 @@ const repeatTime: Micros = 3 * second;
  */
 const responseTimeout: Micros = 2 * second;
 const retryTime: Micros = second;
+/** The minimum interval between registrations of changed topics, per topic. About ten times what one costs. */
+const intervalPerTopic: Micros = 50;
 const remarkCharsMax = 256;
 
 /** Periodically registers this broker with one name server. */
@@ -57,6 +59,8 @@ export class Registration {
   private responseTimer: Timer | undefined;
   private isStopped = false;
   private requests = 0;
+  /** The earliest time for a registration of changed topics. */
+  private nextChangeAt: Micros = 0;
 
   /** @param identity returns undefined while the last registration should stay in force. */
   constructor(
@@ -96,6 +100,13 @@ export class Registration {
     });
   }
 
+  /** Registers a change of topics. A registration lists all topics, so with many, more changes share one. */
+  registerSoon(): void {
+    if (!this.isOpen || this.isStopped) return;
+    this.timer?.cancel();
+    this.timer = this.ports.clock.at(this.nextChangeAt, () => this.register());
+  }
+
   /** Sends the broker's current state. */
   register(): void {
     const identity = this.identity();
@@ -104,9 +115,11 @@ export class Registration {
     this.timer?.cancel();
     this.timer = clock.at(clock.monotonic() + repeatTime, () => this.register());
     if (identity === undefined) return;
-    const { cluster, name, address, id, term, topics, groupId } = identity;
+    const { cluster, name, address, id, term, groupId } = identity;
+    const topics = [...identity.topics];
+    this.nextChangeAt = clock.monotonic() + Math.min(repeatTime, topics.length * intervalPerTopic);
     const topicConfigTable = Object.fromEntries(
-      [...topics].map(({ name: topicName, readQueues, writeQueues, permission }) => [
+      topics.map(({ name: topicName, readQueues, writeQueues, permission }) => [
         topicName,
         {
           topicName,

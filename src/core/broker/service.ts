@@ -75,6 +75,9 @@ export class BrokerService {
     const register = (): void => {
       for (const registration of this.registrations) registration.register();
     };
+    this.state.topicsChanged = () => {
+      for (const registration of this.registrations) registration.registerSoon();
+    };
     this.broker = new Broker({
       ...options,
       address: this.storeHost,
