@@ -35,6 +35,11 @@ export interface BytePipe {
   soon(run: () => void): void;
   /** Called before each event, to start a new turn. */
   turn(): void;
+  /**
+   * Called before each frame. If it returns true, the connection has had its share of time, and the pipe stops
+   * reading until it calls `deliver`.
+   */
+  yields?(deliver: () => void): boolean;
 }
 
 /** Events of a `BytePipe`. */
@@ -108,6 +113,7 @@ export class WireStream implements OutboundWire, PipeEvents {
   private endNotified = false;
   /** No further events are delivered. */
   private finished = false;
+  private readonly deliverRest = (): void => this.deliver();
 
   /** @param accepting true for an accepted connection, which is already established. */
   constructor(pipe: BytePipe, accepting: boolean, options: WireStreamOptions) {
@@ -203,7 +209,7 @@ export class WireStream implements OutboundWire, PipeEvents {
     if (!this.paused || this.finished) return;
     this.paused = false;
     this.pipe.resume();
-    if (!this.delivering) this.pipe.soon(() => this.deliver());
+    if (!this.delivering) this.pipe.soon(this.deliverRest);
   }
 
   end(): void {
@@ -321,18 +327,21 @@ export class WireStream implements OutboundWire, PipeEvents {
     this.queued = 0;
   }
 
-  /** Delivers buffered frames to the owner until it pauses. */
+  /** Delivers buffered frames to the owner until it pauses, or the pipe yields. */
   private deliver(): void {
     if (this.delivering) return;
     this.delivering = true;
+    let isYielding = false;
     while (!this.paused && !this.finished) {
+      isYielding = this.pipe.yields?.(this.deliverRest) === true;
+      if (isYielding) break;
       const frame = this.reader.next();
       if (frame === undefined) break;
       this.pipe.turn();
       this.events?.frame(frame);
     }
     this.delivering = false;
-    if (this.paused || this.finished) return;
+    if (this.paused || this.finished || isYielding) return;
     const { fault, word } = this.reader;
     if (fault !== undefined) return this.closeWithProtocolError(fault);
     if (word !== undefined && !this.unframed) {

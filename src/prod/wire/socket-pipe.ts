@@ -1,6 +1,7 @@
 import type * as net from "node:net";
+import type { Micros } from "../../core/base/units.ts";
 import type { BytePipe, PipeEvents } from "../../core/wire/wire-stream.ts";
-import type { Turns } from "../base/turn.ts";
+import { hostMicros, type Turns } from "../base/turn.ts";
 import { closeReasonOf } from "./dialled.ts";
 
 /** TCP keepalive detects a remote machine that died without closing the connection. */
@@ -25,11 +26,23 @@ export class SocketPipe implements BytePipe {
   /** The writes of this turn, which are flushed together. */
   private pieces: Uint8Array[] = [];
   private bytes = 0;
+  private readonly timeSlice: Micros;
+  /** The time spent on input since the pipe last yielded to the event loop. */
+  private busyTime: Micros = 0;
+  /** Set while input is being handled. */
+  private busySince: Micros | undefined;
+  private isYielding = false;
+  private isPaused = false;
 
-  /** @param socket must allow half-open connections. */
-  constructor(socket: net.Socket, turns: Turns) {
+  /**
+   * @param socket must allow half-open connections.
+   * @param timeSlice after it has spent this long on input, timers and other sockets run. Node.js would otherwise
+   * deliver up to 2 MiB at once.
+   */
+  constructor(socket: net.Socket, turns: Turns, timeSlice: Micros = Number.POSITIVE_INFINITY) {
     this.socket = socket;
     this.turns = turns;
+    this.timeSlice = timeSlice;
   }
 
   /** Forwards the socket's events. @param socket replaces the first one, which it encrypts. */
@@ -39,7 +52,7 @@ export class SocketPipe implements BytePipe {
     socket.setKeepAlive(true, keepAliveMs);
     socket.on("data", (chunk: Uint8Array) => {
       this.received += chunk.length;
-      events.receive(chunk);
+      this.timed(() => events.receive(chunk));
     });
     socket.on("drain", () => events.writable());
     socket.on("end", () => events.ended());
@@ -47,6 +60,28 @@ export class SocketPipe implements BytePipe {
       loss = error;
     });
     socket.on("close", () => events.lost(isTlsFault(loss) ? "protocol" : closeReasonOf(loss), loss?.message));
+  }
+
+  private timed(handleInput: () => void): void {
+    const startedAt = hostMicros();
+    this.busySince = startedAt;
+    handleInput();
+    this.busySince = undefined;
+    this.busyTime += hostMicros() - startedAt;
+  }
+
+  yields(deliver: () => void): boolean {
+    if (this.isYielding || this.busySince === undefined) return this.isYielding;
+    if (this.busyTime + hostMicros() - this.busySince <= this.timeSlice) return false;
+    this.isYielding = true;
+    this.socket.pause();
+    setImmediate(() => {
+      this.isYielding = false;
+      this.busyTime = 0;
+      if (!this.isPaused) this.socket.resume();
+      this.timed(deliver);
+    });
+    return true;
   }
 
   write(pieces: readonly Uint8Array[]): boolean {
@@ -100,15 +135,17 @@ export class SocketPipe implements BytePipe {
   }
 
   pause(): void {
+    this.isPaused = true;
     this.socket.pause();
   }
 
   resume(): void {
-    this.socket.resume();
+    this.isPaused = false;
+    if (!this.isYielding) this.socket.resume();
   }
 
   soon(run: () => void): void {
-    process.nextTick(run);
+    process.nextTick(() => this.timed(run));
   }
 
   turn(): void {

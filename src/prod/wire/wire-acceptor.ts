@@ -1,4 +1,5 @@
 import type * as net from "node:net";
+import { type Micros, millisecond } from "../../core/base/units.ts";
 import type { AcceptedEvents, RemoteEnd, WireConnection, WireListenOptions } from "../../core/io/wire.ts";
 import { WireStream } from "../../core/wire/wire-stream.ts";
 import { isLoopback } from "../base/address.ts";
@@ -16,6 +17,8 @@ import { SocketPipe } from "./socket-pipe.ts";
 const incomingBytesMax = 128 * 1_024 * 1_024;
 /** How often to check that a client with an incomplete frame is making progress. */
 const stallMsMax = 30_000;
+/** Far below an election timeout, so that one client's burst of requests does not cost a server its leadership. */
+const timeSlice: Micros = 10 * millisecond;
 
 interface ClientConnection {
   readonly pipe: SocketPipe;
@@ -54,7 +57,7 @@ export class WireAcceptor {
   adopt(socket: net.Socket, refusal?: WireConnection["refusal"], subject?: string): void {
     // The socket has already closed.
     if (socket.remoteAddress === undefined) return void socket.destroy();
-    const pipe = new SocketPipe(socket, this.turns);
+    const pipe = new SocketPipe(socket, this.turns, timeSlice);
     const { protocol } = this.options;
     const { budget } = this;
     const remote = remoteOf(socket.remoteAddress, socket.remotePort ?? 0);
