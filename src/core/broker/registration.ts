@@ -42,8 +42,6 @@ const repeatTime: Micros = 3 * second;
  */
 const responseTimeout: Micros = 2 * second;
 const retryTime: Micros = second;
-/** The minimum interval between registrations of changed topics, per topic. About ten times what one costs. */
-const intervalPerTopic: Micros = 50;
 const remarkCharsMax = 256;
 
 /** Periodically registers this broker with one name server. */
@@ -59,8 +57,9 @@ export class Registration {
   private responseTimer: Timer | undefined;
   private isStopped = false;
   private requests = 0;
-  /** The earliest time for a registration of changed topics. */
-  private nextChangeAt: Micros = 0;
+  private isAnswered = true;
+  /** Whether topics have changed since the last registration. */
+  private isOutdated = false;
 
   /** @param identity returns undefined while the last registration should stay in force. */
   constructor(
@@ -88,6 +87,8 @@ export class Registration {
         this.responseTimer?.cancel();
         const why = refusalIn(frame);
         this.problem = why && `the name server ${this.service} refuses this broker: ${why}`;
+        this.isAnswered = true;
+        if (this.isOutdated) this.registerSoon();
       },
       drained: () => undefined,
       closed: () => {
@@ -100,11 +101,13 @@ export class Registration {
     });
   }
 
-  /** Registers a change of topics. A registration lists all topics, so with many, more changes share one. */
+  /** Registers a change of topics. A registration lists all of them, so changes wait for the one in flight. */
   registerSoon(): void {
-    if (!this.isOpen || this.isStopped) return;
+    this.isOutdated = true;
+    if (!this.isOpen || this.isStopped || !this.isAnswered) return;
+    const { clock } = this.ports;
     this.timer?.cancel();
-    this.timer = this.ports.clock.at(this.nextChangeAt, () => this.register());
+    this.timer = clock.at(clock.monotonic(), () => this.register());
   }
 
   /** Sends the broker's current state. */
@@ -115,11 +118,9 @@ export class Registration {
     this.timer?.cancel();
     this.timer = clock.at(clock.monotonic() + repeatTime, () => this.register());
     if (identity === undefined) return;
-    const { cluster, name, address, id, term, groupId } = identity;
-    const topics = [...identity.topics];
-    this.nextChangeAt = clock.monotonic() + Math.min(repeatTime, topics.length * intervalPerTopic);
+    const { cluster, name, address, id, term, topics, groupId } = identity;
     const topicConfigTable = Object.fromEntries(
-      topics.map(({ name: topicName, readQueues, writeQueues, permission }) => [
+      [...topics].map(({ name: topicName, readQueues, writeQueues, permission }) => [
         topicName,
         {
           topicName,
@@ -132,6 +133,8 @@ export class Registration {
       ]),
     );
     this.requests += 1;
+    this.isAnswered = false;
+    this.isOutdated = false;
     this.responseTimer?.cancel();
     this.responseTimer = clock.at(clock.monotonic() + responseTimeout, () => this.redial());
     this.connection?.send(

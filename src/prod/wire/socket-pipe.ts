@@ -31,6 +31,8 @@ export class SocketPipe implements BytePipe {
   private busyTime: Micros = 0;
   /** Set while input is being handled. */
   private busySince: Micros | undefined;
+  /** The first frame is always delivered, so that a timer that is due sees that the client is alive. */
+  private isFirstFrame = false;
   private isYielding = false;
   private isPaused = false;
 
@@ -65,6 +67,7 @@ export class SocketPipe implements BytePipe {
   private timed(handleInput: () => void): void {
     const startedAt = hostMicros();
     this.busySince = startedAt;
+    this.isFirstFrame = true;
     handleInput();
     this.busySince = undefined;
     this.busyTime += hostMicros() - startedAt;
@@ -72,7 +75,9 @@ export class SocketPipe implements BytePipe {
 
   yields(deliver: () => void): boolean {
     if (this.isYielding || this.busySince === undefined) return this.isYielding;
-    if (this.busyTime + hostMicros() - this.busySince <= this.timeSlice) return false;
+    const hasTime = this.isFirstFrame || this.busyTime + hostMicros() - this.busySince <= this.timeSlice;
+    this.isFirstFrame = false;
+    if (hasTime) return false;
     this.isYielding = true;
     this.socket.pause();
     setImmediate(() => {

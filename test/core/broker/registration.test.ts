@@ -1,44 +1,45 @@
 import { expect } from "chai";
 import { millisecond } from "#core/base/units";
 import { decodeCommand } from "#core/broker/protocol/remoting";
+import { encodeResponse } from "#core/broker/protocol/remoting-server";
 import { followerId, Registration } from "#core/broker/registration";
 import { topicWithDefaults } from "#core/broker/state/entries";
 import { FakeClock } from "../metadata/support/fake-clock.ts";
 
 describe("the registration of new topics", () => {
   /** Creates one topic per millisecond. @returns the number of topics in each registration that follows. */
-  function registeredCounts(existing, created) {
+  function registeredCounts(created, roundTrip) {
     const clock = new FakeClock(0);
-    const topics = Array.from({ length: existing }, (_, at) => topicWithDefaults(`old-${at}`, 1));
+    const topics = [];
     const counts = [];
-    const send = (frame) => {
-      const body = JSON.parse(new TextDecoder().decode(decodeCommand(frame).body));
-      counts.push(Object.keys(body.topicConfigSerializeWrapper.topicConfigTable).length);
-    };
     const connect = (_address, _protocol, events) => {
       clock.soon(events.opened);
+      const send = (frame) => {
+        const { opaque, body } = decodeCommand(frame);
+        const { topicConfigTable } = JSON.parse(new TextDecoder().decode(body)).topicConfigSerializeWrapper;
+        counts.push(Object.keys(topicConfigTable).length);
+        clock.at(clock.monotonic() + roundTrip, () => events.frame(encodeResponse(opaque, {})));
+      };
       return { send };
     };
     const identity = { cluster: "c", name: "b", address: "b:1", node: "n0", id: 0, term: 1, topics };
     const registration = new Registration({ clock, network: { connect } }, "names:1", () => identity);
-    clock.pass(200 * millisecond);
+    clock.pass(roundTrip);
     for (let at = 0; at < created; at++) {
-      topics.push(topicWithDefaults(`new-${at}`, 1));
+      topics.push(topicWithDefaults(`topic-${at}`, 1));
       registration.registerSoon();
       clock.pass(millisecond);
     }
-    clock.pass(200 * millisecond);
+    clock.pass(2 * roundTrip);
     return counts.slice(1);
   }
 
-  it("is immediate if there are few", () => {
-    expect(registeredCounts(5, 3)).to.deep.equal([6, 7, 8]);
+  it("is immediate if the name server keeps up", () => {
+    expect(registeredCounts(3, millisecond / 2)).to.deep.equal([1, 2, 3]);
   });
 
-  it("is shared by many changes if there are thousands, and includes the last", () => {
-    const counts = registeredCounts(3_000, 400);
-    expect(counts).to.have.lengthOf(4);
-    expect(counts.at(-1)).to.equal(3_400);
+  it("is shared by the changes that occur while one is in flight", () => {
+    expect(registeredCounts(250, 100 * millisecond)).to.deep.equal([1, 100, 200, 250]);
   });
 });
 

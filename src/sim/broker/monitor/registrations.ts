@@ -15,7 +15,7 @@ interface Session {
   since: Micros;
   isAnswered: boolean;
   /** The last registration. */
-  sent?: object;
+  sent?: { readonly topics: object };
   overdueTicks: number;
 }
 
@@ -128,7 +128,9 @@ export class RegistrationModel {
       return "the broker keeps a connection on which it gets no response";
     if (this.identity().keepsRoute) return undefined;
     if (elapsed > 3 * second) return "the registration is not repeated";
-    return difference("the last registration", sent, this.expected());
+    // Changes of topics wait for the response.
+    const expected = { ...this.expected(), ...(!isAnswered && { topics: sent?.topics }) };
+    return difference("the last registration", sent, expected);
   }
 
   tick(): void {
