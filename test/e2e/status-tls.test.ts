@@ -98,9 +98,7 @@ describe("e2e: quorumlog status and console with TLS and a login", function () {
       "--timeout",
       "60s",
     ];
-    // A new metadata server refuses SASL ACLs until it has switched its format.
-    const format = () => succeed("ledger", "format", "--metadata", at(metadata), ...admin);
-    await retry("cannot format", format, 90_000);
+    await succeed("ledger", "format", "--metadata", at(metadata), ...admin);
     await succeed("namespace", "create", namespace, ...admin);
   });
   after(async () => {

@@ -79,7 +79,9 @@ export function ledgerProgram(finish: Finish = () => undefined): Command {
         const { metadata, root } = command.opts<Values>();
         await run.reach(metadata.split(","), "metadata server", "--metadata");
         const check = (): Promise<boolean> =>
-          withMetadata({ zkServers: metadata, zkTimeoutMs }, (one) => isFormatted(one, root));
+          withMetadata({ zkServers: metadata, zkTimeoutMs, timeoutMs: run.timeoutMs }, (one) =>
+            isFormatted(one, root),
+          );
         if (command.name() !== "format" && !(await run.limit("reads", check()))) throw notFormatted(root);
         await work(run);
       }),
@@ -261,7 +263,9 @@ async function remove(run: ClientRun, id: bigint, values: Values): Promise<void>
 async function format(run: ClientRun, { metadata, root }: Values): Promise<void> {
   const created = await run.limit(
     "writes",
-    withMetadata({ zkServers: metadata, zkTimeoutMs }, (one) => ensureFormatted(one, root)),
+    withMetadata({ zkServers: metadata, zkTimeoutMs, timeoutMs: run.timeoutMs }, (one) =>
+      ensureFormatted(one, root),
+    ),
   );
   await run.print({ root, created }, created ? `formatted ${root}` : `${root} is already formatted`);
 }

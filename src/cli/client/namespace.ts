@@ -5,6 +5,7 @@ import { CommandFault } from "../../prod/base/command-fault.ts";
 import { zkTimeoutMs } from "../../prod/base/defaults.ts";
 import { promisedTask } from "../../prod/base/promised.ts";
 import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
+import { acrossReconnects } from "../../prod/metadata/client/reconnects.ts";
 import { ensureNamespace, isFormatted, notFormatted } from "../../prod/stream/provision.ts";
 import { withClientOptions } from "../command/client-options.ts";
 import { type Finish, runActions } from "../command/commander.ts";
@@ -66,11 +67,13 @@ async function create(run: ClientRun, uri: string, { root, metadata }: Values): 
   const servers = metadata ?? location.servers;
   await run.reach(location.servers.split(","), "metadata server", "the namespace");
   if (metadata !== undefined) await run.reach(metadata.split(","), "metadata server", "--metadata");
-  const formatted = withMetadata({ zkServers: servers, zkTimeoutMs }, (one) => isFormatted(one, root));
+  const formatted = withMetadata({ zkServers: servers, zkTimeoutMs, timeoutMs: run.timeoutMs }, (one) =>
+    isFormatted(one, root),
+  );
   if (!(await run.limit("reads", formatted))) throw notFormatted(root);
   const created = await run.limit(
     "writes",
-    withMetadata({ zkServers: location.servers, zkTimeoutMs }, (one) =>
+    withMetadata({ zkServers: location.servers, zkTimeoutMs, timeoutMs: run.timeoutMs }, (one) =>
       ensureNamespace(one, location, { servers, root }),
     ),
   );
@@ -82,8 +85,8 @@ async function show(run: ClientRun, uri: string): Promise<void> {
   await run.reach(servers.split(","), "metadata server", "the namespace");
   const bound = await run.limit(
     "reads",
-    withMetadata({ zkServers: servers, zkTimeoutMs }, (metadata) =>
-      promisedTask(findBinding(metadata, path)),
+    withMetadata({ zkServers: servers, zkTimeoutMs, timeoutMs: run.timeoutMs }, (metadata) =>
+      promisedTask(acrossReconnects(metadata, () => findBinding(metadata, path))),
     ),
   );
   if (bound === undefined)

@@ -37,7 +37,7 @@ export async function protect(
     reportedAt = performance.now();
     process.stderr.write(`${znodes} znodes so far\n`);
   };
-  const work = withMetadata({ zkServers, zkTimeoutMs }, (metadata) =>
+  const work = withMetadata({ zkServers, zkTimeoutMs, timeoutMs: run.timeoutMs }, (metadata) =>
     protectTree(metadata, root, { user, action, progress, signal: run.signal }),
   );
   const counts = await run.limit("reads", work, Number.POSITIVE_INFINITY).catch((error: unknown) => {

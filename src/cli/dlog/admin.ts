@@ -3,7 +3,6 @@ import {
   type Binding,
   type Bound,
   bindingText,
-  createNamespace,
   encodeBinding,
   findBinding,
 } from "../../core/stream/binding.ts";
@@ -11,6 +10,7 @@ import { type NamespaceUri, parseNamespaceUri } from "../../core/stream/namespac
 import { promised, promisedTask } from "../../prod/base/promised.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import { withMetadata } from "../../prod/ledger/cluster-tools.ts";
+import { createBound } from "../../prod/stream/provision.ts";
 import { confirm } from "../command/confirm.ts";
 import { dashCommands } from "../command/dash-command.ts";
 import type { DashArguments, DashOption } from "../command/options.ts";
@@ -158,7 +158,7 @@ async function write(
     print(`Updated binding on ${uri} : \n\n${bindingText(binding)}\n`);
     return true;
   }
-  await promisedTask(createNamespace(metadata, path, binding));
+  await createBound(metadata, path, binding);
   print(`Created binding on ${uri}.`);
   return true;
 }

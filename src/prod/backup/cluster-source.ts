@@ -8,6 +8,7 @@ import { findBinding, ledgerServers } from "../../core/stream/binding.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { promisedTask } from "../base/promised.ts";
 import { LedgerTools } from "../ledger/ledger-tools.ts";
+import { retryFor } from "../metadata/client/reconnects.ts";
 import type { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { StreamCluster } from "../stream/stream-cluster.ts";
 import { AclSurvey } from "./acl-survey.ts";
@@ -65,14 +66,6 @@ export async function backUpLedgers(
   } finally {
     await streams.close();
   }
-}
-
-/** Lets each call continue through a failover of the metadata servers, also in a new session. */
-export function retryFor(metadata: ZookeeperMetadata, timeoutMs: number): void {
-  metadata.retryWindow = () => {
-    const deadline = performance.now() + timeoutMs;
-    return () => performance.now() < deadline;
-  };
 }
 
 async function readBindings(

@@ -6,9 +6,9 @@ import type { Metadata } from "../../core/io/metadata.ts";
 import { promisedTask } from "../base/promised.ts";
 import { withMetadata } from "../ledger/cluster-tools.ts";
 import { LedgerTools } from "../ledger/ledger-tools.ts";
+import { retryFor } from "../metadata/client/reconnects.ts";
 import type { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { ensureFormatted, ensureNamespace, hasNamespace, isFormatted } from "../stream/provision.ts";
-import { retryFor } from "./cluster-source.ts";
 import type { BackupProgress } from "./directory.ts";
 
 export interface ClusterTarget {
@@ -28,9 +28,9 @@ export async function restoreLedgers(
 ): Promise<void> {
   const { metadata: zkServers, namespaceServers, root, zkTimeoutMs, timeoutMs } = target;
   await promisedTask(backup.verify());
-  await withMetadata({ zkServers: namespaceServers, zkTimeoutMs }, async (streamMetadata) => {
+  await withMetadata({ zkServers: namespaceServers, zkTimeoutMs, timeoutMs }, async (streamMetadata) => {
     retryFor(streamMetadata, timeoutMs);
-    await withMetadata({ zkServers, zkTimeoutMs }, (metadata) =>
+    await withMetadata({ zkServers, zkTimeoutMs, timeoutMs }, (metadata) =>
       formatIfEmpty(metadata, streamMetadata, contents, target),
     );
     await LedgerTools.use({ zkServers, zkTimeoutMs, ledgersRoot: root }, (tools, ledgerMetadata) => {

@@ -7,13 +7,14 @@ import type { DiskLock } from "../../core/io/disk.ts";
 import { anyVersion, isMetadataFault, type Metadata, MetadataFault } from "../../core/io/metadata.ts";
 import { apacheDirectory, isBookieFile, ledgerFiles } from "../../core/ledger/bookie/identity/directories.ts";
 import { recreateCookie } from "../../core/ledger/bookie/identity/identity.ts";
-import { formatCluster } from "../../core/ledger/metadata/cluster.ts";
+import { formatCluster, readInstanceId, readLayout } from "../../core/ledger/metadata/cluster.ts";
 import { ensureNode } from "../../core/ledger/metadata/ledger-ids.ts";
 import { bookieIds } from "../../core/ledger/metadata/registration.ts";
 import { promised, promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
 import type { ClusterAccess } from "../client/cluster-access.ts";
 import { commandAccess } from "../client/command-access.ts";
+import { acrossReconnects, retryFor } from "../metadata/client/reconnects.ts";
 import { waitForMetadata } from "../metadata/client/wait-for-metadata.ts";
 import { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { SystemClock } from "../ports/clock.ts";
@@ -23,9 +24,18 @@ import { nameOnDisk } from "./bookie-disk.ts";
 
 const connectMsMax = 10_000;
 
-/** Runs `work` with a client of the metadata servers that the configuration names. @throws LogError unavailable. */
+interface MetadataTarget extends Pick<BookieSettings, "zkServers" | "zkTimeoutMs"> {
+  /** A caller's time limit. It extends the wait for the first response, and the retries of each step. */
+  readonly timeoutMs?: number;
+}
+
+/**
+ * Runs `work` with a client of the metadata servers that the configuration names. Its retries continue in a new
+ * session, so it must not rely on an ephemeral znode.
+ * @throws LogError unavailable.
+ */
 export async function withMetadata<T>(
-  { zkServers, zkTimeoutMs }: Pick<BookieSettings, "zkServers" | "zkTimeoutMs">,
+  { zkServers, zkTimeoutMs, timeoutMs = 0 }: MetadataTarget,
   work: (metadata: ZookeeperMetadata) => Promise<T>,
   access: ClusterAccess = commandAccess(),
 ): Promise<T> {
@@ -35,8 +45,10 @@ export async function withMetadata<T>(
     new SystemClock(turns),
     turns,
   );
+  const waitMsMax = Math.max(connectMsMax, timeoutMs);
+  retryFor(metadata, waitMsMax);
   try {
-    await waitForMetadata(metadata, zkServers, connectMsMax);
+    await waitForMetadata(metadata, zkServers, waitMsMax);
     return await work(metadata);
   } finally {
     await new Promise<void>((resolve) => metadata.close(() => resolve()));
@@ -75,6 +87,11 @@ export function* removeAll(metadata: Metadata, znode: string): Task<void> {
  * @throws LogError while bookies of the old cluster are registered.
  */
 export function* formatMetadata(metadata: Metadata, root: string): Task<void> {
+  yield* acrossReconnects(metadata, () => removeCluster(metadata, root));
+  if ((yield* initCluster(metadata, root)) === undefined) throw new MetadataFault("node-exists", root);
+}
+
+function* removeCluster(metadata: Metadata, root: string): Task<void> {
   let registered: readonly string[] = [];
   try {
     const { writable, readOnly } = yield* bookieIds(metadata, root);
@@ -85,22 +102,35 @@ export function* formatMetadata(metadata: Metadata, root: string): Task<void> {
   if (registered.length > 0)
     throw new LogError("bad-configuration", `stop the bookies first: ${registered.join(", ")}`);
   yield* removeAll(metadata, root);
-  if ((yield* initCluster(metadata, root)) === undefined) throw new MetadataFault("node-exists", root);
 }
 
 /** Creates a cluster, and the ancestors of its root. @returns its instance id; undefined if the root exists. */
 export function* initCluster(metadata: Metadata, root: string): Task<string | undefined> {
   const parent = root.slice(1, Math.max(1, root.lastIndexOf("/")));
-  if (parent !== "") yield* ensureNode(metadata, "", parent);
   const instanceId = randomUUID();
+  return yield* acrossReconnects(metadata, function* (isRetry) {
+    if (parent !== "") yield* ensureNode(metadata, "", parent);
+    try {
+      yield* formatCluster(metadata, root, { layout: "hierarchical", instanceId });
+    } catch (fault) {
+      if (!isMetadataFault(fault, "node-exists")) throw fault;
+      // A bookie that was waiting for the cluster may create the same layout first.
+      if (fault.path === `${root}/LAYOUT`) return instanceId;
+      if (!isRetry || !(yield* hasInstanceId(metadata, root, instanceId))) return undefined;
+      // An earlier attempt created the cluster, but perhaps not its layout.
+      yield* readLayout(metadata, root);
+    }
+    return instanceId;
+  });
+}
+
+function* hasInstanceId(metadata: Metadata, root: string, instanceId: string): Task<boolean> {
   try {
-    yield* formatCluster(metadata, root, { layout: "hierarchical", instanceId });
+    return (yield* readInstanceId(metadata, root)) === instanceId;
   } catch (fault) {
-    if (!isMetadataFault(fault, "node-exists")) throw fault;
-    // A bookie that was waiting for the cluster may create the same layout first.
-    if (fault.path !== `${root}/LAYOUT`) return undefined;
+    if (!isMetadataFault(fault, "no-node")) throw fault;
+    return false;
   }
-  return instanceId;
 }
 
 /** A bookie's journal and ledger directories, as absolute paths. */

@@ -1,6 +1,5 @@
-import { randomUUID } from "node:crypto";
+import { sameBytes } from "../../core/base/bytes.ts";
 import { anyVersion, isMetadataFault, type Metadata, type Znode } from "../../core/io/metadata.ts";
-import { formatCluster } from "../../core/ledger/metadata/cluster.ts";
 import {
   type Binding,
   createNamespace,
@@ -11,13 +10,15 @@ import {
 import type { NamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { CommandFault } from "../base/command-fault.ts";
 import { promised, promisedTask } from "../base/promised.ts";
+import { initCluster } from "../ledger/cluster-tools.ts";
+import { repeatIfLost } from "../metadata/client/reconnects.ts";
 
 async function exists(metadata: Metadata, path: string): Promise<boolean> {
   return (await promised((done) => metadata.exists(path, done))) !== undefined;
 }
 
 export function isFormatted(metadata: Metadata, root: string): Promise<boolean> {
-  return exists(metadata, `${root}/available`);
+  return repeatIfLost(metadata, () => exists(metadata, `${root}/available`));
 }
 
 export function notFormatted(root: string): CommandFault {
@@ -31,24 +32,16 @@ export function notFormatted(root: string): CommandFault {
  */
 export async function ensureFormatted(metadata: Metadata, root: string): Promise<boolean> {
   if (await isFormatted(metadata, root)) return false;
-  const unless = (code: "node-exists" | "no-node") => (error: unknown) => {
-    if (!isMetadataFault(error, code)) throw error;
-  };
-  for (let end = root.indexOf("/", 1); end !== -1; end = root.indexOf("/", end + 1))
-    await promised<string>((done) =>
-      metadata.create(root.slice(0, end), new Uint8Array(0), "persistent", done),
-    ).catch(unless("node-exists"));
-  try {
-    // DistributedLog's guide creates an empty root by hand. A root with children cannot be removed.
-    await promised<void>((done) => metadata.remove(root, anyVersion, done)).catch(unless("no-node"));
-    await promisedTask(formatCluster(metadata, root, { layout: "hierarchical", instanceId: randomUUID() }));
-    return true;
-  } catch (error) {
-    if (!isMetadataFault(error, "not-empty") && !isMetadataFault(error, "node-exists")) throw error;
-    // Another client may have formatted it meanwhile.
-    if (await isFormatted(metadata, root)) return false;
-    throw new CommandFault("not-empty", `${root} holds other data; choose another --root`);
-  }
+  // DistributedLog's guide creates an empty root by hand. A root with children cannot be removed.
+  await repeatIfLost(metadata, () => promised<void>((done) => metadata.remove(root, anyVersion, done))).catch(
+    (error: unknown) => {
+      if (!isMetadataFault(error, "no-node") && !isMetadataFault(error, "not-empty")) throw error;
+    },
+  );
+  if ((await promisedTask(initCluster(metadata, root))) !== undefined) return true;
+  // Another client may have formatted it meanwhile.
+  if (await isFormatted(metadata, root)) return false;
+  throw new CommandFault("not-empty", `${root} holds other data; choose another --root`);
 }
 
 async function emptyZnode(metadata: Metadata, path: string): Promise<Znode> {
@@ -61,7 +54,15 @@ async function emptyZnode(metadata: Metadata, path: string): Promise<Znode> {
  * Whether a namespace exists, and is bound to a bookie cluster.
  * @throws CommandFault if it is bound to another, or its znode holds something else.
  */
-export async function hasNamespace(
+export function hasNamespace(
+  metadata: Metadata,
+  uri: NamespaceUri,
+  ledgers: { readonly servers: string; readonly root: string },
+): Promise<boolean> {
+  return repeatIfLost(metadata, () => isBound(metadata, uri, ledgers));
+}
+
+async function isBound(
   metadata: Metadata,
   { servers, path }: NamespaceUri,
   ledgers: { readonly servers: string; readonly root: string },
@@ -105,10 +106,37 @@ export async function ensureNamespace(
     dlZkServersForWriter: servers,
     dlZkServersForReader: servers,
   };
-  if (!(await exists(metadata, path))) await promisedTask(createNamespace(metadata, path, binding));
+  if (!(await repeatIfLost(metadata, () => exists(metadata, path))))
+    await createBound(metadata, path, binding);
   else {
-    const { stat } = await emptyZnode(metadata, path);
-    await promised((done) => metadata.set(path, encodeBinding(binding), stat.version, done));
+    const { stat } = await repeatIfLost(metadata, () => emptyZnode(metadata, path));
+    await writeBinding(metadata, path, binding, () =>
+      promised((done) => metadata.set(path, encodeBinding(binding), stat.version, done)),
+    );
   }
   return true;
+}
+
+/** Creates the znode of a namespace, and its ancestors. @throws MetadataFault node-exists. */
+export function createBound(metadata: Metadata, path: string, binding: Binding): Promise<void> {
+  return writeBinding(metadata, path, binding, () => promisedTask(createNamespace(metadata, path, binding)));
+}
+
+/** Repeats a conditional write. A retry may conflict with an earlier attempt whose response was lost. */
+function writeBinding(
+  metadata: Metadata,
+  path: string,
+  binding: Binding,
+  write: () => Promise<unknown>,
+): Promise<void> {
+  return repeatIfLost(metadata, async (isRetry) => {
+    try {
+      await write();
+    } catch (error) {
+      const isConflict = isMetadataFault(error, "node-exists") || isMetadataFault(error, "bad-version");
+      if (!isRetry || !isConflict || error.path !== path) throw error;
+      const { data } = await promised<Znode>((done) => metadata.get(path, done));
+      if (!sameBytes(data, encodeBinding(binding))) throw error;
+    }
+  });
 }

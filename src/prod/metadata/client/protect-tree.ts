@@ -1,9 +1,10 @@
 import type { Done } from "../../../core/base/task.ts";
-import { isMetadataFault } from "../../../core/io/metadata.ts";
+import { isMetadataFault, type Metadata } from "../../../core/io/metadata.ts";
 import { openAcl } from "../../../core/metadata/acl.ts";
 import { permissions } from "../../../core/metadata/codes.ts";
 import type { Acl } from "../../../core/metadata/records.ts";
 import { promised } from "../../base/promised.ts";
+import { repeatIfLost } from "./reconnects.ts";
 
 /** The ACL of znodes under `zkEnableSecurity`. Certificates differ between hosts, so it names the login that they share. */
 export function protectedAcl(user: string): readonly Acl[] {
@@ -17,8 +18,7 @@ export interface VersionedAcl {
   readonly childrenCount?: number;
 }
 
-export interface AclStore {
-  children(path: string, done: Done<readonly string[]>): void;
+export interface AclStore extends Metadata {
   getAcl(path: string, done: Done<VersionedAcl>): void;
   setAcl(path: string, acl: VersionedAcl, done: Done<void>): void;
 }
@@ -63,20 +63,22 @@ export async function protectTree(store: AclStore, root: string, plan: ProtectPl
   const pending = [root];
   const visit = async (path: string, attempt: number): Promise<void> => {
     try {
-      const { acl: before, version } = await promised<VersionedAcl>((done) => store.getAcl(path, done));
-      const acl = changedAcl(before, plan);
-      if (acl !== undefined && plan.action !== "check")
-        await promised<void>((done) => store.setAcl(path, { acl, version }, done));
-      if (acl !== undefined) counts.changed += 1;
-      for (const name of await promised<readonly string[]>((done) => store.children(path, done)))
-        pending.push(`${path}/${name}`);
+      let isChanged = false;
+      const names = await repeatIfLost(store, async () => {
+        const { acl: before, version } = await promised<VersionedAcl>((done) => store.getAcl(path, done));
+        const acl = changedAcl(before, plan);
+        isChanged ||= acl !== undefined;
+        if (acl !== undefined && plan.action !== "check")
+          await promised<void>((done) => store.setAcl(path, { acl, version }, done));
+        return await promised<readonly string[]>((done) => store.children(path, done));
+      });
+      for (const name of names) pending.push(`${path}/${name}`);
+      if (isChanged) counts.changed += 1;
       counts.znodes += 1;
     } catch (error) {
       if (isMetadataFault(error, "no-node") && path !== root) return;
-      const isTransient = (["bad-version", "connection-lost", "session-expired"] as const).some((code) =>
-        isMetadataFault(error, code),
-      );
-      if (isTransient && attempt < attemptsMax) return await visit(path, attempt + 1);
+      if (isMetadataFault(error, "bad-version") && attempt < attemptsMax)
+        return await visit(path, attempt + 1);
       if (!isMetadataFault(error, "not-authorised")) throw error;
       counts.denied += 1;
       counts.firstDenied ??= path;
