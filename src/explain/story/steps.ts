@@ -17,7 +17,7 @@ const faultsMax = 12;
 /** Fault events that result from another fault, or end it. */
 const consequences: ReadonlySet<string> = new Set([
   ...["restart", "resume", "heal", "free-disk", "writable", "readable", "healed"],
-  ...["failed-start", "left-alone", "queue-full", "io-failed", "release"],
+  ...["failed-start", "left-alone", "queue-full", "release"],
 ]);
 
 /** Whether the event is an injected fault, and not a consequence of one. */
@@ -45,7 +45,7 @@ export function stepsOf(moments: readonly Moment[], focus: Focus): Steps {
     ...others.flatMap(({ event, nodes }) => (event.kind === "fault" ? [] : nodes)),
   ]);
   const remoteness = ({ event, nodes }: Sentence): number =>
-    (event.kind === "fault" && isSmall(event) ? 2 : 0) +
+    (event.kind === "fault" && (isSmall(event) || event.fault === "io-failed") ? 2 : 0) +
     (nodes.some((node) => node === "" || actors.has(node)) ? 0 : 1);
   const faults = all
     .filter(({ event }) => isCause(event))

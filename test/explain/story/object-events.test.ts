@@ -31,6 +31,13 @@ describe("the steps of a failure in a service", () => {
     expect(text).to.not.contain("ledger 70");
   });
 
+  it("show a disk error that the nemesis injected, which has no other event", () => {
+    const failed = { kind: "fault", node: "bookie0", fault: "io-failed", detail: "sync journal/1" };
+    const moments = [event(1, "writer0", "creates", "ledger 7"), { at: 2, event: failed }];
+    const text = shortFailureLines(violation, moments, { histories: [], needed: 1 }).join("\n");
+    expect(text).to.match(/^\*.*bookie0 has a disk error: sync journal\/1$/m);
+  });
+
   it("keep an early, rare event instead of repetitions, and count what they omit", () => {
     const reads = Array.from({ length: 100 }, (_, i) => event(10 + i, "reader0", "reads", "ledger 7"));
     const moments = [event(1, "bookie0", "fences", "ledger 7"), crash, ...reads];
