@@ -25,10 +25,10 @@ function singleFaults(world: FaultControls): void {
     for (const cut of [world.cut(client, others), world.cut(others, client)])
       world.after(span, () => cut.heal());
   };
-  if (world.seed % 2 === 0) {
-    // A client that is cut off from the start knows no owners.
-    const start = world.seed % 4 === 0 ? 3 : 0;
-    at(start, reachOnly((14 - start) * second));
+  // A client that is cut off from the start knows no owners, and may have to try every proxy.
+  if (world.seed % 4 === 2) at(0, reachOnly(22 * second));
+  else if (world.seed % 4 === 0) {
+    at(3, reachOnly(11 * second));
     at(15, reachOnly(7 * second));
   } else {
     // The second proxy may have the streams of the first too.
@@ -57,7 +57,7 @@ export const streamTakeover: Scenario = {
   name: "stream-takeover",
   summary: "after a single fault, appends succeed within their bound",
   nodes: [],
-  roles: { bookie: 3, proxy: 3, writer: 2, metadata: [0, 0, 0, 3] },
+  roles: { bookie: 3, proxy: [3, 4], writer: 2, metadata: [0, 0, 0, 3] },
   clientRoles: ["writer"],
   createService: streamTakeovers,
   duration: 38 * second,

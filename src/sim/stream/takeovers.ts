@@ -9,8 +9,8 @@ import { drawSettings } from "./stream-settings.ts";
 import { StreamWriterClient } from "./stream-writers.ts";
 import { Streams } from "./streams.ts";
 
-/** The longest wait for an acknowledgement. A client that is cut off may have to try all proxies. */
-const bounds = { stop: second, kill: 2 * second, silence: 5 * second, cutOff: 10 * second };
+/** The longest wait for an acknowledgement. A client that is cut off may also wait for each proxy that it has lost. */
+const bounds = { stop: second, kill: 2 * second, silence: 5 * second, cutOff: 4 * second };
 /** A stream is taken from a healthy owner at most this often. */
 const moveInterval: Micros = 18 * second;
 /** Servers are still starting before this. */
@@ -67,9 +67,11 @@ class WaitBounds {
     const from = Math.max(since, readyAt, quorumSince);
     const cut = this.cuts.get(client);
     if (cut === undefined) return from + this.bound;
+    const lostProxies = (this.world.machines["proxy"] ?? []).length - 1;
+    const cutOffBound = bounds.cutOff + lostProxies * defaultProxyClientLimits.connectTimeout;
     // A client that keeps losing its proxies must wait, or ownership would flap.
-    const isCutAgain = cut.last > cut.first && from + bounds.cutOff > cut.last;
-    return (isCutAgain ? Math.max(from, cut.last + bounds.cutOff) : from) + bounds.cutOff;
+    const isCutAgain = cut.last > cut.first && from + cutOffBound > cut.last;
+    return (isCutAgain ? Math.max(from, cut.last + cutOffBound) : from) + cutOffBound;
   }
 }
 
