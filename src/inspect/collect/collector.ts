@@ -1,6 +1,7 @@
 import { roles } from "../../prod/base/roles.ts";
 import { unknownHost } from "../../prod/report/exchange.ts";
 import type { ServerReport } from "../../prod/report/report.ts";
+import { mayServe } from "../diagnose/condition.ts";
 import { nouns } from "../diagnose/wording.ts";
 import {
   type BookieCluster,
@@ -238,9 +239,7 @@ export class Collector {
   ): Promise<{ readonly groups: readonly RaftGroup[]; readonly parts: readonly StreamParts[] }> {
     const groups = await this.groupsOf("metadata", answers, seeded);
     const parts = groups.map(async (group, at) => {
-      const candidates = group.servers
-        .filter(({ report, failure }) => report?.notReady.length === 0 || failure?.kind === "no-report")
-        .map(({ addresses }) => addresses);
+      const candidates = group.servers.filter(mayServe).map(({ addresses }) => addresses);
       // A server may have both a plaintext and a TLS port, so use the one that responds.
       const usable = await Promise.all(
         candidates.map(async (addresses) => {
