@@ -1,5 +1,6 @@
-import { kibibyte, second } from "#core/base/units";
+import { kibibyte, millisecond, second } from "#core/base/units";
 import { brokersWithBacklog } from "#sim/broker/brokers";
+import { interfereWithSteps } from "#sim/nemesis/interleave";
 import type { Scenario } from "#sim/scenario";
 import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
@@ -13,4 +14,19 @@ export const brokerBacklog: Scenario = serviceScenario({
   duration: 10 * second,
   faults: { ...mildFaults, "log.keepBytes": [64 * kibibyte, 128 * kibibyte] },
   disturbances: { crashLeader: { first: 4 * second, about: 8 * second } },
+  // A follower writes its index slowly but its log quickly, so retention overtakes a flush.
+  nemesis: (world) =>
+    interfereWithSteps(
+      world,
+      { min: 20 * millisecond, max: 100 * millisecond },
+      {
+        kind: "slow-index",
+        sitesOf:
+          () =>
+          ({ name }) =>
+            /^write \S*index\//.test(name),
+        ignores: ({ process }) => process === world.leader(),
+        interferences: ["delay"],
+      },
+    ),
 });

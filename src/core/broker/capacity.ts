@@ -32,6 +32,8 @@ export interface Capacity {
   readonly indexFlushBytes: number;
   /** A multiple of 8, at least 256. */
   readonly indexPageBytes: number;
+  /** Merging this many takes about a millisecond. */
+  readonly indexPagesPerWrite: number;
   readonly indexCachePages: number;
 }
 
@@ -51,5 +53,6 @@ export const defaultCapacity: Capacity = {
   indexBufferRecords: 2_048,
   indexFlushBytes: 8 * mebibyte,
   indexPageBytes: 8 * kibibyte,
+  indexPagesPerWrite: 32,
   indexCachePages: 1_024,
 };

@@ -12,7 +12,7 @@ import { readMessage } from "./model/messages.ts";
 import { StateModel } from "./model/state.ts";
 import { ForwardingModel } from "./monitor/forwarding.ts";
 import { RollingUpgrade } from "./rolling-upgrade.ts";
-import { drawSetup, type Setup } from "./setup.ts";
+import { drawSetup, type FixedSetup } from "./setup.ts";
 import { Administrator } from "./workload/administrator.ts";
 import { sendEdgeCases, sendLargest } from "./workload/boundaries.ts";
 import { produceWithCachedRoute } from "./workload/cached-routes.ts";
@@ -32,7 +32,7 @@ import { TransactionalProducer } from "./workload/transactional-producer.ts";
 
 /** The default number of producers, of pop consumers, and of pull consumers in the larger group. */
 const clientsDefault = 2;
-const backlog: Partial<Setup> = { backlogBytes: 320 * kibibyte, delayMsMax: 7_200_000 };
+const backlog: FixedSetup = { backlogBytes: 320 * kibibyte, delayMsMax: 7_200_000 };
 
 /**
  * A broker group with its name servers and clients. The clients only generate requests: a monitor at each
@@ -46,10 +46,12 @@ export class BrokerGroups implements SimService {
   private readonly audit: TransactionAudit;
   private readonly probe: BrokerClient;
 
-  constructor(world: ServiceWorld, fixed: Partial<Setup> = {}, upgrade?: RollingUpgrade) {
+  constructor(world: ServiceWorld, fixed: FixedSetup = {}, upgrade?: RollingUpgrade) {
     this.dice = worldDice(world, "setup");
-    const setup = { ...drawSetup(this.dice, fixed.speed), ...(world.hasLargeState && backlog), ...fixed };
-    const { capacity, legacy } = setup;
+    const drawn = drawSetup(this.dice, fixed.speed);
+    const capacity = { ...drawn.capacity, ...fixed.capacity };
+    const setup = { ...drawn, ...(world.hasLargeState && backlog), ...fixed, capacity };
+    const { legacy } = setup;
     this.clients = { world, setup, seen: [], acked: 0, isFinished: false };
     this.probe = new BrokerClient(this.clients);
     this.audit = new TransactionAudit(new BrokerClient(this.clients));
@@ -164,6 +166,8 @@ export const upgradedBrokerGroups: CreateService = (world) =>
 export const brokersWithBacklog: CreateService = (world) =>
   new BrokerGroups(world, {
     ...backlog,
+    // A flush of the index takes many writes, so retention can overtake it.
+    capacity: { indexPageBytes: 256, indexPagesPerWrite: 1, indexFlushBytes: 30 * kibibyte },
     speed: 4,
     upgradeAt: 5 * second,
     hasReadErrors: true,

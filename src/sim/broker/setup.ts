@@ -41,6 +41,9 @@ export interface Setup {
   readonly diskLimitAt: Micros | undefined;
 }
 
+/** The parts of a setup that a scenario does not leave to the seed. */
+export type FixedSetup = Partial<Omit<Setup, "capacity">> & { readonly capacity?: Partial<Capacity> };
+
 /** @param fixedSpeed several intervals are scaled by the speed, so it cannot be replaced afterwards. */
 export function drawSetup(dice: Dice, fixedSpeed?: number): Setup {
   const scaled = (name: keyof Capacity, oneIn: number, low: number, span: number): number =>
@@ -64,6 +67,7 @@ export function drawSetup(dice: Dice, fixedSpeed?: number): Setup {
       indexBufferRecords: dice.pick([8, 30, 200]),
       indexFlushBytes: dice.pick([2, 6, 30]) * kibibyte,
       indexPageBytes: dice.pick([256, 512, 2_048]),
+      indexPagesPerWrite: defaultCapacity.indexPagesPerWrite,
       indexCachePages: dice.pick([4, 32, 1_024]),
       chunkMessages: 3 + dice.below(40),
       staleHeapEntriesMax: scaled("staleHeapEntriesMax", 2, 0, 10),

@@ -106,6 +106,7 @@ export class IndexStore implements DerivedFiles {
   open(place: Place, done: () => void): void {
     const directory = new RunDirectory(place, {
       pageBytes: this.capacity.indexPageBytes,
+      pagesPerWrite: this.capacity.indexPagesPerWrite,
       cache: new PageCache(this.capacity.indexCachePages),
       warn: (text) => this.warn(text),
       corrupt: (run, why) => {

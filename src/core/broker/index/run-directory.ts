@@ -12,6 +12,7 @@ export type Place = Parameters<DerivedFiles["open"]>[0];
 
 export interface RunDirectoryOptions extends Pick<RunFileOptions, "cache" | "corrupt"> {
   readonly pageBytes: number;
+  readonly pagesPerWrite: number;
   warn(text: string): void;
 }
 

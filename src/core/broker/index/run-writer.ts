@@ -5,8 +5,6 @@ import { Merger } from "./merger.ts";
 import type { Cursor } from "./run.ts";
 import { bytesOfDoubles, encodeFooter, pageChecksum, pageFields, type TablePages } from "./run-format.ts";
 
-/** Pages per write. Merging this many takes about a millisecond. */
-const pagesPerWrite = 32;
 /** Unsynced pages. Syncing a large file at once would delay the log's own syncs. */
 const pagesPerSync = 1_024;
 
@@ -24,16 +22,21 @@ export class RunWriter {
   private readonly file: DiskFile;
   private readonly seed: number;
   private readonly pageBytes: number;
+  private readonly pagesPerWrite: number;
   /** The unfinished page of each level of the current table. */
   private levels: Float64Array[] = [];
   private unwritten: Uint8Array[] = [];
   private pages = 0;
   private syncedPages = 0;
 
-  constructor(file: DiskFile, { seed, pageBytes }: { readonly seed: number; readonly pageBytes: number }) {
+  constructor(
+    file: DiskFile,
+    { seed, pageBytes, pagesPerWrite }: Readonly<Record<"seed" | "pageBytes" | "pagesPerWrite", number>>,
+  ) {
     this.file = file;
     this.seed = seed;
     this.pageBytes = pageBytes;
+    this.pagesPerWrite = pagesPerWrite;
   }
 
   /** Writes and syncs the whole file. */
@@ -57,7 +60,7 @@ export class RunWriter {
       if (Math.abs(top.records[top.at + origin] as number) >= expired)
         this.add(0, width, top.records, top.at);
       if (!merger.step()) yield* merger.refill();
-      if (this.unwritten.length < pagesPerWrite) continue;
+      if (this.unwritten.length < this.pagesPerWrite) continue;
       yield* this.flush();
       source.checkWanted();
     }

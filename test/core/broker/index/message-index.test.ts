@@ -27,18 +27,20 @@ class Rig {
   readonly process = this.world.process("n0");
   readonly disk = new DiskWorld(this.world.scheduler, this.process, this.world);
   readonly warnings: string[] = [];
+  readonly limits: typeof capacity;
   next = 0;
   state: BrokerState;
   index: MessageIndex;
 
-  constructor() {
+  constructor(limits = capacity) {
+    this.limits = limits;
     this.world.begin(this.process);
     this.open(1);
     this.apply(upgradeEntry);
   }
 
   open(owner: number): void {
-    this.state = new BrokerState(0, capacity);
+    this.state = new BrokerState(0, this.limits);
     this.index = new MessageIndex(this.state);
     this.state.index.warn = (text) => this.warnings.push(text);
     this.finish((done) =>
@@ -170,6 +172,19 @@ describe("the message index", () => {
     });
     expect(index.files.map(({ from, to }) => [from, to])).to.deep.equal([[0, kept]]);
     expect(rig.withKey("t", "k")).to.include(kept);
+  });
+
+  it("writes the other runs if one expires during a long flush, which is then cancelled", () => {
+    const rig = new Rig({ ...capacity, indexBufferRecords: 10_000, indexFlushBytes: 1e9 });
+    const { index } = rig.state;
+    for (let sent = 0; sent < 1_000; sent++) rig.send("t", 0);
+    index.live.seal();
+    const kept = rig.send("t", 0);
+    rig.finish((done) => {
+      index.flush(kept, done);
+      index.expire(kept);
+    });
+    expect(index.files.map(({ from, to }) => [from, to])).to.deep.equal([[kept, kept]]);
   });
 
   it("keeps a logarithmic number of files, and a snapshot of constant size", () => {
