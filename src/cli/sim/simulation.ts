@@ -76,7 +76,11 @@ async function loadModule(name: string): Promise<Exports> {
   const file = path.resolve(name);
   const usageError = (why: string): UsageError => new UsageError(`--scenario ${name}: ${why}`);
   if (!fs.existsSync(file)) throw usageError("no such file");
-  if (/\.[cm]?tsx?$/.test(file)) throw usageError("compile it first, and pass the resulting .js file");
+  const stripsTypes = "typescript" in process.features && Boolean(process.features.typescript);
+  if (file.endsWith(".tsx") || (/\.[cm]?ts$/.test(file) && !stripsTypes))
+    throw usageError(
+      "this version of Node.js cannot run it; compile it first, and pass the resulting .js file",
+    );
   const other = otherCopy(file);
   if (other !== undefined)
     throw usageError(`it imports another copy of this package; run that one: node ${quoted(other)} sim ...`);

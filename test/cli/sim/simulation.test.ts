@@ -138,7 +138,8 @@ describe("a user-defined simulation", () => {
     expect(await refusal("./nowhere.js")).to.contain(": no such file");
     const source = path.join(directory, "own.ts");
     fs.writeFileSync(source, scenario);
-    expect(await refusal(source)).to.contain("compile it first");
+    if (process.features.typescript) expect(await findSimulation(source)).to.include({ isCustom: true });
+    else expect(await refusal(source)).to.contain("compile it first");
     const copy = path.join(directory, "app/node_modules/quorumlog");
     fs.mkdirSync(path.join(copy, "dist/sim"), { recursive: true });
     fs.writeFileSync(path.join(copy, "dist/sim/index.js"), "");
