@@ -1,3 +1,4 @@
+import * as path from "node:path";
 import { Command, Option } from "commander";
 import { LogError } from "../../core/base/errors.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
@@ -85,7 +86,9 @@ export function checkConfig(file: string, given: Role | undefined): CheckResult 
   } catch (error) {
     return invalid(null, [`${file} cannot be read: ${whyUnreadable(error as NodeJS.ErrnoException)}`]);
   }
-  const [role, another] = candidates;
+  // The systemd unit names each file after its role.
+  const named = candidates.filter((candidate) => path.basename(file) === `${candidate}.conf`);
+  const [role, another] = named.length > 0 ? named : candidates;
   if (role === undefined || another !== undefined)
     return invalid(null, [
       `its keys do not identify the server; choose one with --role: ${roles.join(", ")}`,

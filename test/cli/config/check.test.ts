@@ -35,6 +35,12 @@ describe("quorumlog config check", () => {
     expect(errors.join()).to.contain("--role");
   });
 
+  it("takes the role from the file's name if the keys fit several", () => {
+    const file = path.join(directory, "write-proxy.conf");
+    fs.writeFileSync(file, "allowInsecure=true\n");
+    expect(checkConfig(file, undefined).role).to.equal("write-proxy");
+  });
+
   it("reports the server's own errors", () => {
     const { valid, errors } = check("bookiePort=70000\nadvertisedAddress=127.0.0.1\n", "bookie");
     expect(valid).to.equal(false);
