@@ -1,3 +1,4 @@
+import * as path from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { nodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
@@ -131,12 +132,13 @@ function fileTable(made: readonly Credential[]): string {
 function streamReport(made: readonly Credential[], login: LoginFiles): string {
   const ca = made[0]?.certificate;
   const client = made.findLast(({ role }) => role !== "node");
+  const absolute = (file = ""): string => path.resolve(file);
   const variables = Object.entries({
-    CLIENT_CA: ca,
-    CLIENT_CERT: client?.certificate,
-    CLIENT_KEY: client?.key,
+    CLIENT_CA: absolute(ca),
+    CLIENT_CERT: absolute(client?.certificate),
+    CLIENT_KEY: absolute(client?.key),
     CLUSTER_TLS: "all",
-    CLIENT_LOGIN: login.client,
+    CLIENT_LOGIN: absolute(login.client),
     ZK_ENABLE_SECURITY: "true",
   });
   return `${fileTable(made)}
@@ -153,7 +155,7 @@ For a bookie or a write proxy, add:
   zkLoginFile=${login.client}
   zkEnableSecurity=true
 For commands:
-${variables.map(([name, value = ""]) => `  ${exportCommand(`QUORUMLOG_${name}`, value)}`).join("\n")}
+${variables.map(([name, value]) => `  ${exportCommand(`QUORUMLOG_${name}`, value)}`).join("\n")}
 `;
 }
 
