@@ -94,6 +94,18 @@ describe("deposed-steps-down", () => {
     expect(trace.violation?.message).to.contain("n0 leads g0 in term 1 long after");
   });
 
+  it("passes one that refuses requests because it is stopping, but not for another reason", () => {
+    const verdictAfter = (code) =>
+      deposed()
+        .emit({ kind: "refuse", node: nodeOf(0), group, code, peer: "" })
+        .wait(9 * second)
+        .sync(1, 0).verdict;
+    expect([verdictAfter("stopping"), verdictAfter("pending-full")]).to.deep.equal([
+      "none",
+      "deposed-steps-down",
+    ]);
+  });
+
   it("passes one that stepped down, crashed, or was paused until now", () => {
     expect(
       deposed()

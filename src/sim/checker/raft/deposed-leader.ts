@@ -20,7 +20,7 @@ const extensionMax: Micros = 3 * second;
  */
 export class DeposedStepsDown implements Checker {
   readonly name = "deposed-steps-down";
-  readonly kinds: readonly TraceKind[] = ["role", "recovered", "fault", "sync", "timeouts"];
+  readonly kinds: readonly TraceKind[] = ["role", "recovered", "fault", "sync", "timeouts", "refuse"];
   private readonly report: Report;
   private readonly model: ClusterModel;
   /** Running leaders whose majority has moved to newer terms, and since when. */
@@ -45,6 +45,9 @@ export class DeposedStepsDown implements Checker {
 
   onEvent(event: TraceEvent, at: Micros): void {
     if (at > this.overdueAt) this.failOverdue(at);
+    // A leader that has closed its group reports no further role, and a slow disk can delay its exit.
+    if (event.kind === "refuse" && event.code === "stopping" && this.deposed.delete(this.model.of(event)))
+      this.down.add(this.model.of(event));
     if (event.kind === "timeouts") {
       const member = this.model.of(event);
       this.extensions.set(member, Math.max(event.extension, this.extensions.get(member) ?? 0));
