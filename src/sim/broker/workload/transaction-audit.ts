@@ -84,8 +84,10 @@ export class TransactionAudit {
 
   private *consume(): Task<void> {
     const { client } = this;
-    for (let round = 0; this.isOpen; round++) {
+    for (let round = 0; ; round++) {
       yield* client.pause(300 * millisecond);
+      // It can open again, when a commit wins against a rollback that was already sent.
+      if (!this.isOpen) continue;
       yield* this.pull(round % 3 === 2 ? discardTopic : paymentsTopic);
       const one = client.clients.isFinished ? this.unsettled() : undefined;
       if (one === undefined || one.confirmed !== undefined) continue;
