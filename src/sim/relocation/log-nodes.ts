@@ -59,10 +59,12 @@ class RelocatedLog implements SimService {
     this.operator.start();
   }
 
-  /** Gives the clients the present addresses. */
+  /** Replaces the clients with new ones that have the present addresses. */
   private restartClients(): void {
     const { world, operator } = this;
     for (const load of this.loads) load.stop();
+    // No address that the old clients know works any more, so their pending calls could only time out.
+    for (const client of this.clients.values()) client.close(() => undefined);
     const clients = new Map<string, Client>();
     this.clients = clients;
     const loadWorld: LoadWorld = {
