@@ -79,6 +79,8 @@ const shortages = [
 ] as const;
 
 function shortagesOf(stall: Stall, course: RunTimeline, nodes: number): string[] {
+  // A service scenario has no group size, so the number of tolerated failures is unknown.
+  if (nodes === 0) return [];
   return shortages.flatMap((line) => {
     for (const { reasons, text, tolerated } of line) {
       const lasted = course.timeOf(stall, reasons, tolerated(nodes) + 1);

@@ -71,6 +71,13 @@ describe("the causes of an append stall", () => {
     const two: readonly Event[] = [...one, [11, fault("n2", "crash", "kill")], [13, fault("n2", "restart")]];
     expect(causes(10, 14, ...two)).to.equal("too few nodes are up for 2.00 s");
   });
+
+  it("reports no shortage of nodes in a service scenario, which has no group size", () => {
+    const course = new RunTimeline();
+    course.listen(second, leads("n0", 1));
+    const stall = { group, from: 10 * second, to: 14 * second };
+    expect(causesOf(stall, [], { course, nodes: 0 })).to.equal("n0 leads throughout");
+  });
 });
 
 describe("the fault summary", () => {
