@@ -15,7 +15,7 @@ interface Calls {
 
 interface Interest extends Calls {
   readonly watches: Set<Watch>;
-  /** The latest read found no ledger, so it is repeated after a sync. */
+  /** The latest read that a server answered found no ledger, so it is repeated after a sync. */
   isMissing: boolean;
 }
 
@@ -34,7 +34,9 @@ export class WatchMonitor implements ClientRequestObserver {
     metadata.get = (path, done, watch) => {
       const interest = this.interestIn(path);
       const answered: typeof done = (error, znode) => {
-        interest.isMissing = isMetadataFault(error, "no-node");
+        // The read that found no ledger still waits for its sync when a concurrent one loses the connection.
+        if (!isMetadataFault(error, "connection-lost"))
+          interest.isMissing = isMetadataFault(error, "no-node");
         if (error === undefined && watch !== undefined) interest.watches.add(watch);
         done(error, znode);
       };
