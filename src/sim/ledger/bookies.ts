@@ -107,6 +107,8 @@ export interface BookieObserver {
   /** Whether this observer has corrupted its files since it started. */
   hasCorrupted?(bookie: BookieProcess): boolean;
   corruptionFound?(bookie: BookieProcess, data: CorruptData): void;
+  /** As the auditor, it has finished a round. @param problems why each ledger is still under-replicated. */
+  repairReported?(bookie: BookieProcess, problems: ReadonlyMap<bigint, string>): void;
   /** Called regularly, as an operator's monitoring would be. */
   status?(bookie: BookieProcess): void;
   /** @returns a frame to send instead. */
@@ -417,6 +419,9 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
         });
         monitor.corruptionFound(data, disk.hadError || this.isCorrupt);
         for (const observer of this.options.observers) observer.corruptionFound?.(this, data);
+      },
+      repaired: (_entries, problems) => {
+        for (const observer of this.options.observers) observer.repairReported?.(this, problems);
       },
       readOnly: (readOnly, reason) =>
         report("changes the mode of", reason, disk.wasFull || monitor.isLeaving || !readOnly),

@@ -5,6 +5,9 @@ import { LedgerFault } from "../fault.ts";
 import { type LedgerMetadata, lastFragment } from "../metadata/ledger-metadata.ts";
 import { isResponsive } from "./copies.ts";
 
+/** The reason to wait during the grace period, after which the ledger is fenced. */
+export const waitingForWriter = "waiting for its writer to replace the lost bookie";
+
 interface Observation {
   /** The current ensemble and the last add confirmed. It changes when the writer makes progress. */
   readonly progress: string;
@@ -42,7 +45,7 @@ export class OpenLedgers {
     const now = this.context.clock.monotonic();
     const since = before?.progress === progress ? before.since : now;
     this.observed.set(ledgerId, { progress, since });
-    return now - since < this.grace ? "waiting for its writer to replace the lost bookie" : undefined;
+    return now - since < this.grace ? waitingForWriter : undefined;
   }
 
   /**

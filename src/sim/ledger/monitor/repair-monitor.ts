@@ -10,6 +10,7 @@ import { ledgerIdOf } from "../../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../../core/ledger/metadata/metadata-codec.ts";
 import type { BookieRequest } from "../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
+import { waitingForWriter } from "../../../core/ledger/repair/open-ledgers.ts";
 import { brokenPrecondition } from "../../checker/precondition.ts";
 import type { ServiceWorld } from "../../service.ts";
 import type { FileChange } from "../../world/file-change.ts";
@@ -58,8 +59,8 @@ interface Loss {
  *   on it.
  * - `replication-status`: no bookie reports 0 under-replicated ledgers while such an entry is missing on
  *   any bookie, or while a ledger that is older than the last change of the registrations lacks any copy.
- * - `no-needless-fence`: repair fences a ledger only if a bookie of its ensemble was lost while a spare one
- *   was registered.
+ * - `no-needless-fence`: repair fences a ledger, or starts the grace period before that, only if a bookie of
+ *   its ensemble was lost while a spare one was registered.
  * - `no-needless-copy`: repair replaces a bookie only if it was absent for a long time.
  * - `fence-stays`: a bookie that has lost its disk fences its closed ledgers again before it serves, and rejects
  *   every writer that it had fenced.
@@ -322,6 +323,29 @@ export class RepairMonitor implements BookieObserver {
             ledgerId,
             `${auditor} replaces ${bookie} in ledger ${ledgerId}, although it was never lost`,
           );
+  }
+
+  /**
+   * Without a spare bookie, a ledger is examined only by the regular audits. An auditor seldom completes two
+   * of them in one outage, so a needless grace period is much more frequent than the fence at its end.
+   */
+  repairReported({ id: auditor }: BookieProcess, problems: ReadonlyMap<bigint, string>): void {
+    const { now, register } = this;
+    if (this.cluster.hadWrongMetadata) return;
+    for (const [ledgerId, problem] of problems) {
+      const metadata = register.of(ledgerId);
+      if (metadata === undefined || !problem.endsWith(waitingForWriter)) continue;
+      // The oldest absence that the report can refer to. If it has ended, the bookie itself completes an ensemble.
+      const absence = this.absences.find(
+        ({ bookie, until = now }) => problem.includes(bookie) && now - until <= decisionAgeMax,
+      );
+      if (absence === undefined || absence.until !== undefined) continue;
+      // The report may be older than a change of the ledger.
+      if (absence.writableMax >= metadata.ensembleSize || register.changedAt(ledgerId) >= absence.from)
+        continue;
+      const text = `${auditor} starts the grace period before it fences ledger ${ledgerId}, although there was no spare bookie since ${absence.bookie} left`;
+      this.fail("no-needless-fence", ledgerId, text);
+    }
   }
 
   private fences(auditor: BookieId, ledgerId: bigint, metadata: LedgerMetadata): void {
