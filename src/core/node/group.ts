@@ -406,9 +406,11 @@ export class Group implements LinkGroup {
     return this.replica?.runner.raft.view.leader ?? "";
   }
 
-  /** See `RaftView.confirmedAt`. */
+  /** See `RaftView.confirmedAt`. It counts once the leader has applied its predecessors' entries, which may end a lease. */
   get confirmedAt(): Micros {
-    return this.replica?.runner.raft.view.confirmedAt ?? Number.NEGATIVE_INFINITY;
+    const { replica } = this;
+    if (replica?.leadership.admission === undefined) return Number.NEGATIVE_INFINITY;
+    return replica.runner.raft.view.confirmedAt;
   }
 
   /** The cluster that this directory belongs to; "" while it is not known. */

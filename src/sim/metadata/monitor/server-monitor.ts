@@ -88,6 +88,8 @@ export class ServerMonitor implements ServerView {
   hasBlocked = false;
   private readonly options: ServerMonitorOptions;
   private readonly requesters = new Map<ModelCommand, MetadataConnectionMonitor>();
+  /** The latest term in which this server relied on its own leadership for a lease. */
+  private confirmedTerm = 0;
   private machine: MetadataState | undefined;
   /** The connection for which the server is working. */
   private current: MetadataConnectionMonitor | undefined;
@@ -251,6 +253,9 @@ export class ServerMonitor implements ServerView {
     this.leaderlessAt = this.clock.monotonic() + this.limits.firstLeaderMax;
     this.leads = () => log.leads;
     const observeLeader = (): void => this.observeLeader();
+    const observeConfirmation = (): void => {
+      if (log.confirmedAt > Number.NEGATIVE_INFINITY) this.confirmedTerm = log.term;
+    };
     return {
       get leads() {
         return log.leads;
@@ -259,6 +264,7 @@ export class ServerMonitor implements ServerView {
         return log.term;
       },
       get confirmedAt() {
+        observeConfirmation();
         return log.confirmedAt;
       },
       get isMember() {
@@ -402,7 +408,13 @@ export class ServerMonitor implements ServerView {
   }
 
   private apply(machine: MetadataState, command: Command): Uint8Array {
-    const { index, body } = command;
+    const { index, term, body } = command;
+    if (term < this.confirmedTerm)
+      this.fail(
+        "sessions-last",
+        [],
+        `${this.node} extended leases as the leader of term ${this.confirmedTerm} before it applied entry ${index} of term ${term}, which could have expired a session`,
+      );
     if (body[0] === 0x5a && body[1] === 0x4b && body.length > 2 && body[2] !== 1) {
       this.fail("metadata-state", [], `entry ${index} has an unknown version, and stops every server`);
       return noOutcome;
