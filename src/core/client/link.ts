@@ -126,6 +126,8 @@ export class NodeLink {
   limits: ServerLimits | undefined = undefined;
   /** Why the last connection failed, for the message of a call that times out. */
   lastError: LogError | undefined = undefined;
+  /** The group's nodes, as this node last listed them. */
+  listedNodes: readonly ClientPeer[] = [];
   private outstanding = new NumberMap<Outstanding>();
   private sent = 0;
   /** The latest responses, in ascending order of both time and request. */

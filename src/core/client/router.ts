@@ -120,6 +120,7 @@ export class Router {
     const nodes = (hello.nodes ?? []).filter(({ address }) => address !== "");
     this.hasHandshaken = true;
     if (hello.leader === hello.node) this.members = nodes;
+    for (const link of this.links) if (link.peer.node === hello.node) link.listedNodes = nodes;
     if (!this.canAddLink() && nodes.length > 0) this.forgetAllBut(nodes);
     for (const { node, address } of nodes) {
       const known = this.links.find((link) => link.peer.node === node && !link.isOpenToAny);
@@ -139,8 +140,10 @@ export class Router {
    * discovered ones without duplicates.
    */
   get peers(): readonly ClientPeer[] {
-    if (this.members.length > 0)
-      return this.members.map((member) => this.linkOf(member.node as NodeId)?.peer ?? member);
+    // A node does not repeat its hello when it is elected.
+    const members = this.leader?.state === "ready" ? this.leader.listedNodes : this.members;
+    if (members.length > 0)
+      return members.map((member) => this.linkOf(member.node as NodeId)?.peer ?? member);
     if (this.config.peers.every(({ node, otherwise }) => node !== "" && otherwise === undefined))
       return this.config.peers;
     const peers = this.links.map(({ peer }) => peer);
