@@ -5,7 +5,7 @@ import { type Disk, DiskFault, isFull } from "../../../io/disk.ts";
 import { type Fault, rethrowBug } from "../../../io/faults.ts";
 import { isMetadataFault, type Metadata, type Znode, type ZnodeStat } from "../../../io/metadata.ts";
 import { PeriodicTask, type TaskPorts } from "../../../io/periodic-task.ts";
-import { counterIdMax } from "../../metadata/ledger-ids.ts";
+import { counterIdMax, newLedgerId } from "../../metadata/ledger-ids.ts";
 import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import { RestoreRecords } from "../../metadata/restore.ts";
 import type { EntryStore } from "../store/entry-store.ts";
@@ -110,7 +110,7 @@ export class MetadataGuard {
     return this.surveyed;
   }
 
-  /** The highest counter id that the bookie has ever stored; -1 for none. */
+  /** The highest counter id that the bookie may ever have stored; -1 for none. */
   get highestStoredId(): bigint {
     return this.highestLedgerId;
   }
@@ -132,6 +132,9 @@ export class MetadataGuard {
     for (const id of this.options.store.ledgers.keys()) this.noteId(id);
     yield* this.verify();
     if (this.last.state === "foreign") throw new LogError("wrong-cluster", this.last.reason);
+    // Without a watermark, the bookie may have stored and collected any ledger that exists so far.
+    if (this.file.mark === undefined && lastIndex >= 0)
+      this.noteId(yield* newLedgerId(this.options.metadata, this.options.root));
     this.isStarted = true;
     this.schedule(0);
   }
