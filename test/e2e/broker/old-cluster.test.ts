@@ -3,6 +3,9 @@ import { writeOldMaster } from "../../support/old-master-files.ts";
 import { skipLoudly } from "../../support/skip.ts";
 import { GuideShell } from "../support/guide-shell.ts";
 
+/** The row of `clusterList` with broker ID 0. It captures the digit of the port that identifies the node. */
+const leaderRow = /^RaftCluster +RaftNode00 +0 +127\.0\.0\.1:309(\d)1/m;
+
 /** The deployment guide's "Upgrade old cluster", with the files of a RocketMQ master. */
 describe("e2e: the upgrade of an old RocketMQ master", function () {
   this.timeout(300_000);
@@ -44,7 +47,7 @@ describe("e2e: the upgrade of an old RocketMQ master", function () {
     await startBrokers(2);
     await until("cat n0.log", /n2 has no copy, or a different copy, of the old commit log/);
     await until("cat n2.log", /n0 imported an old commit log that this node does not have/);
-    expect(await type("sh bin/mqadmin clusterList")).not.to.match(/ 0 +127/);
+    expect(await type("sh bin/mqadmin clusterList")).not.to.match(leaderRow);
     await type("sh bin/mqshutdown broker");
     await type(`rm -r ${store(2)}/quorumlog; cp -r ../old/* ${store(2)}`);
     const agreement = await type(`sh bin/quorumlog log compare-commitlog ${store(0)} ${store(2)}`);
@@ -53,10 +56,10 @@ describe("e2e: the upgrade of an old RocketMQ master", function () {
 
   it("delivers old and new messages across a leader kill", async () => {
     await startBrokers(0, 1, 2);
-    await until("sh bin/mqadmin clusterList", / 0 +127/);
+    await until("sh bin/mqadmin clusterList", leaderRow);
     // The group had not consumed ten messages, and one that it had sent back for retry is now due.
     await until("sh bin/mqadmin consumerProgress -g order-readers", /^Consume Diff Total: 11$/m);
-    const port = / 0 +127\.0\.0\.1:309(\d)1/.exec(await type("sh bin/mqadmin clusterList"))?.[1];
+    const port = leaderRow.exec(await type("sh bin/mqadmin clusterList"))?.[1];
     await type(`kill -9 $(cat n${Number(port) - 1}.pid)`);
     await until("sh bin/mqadmin sendMessage -t Orders -i 0 -p 'order of today'", /SEND_OK/);
     const consumed = await type("sh bin/mqadmin consumeMessage -t Orders");
