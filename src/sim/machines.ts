@@ -36,6 +36,8 @@ export interface Machine {
   instance: SimNode | undefined;
   clock: SimClock | undefined;
   started: boolean;
+  /** Whether any of its processes has finished starting. */
+  everStarted: boolean;
   /** The configured value, which is read again on restart. */
   readOnly: boolean;
   full: boolean;
@@ -72,6 +74,7 @@ export class Machines {
       instance: undefined,
       clock: undefined,
       started: false,
+      everStarted: false,
       readOnly: false,
       full: false,
     };
@@ -386,13 +389,18 @@ export class Machines {
   private onStartCompleted(slot: Machine, error: Error | undefined): void {
     if (error === undefined) {
       slot.started = true;
+      slot.everStarted = true;
       return;
     }
     // A stop was requested during the start. `shutDown` reports the exit.
     if (error instanceof LogError && error.code === "stopping") return;
     // A process that cannot start exits, and its supervisor starts it again.
     this.world.count("failed-start");
-    this.world.trace.fault(slot.node, "failed-start", error.message);
+    this.world.trace.fault(
+      slot.node,
+      slot.everStarted ? "failed-start" : "failed-first-start",
+      error.message,
+    );
     this.world.trace.fault(slot.node, "crash", "its start failed");
     this.onExit(slot, "kill");
     const { life: generation } = slot.process;

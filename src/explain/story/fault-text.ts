@@ -17,6 +17,7 @@ const crashes: { readonly [how: string]: VerbPhrase } = {
 const nodeFaults: { readonly [fault: string]: (detail: string) => VerbPhrase } = {
   crash: (how) => crashes[how] ?? [`crashes (${how})`, `crash (${how})`],
   restart: () => ["restarts", "restart"],
+  "failed-first-start": (why) => [`cannot start: ${why}`, `cannot start: ${why}`],
   "failed-start": (why) => [`cannot start: ${why}`, `cannot start: ${why}`],
   pause: () => ["is paused", "are paused"],
   resume: () => ["resumes", "resume"],

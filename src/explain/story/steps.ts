@@ -17,7 +17,7 @@ const faultsMax = 12;
 /** Fault events that result from another fault, or end it. */
 const consequences: ReadonlySet<string> = new Set([
   ...["restart", "resume", "heal", "free-disk", "writable", "readable", "healed"],
-  ...["failed-start", "left-alone", "queue-full", "release"],
+  ...["failed-first-start", "failed-start", "left-alone", "queue-full", "release"],
 ]);
 
 /** Whether the event is an injected fault, and not a consequence of one. */

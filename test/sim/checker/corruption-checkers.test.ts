@@ -129,6 +129,12 @@ describe("corruption checkers", () => {
       expect(lawful().fault(1, "wipe").fault(1, "failed-start").verdict).to.equal("no-false-corruption");
     });
 
+    it("accepts a failed first start only on a full disk", () => {
+      const failedStart = (trace: Trace): string => trace.fault(1, "failed-first-start").verdict;
+      expect(failedStart(new Trace(3).fault(1, "full-disk", "100"))).to.equal("none");
+      expect(failedStart(new Trace(3).fault(0, "full-disk", "100"))).to.equal("no-false-corruption");
+    });
+
     it("fails on a node that is up at the end but is not a member, even if it was wiped", () => {
       const reported = lawful().recovered(1, end, hard, "wiped");
       expect(reported.end({ nodes: atEnd("wiped"), histories: [] }).verdict).to.equal("no-false-corruption");

@@ -65,13 +65,12 @@ export class NoFalseCorruption implements Checker {
     else if (fault === "crash") {
       this.failing.delete(node);
       this.diskErrors.delete(node as NodeId);
-    } else if (fault === "failed-start") {
+    } else if (fault === "failed-start" || fault === "failed-first-start") {
       if (this.failing.has(node) || this.corrupted.mayHaveSilentLoss(node as NodeId)) return;
       // An existing log can start on its reserved space, but a new one must be created, and a corrupt one
       // may have to extend a segment for the repair.
-      const { corrupted } = this;
-      if (this.full.has(node) && (corrupted.wasWiped(node as NodeId) || corrupted.hasAny(node as NodeId)))
-        return;
+      const isNew = fault === "failed-first-start" || this.corrupted.wasWiped(node as NodeId);
+      if (this.full.has(node) && (isNew || this.corrupted.hasAny(node as NodeId))) return;
       this.fail(`${node} could not start, although no disk operation failed`, detail);
     }
   }
