@@ -13,5 +13,5 @@ function readCommit(): string {
 /** The abbreviated commit, which the build records in `dist/version.json`. Empty if it is not known. */
 export const commit: string = readCommit();
 
-/** Such as `0.4.0-dev+1a2b3c4`: in semantic versioning, the commit is build metadata. */
+/** Such as `0.4.0+1a2b3c4`: in semantic versioning, the commit is build metadata. */
 export const fullVersion: string = commit === "" ? version : `${version}+${commit}`;
