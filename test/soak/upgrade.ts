@@ -131,6 +131,7 @@ function resultOf(
   const replay = `npm run soak -- upgrade --from ${from}`;
   const acknowledged = loads.map((load) => load.acknowledged);
   const faults = loads.map((load) => Object.fromEntries(load.faults));
+  if (loads.some((load) => load.faults.size > 0)) wrong.push(`appends failed: ${JSON.stringify(faults)}`);
   const stalls = loads.map((load) => load.stalls());
   return {
     title: `From ${from} to this build, node by node under load`,

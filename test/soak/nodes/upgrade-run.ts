@@ -78,11 +78,15 @@ export class UpgradeRun {
     const since = performance.now();
     const code = await node.stop();
     if (code !== 0) throw new Error(`${node.id} exited with ${code} instead of 0`);
+    await this.start(node, build);
+    return Math.round(performance.now() - since);
+  }
+
+  private async start(node: Server, build: "old" | "new"): Promise<void> {
     node.build = build === "old" ? this.old.root : projectRoot;
     node.flags = build === "old" ? [] : this.options.flags;
     node.spawn();
     await waitForConvergence(this.cluster);
-    return Math.round(performance.now() - since);
   }
 
   /**
@@ -157,7 +161,7 @@ export class UpgradeRun {
     const said = node.logFrom(logEnd);
     if (listing(node.data) !== before)
       this.reading.wrong.push("the old build modified a directory that it refused");
-    await this.restart(node, "new");
+    await this.start(node, "new");
     return { code, said };
   }
 
