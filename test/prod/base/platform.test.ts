@@ -170,9 +170,11 @@ describe("differences between systems", () => {
   for (const system of ["linux", "darwin"] as const)
     it(`finds a daemon by its environment and its command line: ${system} @slow`, async function () {
       needsLinux(this, "the emulation");
-      const child = spawn(process.execPath, ["-e", "process.stdin.resume()", "word"], {
+      const child = spawn(process.execPath, ["-e", "console.log(); process.stdin.resume()", "word"], {
         env: { LAST: "a b" },
       });
+      // `spawn` can return before the kernel shows the new program's environment.
+      await once(child.stdout, "data");
       platform(system);
       try {
         expect(host.hasVariable(child.pid, "LAST=a b", () => false)).to.equal(true);
