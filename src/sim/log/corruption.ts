@@ -61,11 +61,11 @@ export function drawCorruption(map: LogMap, kind: CorruptionKind, value: number)
   switch (kind) {
     case "body":
     case "record":
-      return corruptRecord(frame, kind, random);
+      return corruptRecord(map, frame, kind, random);
     case "header":
-      return corruptHeaders([frame], random);
+      return corruptHeaders(map, [frame], random);
     case "headers":
-      return corruptHeaders(neighbours(frames, at, random), random);
+      return corruptHeaders(map, neighbours(frames, at, random), random);
     default:
       return corruptSector(map, frame, random);
   }
@@ -103,7 +103,22 @@ function flipped(file: SimFile, offset: number, bit: number): { offset: number; 
   return { offset, bytes: Uint8Array.of(byte ^ (1 << (bit % 8))) };
 }
 
+/**
+ * The last record that is unreadable after corruption at `position` that ends in `frame`. Reading resumes at
+ * a header that proves that the position was synced. That is the next one, unless a repair extended the frame
+ * after the next was written.
+ */
+function lastUnreadable(map: LogMap, frame: FrameOnDisk, position: number): number {
+  let { header } = frame;
+  for (const next of map.frames.slice(map.frames.indexOf(frame) + 1)) {
+    if (next.header.syncedPosition > position) break;
+    header = next.header;
+  }
+  return header.previous.index + header.count;
+}
+
 function corruptRecord(
+  map: LogMap,
   frame: FrameOnDisk,
   kind: "body" | "record",
   random: RandomStream,
@@ -114,14 +129,13 @@ function corruptRecord(
   const body = record.to - record.from - recordHeaderBytes;
   const inBody = kind === "body" && body > 0;
   const within = inBody ? recordHeaderBytes + (random.draw(7) % body) : random.draw(7) % recordHeaderBytes;
-  const { header } = frame;
   return {
     file: frame.file,
     where: `${kind} of ${record.index}`,
     edits: [flipped(frame.file, record.from + within, random.draw(8))],
     first: record.index,
     // After an unreadable record header, the rest of the batch cannot be located.
-    last: inBody ? record.index : header.previous.index + header.count,
+    last: inBody ? record.index : lastUnreadable(map, frame, positionOf(frame.segment, record.from)),
   };
 }
 
@@ -130,12 +144,16 @@ function corruptTail(map: LogMap, random: RandomStream): Corruption | undefined 
   const frame = frames[frames.length - 1];
   if (frame === undefined || !map.isSettled(frame)) return undefined;
   const what = random.draw(5) % 4;
-  if (what === 0) return corruptHeaders([frame], random);
+  if (what === 0) return corruptHeaders(map, [frame], random);
   if (what === 1) return corruptSector(map, frame, random);
-  return corruptRecord(frame, what === 2 ? "body" : "record", random);
+  return corruptRecord(map, frame, what === 2 ? "body" : "record", random);
 }
 
-function corruptHeaders(frames: readonly FrameOnDisk[], random: RandomStream): Corruption | undefined {
+function corruptHeaders(
+  map: LogMap,
+  frames: readonly FrameOnDisk[],
+  random: RandomStream,
+): Corruption | undefined {
   const first = frames[0];
   const last = frames[frames.length - 1];
   if (first === undefined || last === undefined) return undefined;
@@ -144,7 +162,7 @@ function corruptHeaders(frames: readonly FrameOnDisk[], random: RandomStream): C
     return flipped(file, offset + (draw % batchHeaderBytes), draw >>> 8);
   });
   const from = first.header.previous.index + 1;
-  const to = last.header.previous.index + last.header.count;
+  const to = lastUnreadable(map, last, positionOf(first.segment, first.offset));
   return { file: first.file, where: `${frames.length} batch headers`, edits, first: from, last: to };
 }
 
@@ -173,10 +191,10 @@ export function corruptRange(
   if (file === undefined || frames === undefined || from + bytes.length > file.length) return undefined;
   let first = Number.MAX_SAFE_INTEGER;
   let last = -1;
-  for (const { header } of frames) {
-    if (header.count === 0) continue;
-    first = Math.min(first, header.previous.index + 1);
-    last = Math.max(last, header.previous.index + header.count);
+  for (const frame of frames) {
+    if (frame.header.count === 0) continue;
+    first = Math.min(first, frame.header.previous.index + 1);
+    last = Math.max(last, lastUnreadable(map, frame, positionOf(segment, from)));
   }
   return { file, where: what, edits: [{ offset: from, bytes }], first, last };
 }
