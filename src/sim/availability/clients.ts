@@ -76,7 +76,7 @@ function connectToMetadata({ world, losesResponse }: MetadataClients, host: Clie
 }
 
 /** Needs only metadata servers. Its session must survive, as a bookie's registration must. */
-export function useNamespace(clients: MetadataClients): void {
+export function useNamespace(clients: MetadataClients): Metadata {
   const { meter, world } = clients;
   const metadata = connectToMetadata(clients, world.client());
   metadata.onSession((state) => state === "expired" && meter.fail("a session has expired"));
@@ -90,6 +90,7 @@ export function useNamespace(clients: MetadataClients): void {
     if (!(yield* meter.measure("stream removal", 4, store.remove("s"))))
       meter.fail("a removal denied its own effect");
   });
+  return metadata;
 }
 
 /** A ledger fits on the bookies that remain after one has failed. */

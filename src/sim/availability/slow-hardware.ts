@@ -2,6 +2,7 @@ import { required } from "../../core/base/assert.ts";
 import { groupId } from "../../core/base/brand.ts";
 import { runSteps, wait } from "../../core/base/task.ts";
 import { type Micros, mebibyte, second } from "../../core/base/units.ts";
+import type { Metadata } from "../../core/io/metadata.ts";
 import { worldDice } from "../dice.ts";
 import { coreNode, simulatedLimits } from "../log/core-node.ts";
 import { metadataGroup, metadataServer } from "../metadata/servers.ts";
@@ -28,6 +29,14 @@ export const onSlowHardware: CreateService = (world) => {
   const meter = new GapMeter(world, { why: "the servers are starting", perWrite: 0, extra: 5 * second });
   const leaders = new StableLeaders(world);
   const operator = connectToLog(world, group);
+  let metadata: Metadata | undefined;
+
+  /** A session's heartbeats go through the log. With slow syncs, one would always be in flight. */
+  function closeSessionWhenIdle(): void {
+    world.at(world.now() + second, () =>
+      meter.waitingFor() === undefined ? metadata?.close(() => undefined) : closeSessionWhenIdle(),
+    );
+  }
 
   function injectFaults(faults: FaultControls): void {
     const condition = required(conditions[faults.seed % conditions.length], "every seed has a condition");
@@ -79,11 +88,12 @@ export const onSlowHardware: CreateService = (world) => {
     },
     start: () => {
       useLog(meter, world, group);
-      useNamespace({ meter, world, losesResponse: () => false });
+      metadata = useNamespace({ meter, world, losesResponse: () => false });
     },
     injectFaults,
     finish: () => {
       meter.isFinished = true;
+      closeSessionWhenIdle();
     },
     waitingFor: () => meter.waitingFor(),
   };
