@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import type { Effect } from "#core/raft/event";
+import { retransmitTimeout } from "#core/raft/timeouts";
 import { type Member, RaftNetwork } from "../../support/raft-network.ts";
 
 /** A group under random faults. Each number of `script` decides the next action. */
@@ -131,8 +132,18 @@ class Chaos {
     for (const member of network.members) if (!member.up) network.restart(member);
     const leader = network.elect(10_000_000);
     network.advance(1_000_000);
+    this.awaitRetransmissions(leader);
     this.collect();
     return leader;
+  }
+
+  /** After slow acknowledgements, a leader waits longer before it resends entries that were lost. */
+  private awaitRetransmissions(leader: Member): void {
+    const { state } = leader.raft;
+    const timeouts = [...state.progress.values()].map((progress) => retransmitTimeout(state, progress));
+    const longest = Math.max(state.config.retransmitTimeout, ...timeouts);
+    expect(longest, "the retransmission timeout").to.be.at.most(5_000_000);
+    this.network.advance(longest - state.config.retransmitTimeout);
   }
 }
 
@@ -166,7 +177,8 @@ describe("a Raft group under loss, duplication, reordering, partitions and crash
       reads += chaos.answeredReads;
       committed += network.committed.length;
     });
-    fc.assert(property, { numRuns: 300 });
+    // Shrinking a script of this length can take more than ten minutes, and mocha cannot interrupt it.
+    fc.assert(property, { numRuns: 300, interruptAfterTimeLimit: 60_000, markInterruptAsFailure: true });
     // Check that the runs were not vacuous.
     expect(crashes).to.be.greaterThan(60);
     expect(reads).to.be.greaterThan(60);
