@@ -85,11 +85,20 @@ describe("e2e: dlog local, and streams as a library", function () {
     // Readers see a record a little after its acknowledgement.
     for (const late = Date.now() + 10_000; (await first({ from: "last" })) !== "record 4"; )
       expect(Date.now()).to.be.below(late);
+    // Until all bookies know that it is confirmed, a reader from the end may still get the last record.
+    const awaitEndAfter = async (last: string): Promise<void> => {
+      for (const late = Date.now() + 10_000; ; expect(Date.now()).to.be.below(late)) {
+        const record = await first({ from: "end", signal: AbortSignal.timeout(300) });
+        if (record === "nothing") return;
+        expect(record).to.equal(last);
+      }
+    };
+    await awaitEndAfter("record 4");
     const next = first({ from: "end" });
     await new Promise((resolve) => setTimeout(resolve, 500));
     await client.append("s", "record 5");
     expect(await next).to.equal("record 5");
-    expect(await first({ from: "end", signal: AbortSignal.timeout(300) })).to.equal("nothing");
+    await awaitEndAfter("record 5");
   });
 
   it("copies the caller's buffer and start position", async () => {
