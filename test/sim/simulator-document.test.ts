@@ -1,22 +1,18 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
-import { situationNames, situations } from "#sim/log/situations";
-import { formatKnob, knobPaths, knobs } from "#sim/settings";
+import { formatKnob, isNemesisKnob, knobPaths, knobs } from "#sim/settings";
 import { projectRoot } from "../support/sources.ts";
 
 describe("docs/SIMULATOR.md", () => {
   const document = fs.readFileSync(path.join(projectRoot, "docs/SIMULATOR.md"), "utf8");
 
-  it("has a row for every knob, with its fault-free value and what it does", () => {
-    for (const name of knobPaths) {
+  // `--settings` describes the faults of the nemesis; see test/cli/sim/summary-report.test.ts.
+  it("has a row for every setting but those of the nemesis, with its default and its meaning", () => {
+    for (const name of knobPaths.filter((name) => !isNemesisKnob(name))) {
       expect(document).to.contain(
         `| \`${name}\` | ${formatKnob(name, knobs[name].calm)} | ${knobs[name].about} |`,
       );
     }
-  });
-
-  it("has a row for every rare situation", () => {
-    for (const name of situationNames) expect(document).to.contain(`| \`${name}\` | ${situations[name]} |`);
   });
 });

@@ -4,6 +4,8 @@ import { parseSimArguments, type SimArguments } from "#cli/sim/sim-args";
 import { Summary } from "#cli/sim/sim-summary";
 import { summaryReport } from "#cli/sim/summary-report";
 import { second } from "#core/base/units";
+import { situations } from "#sim/log/situations";
+import { faultDescriptions } from "#sim/nemesis/catalogue";
 import type { RunResult, RunViolation } from "#sim/scenario";
 import { calmSettings } from "#sim/settings";
 
@@ -64,5 +66,14 @@ describe("the report of many seeds", () => {
     expect(text).to.contain("2 of 2 passed").and.to.contain("Every seed ran twice");
     expect(text).to.match(/^Next: [^\n]+\n {2}npm run sim -- --seed 1 /m);
     expect(text).to.not.contain("Rare situations");
+  });
+
+  it("describes and counts every rare situation and every fault with --settings", () => {
+    const thrice = (described: object) => Object.fromEntries(Object.keys(described).map((name) => [name, 3]));
+    const summary = new Summary(findScenario("failover"));
+    summary.add({ ...result(1), situations: thrice(situations), disturbances: thrice(faultDescriptions) });
+    const text = summaryReport(summary, { ...args, settings: true }, 1_000).replace(/ +/g, " ");
+    for (const [name, meaning] of [...Object.entries(situations), ...Object.entries(faultDescriptions)])
+      expect(text).to.contain(`${name} 3 100.0% ${meaning}`);
   });
 });

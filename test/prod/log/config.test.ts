@@ -341,7 +341,8 @@ describe("configuration", () => {
         expected.node.push(`| \`${key}\` | \`--${flag}\` | \`${env}\` | ${usual} | ${allowed} | ${doc} |`);
         continue;
       }
-      expected.limits.push(`| \`${key}\` | ${usual} | ${allowed} | ${doc} |`);
+      const range = allowed.replace("a whole number from ", "");
+      expected.limits.push(`| \`${key}\` | ${usual} | ${range} | ${doc} |`);
       // The manual explains how both are derived from the key.
       const words = key.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
       expect([flag, env]).to.deep.equal([words, `QUORUMLOG_${words.replaceAll("-", "_").toUpperCase()}`]);
