@@ -27,6 +27,7 @@ const inFlight = 256;
 const pullMessages = 32;
 const readMessagesMax = 1_500_000;
 const singleSendsMax = 300_000;
+/** Allows for the election. */
 const settleMs = 1_000;
 const batchMessages = 64;
 /** Messages with a key of their own, per stage. */
@@ -73,12 +74,13 @@ class Backlog {
       ...this.group.brokers.map(({ pid }) => memoryOf(pid)?.residentMaxMiB ?? Number.NaN),
     );
     await leader.kill();
-    const killedAt = performance.now();
-    await this.group.restart(leader);
-    const restartMs = Math.round(performance.now() - killedAt);
-    // The new leader has not read its index before. The restarted broker first catches up.
+    // The new leader has not read its index before. The searches precede the restart, because a restarted
+    // broker verifies its whole log, and would compete with them for the CPUs of this machine.
     await pause(settleMs);
     const searchMs = await this.connected((client) => this.search(client));
+    const startedAt = performance.now();
+    await this.group.restart(leader);
+    const restartMs = Math.round(performance.now() - startedAt);
     return { messages, sentPerSecond, readPerSecond, memoryMiB, restartMs, searchMs };
   }
 
