@@ -9,10 +9,16 @@ import { integerOption, type Soak, type SoakContext, type SoakResult } from "./s
 const residentMiBMax = 300;
 const sizesLong = [1_000, 10_000];
 const sizeShort = 100;
+/**
+ * V8 collects the garbage of an idle process up to 110 s after its last full collection. Until then, the
+ * resident memory depends on when that collection happened, by a factor of two.
+ */
+const idleLong = { settleSeconds: 110, idleSeconds: 15 };
+const idleShort = { settleSeconds: 2, idleSeconds: 2 };
 
 export const soak: Soak = {
   summary:
-    "Writes to 1,000 and 10,000 streams, restarts their proxy and loses a bookie: no write fails, and the proxy stays below 300 MiB.",
+    "Writes to 1,000 and 10,000 streams, restarts their proxy and loses a bookie: no write fails, and the idle proxy uses less than 300 MiB.",
   usage: "[--streams N] [--dir DIR]",
   optionHelp: [
     `--streams N        number of streams (${sizesLong.join(", then ")}; --short ${sizeShort}), at least 1`,
@@ -36,7 +42,8 @@ async function measure(context: SoakContext, streams: number): Promise<StreamsRe
     const servers = await startStreamCluster(processes);
     const client = new StreamClient({ namespace: servers.namespace });
     processes.onStop(() => client.close());
-    const test = new StreamsRun(servers, context.progress, { streams, idleSeconds: context.short ? 2 : 15 });
+    const plan = { streams, ...(context.short ? idleShort : idleLong) };
+    const test = new StreamsRun(servers, context.progress, plan);
     return test.run(client, servers.metadata[0] as Server);
   });
 }
@@ -67,6 +74,7 @@ function resultOf(reports: readonly StreamsReport[]): SoakResult {
     columns: ["streams", ...reports.map(({ streams }) => `${streams}`)],
     rows: [
       row("first write to all, s", (report) => report.firstWriteSeconds),
+      row("peak: proxy MiB", (report) => report.peakMiB),
       ...usageRows("idle", (report) => report.idle),
       row("client CPU per append, ms", (report) => report.clientCpuMsPerAppend),
       row("stop the proxy, s", (report) => report.stopSeconds),

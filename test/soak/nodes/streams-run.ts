@@ -34,12 +34,22 @@ export interface StreamsReport {
   readonly takeoverSeconds: number;
   readonly degradedWriteSeconds: number;
   readonly idle: IdleUsage;
+  /** Of the first proxy, including garbage. */
+  readonly peakMiB: number;
   readonly degradedIdle: IdleUsage;
   readonly clientCpuMsPerAppend: number;
   readonly stopSeconds: number;
   readonly noticeSeconds: number;
   readonly repairSeconds: number;
   readonly problems: readonly string[];
+}
+
+export interface StreamsPlan {
+  readonly streams: number;
+  /** How long CPU use is measured. */
+  readonly idleSeconds: number;
+  /** The wait before that. */
+  readonly settleSeconds: number;
 }
 
 async function timed(work: () => Promise<unknown>): Promise<number> {
@@ -53,15 +63,15 @@ export class StreamsRun {
   private readonly servers: StreamCluster;
   private readonly progress: Progress;
   private readonly names: readonly string[];
-  private readonly idleSeconds: number;
+  private readonly plan: StreamsPlan;
   private readonly written: string[] = [];
   private readonly problems: string[] = [];
 
-  constructor(servers: StreamCluster, progress: Progress, size: { streams: number; idleSeconds: number }) {
+  constructor(servers: StreamCluster, progress: Progress, plan: StreamsPlan) {
     this.servers = servers;
     this.progress = progress;
-    this.names = Array.from({ length: size.streams }, (_, at) => `stream-${at}`);
-    this.idleSeconds = size.idleSeconds;
+    this.names = Array.from({ length: plan.streams }, (_, at) => `stream-${at}`);
+    this.plan = plan;
   }
 
   async run(client: StreamClient, metadata: Server): Promise<StreamsReport> {
@@ -72,6 +82,7 @@ export class StreamsRun {
     const first = await servers.startProxy(proxySettings);
     const firstWriteSeconds = await this.writeAll(client, "first write");
     const idle = await this.idle(first, metadata, [lost, survivor, other]);
+    const peakMiB = memoryOf(first.pid)?.residentMaxMiB ?? Number.NaN;
     const clientCpuMsPerAppend = await appendCost(client);
     const stopSeconds = await timed(async () => {
       const code = await first.stop();
@@ -92,6 +103,7 @@ export class StreamsRun {
       streams,
       ...seconds,
       idle,
+      peakMiB,
       degradedIdle,
       clientCpuMsPerAppend,
       noticeSeconds,
@@ -133,14 +145,15 @@ export class StreamsRun {
   }
 
   private async idle(proxy: Server, metadata: Server, bookies: readonly Server[]): Promise<IdleUsage> {
+    const { idleSeconds, settleSeconds } = this.plan;
     const measure = async ({ pid }: Server): Promise<Usage> => {
       const before = cpuSecondsOf(pid) ?? Number.NaN;
-      await pause(this.idleSeconds * 1_000);
+      await pause(idleSeconds * 1_000);
       const used = (cpuSecondsOf(pid) ?? Number.NaN) - before;
       const residentMiB = memoryOf(pid)?.residentMiB ?? Number.NaN;
-      return { residentMiB, cpuPercent: round((100 * used) / this.idleSeconds) };
+      return { residentMiB, cpuPercent: round((100 * used) / idleSeconds) };
     };
-    await this.sleep("settling", this.idleSeconds);
+    await this.sleep("settling", settleSeconds);
     const [ofProxy, ofMetadata, ofBookies] = await Promise.all([
       measure(proxy),
       measure(metadata),
