@@ -3,11 +3,13 @@ import * as fs from "node:fs";
 import { metricSections } from "../dist/prod/metrics/metric-table.js";
 
 const file = new URL("../docs/METRICS.md", import.meta.url);
-const header = "| metric | type | labels | meaning |\n|---|---|---|---|\n";
+const header = "| metric | meaning |\n|---|---|\n";
 
 function rowOf([name, type, labels, meaning]) {
-  const listed = labels.map((label) => ` \`${label}\``).join(",");
-  return `| \`${name}\` | ${type} |${listed} | ${meaning} |\n`;
+  const implied = name.endsWith("_total") ? "counter" : labels.includes("le") ? "histogram" : "gauge";
+  if (type !== implied) throw new Error(`${name} is a ${type}, but the manual's rule makes it a ${implied}`);
+  const listed = labels.length === 0 ? "" : `{${labels.join(",")}}`;
+  return `| \`${name}${listed}\` | ${meaning} |\n`;
 }
 
 const before = fs.readFileSync(file, "utf8");

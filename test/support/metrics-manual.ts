@@ -30,13 +30,13 @@ export function metricsOfManual(server: ServerKind = "log"): DescribedMetric[] {
     .split(/^## /m)
     .filter((section) => sections[server].includes(section.slice(0, section.indexOf("\n"))))
     .join("\n");
-  const rows = [...manual.matchAll(/^\| `(\w+)` \| (\w+) \|([^|]*)\|/gm)];
+  const rows = [...manual.matchAll(/^\| `((?:quorumlog|process)_\w+)(?:\{([\w,]+)\})?` \|/gm)];
   return sorted(
-    rows.map(([, name = "", type = "", labels = ""]) => ({
-      name,
-      type,
-      labels: [...labels.matchAll(/`(\w+)`/g)].map(([, label = ""]) => label),
-    })),
+    rows.map(([, name = "", listed]) => {
+      const labels = listed?.split(",") ?? [];
+      const type = name.endsWith("_total") ? "counter" : labels.includes("le") ? "histogram" : "gauge";
+      return { name, type, labels };
+    }),
   );
 }
 
