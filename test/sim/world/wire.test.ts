@@ -96,6 +96,11 @@ function simulate(seed: number, actions: readonly string[]) {
   connection.resume();
   connection.end();
   echo.run(20 * second);
+  if (closes[0] !== "closed" && actions.includes("cut")) {
+    // As in TCP, a reset is lost in a partition. The server learns of it only when it sends.
+    for (const accepted of echo.accepted) accepted.connection.send(frameOf(0));
+    echo.run(20 * second);
+  }
   return { answers, closes, sent, held: echo.held, hash: echo.world.hash.digest() };
 }
 
@@ -121,7 +126,11 @@ describe("simulated foreign protocols", () => {
       // Resets are rare, so only a long exchange is sure to have one.
       {
         numRuns: 100,
-        examples: [[1, Array.from({ length: 6_000 }, (_, n) => (n % 2 === 0 ? "send" : "pass"))]],
+        examples: [
+          [1, Array.from({ length: 6_000 }, (_, n) => (n % 2 === 0 ? "send" : "pass"))],
+          // A reset during a partition.
+          [956_255_781, ["cut", "send"]],
+        ],
       },
     );
     expect(whole).to.be.greaterThan(50);
