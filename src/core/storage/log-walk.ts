@@ -13,7 +13,7 @@ import { alignUp, batchHeaderBytes, type FilePosition, positionOf } from "./form
 import type { Truncation } from "./format/meta.ts";
 import type { LogFiles } from "./log-files.ts";
 import { type Anchor, continues, follows, type Leftovers, Scanner, type WalkResult } from "./scanner.ts";
-import { endAfterTruncation, payloadEndOf } from "./truncate.ts";
+import { endAfterTruncation, headerAfterTruncation, payloadEndOf } from "./truncate.ts";
 
 /** Callbacks of a walk. Returning false ends the walk. */
 export interface LogVisitor {
@@ -173,7 +173,7 @@ export class LogWalk {
       }
       const badRecord: BadRecord = {
         filePosition,
-        header,
+        header: headerAfterTruncation(this.truncation, batch),
         offset: walked.offset,
         payloadEnd: stop,
         before: walked.end,

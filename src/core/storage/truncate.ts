@@ -97,12 +97,19 @@ export function* rewriteClippedHeader(
   truncation: Truncation,
   batch: LocatedBatch,
 ): Task<void> {
+  yield* writeHeader(files, segment, batch.filePosition, headerAfterTruncation(truncation, batch));
+}
+
+/**
+ * A batch's header as the last truncation leaves it. After a truncation inside a corrupt range, it may count
+ * more records than before, because the leader's are smaller.
+ */
+export function headerAfterTruncation(truncation: Truncation, batch: LocatedBatch): BatchHeader {
   const offset = endAfterTruncation(truncation, batch);
   const { filePosition } = truncation;
   const isThere = batch.filePosition.segment === filePosition.segment && offset === filePosition.offset;
   const ends = isThere && batch.header.generation < truncation.generation;
-  const header = ends ? clippedHeader(batch, offset, truncation.previous) : batch.header;
-  yield* writeHeader(files, segment, batch.filePosition, header);
+  return ends ? clippedHeader(batch, offset, truncation.previous) : batch.header;
 }
 
 /** The file offset at which a batch's records end, taking the last truncation into account. */

@@ -172,6 +172,19 @@ describe("a log that is truncated within a corrupt range", () => {
     expectLog(log, { kept, others: [], fresh });
   });
 
+  it("accepts more records than a batch had, after a crash before its header was rewritten", () => {
+    // The batch had two records. Three small ones of the leader take the place of the first.
+    const sample = { from: 4_800, bytes: 897, lengths: [0, 0, 0], fresh: [100], pieces: true, reopen: false };
+    for (let crashAfter = 0; crashAfter < 20; crashAfter++)
+      for (const kept of [0, 28_646_150]) {
+        const crashing = { ...sample, crashAfter, kept };
+        const wanted = wantedOf(4, 3, crashing);
+        const log = cut(reopened(harmed(crashing)), wanted, crashing);
+        mend(log, wanted.others, true);
+        expectLog(log, wanted);
+      }
+  });
+
   it("accepts the leader's records there, of any size, even after a crash at any time @slow", () => {
     let through = 0;
     let larger = 0;
