@@ -54,6 +54,8 @@ export class LastResort implements Checker {
   private readonly intakes: WriteModes;
   private readonly troubles: ActiveFaults;
   private readonly preVotes = new Map<Member, PreVote>();
+  /** The pre-vote that led to each member's last campaign. */
+  private readonly campaigns = new Map<Member, PreVote | undefined>();
   /** How many consecutive times each member was vetoed. */
   private readonly vetoCounts = new Map<Member, number>();
   private readonly downSince = new Map<NodeId | "", Micros>();
@@ -95,6 +97,7 @@ export class LastResort implements Checker {
 
   private forget(member: Member): void {
     this.preVotes.delete(member);
+    this.campaigns.delete(member);
     this.vetoCounts.delete(member);
   }
 
@@ -104,7 +107,16 @@ export class LastResort implements Checker {
     if (event.reason === "yields") this.vetoCounts.set(member, (this.vetoCounts.get(member) ?? 0) + 1);
     if (event.role === "pre-candidate") this.onPreVote(member, at);
     else if (event.role === "follower") this.preVotes.delete(member);
-    else if (event.role === "leader") this.check(member, at);
+    else if (event.role === "candidate") this.onCampaign(member, event);
+    else this.check(member, at);
+  }
+
+  /** A late vote resumes the last campaign, so a pre-vote that began since then decides nothing. */
+  private onCampaign(member: Member, { reason }: RoleEvent): void {
+    const preVote = (reason === "late-vote" ? this.campaigns : this.preVotes).get(member);
+    this.campaigns.set(member, preVote);
+    if (preVote === undefined) this.preVotes.delete(member);
+    else this.preVotes.set(member, preVote);
   }
 
   private onPreVote(member: Member, at: Micros): void {

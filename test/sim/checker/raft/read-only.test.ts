@@ -207,6 +207,16 @@ describe("last-resort", () => {
     expect(patient.leads(1, 2, [1, 2]).verdict).to.equal("none");
   });
 
+  it("judges one that wins by a late vote by the pre-vote of that campaign", () => {
+    const winsLate = (trace: Timed): Timed => {
+      trace.idle(0.4).lawfulVote(1, 2, 1).become(1, 2, "candidate").idle(0.4).become(1, 2, "pre-candidate");
+      const resumed = { ...at(1), term: 2, leader: "", lastIndex: 0, reason: "late-vote" } as const;
+      return trace.emit({ kind: "role", role: "candidate", ...resumed }).leads(1, 2, [2]);
+    };
+    expect(winsLate(asks((trace) => trace.emit(intake(2, "read-only")))).verdict).to.equal("none");
+    expect(winsLate(asks()).violation?.message).to.contain("n2 is writable");
+  });
+
   it("fails on one that leads although a writable voter's log is as up to date", () => {
     for (const seconds of [0, 0.4]) {
       const led = asks().idle(seconds).leads(1, 2, [1, 2]);
