@@ -62,11 +62,13 @@ export class IndexModel {
   private *compareAll(): Task<boolean> {
     const model = this.context.state();
     const { expiries } = model;
+    // A topic may be deleted, and created again, before or while its queue is read.
+    const isDeleted = (queue: Queue): boolean => ![...model.queues.values()].includes(queue);
     for (const queue of [...model.queues.values()]) {
+      if (isDeleted(queue)) return false;
       const problem = yield* this.compare(queue);
       if (this.context.state() !== model || model.expiries !== expiries) return false;
-      // Its topic may have been deleted, and created again.
-      if (problem !== undefined && ![...model.queues.values()].includes(queue)) return false;
+      if (problem !== undefined && isDeleted(queue)) return false;
       if (problem !== undefined)
         this.context.fail("broker-index", [aboutQueue(queue.topic, queue.id)], problem);
     }
