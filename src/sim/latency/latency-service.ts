@@ -1,6 +1,8 @@
+import { required } from "../../core/base/assert.ts";
 import { groupId } from "../../core/base/brand.ts";
 import { second } from "../../core/base/units.ts";
 import { defaultCapacity } from "../../core/broker/capacity.ts";
+import { defaultLimits } from "../../core/node/config.ts";
 import { defaultProxyClientLimits } from "../../core/stream/proxy-client.ts";
 import { defaultStreamConfig } from "../../core/stream/stream-ports.ts";
 import { BrokerGroups } from "../broker/brokers.ts";
@@ -12,6 +14,19 @@ import { useBrokers, useLog, useMetadataLedgersAndStreams } from "./clients.ts";
 import { LatencyMeter } from "./meter.ts";
 
 const group = groupId("log");
+
+/**
+ * Gives a role's nodes production's delay of the sync marker. The simulator's is shorter than an operation with
+ * two writes, whose second could then wait for the marker of its first in every execution.
+ */
+function withDefaultMarkDelay(role: Role): Role {
+  const { idleMarkDelay } = defaultLimits;
+  return {
+    ...role,
+    createNode: (spec, ports) =>
+      role.createNode({ ...spec, varyLimits: (limits) => ({ ...limits, idleMarkDelay }) }, ports),
+  };
+}
 
 /** The servers of all five services, without their own accidents, under clients that measure each call. */
 export const measuredServices: CreateService = (world) => {
@@ -38,8 +53,9 @@ export const measuredServices: CreateService = (world) => {
     diskLimitAt: undefined,
   });
   const log: Role = { createNode: (spec, ports) => coreNode(spec, ports), groups: [group] };
+  const metadata = withDefaultMarkDelay(required(streams.roles["metadata"], "streams have metadata servers"));
   return {
-    roles: { ...streams.roles, ...brokers.roles, log },
+    roles: { ...streams.roles, ...brokers.roles, log, metadata },
     restWithin: 60 * second,
     get acked() {
       return meter.acked;
