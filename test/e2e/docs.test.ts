@@ -48,7 +48,6 @@ const skipped: readonly { readonly command: RegExp; readonly reason: string }[] 
     command: /^npm run mutants( -- --shrink)?$/,
     reason: "running all mutants takes many minutes; the README test runs one",
   },
-  { command: /^npm run bench -- ledger --fill /, reason: "it writes 15 GiB to the disk" },
   { command: /^npm run mutants -- --only /, reason: "the README test runs it with another mutant" },
   {
     command: /^npm run mutants -- --dir my-mutants/,
@@ -85,7 +84,7 @@ const shorter: readonly (readonly [command: RegExp, more: string])[] = [
   [/^npm run bench -- znodes$/, " --count 1000 --alone"],
   [/^npm run bench -- ledger$/, `${oneTurn} --in-flight 1`],
   [/^npm run bench -- stream$/, `${oneTurn} --streams 1 --in-flight 1`],
-  [/^npm run bench -- sim( --memory.*)?$/, " --short"],
+  [/^npm run bench -- sim$/, " --short"],
   [/^npm run bench -- simulate /, " --rounds 1 --short"],
   [/^npm run soak -- fuzz( --short --json)?$/, " --short --inputs 200 --decoder peer-list"],
   [/^npm run soak -- crash-states$/, " --short --script 'a roll'"],
