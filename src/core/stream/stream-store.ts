@@ -428,9 +428,13 @@ export class StreamStore {
     operations: readonly MetadataOperation[],
   ): Task<void> {
     const store = this;
-    return withRetries(this.metadata, function* (isRetry) {
+    let mayHaveCommitted = false;
+    return withRetries(this.metadata, function* () {
       const version = yield* store.checkNotReplaced(stream, segments);
-      if (isRetry && version === nextVersion(segments.version) && (yield* store.holds(witness))) return;
+      if (mayHaveCommitted && version === nextVersion(segments.version) && (yield* store.holds(witness)))
+        return;
+      // If the version was already stale, the witness is another writer's: a repeated reservation equals the first.
+      mayHaveCommitted = version === segments.version;
       yield* store.multi(operations);
     });
   }

@@ -16,24 +16,13 @@ export function deletionRules(
   registry: LedgerRegistry,
   models: NamespaceModel,
 ): readonly MetadataRule[] {
-  /** As `client ledgerId`. */
-  const reservations = new Set<string>();
   return [
-    ...(["create", "set"] as const).map((type) =>
-      metadataRule(
-        type,
-        /\/allocation$/,
-        checker,
-        ({ data }, { name }) => void reservations.add(`${name} ${new TextDecoder().decode(data)}`),
-      ),
-    ),
-    metadataRule("remove", ledgerPaths, checker, ({ path }, { name, unreachable }) => {
+    metadataRule("remove", ledgerPaths, checker, ({ path }, { unreachable }) => {
       const ledgerId = cluster.ledgerAt(path);
       const metadata = registry.of(ledgerId);
-      if (metadata?.state !== "OPEN" || !metadata.customMetadata.has("stream") || unreachable.has(path))
-        return undefined;
+      if (metadata?.state !== "OPEN" || !metadata.customMetadata.has("stream")) return undefined;
       const owner = models.ownerOf(ledgerId);
-      if (owner === undefined && reservations.has(`${name} ${ledgerId}`)) return undefined;
+      if (owner === undefined ? models.wasReservedAgain(ledgerId) : unreachable.has(path)) return undefined;
       const expected = owner
         ? `a recovery of segment ${owner.segment.node.sequence} of stream ${owner.model.name}`
         : "a recovery or a new reservation";

@@ -28,6 +28,8 @@ export class NamespaceModel {
     bigint,
     { readonly model: StreamModel; readonly segment: ModelSegment }
   >();
+  /** The versions of the allocation znode that have named each ledger. */
+  private readonly reservations = new Map<bigint, Set<number>>();
   private readonly lengths = new Map<bigint, number>();
   private readonly proxies = new Map<string, string>();
   private readonly locks = new Map<string, Map<string, string>>();
@@ -54,7 +56,7 @@ export class NamespaceModel {
       const [, stream = "", kind, name] = streamNode.exec(path) ?? [];
       const model = this.streams.get(stream);
       if (kind === "lock" && name !== undefined) return this.lockChanged(stream, path);
-      if (kind === "allocation" && model?.isDeleted === true) return this.reservedLate(path);
+      if (kind === "allocation") return this.allocationChanged(model, path);
       if (kind === "ledgers" && name !== undefined && model !== undefined)
         return this.segmentChanged(model, name);
       const id = path.startsWith(`${root}/`)
@@ -73,6 +75,11 @@ export class NamespaceModel {
 
   ownerOf(ledgerId: bigint): { readonly model: StreamModel; readonly segment: ModelSegment } | undefined {
     return this.owners.get(ledgerId);
+  }
+
+  /** Whether a second reservation has been committed, after which the first writer cannot start a segment. */
+  wasReservedAgain(ledgerId: bigint): boolean {
+    return (this.reservations.get(ledgerId)?.size ?? 0) > 1;
   }
 
   /** The text of a znode below a stream's partition. */
@@ -152,10 +159,16 @@ export class NamespaceModel {
     this.onLocks(stream);
   }
 
-  /** A writer that was not stopped reserves a ledger while its stream is being deleted. */
-  private reservedLate(path: string): void {
-    const text = this.read(path) ?? "";
-    if (text !== "" && !this.ledgers.has(BigInt(text))) this.overlooked.add(BigInt(text));
+  private allocationChanged(model: StreamModel | undefined, path: string): void {
+    const seen = this.cluster.ensemble.view(path);
+    if (seen === undefined || dataOf(seen).length === 0) return;
+    const ledgerId = BigInt(decodeText(dataOf(seen)));
+    this.reservations.set(
+      ledgerId,
+      (this.reservations.get(ledgerId) ?? new Set<number>()).add(seen.znode.version),
+    );
+    // A writer that was not stopped reserves a ledger while its stream is being deleted.
+    if (model?.isDeleted === true && !this.ledgers.has(ledgerId)) this.overlooked.add(ledgerId);
   }
 
   private segmentChanged(model: StreamModel, name: string): void {

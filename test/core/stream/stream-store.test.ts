@@ -78,6 +78,18 @@ describe("streams in shared metadata", () => {
       expect(() => run(store.reserve("s", 7n, counters))).to.throw("bad-version");
     });
 
+    it("do not mistake the reservation that they were to repeat for the repetition", () => {
+      const store = new StreamStore(metadata, "/ns");
+      run(store.create("s"));
+      const stale = run(store.read("s"));
+      run(store.reserve("s", 7n, stale));
+      lose("request", store.sync());
+      expect(() => run(store.reserve("s", 7n, stale))).to.throw("bad-version");
+      const current = run(store.read("s"));
+      lose("response", store.sync());
+      expect(run(store.reserve("s", 7n, current)).version).to.equal(current.segments.version + 1);
+    });
+
     it("are not deleted again if they were created again", () => {
       const store = new StreamStore(metadata, "/ns");
       run(store.create("s"));
