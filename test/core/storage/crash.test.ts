@@ -185,6 +185,29 @@ describe("a crash", () => {
     expect(again.readAll().map(recordOf)).to.deep.equal(all.slice(0, 4).map(recordOf));
   });
 
+  it("keeps a segment header whose sync failed, after a truncation to the start of that segment", () => {
+    const segment = "g0/segment-0000000001";
+    const all = makeEntries(emptyLogEnd, 1, [1_900, 1_900]);
+    const log = new TestLog(new MemoryDisk());
+    log.store.append(all);
+    log.disk.run();
+    const torn = log.disk.crashed(() => 0);
+    torn.flip(segment, 5);
+    torn.flip(segment, 5_000);
+    const truncated = new TestLog(torn);
+    const lost = all.slice(truncated.recovered.end.index + 1);
+    expect(truncated.store.writer.filePosition).to.deep.equal({ segment: 1, offset: 4_096 });
+    torn.fault = ({ kind, path }) =>
+      kind === "sync" && path === segment ? new DiskFault("io", "a bad sector") : undefined;
+    truncated.store.append(lost);
+    torn.run();
+    expect(truncated.failures).to.have.lengthOf(1);
+    const { disk, recovered } = new TestLog(torn.killed());
+    expect(recovered.end.index).to.equal(1);
+    const durable = disk.crashed(() => 0).content(segment);
+    expect(disk.content(segment).findIndex((byte, at) => byte !== durable[at])).to.equal(-1);
+  });
+
   const scripts: { readonly name: string; readonly steps: readonly LogStep[] }[] = [
     {
       name: "one append, another of a new term, a vote",

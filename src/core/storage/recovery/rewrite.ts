@@ -32,7 +32,8 @@ export function* rewriteUnproven(
   const segment = files.get(number);
   const stop = Math.min(scan.truncation?.filePosition.offset ?? scan.filePosition.offset, segment.size);
   const proven = toFilePosition(scan.proven);
-  const from = proven.segment === number ? proven.offset : 0;
+  // A segment's header is written with its first batch, so a truncation before that batch proves nothing about it.
+  const from = proven.segment === number && proven.offset > segmentHeaderBytes ? proven.offset : 0;
   yield* rewriteRange(segment, { from, to: stop }, chunkBytes);
   const { batchBeforeTruncation } = scan;
   if (batchBeforeTruncation?.filePosition.segment === number)
