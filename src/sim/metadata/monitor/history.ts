@@ -43,8 +43,11 @@ export class MetadataHistory {
   readonly appliedAt: Map<number, Micros> = new Map();
   private readonly steps = new Map<number, Step>();
   private readonly proposals = new Map<string, ModelCommand>();
-  /** By server process: the numbers of its proposals that are neither committed nor reported as failed, oldest first. */
-  private readonly unsettled = new Map<number, Set<number>>();
+  /** By server process and number: its proposals that are neither committed nor reported as failed, oldest first. */
+  private readonly unsettled = new Map<
+    number,
+    Map<number, { stillLeads(): boolean; isOvertaken: boolean }>
+  >();
   private readonly snapshots: SnapshotChecker;
   private readonly fail: Fail;
   private readonly now: () => Micros;
@@ -55,13 +58,14 @@ export class MetadataHistory {
     this.snapshots = new SnapshotChecker(fail, draw);
   }
 
-  /** A server has proposed this entry on behalf of a client. */
-  proposed(entry: MetadataEntry, command: ModelCommand): void {
+  /**
+   * A server has proposed this entry on behalf of a client.
+   * @param stillLeads whether it was the leader then, and has not stepped down since.
+   */
+  proposed(entry: MetadataEntry, command: ModelCommand, stillLeads: () => boolean): void {
     this.proposals.set(tagOf(entry), command);
-    this.unsettled.set(
-      entry.origin,
-      (this.unsettled.get(entry.origin) ?? new Set<number>()).add(entry.number),
-    );
+    if (!this.unsettled.has(entry.origin)) this.unsettled.set(entry.origin, new Map());
+    this.unsettled.get(entry.origin)?.set(entry.number, { stillLeads, isOvertaken: false });
   }
 
   /** The log has notified the server that this entry may never be committed. */
@@ -102,12 +106,26 @@ export class MetadataHistory {
     return command ?? { kind: "foreign" };
   }
 
+  /** A leader's entry can reach its successor before it learns that it is deposed, and its earlier ones are lost. */
   private checkOrder(index: number, { origin, number }: MetadataEntry): void {
     const unsettled = this.unsettled.get(origin);
+    if (unsettled?.get(number)?.isOvertaken === true)
+      this.fail(
+        "metadata-state",
+        [],
+        `entry ${index} has not failed, but follows a later entry of its server`,
+      );
     unsettled?.delete(number);
-    const [oldest = number] = unsettled ?? [];
-    if (oldest < number)
-      this.fail("metadata-state", [], `entry ${index} overtakes an entry of its server that has not failed`);
+    for (const [earlier, proposal] of unsettled ?? []) {
+      if (earlier > number) return;
+      if (!proposal.stillLeads())
+        this.fail(
+          "metadata-state",
+          [],
+          `entry ${index} overtakes an entry of its server that has not failed`,
+        );
+      proposal.isOvertaken = true;
+    }
   }
 
   private trackSessions({ command, connected, after, ended }: Step): void {

@@ -284,7 +284,7 @@ export class ServerMonitor implements ServerView {
         log.propose(body);
       },
       append: (body, failed) => {
-        const lost = this.proposed(decodeEntry(body));
+        const lost = this.proposed(decodeEntry(body), log);
         log.append(body, () => {
           lost();
           failed();
@@ -328,7 +328,7 @@ export class ServerMonitor implements ServerView {
   }
 
   /** @returns what to do if the entry is lost. */
-  private proposed(entry: MetadataEntry | undefined): () => void {
+  private proposed(entry: MetadataEntry | undefined, log: MetadataLog): () => void {
     const connection = this.current;
     if (entry === undefined || entry.kind === "alive" || connection === undefined) return () => undefined;
     const command = entry.kind === "connect" ? this.connectCommand(entry, connection) : connection.proposal;
@@ -341,7 +341,8 @@ export class ServerMonitor implements ServerView {
       );
       return () => undefined;
     }
-    this.history.proposed(entry, command);
+    const { leads, term } = log;
+    this.history.proposed(entry, command, () => leads && log.leads && log.term === term);
     this.requesters.set(command, connection);
     return () => {
       this.history.failed(entry);
