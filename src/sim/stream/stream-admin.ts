@@ -111,7 +111,9 @@ export class StreamAdmin {
       store.create(name, `${run.world.now()}`),
     );
     if (!isRetry) this.expect(name, "the result of its creation", result, true);
-    this.expect(name, "its first transaction id", run.models.textAt(name, "maxtxid"), "0");
+    // A writer of its predecessor may have taken it over before the response arrived. The model checks its updates.
+    if (model.lastCompleted === 0)
+      this.expect(name, "its first transaction id", run.models.textAt(name, "maxtxid"), "0");
     run.created.add(model);
     if (this.process.draw(3) !== 0) return;
     const [again] = yield* this.retried(name, "creates the existing", () => store.create(name));
