@@ -41,6 +41,11 @@ export function segmentName({ sequence, completed }: Pick<Segment, "sequence" | 
   return `${prefix}_${String(sequence).padStart(digits, "0")}`;
 }
 
+/** The inverse of `segmentName`. @returns 0 for a name in another format. */
+export function sequenceOfName(name: string): number {
+  return Number(/^[a-z]+_(\d+)$/.exec(name)?.[1] ?? 0);
+}
+
 export function isSegmentName(name: string): boolean {
   return /^(inprogress|logrecs)_/.test(name);
 }

@@ -21,7 +21,7 @@ const removalRoundsMax = 10;
  * that is earlier.
  */
 export function* truncateStream({ store }: StreamPorts, stream: string, before: Dlsn): Task<Dlsn> {
-  const { all } = yield* store.read(stream);
+  const { all, lastCompleted } = yield* store.read(stream);
   for (const segment of all) {
     const { sequence, completed, truncation } = segment;
     if (completed === undefined || truncation === "truncated" || sequence > before.segment) continue;
@@ -29,7 +29,6 @@ export function* truncateStream({ store }: StreamPorts, stream: string, before: 
     if (sequence < before.segment) yield* store.replace(stream, { ...segment, truncation: "truncated" });
     else yield* store.replace(stream, { ...segment, truncation: "partially", minActive: { entryId, slot } });
   }
-  const lastCompleted = all.findLast(({ completed }) => completed !== undefined)?.sequence ?? 0;
   return before.segment <= lastCompleted ? before : { segment: lastCompleted + 1, entryId: 0, slot: 0 };
 }
 

@@ -23,6 +23,7 @@ import {
   isSegmentName,
   type Segment,
   segmentName,
+  sequenceOfName,
 } from "./segment.ts";
 import { checkNewName, partition } from "./stream-name.ts";
 
@@ -63,6 +64,8 @@ interface ZnodeContent {
 export interface StreamSegments extends StreamCounters {
   /** In sequence order. */
   readonly all: readonly Segment[];
+  /** The sequence number of the newest completed segment, or 0. Retention may have deleted it during the read. */
+  readonly lastCompleted: number;
 }
 
 export interface DatedSegment {
@@ -308,6 +311,9 @@ export class StreamStore {
     const { version, createdIn } = segments.stat;
     return {
       all: all.filter((one, at) => all[at - 1]?.sequence !== one.sequence),
+      lastCompleted: [...names, ...all.map(segmentName)]
+        .filter(isCompletedName)
+        .reduce((last, name) => Math.max(last, sequenceOfName(name)), 0),
       segments: { last: Number(counterOf(stream, segments)), version, createdIn },
       txid: { last: counterOf(stream, txid), version: txid.stat.version },
     };

@@ -113,6 +113,26 @@ describe("removal from streams", function () {
     expect(kept.rig.run(lastRecordOf(kept.ports, all))?.dlsn).to.deep.equal(places[13]);
   });
 
+  it("reports a truncation as complete if its segments are deleted while it reads them", () => {
+    const kept = new Kept(forEver);
+    kept.write(6);
+    const { store } = kept.ports;
+    const [before, other] = [kept.places[1] as Dlsn, kept.rig.ports()];
+    const readSegment = store.segment.bind(store);
+    store.segment = function* (stream, name) {
+      store.segment = readSegment;
+      yield* wait<void>((done) => kept.writer.close(done));
+      const writer = yield* wait<StreamWriter>((done) => StreamWriter.open(other, "s", smallSegments, done));
+      yield* wait<Dlsn>((done) => writer.append(new Uint8Array(1), undefined, done));
+      yield* wait<void>((done) => writer.close(done));
+      yield* truncateStream(other, "s", behindAll);
+      yield* removeExpired(other, "s", forEver);
+      return yield* readSegment(stream, name);
+    };
+    expect(kept.rig.run(truncateStream(kept.ports, "s", before))).to.deep.equal(before);
+    expect(kept.segments()).to.deep.equal([3]);
+  });
+
   it("removes truncated segments with their ledgers when the next one begins", () => {
     const kept = new Kept({ span: undefined, truncatedOnly: true });
     kept.write(14);
