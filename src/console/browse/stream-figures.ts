@@ -3,7 +3,7 @@ import { digestOf } from "../../core/ledger/protocol/digest.ts";
 import { decodeEntry } from "../../core/ledger/protocol/entry.ts";
 import { findForRepair } from "../../core/ledger/repair/unreadable.ts";
 import { decodeRecords } from "../../core/stream/record.ts";
-import { isSegmentName, type Segment } from "../../core/stream/segment.ts";
+import { isSegmentName, type Segment, sequenceOfName } from "../../core/stream/segment.ts";
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import type { MetadataSession } from "../../inspect/collect/metadata-session.ts";
 import { openStore } from "../../inspect/collect/placements.ts";
@@ -29,7 +29,6 @@ const rateWindowMs = 60_000;
 const rateDistances = [1_024, 64, 4];
 
 export const figureNames: readonly string[] = ["Records", "Size", "Rate", "Last record"];
-export const sequenceOf = (znode: string): number => Number(znode.split("_").at(-1));
 
 /** By default, a transaction id is the time of the append. Those from 2001 to 2096 are taken to be times. */
 export const timeOfTxid = (txid: bigint): number | undefined =>
@@ -53,7 +52,7 @@ export class StreamFigures {
   /** The znodes of a stream's segments, newest first. */
   async segmentNames(stream: string): Promise<readonly string[]> {
     const names = (await this.session.children(`${this.store.pathOf(stream)}/ledgers`)) ?? [];
-    return names.filter(isSegmentName).sort((a, b) => sequenceOf(b) - sequenceOf(a));
+    return names.filter(isSegmentName).sort((a, b) => sequenceOfName(b) - sequenceOfName(a));
   }
 
   segment(stream: string, znode: string): Promise<Segment | undefined> {

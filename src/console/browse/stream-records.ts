@@ -1,4 +1,5 @@
 import { compareDlsn, type Dlsn } from "../../core/stream/dlsn.ts";
+import { sequenceOfName } from "../../core/stream/segment.ts";
 import type { Cell } from "../../page/console/api.ts";
 import { formatDlsn, parseDlsn } from "../../prod/index.ts";
 import type { StreamClient } from "../../prod/stream/stream-client.ts";
@@ -8,7 +9,7 @@ import { timeCell } from "./cells.ts";
 import { type Followed, recentRows } from "./live-tail.ts";
 import { linkTo, numberIn, type Visit } from "./pages.ts";
 import { isForward, type Listed, rowOf } from "./records.ts";
-import { type StreamFigures, sequenceOf, timeOfTxid } from "./stream-figures.ts";
+import { type StreamFigures, timeOfTxid } from "./stream-figures.ts";
 
 export const recordHead: readonly string[] = ["Position", "Time or txid", "Size", "Data"];
 /** The memory that a decoded record takes besides its data. */
@@ -50,7 +51,7 @@ export class StreamRecords {
     if (last === undefined) return;
     const start = until !== undefined && compareDlsn(until, last) < 0 ? until : last;
     for (const znode of await this.figures.segmentNames(this.name)) {
-      const sequence = sequenceOf(znode);
+      const sequence = sequenceOfName(znode);
       if (sequence > start.segment) continue;
       const segment = await this.figures.segment(this.name, znode);
       if (segment?.truncation === "truncated") return;

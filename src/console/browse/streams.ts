@@ -1,4 +1,5 @@
 import { compareDlsn } from "../../core/stream/dlsn.ts";
+import { sequenceOfName } from "../../core/stream/segment.ts";
 import { partition } from "../../core/stream/stream-name.ts";
 import type { Namespace } from "../../inspect/snapshot.ts";
 import type { Cell, Page, RichCell, Table, TailEvent } from "../../page/console/api.ts";
@@ -19,7 +20,7 @@ import {
   type Visit,
 } from "./pages.ts";
 import { recordsTable, searchField, startField } from "./records.ts";
-import { figureNames, StreamFigures, sequenceOf, timeOfTxid } from "./stream-figures.ts";
+import { figureNames, StreamFigures, timeOfTxid } from "./stream-figures.ts";
 import { recordHead, StreamRecords } from "./stream-records.ts";
 
 const namespaceOf = (visit: Visit) =>
@@ -176,8 +177,8 @@ async function segmentsTable(
   };
   const first = (znode: string): Cell =>
     named(
-      `${sequenceOf(znode)}`,
-      linkTo(visit, "stream", { name, show: "records", from: `${sequenceOf(znode)}:0:0` }),
+      `${sequenceOfName(znode)}`,
+      linkTo(visit, "stream", { name, show: "records", from: `${sequenceOfName(znode)}:0:0` }),
     );
   const rows = await Promise.all(items.map((znode) => rowOr(first(znode), describe(znode))));
   const empty = "Nothing has been written yet.";

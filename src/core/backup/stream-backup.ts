@@ -2,7 +2,7 @@ import { LogError } from "../base/errors.ts";
 import type { Task } from "../base/task.ts";
 import { isMetadataFault } from "../io/metadata.ts";
 import { StreamFault } from "../stream/fault.ts";
-import { encodeSegment, type Segment, segmentName } from "../stream/segment.ts";
+import { encodeSegment, refuseLegacyNames, type Segment, segmentName } from "../stream/segment.ts";
 import type { StreamStore } from "../stream/stream-store.ts";
 import type { StreamItem } from "./cluster.ts";
 import type { CopiedLedger, LedgerBackup } from "./ledger-backup.ts";
@@ -49,7 +49,7 @@ function* copyOnce(store: StreamStore, name: string, backup: LedgerBackup): Task
   const segments: Segment[] = [];
   for (const segment of found.all.toReversed()) {
     const copied = segment.truncation === "truncated" ? undefined : yield* backup.copy(segment.ledgerId);
-    const kept = copied === undefined ? yield* withoutLedger(store, name, segment) : segment;
+    const kept = copied === undefined ? yield* withoutLedger(store, name, segment, found.names) : segment;
     if (kept === undefined) return undefined;
     if (copied !== undefined) ledgers.push(copied);
     segments.push(kept);
@@ -69,8 +69,14 @@ function* copyOnce(store: StreamStore, name: string, backup: LedgerBackup): Task
  * What the backup records of a segment whose ledger it lacks.
  * @returns undefined if the list of segments is outdated. @throws StreamFault damaged if records are lost.
  */
-function* withoutLedger(store: StreamStore, name: string, segment: Segment): Task<Segment | undefined> {
+function* withoutLedger(
+  store: StreamStore,
+  name: string,
+  segment: Segment,
+  names: readonly string[],
+): Task<Segment | undefined> {
   if (segment.truncation === "truncated") return segment;
+  refuseLegacyNames(name, names);
   yield* store.sync();
   const current = yield* store.segment(name, segmentName(segment));
   const isListed = current?.ledgerId === segment.ledgerId;

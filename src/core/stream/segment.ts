@@ -1,5 +1,6 @@
 import { LogError } from "../base/errors.ts";
 import type { Dlsn } from "./dlsn.ts";
+import { StreamFault } from "./fault.ts";
 
 /** One log segment of a stream: a ledger that holds a range of its records. */
 export interface Segment {
@@ -35,15 +36,35 @@ const truncations: readonly Truncation[] = ["active", "partially", "truncated"];
 const version = 5;
 const versionMin = 2;
 const digits = 18;
+const standardName = new RegExp(`^[a-z]+_\\d{${digits}}$`);
 
 export function segmentName({ sequence, completed }: Pick<Segment, "sequence" | "completed">): string {
   const prefix = completed === undefined ? "inprogress" : "logrecs";
   return `${prefix}_${String(sequence).padStart(digits, "0")}`;
 }
 
-/** The inverse of `segmentName`. @returns 0 for a name in another format. */
+/** The inverse of `segmentName`. */
 export function sequenceOfName(name: string): number {
-  return Number(/^[a-z]+_(\d+)$/.exec(name)?.[1] ?? 0);
+  return Number(name.split("_").at(-1));
+}
+
+/** Whether DistributedLog has named a segment after its transaction ids. */
+export function isLegacyName(name: string): boolean {
+  return !standardName.test(name);
+}
+
+/**
+ * A segment is changed through the name that its sequence number gives. Under another name, it would seem to have been
+ * deleted, and the names would not sort in sequence order.
+ * @throws StreamFault bad-arguments if one of the names is a legacy name.
+ */
+export function refuseLegacyNames(stream: string, names: readonly string[]): void {
+  const legacy = names.find(isLegacyName);
+  if (legacy === undefined) return;
+  throw new StreamFault(
+    "bad-arguments",
+    `segment ${legacy} of stream ${stream} was written with logSegmentNameVersion=0, which is supported only for reading`,
+  );
 }
 
 export function isSegmentName(name: string): boolean {

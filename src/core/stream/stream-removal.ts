@@ -6,7 +6,7 @@ import { LedgerFault } from "../ledger/fault.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
 import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
-import type { Segment } from "./segment.ts";
+import { isCompletedName, isLegacyName, refuseLegacyNames, type Segment, sequenceOfName } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
 import { openLedger, type Retention, type StreamPorts } from "./stream-ports.ts";
 import type { DatedSegment } from "./stream-store.ts";
@@ -21,7 +21,8 @@ const removalRoundsMax = 10;
  * that is earlier.
  */
 export function* truncateStream({ store }: StreamPorts, stream: string, before: Dlsn): Task<Dlsn> {
-  const { all, lastCompleted } = yield* store.read(stream);
+  const { all, names } = yield* store.read(stream);
+  refuseLegacyNames(stream, names);
   for (const segment of all) {
     const { sequence, completed, truncation } = segment;
     if (completed === undefined || truncation === "truncated" || sequence > before.segment) continue;
@@ -29,6 +30,11 @@ export function* truncateStream({ store }: StreamPorts, stream: string, before: 
     if (sequence < before.segment) yield* store.replace(stream, { ...segment, truncation: "truncated" });
     else yield* store.replace(stream, { ...segment, truncation: "partially", minActive: { entryId, slot } });
   }
+  // Retention may have deleted the listed segments before they were read.
+  const lastCompleted = Math.max(
+    all.findLast(({ completed }) => completed !== undefined)?.sequence ?? 0,
+    sequenceOfName(names.filter(isCompletedName).sort().at(-1) ?? "0"),
+  );
   return before.segment <= lastCompleted ? before : { segment: lastCompleted + 1, entryId: 0, slot: 0 };
 }
 
@@ -61,7 +67,8 @@ function* forgetSegment({ store, events }: StreamPorts, stream: string, segment:
 export function* deleteStream(ports: StreamPorts, stream: string): Task<void> {
   for (let round = 0; round < removalRoundsMax; round++) {
     const found = yield* ports.store.read(stream);
-    const { all } = found;
+    const { all, names } = found;
+    refuseLegacyNames(stream, names);
     try {
       if (all.length === 0) yield* removeOrphanedLedger(ports, stream, found);
     } catch (fault) {
@@ -114,6 +121,7 @@ export function* removeExpired(
     // A writer has just started a segment, so this time is recent.
     metadata: sweptAt ?? (yield* store.changedAtMs(stream)) * millisecond,
   };
+  const legacyNames = names.filter(isLegacyName);
   let failure: Fault | undefined;
   const pending: Segment[] = [];
   for (const name of sweptAt === undefined ? names.slice(0, -1) : names) {
@@ -127,6 +135,7 @@ export function* removeExpired(
       if (age < 0) continue;
       break;
     }
+    refuseLegacyNames(stream, legacyNames);
     for (const segment of pending.splice(0)) {
       const isNewest = segment === next && name === names.at(-1);
       yield* markTruncated(ports, stream, segment);

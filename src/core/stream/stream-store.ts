@@ -23,7 +23,6 @@ import {
   isSegmentName,
   type Segment,
   segmentName,
-  sequenceOfName,
 } from "./segment.ts";
 import { checkNewName, partition } from "./stream-name.ts";
 
@@ -64,8 +63,8 @@ interface ZnodeContent {
 export interface StreamSegments extends StreamCounters {
   /** In sequence order. */
   readonly all: readonly Segment[];
-  /** The sequence number of the newest completed segment, or 0. Retention may have deleted it during the read. */
-  readonly lastCompleted: number;
+  /** The znodes that were listed. Some may have been completed or deleted before they were read. */
+  readonly names: readonly string[];
 }
 
 export interface DatedSegment {
@@ -311,9 +310,7 @@ export class StreamStore {
     const { version, createdIn } = segments.stat;
     return {
       all: all.filter((one, at) => all[at - 1]?.sequence !== one.sequence),
-      lastCompleted: [...names, ...all.map(segmentName)]
-        .filter(isCompletedName)
-        .reduce((last, name) => Math.max(last, sequenceOfName(name)), 0),
+      names: names.filter(isSegmentName),
       segments: { last: Number(counterOf(stream, segments)), version, createdIn },
       txid: { last: counterOf(stream, txid), version: txid.stat.version },
     };

@@ -7,7 +7,7 @@ import { isTrailer } from "./entry-trailer.ts";
 import { StreamFault } from "./fault.ts";
 import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
 import { decodeRecords, type StreamRecord } from "./record.ts";
-import type { Segment } from "./segment.ts";
+import { isCompletedName, refuseLegacyNames, type Segment } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
 import { openForTakeover, type StreamPorts } from "./stream-ports.ts";
 import { removeSegment } from "./stream-removal.ts";
@@ -74,6 +74,8 @@ function* lastRecordIn(reader: LedgerReader): Task<LastRecord | undefined> {
  * it left open, which contains every record that was acknowledged.
  */
 export function* takeOver(ports: StreamPorts, stream: string, found: StreamSegments): Task<StreamEnd> {
+  const inProgress = found.names.filter((name) => !isCompletedName(name));
+  refuseLegacyNames(stream, inProgress);
   const values = { lastSegment: found.segments.last };
   ports.events?.emit({
     action: "starts to take over",

@@ -133,6 +133,50 @@ describe("removal from streams", function () {
     expect(kept.segments()).to.deep.equal([3]);
   });
 
+  describe("with segments that DistributedLog named with logSegmentNameVersion=0", () => {
+    const padded = (value: number): string => String(value).padStart(18, "0");
+    const hourly: Retention = { span: 3_600 * second, truncatedOnly: false };
+
+    /** Three completed segments and one in progress, of which one is renamed. */
+    function renamed(from: string, to: string): Kept {
+      const kept = new Kept(forEver);
+      kept.write(14);
+      const { metadata, store } = kept.ports;
+      const pathOf = (name: string): string => `${store.pathOf("s")}/ledgers/${name}`;
+      const { data } = kept.rig.ask((done) => metadata.get(pathOf(from), done));
+      kept.rig.ask((done) => metadata.create(pathOf(to), data, "persistent", done));
+      kept.rig.ask((done) => metadata.remove(pathOf(from), -1, done));
+      return kept;
+    }
+
+    const removals = {
+      truncation: (kept: Kept) => truncateStream(kept.ports, "s", behindAll),
+      deletion: (kept: Kept) => deleteStream(kept.ports, "s"),
+      retention: (kept: Kept) => removeExpired(kept.ports, "s", hourly, kept.ports.clock.wall() + day),
+    };
+    for (const [name, removal] of Object.entries(removals))
+      it(`refuses ${name}, and keeps every record`, () => {
+        const kept = renamed(`logrecs_${padded(1)}`, `logrecs_${padded(100)}_${padded(103)}`);
+        expect(() => kept.rig.run(removal(kept))).to.throw(/logSegmentNameVersion=0/);
+        expect(kept.scan()).to.have.length(14);
+      });
+
+    it("appends after a completed one", () => {
+      const kept = renamed(`logrecs_${padded(1)}`, `logrecs_${padded(100)}_${padded(103)}`);
+      kept.open(forEver);
+      kept.write(1);
+      kept.rig.run(removeExpired(kept.ports, "s", forEver));
+      expect(kept.scan()).to.have.length(15);
+    });
+
+    it("refuses to take over one in progress, and does not fence its writer", () => {
+      const kept = renamed(`inprogress_${padded(4)}`, "inprogress_70");
+      expect(() => kept.open(forEver)).to.throw(/logSegmentNameVersion=0/);
+      kept.write(1);
+      expect(kept.scan()).to.have.length(15);
+    });
+  });
+
   it("removes truncated segments with their ledgers when the next one begins", () => {
     const kept = new Kept({ span: undefined, truncatedOnly: true });
     kept.write(14);
