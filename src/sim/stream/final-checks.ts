@@ -8,6 +8,8 @@ import { plans } from "./stream-settings.ts";
 import { StreamWriterClient } from "./stream-writers.ts";
 
 const retryAfter: Micros = 100 * millisecond;
+/** For a round of retention on slow links. Another attempt would start a segment, and so make another one due. */
+const retentionTimeout: Micros = 3 * second;
 const readTimeout: Micros = 8 * second;
 
 /** After the faults end, every stream must accept records, apply its retention, and be readable in full. */
@@ -76,7 +78,10 @@ export class FinalChecks {
         break;
       due.push(node.ledgerId);
     }
-    yield* this.process.sleep(3 * retryAfter);
-    return isWritten && !due.some((ledgerId) => run.models.ledgers.has(ledgerId));
+    const isDeleted = (): boolean => !due.some((ledgerId) => run.models.ledgers.has(ledgerId));
+    const deadline = clock.monotonic() + retentionTimeout;
+    do yield* this.process.sleep(3 * retryAfter);
+    while (isWritten && !isDeleted() && clock.monotonic() < deadline);
+    return isWritten && isDeleted();
   }
 }
