@@ -75,6 +75,8 @@ export type ClientEvent =
    * have happened.
    */
   | { readonly type: "cancel"; readonly now: Micros; readonly call: number }
+  /** The caller knows which node leads. */
+  | { readonly type: "leader-hint"; readonly now: Micros; readonly leader: NodeId }
   /** Answers a `flush` effect, at the end of a batch of calls and frames. */
   | { readonly type: "flush"; readonly now: Micros }
   | { readonly type: "tick"; readonly now: Micros }

@@ -99,6 +99,9 @@ export class ClientMachine {
       case "cancel":
         this.cancel(event.call, turn);
         return;
+      case "leader-hint":
+        this.router.learn({ leader: event.leader, leaderAddress: "" });
+        return;
       case "flush":
         this.flushing = false;
         this.pump(turn);

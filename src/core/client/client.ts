@@ -240,6 +240,11 @@ export class Client {
     };
   }
 
+  /** Sends the next calls for the leader to this node first. An unknown node is ignored. */
+  presumeLeader(leader: NodeId): void {
+    this.stepFromCaller({ type: "leader-hint", now: this.ports.clock.monotonic(), leader });
+  }
+
   /** The group's nodes, as configured or discovered. */
   get peers(): readonly ClientPeer[] {
     return this.machine.peers;

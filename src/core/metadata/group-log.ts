@@ -88,6 +88,9 @@ export class EnsembleLog implements MetadataLog {
   append(body: Uint8Array, failed: () => void): void {
     const isClientIdle = this.inClient === 0 && this.waiting.length === 0;
     if (isClientIdle && this.appendDirectly(body, failed)) return;
+    const leader = this.group()?.leader ?? "";
+    // An idle client misses elections, and would first wait for a member that may hang.
+    if (isClientIdle && leader !== "") this.client.presumeLeader(leader);
     const entry = { body, failed };
     if (this.waiting.length > 0 || !this.send(entry)) this.waiting.push(entry);
   }

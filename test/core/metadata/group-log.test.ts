@@ -24,23 +24,30 @@ describe("the log of a metadata server", () => {
         else done(this.refusal);
       },
     };
+    const dialled: string[] = [];
+    const network = world.networkPort(machine);
+    const connect = network.connect.bind(network);
+    network.connect = (address, ...rest) => {
+      dialled.push(address);
+      return connect(address, ...rest);
+    };
     const log = new EnsembleLog({
       self,
       group: () => group,
       client: clientConfig({
         group: groupId("g"),
-        peers: [{ node: self, address: "10.0.0.1:1" }],
+        peers: [0, 1, 2].map((n) => ({ node: nodeId(`n${n}`), address: `10.0.0.${n}:1` })),
         name: self,
       }),
       ports: {
         clock: world.clock(machine),
-        network: world.networkPort(machine),
+        network,
         random: world.randomPort(machine),
       },
       timeout: 1_000_000,
     });
     const append = (id: number) => log.append(Uint8Array.of(id), () => failed.push(id));
-    return { group, direct, failed, append };
+    return { world, group, direct, failed, dialled, append };
   }
 
   it("appends directly on the leader, and fails the entries that are in flight when it steps down", () => {
@@ -60,6 +67,15 @@ describe("the log of a metadata server", () => {
     append(2);
     expect([...direct.keys(), ...failed]).to.deep.equal([]);
   });
+
+  for (const leader of [1, 2])
+    it(`connects first to the leader that its node follows, n${leader}, because another member may hang`, () => {
+      const { world, group, dialled, append } = setUp();
+      group.leader = nodeId(`n${leader}`);
+      append(1);
+      world.scheduler.run(1_000);
+      expect(dialled[0]).to.equal(`10.0.0.${leader}:1`);
+    });
 
   it("does not overtake the entries that it sent as a follower", () => {
     const { group, direct, append } = setUp();
