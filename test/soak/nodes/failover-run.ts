@@ -10,6 +10,8 @@ const entryBytes = 128;
 const acknowledgedMsMax = 20_000;
 /** Between a healed cluster and the next fault. */
 const settleMs = 500;
+/** Three pauses within 10 s count as a starved CPU, for which the nodes extend their election timeouts. */
+const pauseWindowMs = 10_500;
 
 interface Options {
   readonly inFlight: number;
@@ -28,6 +30,7 @@ export class FailoverRun {
   readonly load: AckLoad;
   private readonly cluster: LogGroup;
   private readonly options: Options;
+  private readonly resumedAt: number[] = [];
 
   constructor(cluster: LogGroup, options: Options) {
     this.cluster = cluster;
@@ -66,11 +69,13 @@ export class FailoverRun {
   }
 
   async stopLeader(): Promise<Failover> {
+    await pause(Math.max(0, (this.resumedAt.at(-2) ?? 0) + pauseWindowMs - wallMs()));
     const leader = await this.cluster.leader();
     try {
       return await this.measure(leader, () => leader.signal("SIGSTOP"));
     } finally {
       leader.signal("SIGCONT");
+      this.resumedAt.push(wallMs());
       await this.healed();
     }
   }
