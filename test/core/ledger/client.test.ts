@@ -309,6 +309,20 @@ describe("ledgers with caller-assigned ids, and deferred sync", () => {
     expect(results).deep.equal(["not-enough-bookies"]);
   });
 
+  it("completes a close whose force fails after that of an overlapping close has succeeded", () => {
+    const cluster = new LedgerCluster(3);
+    const writer = cluster.create(cluster.client(), { deferredSync: true });
+    cluster.append(writer, "e0");
+    let forces = 0;
+    cluster.bookies[0].whim = ({ type }) => (type === "force" && ++forces === 2 ? "silence" : undefined);
+    const results = [];
+    for (const _ of [1, 2]) writer.close((error, lastEntryId) => results.push(error?.code ?? lastEntryId));
+    cluster.until(() => results.length === 2);
+    expect(forces).equal(2);
+    expect(results).deep.equal([0, 0]);
+    expect(cluster.stored(writer)).include({ state: "CLOSED", lastEntryId: 0 });
+  });
+
   it("deletes", () => {
     const cluster = new LedgerCluster(3);
     const client = cluster.client();

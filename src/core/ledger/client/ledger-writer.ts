@@ -299,8 +299,13 @@ export class LedgerWriter {
       this.drained.push(() => resume(undefined, undefined));
       this.context.clock.soon(() => this.notifyIfDrained());
     });
-    if (this.options.deferredSync && this.entries.fault === undefined)
-      yield* wait<number>((resume) => this.force(resume));
+    try {
+      if (this.options.deferredSync && this.entries.fault === undefined)
+        yield* wait<number>((resume) => this.force(resume));
+    } catch (error) {
+      // An overlapping call has forced the same entries, and stopped the writer.
+      if (asFault(error).code !== "ledger-closed") throw error;
+    }
     // Fail the entries after a gap in the caller's ids: they can never be read.
     this.entries.end(new LedgerFault("ledger-closed", `ledger ${this.ledgerId} is closed`));
     this.announcer.stop();
