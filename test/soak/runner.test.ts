@@ -122,7 +122,7 @@ describe("the soak runner @slow", () => {
     expect(stdout).to.match(/^Usage: .*\n\nShows what is planted\.\n\n +--short .*\n +--json .*\n$/);
   });
 
-  it("shows progress only on a terminal: position, rate and time remaining", async () => {
+  it("shows the progress of a short run only on a terminal: position, rate and time remaining", async () => {
     const works = injected(async ({ progress }) => {
       progress.begin("steps", 400);
       for (let step = 0; step <= 100; step += 100) {
@@ -136,6 +136,25 @@ describe("the soak runner @slow", () => {
     expect((await ran(works, [], { isTTY: true })).stderr).to.match(
       /steps: 100 of 400 \(25 %\), [\d,]+\/s, \d+ s left/,
     );
+  });
+
+  it("writes a line of progress per minute to a file", async () => {
+    const works = injected(async ({ progress }) => {
+      let now = performance.now();
+      performance.now = () => now;
+      try {
+        progress.begin("steps", 4);
+        for (const step of [1, 2, 3, 4]) {
+          now += 40_000;
+          progress.step(step);
+          await progress.yieldToEventLoop();
+        }
+      } finally {
+        delete performance.now;
+      }
+      return result;
+    });
+    expect((await ran(works, [])).stderr).to.match(/^steps: 2 of 4 .*\nsteps: 4 of 4 .*\n$/);
   });
 
   it("exits with 130 on Ctrl-C, and reports how far it got", async () => {

@@ -1,7 +1,8 @@
-const lineEveryMs = 250;
+const terminalEveryMs = 250;
+const logEveryMs = 60_000;
 const yieldEveryMs = 40;
 
-/** Where progress is shown: stderr, when it is a terminal. */
+/** Where progress is shown: stderr. */
 export interface ProgressOutput {
   readonly isTTY?: boolean | undefined;
   write(text: string): unknown;
@@ -12,7 +13,7 @@ export class Stopped extends Error {
   override readonly name = "Stopped";
 }
 
-/** Shows a soak test's progress, rate and remaining time on one line that is updated in place. */
+/** Shows a soak test's progress, rate and remaining time: in place on a terminal, and otherwise a line per minute. */
 export class Progress {
   stopped = false;
   private readonly output: ProgressOutput;
@@ -20,7 +21,7 @@ export class Progress {
   private total = 0;
   private done = 0;
   private started = performance.now();
-  private lineAt = 0;
+  private lineAt: number = performance.now();
   private yieldedAt: number = performance.now();
   private shown = false;
 
@@ -34,7 +35,7 @@ export class Progress {
     this.total = total;
     this.done = 0;
     this.started = performance.now();
-    this.lineAt = 0;
+    if (this.output.isTTY === true) this.lineAt = 0;
   }
 
   /** @returns whether it is time to call `yieldToEventLoop`. */
@@ -70,10 +71,11 @@ export class Progress {
 
   private show(): void {
     const now = performance.now();
-    if (this.output.isTTY !== true || now - this.lineAt < lineEveryMs) return;
+    const isTerminal = this.output.isTTY === true;
+    if (now - this.lineAt < (isTerminal ? terminalEveryMs : logEveryMs)) return;
     this.lineAt = now;
-    this.shown = true;
-    this.output.write(`\r\u001b[2K${this.text()}`);
+    this.shown = isTerminal;
+    this.output.write(isTerminal ? `\r\u001b[2K${this.text()}` : `${this.text()}\n`);
   }
 }
 
