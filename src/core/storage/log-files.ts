@@ -1,6 +1,6 @@
 import { assert } from "../base/assert.ts";
 import { emptyLogEnd, type LogEnd } from "../base/entry.ts";
-import { forEachConcurrently, type Task, wait } from "../base/task.ts";
+import { forEachConcurrently, runTask, type Task, wait } from "../base/task.ts";
 import type { Disk, DiskFile } from "../io/disk.ts";
 import { directorySeed } from "./format/batch.ts";
 import {
@@ -32,11 +32,16 @@ const overdueBytesMax = 8 * 1_024 * 1_024;
 const recycledSegmentsMin = 1;
 const recycledSegmentsFraction = 1 / 8;
 
-/**
- * Waits until the zeros at this offset may be written, or throws to cancel.
- * @returns the highest offset at which a write may start now.
- */
-type Pace = (offset: number) => Task<number>;
+/** Controls the creation of a segment while the log accepts appends. */
+interface Background {
+  /**
+   * Waits until the zeros at this offset may be written, or throws to cancel.
+   * @returns the highest offset at which a write may start now.
+   */
+  pace(offset: number): Task<number>;
+  /** Receives the error of each concurrent write at once. The creation fails only when all have ended. */
+  onWriteError(error: Error): void;
+}
 
 /** The position of the log's first record. */
 export interface LogStart {
@@ -158,16 +163,16 @@ export class LogFiles {
   /**
    * Creates a zero-filled segment, durably and under its final name. On an error, a partial file may remain
    * under the temporary name.
-   * @param pace omit it if there are no concurrent appends to delay.
+   * @param background omit it if there are no concurrent appends to delay.
    */
-  *create(number: number, pace?: Pace): Task<Segment> {
+  *create(number: number, background?: Background): Task<Segment> {
     const unfinished = this.unfinishedPath(number);
     const file = yield* wait<DiskFile>((done) => this.disk.open(unfinished, "new", done));
     try {
       // From now on this file proves that the previous segment existed, even if a power failure loses that
       // one.
       yield* this.syncDirectory();
-      yield* pace === undefined ? this.fillAtOnce(file) : this.fillGradually(file, pace);
+      yield* background === undefined ? this.fillAtOnce(file) : this.fillGradually(file, background);
       yield* wait<void>((done) => this.disk.rename(unfinished, this.path(number), done));
       yield* this.syncDirectory();
     } catch (error) {
@@ -192,9 +197,16 @@ export class LogFiles {
    * Syncs each chunk, so that no append waits behind a large sync. Overdue chunks share a sync, because one sync
    * of the log covers many times as much: with slow syncs or long turns, the zeros would never catch up.
    */
-  private *fillGradually(file: DiskFile, pace: Pace): Task<void> {
+  private *fillGradually(file: DiskFile, { pace, onWriteError }: Background): Task<void> {
     const { aheadBytes, segmentBytes } = this;
     const chunkEnd = (start: number): number => Math.min(segmentBytes, start + aheadBytes);
+    const zeroChunk = (start: number): Task<void> =>
+      wait<void>((done) =>
+        runTask(this.zero(file, start, chunkEnd(start)), (error) => {
+          if (error !== undefined) onWriteError(error);
+          done(error, undefined);
+        }),
+      );
     const chunksMax = Math.min(overdueChunksMax, Math.ceil(overdueBytesMax / aheadBytes));
     for (let at = 0; at < segmentBytes; ) {
       const allowed = Math.min(yield* pace(at), segmentBytes - 1);
@@ -202,7 +214,7 @@ export class LogFiles {
       if (count === 1) yield* this.zeroSynced(file, at, chunkEnd(at));
       else {
         const starts = Array.from({ length: count }, (_, chunk) => at + chunk * aheadBytes);
-        yield* forEachConcurrently(starts, count, (start) => this.zero(file, start, chunkEnd(start)));
+        yield* forEachConcurrently(starts, count, zeroChunk);
         yield* wait<void>((done) => file.sync(done));
       }
       at += count * aheadBytes;

@@ -105,27 +105,35 @@ export class SegmentPreallocator {
       if (isFull(error)) this.full = true;
       // There was space for this segment, but the active one may still be waiting to grow.
       else if (error === undefined) this.full = this.spaceWaiter !== undefined;
-      else if (!(error instanceof Abandoned) && !isStopping(error)) {
-        this.stopped = true;
-        this.failure = error;
-        this.events.failed(error, "write segment ahead");
-      }
+      else if (!(error instanceof Abandoned) && !isStopping(error)) this.fail(error);
       this.events.changed();
       this.serveWaiters();
       for (const done of this.idle.splice(0)) done(this.failure, undefined);
     });
   }
 
+  private fail(error: Error): void {
+    if (this.failure !== undefined) return;
+    this.stopped = true;
+    this.failure = error;
+    this.events.failed(error, "write segment ahead");
+  }
+
   private *create(number: number): Task<void> {
     if (!this.files.isValidSegmentNumber(number))
       throw new DiskFault("full", "the log has used up the numbers of its segments");
+    const pace = (offset: number): Task<number> => this.pace(offset);
+    const onWriteError = (error: Error): void => {
+      if (!isFull(error)) this.fail(error);
+    };
     try {
       const recycled = yield* this.files.recycle(number);
-      this.keep(recycled ?? (yield* this.files.create(number, (offset) => this.pace(offset))));
+      this.keep(recycled ?? (yield* this.files.create(number, { pace, onWriteError })));
     } catch (error) {
       // Remove the partial file to free its space. After an I/O failure, touch nothing and report it
       // immediately; the next start removes the file.
-      if (isFull(error) || error instanceof Abandoned) yield* this.removePartial(number);
+      if (this.failure === undefined && (isFull(error) || error instanceof Abandoned))
+        yield* this.removePartial(number);
       throw error;
     }
   }

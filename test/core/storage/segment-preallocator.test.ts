@@ -57,6 +57,25 @@ describe("the preallocated segment", () => {
     expect(log.readAll().map(recordOf)).to.deep.equal(all.map(recordOf));
   });
 
+  for (const codes of [["io"], ["io", "io"], ["full", "io"]])
+    it(`reports an I/O error of overdue chunks once, without waiting for the others: ${codes.join(", ")}`, () => {
+      const disk = new MemoryDisk();
+      const log = new TestLog(disk, { ...options, segmentBytes: 1 << 20, batchBytesMax: 65_536 });
+      disk.run();
+      const left = [...codes];
+      const isZeroing = ({ kind, path }) => kind === "write" && path === "g0/segment-0000000001.new";
+      disk.fault = (operation) =>
+        isZeroing(operation) && left.length > 0 ? new DiskFault(left.shift(), "injected") : undefined;
+      log.store.append(makeEntries(emptyLogEnd, 1, [60_000]));
+      while (left.length > 0) expect(disk.step()).to.equal(true);
+      expect(log.failures).to.have.lengthOf(1);
+      disk.done.length = 0;
+      disk.run();
+      expect(disk.done.filter(isZeroing), "writes that were still in flight").not.to.have.lengthOf(0);
+      expect(disk.done.map(({ kind }) => kind)).not.to.include("remove");
+      expect(log.failures).to.have.lengthOf(1);
+    });
+
   it("is completed before a write that needs it immediately, however far its zeroing had got", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk, options);
