@@ -1,5 +1,5 @@
 import { runTask, type Task } from "../../../core/base/task.ts";
-import { isIncomplete } from "../../../core/broker/index/message-index.ts";
+import { isIncomplete, MessageIndex, orElse } from "../../../core/broker/index/message-index.ts";
 import { aboutMessage, aboutQueue } from "../../../core/broker/objects.ts";
 import type { BrokerService } from "../../../core/broker/service.ts";
 import { aboutGroup } from "../describe.ts";
@@ -18,6 +18,8 @@ export class IndexModel {
   private readonly context: MonitorContext;
   private readonly service: () => BrokerService;
   private hadGap = false;
+  private probes = 0;
+  private isProbing = false;
   private audited: "no" | "running" | "yes" = "no";
 
   constructor(context: MonitorContext, service: () => BrokerService) {
@@ -27,13 +29,52 @@ export class IndexModel {
 
   /** Whether the index has lacked a part of the log since the process started. */
   get hasHadGap(): boolean {
-    this.tick();
+    this.hadGap ||= this.service().state.index.corruptRuns > 0 || this.hasGap;
     return this.hadGap;
   }
 
-  tick(): void {
+  private get hasGap(): boolean {
     const { index, expired, position } = this.service().state;
-    this.hadGap ||= index.corruptRuns > 0 || index.gaps({ from: expired, to: position }).length > 0;
+    return index.gaps({ from: expired, to: position }).length > 0;
+  }
+
+  /** Clients query only the leader, whose index is seldom incomplete. So any broker with a gap is queried here. */
+  tick(): void {
+    if (!this.hasHadGap || !this.hasGap || this.isProbing) return;
+    this.isProbing = true;
+    runTask(this.probe(), (error) => {
+      if (error !== undefined) throw error;
+      this.isProbing = false;
+    });
+  }
+
+  /** Searches one of the queues for its first message in the log. The search may fail, but not skip any. */
+  private *probe(): Task<void> {
+    const { context } = this;
+    const { state } = this.service();
+    const [model, start] = [context.state(), context.logStart()];
+    const queues = [...model.queues.values()];
+    const queue = queues[this.probes++ % queues.length];
+    const first = queue && retained(queue).find(({ message }) => message.commitLogOffset >= start);
+    if (queue === undefined || first === undefined) return;
+    const { expiries } = model;
+    // A failure of the broker's own index would excuse its responses.
+    const search = new MessageIndex(state).firstWith(
+      state.queue(queue.topic, queue.id),
+      "commitLogOffset",
+      start,
+    );
+    const found = yield* orElse(search, "incomplete" as const);
+    const isOutdated =
+      context.state() !== model || model.expiries !== expiries || ![...model.queues.values()].includes(queue);
+    if (found === "incomplete" || isOutdated || context.isStopped()) return;
+    const problem = difference("commitLogOffset", found?.commitLogOffset, first.message.commitLogOffset);
+    if (problem !== undefined)
+      context.fail(
+        "broker-index",
+        [aboutQueue(queue.topic, queue.id)],
+        `in a search of an incomplete index for the first message from ${start}, ${problem}`,
+      );
   }
 
   queryFailed(): void {
