@@ -120,7 +120,10 @@ export class BrokerGroups implements SimService {
     this.run.accidents.start();
     this.run.upgrade?.start();
     probeAvailability(this.probe);
-    if (this.run.setup.backlogBytes > 0) new Producer(client()).sendBacklog();
+    if (this.run.setup.backlogBytes > 0) {
+      new Producer(client()).sendBacklog();
+      new Producer(client()).sendImminent();
+    }
     if (this.dice.oneIn(2)) {
       const sender = client();
       world.at(2 * second + this.dice.below(8_000) * millisecond, () => sender.fork(sendLargest(sender)));

@@ -1,6 +1,6 @@
 import { concatBytes } from "../../../core/base/bytes.ts";
 import type { Task } from "../../../core/base/task.ts";
-import { kibibyte } from "../../../core/base/units.ts";
+import { kibibyte, millisecond } from "../../../core/base/units.ts";
 import { utf8 } from "../../../core/base/utf8.ts";
 import { requests } from "../../../core/broker/protocol/codes.ts";
 import { u16, u32 } from "../model/frames.ts";
@@ -47,6 +47,21 @@ export class Producer {
       const fields = { b: bulkTopic, c: "TBW102", d: 1, e: 0, i: properties() };
       const { code } = yield* client.sendToLeader({ code: requests.sendMessageV2, fields, body });
       if (code === 0) storedBytes += body.length;
+    });
+  }
+
+  /** Bursts of messages whose delays are about as short as a commit, so that they come due in another order. */
+  sendImminent(): void {
+    const { client } = this;
+    const { dice } = client;
+    const properties = () =>
+      this.properties({ TIMER_DELAY_MS: String(1 + client.spanMs(dice.pick([1, 20]))) });
+    client.repeat(1_000, function* () {
+      for (let left = 12; left > 0; left--) {
+        const fields = { b: mainTopic, c: "TBW102", i: propertiesText(properties()) };
+        client.fork(client.sendToLeader({ code: requests.sendMessageV2, fields }));
+        yield* client.pause(1 + dice.below(3 * millisecond));
+      }
     });
   }
 
