@@ -11,6 +11,7 @@ import { brokerPort, servicePort } from "./machines.ts";
 import { failureReporter } from "./monitor/violations.ts";
 import { produceWithCachedRoute, routeCacheTime, type SendResult } from "./workload/cached-routes.ts";
 import { BrokerClient, noResponse } from "./workload/client.ts";
+import { produceAtEveryBroker } from "./workload/stale-routes.ts";
 
 const latencyMax: Micros = second;
 const slowSyncs = { "disk.syncMin": 350 * millisecond, "disk.syncMax": 600 * millisecond };
@@ -70,6 +71,7 @@ class PlannedStops extends BrokerGroups {
     // Together they stay below the simulated log's limit on pending appends.
     for (const topic of ["first", "second"]) this.produce(topic, topic === "first" ? 3 : 2, brief, cacheTime);
     this.produce("slow", 1, () => slowPause, routeCacheTime);
+    produceAtEveryBroker(new BrokerClient(this.clients), () => this.isPausing);
     this.run.forwarding.onExecuted = ({ fields, body }) => {
       const send = `send ${new TextDecoder().decode(body)} to ${fields["b"]}`;
       if (this.abandoned.has(send)) this.fail(`${send} is forwarded after its producer has timed out`);

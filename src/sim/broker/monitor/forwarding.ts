@@ -2,7 +2,7 @@ import { second } from "../../../core/base/units.ts";
 import { requests } from "../../../core/broker/protocol/codes.ts";
 import { objectsOfRequest } from "../describe.ts";
 import { difference } from "../model/difference.ts";
-import type { Frame } from "../model/frames.ts";
+import { type Frame, oneWayFlag } from "../model/frames.ts";
 import { mismatch, notServing, outcomeUnknown } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
 import type { MonitoredLink, Pending } from "./link.ts";
@@ -19,6 +19,7 @@ interface Diverted {
   readonly request: Frame;
   readonly receivedOn: MonitoredLink;
   state: "waiting" | "executed" | "refused";
+  executedBy?: MonitorContext;
   response?: Frame;
 }
 
@@ -32,15 +33,20 @@ export class ForwardingModel {
   private readonly diverted = new Map<string, Diverted>();
   /** For each client connection, its latest request that was executed. Connections to two brokers may share a port. */
   private readonly latest = new WeakMap<MonitoredLink, { readonly opaque: number; readonly term: number }>();
+  /** For each client connection, the diverted requests whose response has not been sent. */
+  private readonly unanswered = new WeakMap<MonitoredLink, Set<Diverted>>();
 
   divert(context: MonitorContext, link: MonitoredLink, request: Frame): Pending {
     const diverted: Diverted = { request, receivedOn: link, state: "waiting" };
     this.diverted.set(requestKey(link, request), diverted);
+    const unanswered = this.unanswered.get(link) ?? new Set();
+    if ((request.flag & oneWayFlag) === 0) this.unanswered.set(link, unanswered.add(diverted));
     // The time in the queue, and the silence after which a link is closed.
     let ticksLeft = context.ticksFor(14 * second);
     return {
       mayWait: () => (diverted.state === "executed" && diverted.response === undefined) || ticksLeft-- > 0,
       check: (received) => {
+        unanswered.delete(diverted);
         const { quorumlogForwarded: _, ...fields } = received.fields;
         const response = { ...received, fields };
         if (mismatch(response, outcomeUnknown) === undefined) return undefined;
@@ -55,7 +61,8 @@ export class ForwardingModel {
   /** Called for direct requests too, which must not overtake the others. */
   executes(context: MonitorContext, link: MonitoredLink, request: Frame, term: number): void {
     const problem =
-      (link.isForwarded ? this.claim(link, request) : undefined) ?? this.order(link, request, term);
+      (link.isForwarded ? this.claim(context, link, request) : this.overtaken(context, link)) ??
+      this.order(link, request, term);
     if (problem !== undefined)
       context.fail(
         "broker-forwarding",
@@ -64,11 +71,21 @@ export class ForwardingModel {
       );
   }
 
-  private claim(link: MonitoredLink, request: Frame): string | undefined {
+  /** Until another broker has responded, it may return the request, which would then be executed after this one. */
+  private overtaken(context: MonitorContext, link: MonitoredLink): string | undefined {
+    const earlier = [...(this.unanswered.get(link) ?? [])].find(({ executedBy }) => executedBy !== context);
+    return (
+      earlier &&
+      `is executed at once, but should wait for request ${earlier.request.opaque} of its connection, which is being forwarded`
+    );
+  }
+
+  private claim(context: MonitorContext, link: MonitoredLink, request: Frame): string | undefined {
     const diverted = this.diverted.get(requestKey(link, request));
     if (diverted === undefined) return "was not sent from that address";
     if (diverted.state !== "waiting") return `is executed, although it has already been ${diverted.state}`;
     diverted.state = "executed";
+    diverted.executedBy = context;
     this.onExecuted?.(request);
     const change = difference("request", { ...request, flag: 0 }, { ...diverted.request, flag: 0 });
     return change && `has changed: ${change}`;
