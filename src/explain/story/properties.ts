@@ -159,7 +159,7 @@ export const properties: { readonly [checker: string]: Property } = {
   "valid-meta-write": {
     subject: "entries",
     sentence:
-      "A write of the meta file keeps a synced copy, and records only what is already true on the disk.",
+      "A write of the meta file keeps a synced copy, and records only what is already synced or committed.",
   },
   "valid-segment-write": {
     subject: "entries",

@@ -1,6 +1,6 @@
 import { concatBytes, getU32, getU64 } from "../../../core/base/bytes.ts";
 import { crc32c } from "../../../core/base/crc32c.ts";
-import { recordHeaderBytes } from "../../../core/base/entry.ts";
+import { type LogEnd, recordHeaderBytes } from "../../../core/base/entry.ts";
 import { changeOf } from "../../../core/commitlog/group-entry.ts";
 import type { AppendEvent, DamageEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import { decodeIdentity } from "../../../core/storage/format/identity.ts";
@@ -18,6 +18,8 @@ import { type LogOwner, logFileRules } from "./log-file-rules.ts";
 interface GroupFacts {
   /** The index before the committed first entry. */
   startIndex: number;
+  /** The term of each entry that a member has committed; -1 if only an unobserved process had the entry. */
+  readonly committedTerms: number[];
   /** The checksums of the snapshots that members have taken. Undefined once an unobserved process may take some. */
   snapshots: Set<number> | undefined;
   /** By node, except for those that have had a second directory. */
@@ -31,6 +33,7 @@ export class GroupFiles implements Checker {
     "start",
     "append",
     "sync",
+    "commit",
     "restored",
     "recovered",
     "damage",
@@ -45,6 +48,7 @@ export class GroupFiles implements Checker {
     for (const [member, log] of logs) {
       const facts = this.groups.get(member.group) ?? {
         startIndex: -1,
+        committedTerms: [],
         snapshots: new Set(),
         firstDirectories: new Map(),
       };
@@ -107,6 +111,8 @@ class MemberFiles implements LogOwner {
         return this.checkSynced(event.index);
       case "append":
         return this.onAppend(event);
+      case "commit":
+        return this.onCommit(event.index);
       case "start":
         this.group.startIndex = Math.max(this.group.startIndex, event.first - 1);
         return;
@@ -145,6 +151,19 @@ class MemberFiles implements LogOwner {
     return this.checkSnapshot(index, isReplacement ? Number.POSITIVE_INFINITY : this.group.startIndex);
   }
 
+  checkCommitted({ index, term }: LogEnd): Mismatch | undefined {
+    const { committedTerms } = this.group;
+    const committedTerm = committedTerms[index];
+    if (committedTerm === term || committedTerm === -1) return undefined;
+    return {
+      expected: `entry ${index} of term ${term} to be committed, as the record states`,
+      actual:
+        committedTerm === undefined
+          ? `the highest commit index of any node is ${committedTerms.length - 1}`
+          : `the committed entry has term ${committedTerm}`,
+    };
+  }
+
   writing(
     _change: Change<"write">,
     records: readonly Uint8Array[],
@@ -159,6 +178,11 @@ class MemberFiles implements LogOwner {
       at += getU32(bytes, at + 4)
     )
       this.repaired.set(getU64(bytes, at + 8), getU64(bytes, at + 16));
+  }
+
+  private onCommit(index: number): void {
+    const { committedTerms } = this.group;
+    while (committedTerms.length <= index) committedTerms.push(this.member.termAt(committedTerms.length));
   }
 
   private onCorruption({ change, from, to }: DamageEvent): void {

@@ -1,4 +1,5 @@
 import { concatBytes, getU32, getU64, sameBytes } from "../../../core/base/bytes.ts";
+import type { LogEnd } from "../../../core/base/entry.ts";
 import { type BatchHeader, batchBytes, batchMagic } from "../../../core/storage/format/batch.ts";
 import {
   batchHeaderBytes,
@@ -18,6 +19,8 @@ import { allow, type Change, type FileRule, rule } from "./file-rules.ts";
 export interface LogOwner {
   /** Checks that the records up to `index` are obsolete. @param isReplacement the later ones are discarded too. */
   checkStart(index: number, isReplacement: boolean): Mismatch | undefined;
+  /** Checks that the record at `end` is committed, because recovery replays the log up to it. */
+  checkCommitted?(end: LogEnd): Mismatch | undefined;
   /** Whether it may have found a corrupt range, which it erases before it truncates inside it. */
   mayBeCorrupt(): boolean;
   /** Records are about to be written at an offset of the change's file. */
@@ -70,7 +73,27 @@ function checkMetaWrite(
   // A mirror, or recovery's rewrite of what a killed process wrote.
   if (written.sequence === newest.sequence || getU32(file.read(offset, 8), 4) === getU32(bytes, 4))
     return undefined;
-  return checkHardState(newest, written) ?? checkMarkers(log, owner, newest, written);
+  return (
+    checkHardState(newest, written) ??
+    checkMarkers(log, owner, newest, written) ??
+    checkCommitted(owner, newest, written)
+  );
+}
+
+function checkCommitted(
+  owner: LogOwner,
+  before: MetaRecord,
+  { committed, start }: MetaRecord,
+): Mismatch | undefined {
+  const end = committed?.previous;
+  // The start has its own rule.
+  if (
+    end === undefined ||
+    end.index === before.committed?.previous.index ||
+    end.index === start?.previous.index
+  )
+    return undefined;
+  return owner.checkCommitted?.(end);
 }
 
 function checkHardState({ meta: before }: MetaRecord, { meta: after }: MetaRecord): Mismatch | undefined {
