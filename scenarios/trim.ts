@@ -1,4 +1,4 @@
-import { second } from "#core/base/units";
+import { millisecond, second } from "#core/base/units";
 import { retainedLog } from "#sim/retention/retention-service";
 import type { Scenario } from "#sim/scenario";
 import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
@@ -23,5 +23,6 @@ export const trim: Scenario = serviceScenario({
     crashNode: { first: 2 * second, min: 4 * second, max: 12 * second },
     slowDisk: { min: 8 * second, max: 30 * second },
     interruptDownload: { min: 1 * second, max: 8 * second },
+    holdRead: { min: 150 * millisecond, max: 450 * millisecond },
   },
 });

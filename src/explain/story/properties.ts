@@ -186,6 +186,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "entries",
     sentence: "A node replicates, truncates and commits only as the messages that it has received allow.",
   },
+  "keeps-replicating": {
+    subject: "entries",
+    sentence: "A leader keeps sending entries to a follower that responds and lacks them.",
+  },
   "valid-read-index": {
     subject: "clients",
     sentence: "A read is confirmed only by a leader that a majority has answered since the read arrived.",

@@ -6,6 +6,7 @@ import { DurableLog } from "./files/durable-log.ts";
 import { GroupFiles } from "./files/group-files.ts";
 import type { ClusterModel, Member } from "./model/cluster-model.ts";
 import { brokenPrecondition } from "./precondition.ts";
+import { KeepsReplicating } from "./wire/keeps-replicating.ts";
 import { type Fail, PeerWire } from "./wire/peer-wire.ts";
 import { SnapshotIsOffered } from "./wire/snapshot-is-offered.ts";
 import { SyncedBeforeSend } from "./wire/synced-before-send.ts";
@@ -38,6 +39,7 @@ export function checkActions(
       new SyncedBeforeSend(member, log, failAs("synced-before-send")),
       new ValidVote(member, () => world.scheduler.now, failAs("valid-vote")),
       new ValidReplication(member, failAs("valid-replication")),
+      new KeepsReplicating(member, log, () => world.scheduler.now, failAs("keeps-replicating")),
       new ValidReadIndex(member, failAs("valid-read-index")),
       new SnapshotIsOffered(log, failAs("snapshot-is-offered")),
     ];

@@ -64,6 +64,7 @@ export const faultDescriptions = {
   metadataOutage: "a process loses the metadata during one of its calls, for longer than its session",
   race: "a step on a ledger or a stream is held while a competing operation runs, or starts and stalls",
   stepError: "a disk operation at a rare call site fails",
+  holdRead: "a leader's read of its log is held while replication continues or a follower restarts",
 } as const;
 
 /** The name of a fault that the nemesis can inject. */
@@ -89,6 +90,7 @@ const sizes: { readonly [name in NemesisFault]?: { readonly min: number; readonl
   duplicateProcess: { min: 3 },
   interruptDownload: { min: 3 },
   reelectLeader: { min: 3 },
+  holdRead: { min: 3 },
   corruptSnapshots: { min: 2 },
   reuseAddresses: { min: 3 },
 };

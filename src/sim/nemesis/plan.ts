@@ -49,6 +49,7 @@ import { sessionStorm } from "./session-storm.ts";
 import { slowDisk } from "./slow-disk.ts";
 import { staleTermResponses } from "./stale-term-responses.ts";
 import {
+  holdRead,
   interruptDownload,
   interruptHandOver,
   metadataOutage,
@@ -146,6 +147,7 @@ const starts: { readonly [name in NemesisFault]: Start<name> } = {
   metadataOutage,
   race,
   stepError,
+  holdRead,
 };
 
 /** Picks the knobs `nemesis.NAME` of a run: the mean interval of each enabled fault, and 0 for the others. */

@@ -52,6 +52,14 @@ export const reelectLeader: StartFault = (world, every) =>
     interferences: ["change-leader-and-back"],
   })(world, every);
 
+/** A read is so short that its reason is nearly always still valid when it completes. */
+export const holdRead: StartFault = (world, every) =>
+  at(/^read \S*segment-/, 1, {
+    kind: "hold-read",
+    ignores: ({ process }) => process !== world.leader(),
+    interferences: ["delay", "crash-peer"],
+  })(world, every);
+
 export const metadataOutage: StartFault = at(/./, 11, {
   kind: "metadata-outage",
   ignores: ({ cutOff }) => cutOff === undefined,

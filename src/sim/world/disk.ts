@@ -63,6 +63,10 @@ export class DiskWorld {
   slowness = 1;
   /** Counts completed operations. A sync covers those that completed before it was submitted. */
   completionCount = 0;
+  /** The operations that the process has submitted and that have not completed. */
+  pendingCount = 0;
+  /** Counts the reads that completed with an error. */
+  failedReadCount = 0;
   /** The world's, unless this disk is spared its faults. */
   settings: WorldSettings;
   readonly contents: Contents;
@@ -161,6 +165,7 @@ export class DiskWorld {
     // A pending promise of a process that was killed in its last turn may still submit operations.
     if (!this.host.up) return;
     const n = this.operations++;
+    this.pendingCount += 1;
     const { host, scheduler } = this;
     const { path, verb = work } = on;
     const hold = host.steps?.begin(work, verb, path);
@@ -172,6 +177,7 @@ export class DiskWorld {
     if (stall > 0) this.stallFor(stall);
     const at = Math.max(this.scheduler.now, this.stalledUntil) + this.latencyOf(work, n, on.bytes);
     const completion = callEvent(eventKinds.disk, turnInput, host, n, () => {
+      this.pendingCount -= 1;
       host.steps?.noteOperation(verb, path);
       if (failed !== undefined) this.trace.fault(host.id, "io-failed", `${work} ${path}`);
       let value: T;
@@ -180,6 +186,7 @@ export class DiskWorld {
         if (failed !== undefined) throw failed;
       } catch (error) {
         if (!(error instanceof DiskFault)) throw error;
+        if (work === "read") this.failedReadCount += 1;
         // The process must receive the error that the trace shows, even on a full disk.
         done(failed ?? error, undefined as T);
         return;
@@ -325,6 +332,7 @@ export class DiskWorld {
    * The process has exited, so operations in flight never complete. A power loss also drops unsynced data.
    */
   onProcessExit(how: "kill" | "power"): void {
+    this.pendingCount = 0;
     this.locks.clear();
     this.readsFail = false;
     this.refused.onProcessExit();

@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { emptyLogEnd } from "#core/base/entry";
 import { allow, inheritedNames, watchFiles } from "#sim/checker/files/file-rules";
+import { KeepsReplicating } from "#sim/checker/wire/keeps-replicating";
 import { ValidReadIndex } from "#sim/checker/wire/valid-read-index";
 import { ValidReplication } from "#sim/checker/wire/valid-replication";
 import { ValidVote } from "#sim/checker/wire/valid-vote";
@@ -93,6 +94,37 @@ describe("the rules for Raft messages", () => {
       rule.sending({ type: "heartbeat", term: 2, round: 2, commitIndex: 1 }, "n1");
       expect(actuals).to.deep.equal(["it states 1"]);
     }
+  });
+
+  it("require entries for a follower that responds and lags, unless the leader cannot send them", () => {
+    function failsWith({
+      matchIndex = 0,
+      ended = false,
+      pendingCount = 0,
+      freeBytes = Infinity,
+      retries = false,
+    }) {
+      const { member, actuals, fail } = memberAs("leader");
+      const disk = { pendingCount, failedReadCount: 0, freeBytesAt: () => freeBytes };
+      let now = 0;
+      const rule = new KeepsReplicating(member, { disk }, () => now, fail);
+      rule.receiving({ type: "welcome" }, "n1", { service: "peer-bulk", ended });
+      for (let round = 1; round <= 100; round++) {
+        now += 75_000;
+        rule.receiving({ type: "heartbeat-result", term: 2, round, matchIndex }, "n1");
+        if (retries && round % 70 === 0) rule.sending({ type: "append-entries" }, "n1");
+      }
+      return actuals.length > 0;
+    }
+    expect(failsWith({})).to.equal(true);
+    for (const excuse of [
+      { matchIndex: 1 },
+      { ended: true },
+      { pendingCount: 1 },
+      { freeBytes: 0 },
+      { retries: true },
+    ])
+      expect(failsWith(excuse), JSON.stringify(excuse)).to.equal(false);
   });
 
   it("confirm a read only by a round that began after it", () => {
