@@ -124,6 +124,7 @@ class LedgerService implements SimService {
       corrupted: corruption.affected,
       crashes,
       onCreated: new Map(),
+      recoverers: new Map(),
     };
     this.finalState = new FinalState(cluster, registry, this.workload.models);
     this.replacements = new ReplacementMonitor(this.workload);

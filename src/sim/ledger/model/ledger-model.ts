@@ -158,7 +158,7 @@ export class LedgerModel {
     )
       this.fail(
         "closed-ledger-stays",
-        `ends at entry ${seen.lastEntryId} for a client, but not in the metadata`,
+        `is closed at entry ${seen.lastEntryId} with ${seen.length} bytes for a client; expected what is stored: ${metadata.state} at entry ${metadata.lastEntryId} with ${metadata.length} bytes`,
       );
   }
 

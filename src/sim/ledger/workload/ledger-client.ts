@@ -41,6 +41,8 @@ export interface Workload {
   readonly crashes: JournalCrashes;
   /** By the name of a reader: tells it about a new ledger. */
   readonly onCreated: Map<string, (model: LedgerModel) => void>;
+  /** By the name of a reader: makes it recover a ledger at once. */
+  readonly recoverers: Map<string, (model: LedgerModel) => void>;
 }
 
 /** A call that has not completed. */

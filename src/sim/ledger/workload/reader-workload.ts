@@ -25,13 +25,16 @@ export class ReaderWorkload {
 
   /**
    * Opens a ledger as soon as it is created, when a metadata server may not know it yet, and looks for a missing
-   * entry as soon as the metadata is unreachable.
+   * entry as soon as the metadata is unreachable. Also takes part in competing recoveries.
    */
   react(): void {
     const { client, dice, kept } = this;
     client.workload.onCreated.set(client.name, (model) => {
       if (!client.isActive || dice.oneIn(2)) return;
       client.ports.clock.soon(() => client.spawn(this.openNew(model)));
+    });
+    client.workload.recoverers.set(client.name, (model) => {
+      if (client.isActive) client.ports.clock.soon(() => client.spawn(this.open(model, true)));
     });
     client.metadata.onSession((state) => {
       if (state !== "connected" && kept.length > 0 && client.isActive)

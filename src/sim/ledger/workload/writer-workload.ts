@@ -13,6 +13,9 @@ const thinkTimeMax: Micros = 500 * millisecond;
 const silentMax: Micros = 12 * second;
 /** Bookies usually collect a deleted ledger within this time. */
 const collectedWithin: Micros = 9 * second;
+/** Long enough for a recovery, and much shorter than the timeout of an add. */
+const copyDelay: Micros = 150 * millisecond;
+const firstCopyStoredWithin: Micros = 20 * millisecond;
 const payloadBytesMax = 5_253_120;
 const digestBytes = { CRC32: 8, CRC32C: 4, HMAC: 20, DUMMY: 0 } as const;
 
@@ -46,8 +49,46 @@ export class WriterWorkload {
     const isAbandoned = dice.oneIn(3);
     this.model.isLeftOpen = isAbandoned && dice.oneIn(2);
     yield* this.appendBursts(dice.below(client.workload.cluster.world.hasLargeState ? 60 : 10));
+    if (!isAbandoned && dice.oneIn(5)) yield* this.provokeCompetingRecoveries();
     if (!isAbandoned) return yield* this.close();
     client.spawn(this.resume());
+  }
+
+  /**
+   * The last entries reach one bookie each and are delayed on their way to the others. Meanwhile all readers start to
+   * recover the ledger together. Each may keep or drop those entries, depending on which bookie responds to it first.
+   */
+  private *provokeCompetingRecoveries(): Task<void> {
+    const { client, dice, model } = this;
+    // A force must not overtake an add.
+    if (model.options.deferredSync) return;
+    yield* this.drain();
+    if (!client.isActive || this.hasFailed) return;
+    this.delayAllButFirstCopies(this.nextId);
+    for (let left = dice.between(1, 3); left > 0; left--) {
+      const entryId = this.nextId++;
+      yield* this.append(entryId, this.payloadOf(entryId, true));
+    }
+    yield* client.pause(firstCopyStoredWithin);
+    for (const recover of client.workload.recoverers.values()) recover(model);
+  }
+
+  private delayAllButFirstCopies(firstEntryId: number): void {
+    const { client, model } = this;
+    const { clock } = client.ports;
+    const { bookies } = client.ledgers;
+    const sendRequest = bookies.sendRequest.bind(bookies);
+    const until = clock.monotonic() + copyDelay;
+    const sent = new Set<number>();
+    bookies.sendRequest = (bookie, request, timeout, onResponse) => {
+      const send = (): void => sendRequest(bookie, request, timeout, onResponse);
+      const isOwn =
+        request.type === "add" && request.flag === undefined && request.ledgerId === model.ledgerId;
+      if (!isOwn || request.entryId < firstEntryId || clock.monotonic() >= until) return send();
+      if (sent.has(request.entryId)) return void clock.at(until, send);
+      sent.add(request.entryId);
+      send();
+    };
   }
 
   private *resume(): Task<void> {
