@@ -27,5 +27,5 @@ export const ledgerOutage: Scenario = ledgerScenario(
     },
     nemesis: firstOutage,
   },
-  { hasDiskAccidents: false },
+  { hasDiskAccidents: false, failsRecoveries: true },
 );

@@ -14,6 +14,7 @@ import { CorruptResponses } from "./faults/corrupt-responses.ts";
 import { DiskAccidents } from "./faults/disk-accidents.ts";
 import { EntryCorruption } from "./faults/entry-corruption.ts";
 import { FailedCopies } from "./faults/failed-copies.ts";
+import { FailedRecoveries } from "./faults/failed-recoveries.ts";
 import { JournalCrashes } from "./faults/journal-crashes.ts";
 import { LateAcknowledgements } from "./faults/late-acknowledgements.ts";
 import { LostRegistrations } from "./faults/lost-registrations.ts";
@@ -56,6 +57,8 @@ export interface LedgerFaults {
   readonly decommissions?: boolean;
   /** Whether files are corrupted, lost and mixed up. Default: in two runs of three. */
   readonly hasDiskAccidents?: boolean;
+  /** Some recoveries fail repeatedly while a bookie is absent. */
+  readonly failsRecoveries?: boolean;
   /** Records and indexes of entry logs are corrupted permanently. */
   readonly corruptsEntries?: boolean;
   /** Files are destroyed and bookies are salvaged. Requires `losesDisks`. */
@@ -155,6 +158,7 @@ class LedgerService implements SimService {
       new StartupMetadata(this.workload),
       new BackgroundBugs(cluster),
       new FailedCopies(this.workload),
+      ...(faults.failsRecoveries ? [new FailedRecoveries(this.workload)] : []),
       new LateAcknowledgements(this.workload),
       this.finalState,
       this.replacements,

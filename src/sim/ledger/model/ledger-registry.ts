@@ -164,7 +164,11 @@ export class LedgerRegistry {
       now.state !== "CLOSED" &&
       (!isMoved || current(now) !== current(before))
     )
-      this.fail("exclusive-recovery", ledgerId, "was modified while it was in recovery");
+      this.fail(
+        "exclusive-recovery",
+        ledgerId,
+        `was modified while it was in recovery: expected ${current(before)} until it is closed, but it is ${current(now)}`,
+      );
     const end = ({ state, lastEntryId, length }: LedgerMetadata): string =>
       `${state} ${lastEntryId} ${length}`;
     if (before.state === "CLOSED" && end(now) !== end(before))

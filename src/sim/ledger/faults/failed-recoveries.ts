@@ -1,0 +1,66 @@
+import { type Micros, second } from "../../../core/base/units.ts";
+import { type LedgerMetadata, lastFragment } from "../../../core/ledger/metadata/ledger-metadata.ts";
+import { encodeResponse } from "../../../core/ledger/protocol/frames.ts";
+import type { BookieRequest } from "../../../core/ledger/protocol/request.ts";
+import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
+import type { BookieObserver, BookieProcess } from "../bookies.ts";
+import { isFence } from "../model/bookie-refusals.ts";
+import type { Workload } from "../workload/ledger-client.ts";
+
+const kind = "failed-recovery";
+const durationMin: Micros = 1 * second;
+const durationMax: Micros = 6 * second;
+
+/**
+ * For some ledgers that are recovered while one of their bookies is absent, the other bookies fail all fencing reads
+ * for a while. Clients give up and repair retries, so readers, writers and repair meet a ledger that stays in recovery.
+ */
+export class FailedRecoveries implements BookieObserver {
+  private readonly workload: Workload;
+  /** When the fault ends, for each ledger that was considered. */
+  private readonly endsAt = new Map<bigint, Micros>();
+
+  constructor(workload: Workload) {
+    this.workload = workload;
+  }
+
+  sending(
+    { machine }: BookieProcess,
+    _frame: Uint8Array,
+    request: BookieRequest,
+    response: BookieResponse,
+  ): Uint8Array | undefined {
+    const { cluster, registry, clientFaults } = this.workload;
+    if (!isFence(request) || response.type !== "read" || cluster.areFaultsOver) return undefined;
+    const { ledgerId } = request;
+    const metadata = registry.of(ledgerId);
+    if (metadata?.state !== "IN_RECOVERY") return undefined;
+    if (!this.endsAt.has(ledgerId) && this.isExposed(ledgerId, metadata)) this.decide(ledgerId, machine);
+    if (cluster.world.now() >= (this.endsAt.get(ledgerId) ?? 0)) return undefined;
+    clientFaults.disturb(machine);
+    return encodeResponse({ ...response, status: "EIO", body: undefined });
+  }
+
+  /** The probe's ledgers have no model, and it expects exact responses. */
+  private isExposed(ledgerId: bigint, metadata: LedgerMetadata): boolean {
+    const { cluster, models } = this.workload;
+    const isAbsent = (bookie: string): boolean =>
+      cluster.ensemble.view(`${cluster.root}/available/${bookie}`) === undefined &&
+      cluster.ensemble.view(`${cluster.root}/available/readonly/${bookie}`) === undefined;
+    return lastFragment(metadata).bookies.some(isAbsent) && models.some((one) => one.ledgerId === ledgerId);
+  }
+
+  private decide(ledgerId: bigint, machine: string): void {
+    const { world, draw } = this.workload.cluster.world;
+    const n = this.endsAt.size;
+    const duration = world.decisions.decide({ kind, key: `${kind}#${n}` }, () =>
+      draw(kind, n) % 2 === 0
+        ? `${durationMin + (draw(`${kind}.lasts`, n) % (durationMax - durationMin))}`
+        : undefined,
+    );
+    this.endsAt.set(ledgerId, world.scheduler.now + Number(duration ?? 0));
+    if (duration === undefined) return;
+    world.count(kind);
+    world.trace.fault(machine, kind, `ledger ${ledgerId}`);
+  }
+}
