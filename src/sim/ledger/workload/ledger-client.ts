@@ -17,6 +17,7 @@ import { BusyMonitor } from "../monitor/busy-monitor.ts";
 import { observeRequests } from "../monitor/client-requests.ts";
 import { WakeMonitor } from "../monitor/wake-monitor.ts";
 import { WatchMonitor } from "../monitor/watch-monitor.ts";
+import { ForceRules } from "../rules/force-rules.ts";
 
 const watchdogInterval: Micros = 500 * millisecond;
 /** A connection may be dead without the client knowing, so the first attempts may fail even when all is calm. */
@@ -70,6 +71,7 @@ export class SimLedgerClient {
   readonly ledgers: Ledgers;
   readonly wakes: WakeMonitor;
   readonly acknowledgements: AcknowledgementMonitor;
+  readonly forces: ForceRules;
   private readonly busy: BusyMonitor;
   private readonly life: number;
   private readonly pending = new Set<Pending>();
@@ -93,7 +95,14 @@ export class SimLedgerClient {
     this.wakes = new WakeMonitor(this);
     this.acknowledgements = new AcknowledgementMonitor(this);
     this.busy = new BusyMonitor(this);
-    observeRequests(this.ledgers, [this.wakes, this.acknowledgements, this.busy, new WatchMonitor(this)]);
+    this.forces = new ForceRules(this);
+    observeRequests(this.ledgers, [
+      this.wakes,
+      this.acknowledgements,
+      this.busy,
+      new WatchMonitor(this),
+      this.forces,
+    ]);
     clientFaults.follow(this.name, metadata);
     this.watchMetadataReads();
     this.watchProgress();

@@ -5,6 +5,7 @@ import { LedgerFault, type LedgerFaultCode } from "../../../core/ledger/fault.ts
 import type { Entry } from "../../../core/ledger/protocol/entry.ts";
 import type { Dice } from "../../dice.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
+import { bookiesOf } from "../model/ledger-registry.ts";
 import { AdminWorkload } from "./admin-workload.ts";
 import { isLedgerFault, type SimLedgerClient } from "./ledger-client.ts";
 import { ReaderWorkload } from "./reader-workload.ts";
@@ -41,6 +42,7 @@ export class WriterWorkload {
     this.model = model;
     client.wakes.watch(writer, model);
     client.acknowledgements.watch(writer, model);
+    if (model.options.deferredSync) client.forces.watch(model.ledgerId, writer);
   }
 
   /** Some ledgers are left open, and their writer resumes after a silence in which they may have been recovered. */
@@ -138,6 +140,7 @@ export class WriterWorkload {
       if (dice.oneIn(8)) this.appendInvalid();
       if (dice.oneIn(2)) yield* this.drain();
       if (model.options.deferredSync && dice.oneIn(16)) yield* this.forceAfterCrash();
+      else if (model.options.deferredSync && dice.oneIn(10)) yield* this.appendAfterCrash();
       else if (dice.oneIn(model.options.deferredSync ? 2 : 20)) client.spawn(this.force());
       if (dice.oneIn(10)) client.spawn(this.readOwn());
       if (burst + 1 < count || dice.oneIn(2))
@@ -294,6 +297,23 @@ export class WriterWorkload {
     const bookies = model.metadata?.fragments.at(-1)?.bookies;
     if (bookies !== undefined) client.workload.crashes.crash(dice.pick(bookies));
     yield* client.pause(thinkTimeMax);
+    client.spawn(this.force());
+  }
+
+  /** So many bookies restart that an entry has no ack quorum without them. An append then precedes the force. */
+  private *appendAfterCrash(): Task<void> {
+    const { client, dice, model } = this;
+    yield* this.drain();
+    const { metadata } = model;
+    if (metadata === undefined || this.hasFailed) return;
+    const writeSet = bookiesOf(metadata, Math.max(0, model.acknowledged));
+    for (const bookie of writeSet.slice(metadata.ackQuorumSize - 1)) client.workload.crashes.crash(bookie);
+    yield* client.pause(thinkTimeMax + dice.below(thinkTimeMax));
+    for (let left = metadata.ensembleSize; left > 0 && client.isActive; left--) {
+      const entryId = this.nextId++;
+      yield* this.append(entryId, this.payloadOf(entryId, true));
+    }
+    yield* this.drain();
     client.spawn(this.force());
   }
 
