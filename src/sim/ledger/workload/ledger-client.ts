@@ -17,6 +17,7 @@ import { BusyMonitor } from "../monitor/busy-monitor.ts";
 import { observeRequests } from "../monitor/client-requests.ts";
 import { WakeMonitor } from "../monitor/wake-monitor.ts";
 import { WatchMonitor } from "../monitor/watch-monitor.ts";
+import { EndQueryRules } from "../rules/end-query-rules.ts";
 import { ForceRules } from "../rules/force-rules.ts";
 
 const watchdogInterval: Micros = 500 * millisecond;
@@ -72,6 +73,7 @@ export class SimLedgerClient {
   readonly wakes: WakeMonitor;
   readonly acknowledgements: AcknowledgementMonitor;
   readonly forces: ForceRules;
+  readonly endQueries: EndQueryRules;
   private readonly busy: BusyMonitor;
   private readonly life: number;
   private readonly pending = new Set<Pending>();
@@ -96,12 +98,14 @@ export class SimLedgerClient {
     this.acknowledgements = new AcknowledgementMonitor(this);
     this.busy = new BusyMonitor(this);
     this.forces = new ForceRules(this);
+    this.endQueries = new EndQueryRules(this);
     observeRequests(this.ledgers, [
       this.wakes,
       this.acknowledgements,
       this.busy,
       new WatchMonitor(this),
       this.forces,
+      this.endQueries,
     ]);
     clientFaults.follow(this.name, metadata);
     this.watchMetadataReads();

@@ -1,4 +1,4 @@
-import type { Task } from "../../../core/base/task.ts";
+import { runTask, type Task, wait } from "../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import { EntryStream, type EntryStreamOptions } from "../../../core/ledger/client/entry-stream.ts";
 import type { LedgerReader } from "../../../core/ledger/client/ledger-reader.ts";
@@ -9,6 +9,8 @@ import { callOf, type SimLedgerClient } from "./ledger-client.ts";
 
 /** Readers usually pick among this many of the newest ledgers. */
 const readWindow = 6;
+const endPollsMax = 6;
+const endPollIntervalMax: Micros = 200 * millisecond;
 const all: number = Number.POSITIVE_INFINITY;
 
 /** Opens ledgers with and without recovery, and reads, scans and follows them. */
@@ -42,10 +44,21 @@ export class ReaderWorkload {
     });
   }
 
-  /** Tails some new ledgers, so that their writers have readers to wake. */
+  /** Tails some new ledgers, so that their writers have readers to wake, and polls the end of the others. */
   private *openNew(model: LedgerModel): Task<void> {
     const reader = yield* this.openAndKeep(model, false);
     if (this.dice.oneIn(2)) yield* this.scan(model, reader, { from: 0, to: all, follow: true }, 3 * second);
+    else yield* this.pollEnd(model, reader);
+  }
+
+  /** While a ledger is written, its bookies differ in their last entries. */
+  private *pollEnd(model: LedgerModel, reader: LedgerReader): Task<void> {
+    const { client, dice } = this;
+    for (let left = endPollsMax; left > 0; left--) {
+      yield* client.pause(dice.below(endPollIntervalMax));
+      if (!client.isActive || reader.isClosed || model.isDeleted) return;
+      yield* this.readEnd(model, reader);
+    }
   }
 
   private *openAndKeep(model: LedgerModel, recover: boolean): Task<LedgerReader> {
@@ -120,10 +133,17 @@ export class ReaderWorkload {
     const last = yield* client.retried(
       "read the last entry",
       model,
-      callOf(client, () => reader.readLastUnconfirmed()),
+      callOf(client, () => client.endQueries.lastUnconfirmed(model, reader)),
     );
     const lac = yield* client.retried<number>("read the last add confirmed", model, (done) =>
-      reader.update(done),
+      runTask(
+        client.endQueries.lastAddConfirmed(
+          model,
+          reader,
+          wait<number>((updated) => reader.update(updated)),
+        ),
+        (error, value) => done(error, value as number),
+      ),
     );
     if (last !== undefined) model.checkEntry(last.entryId, last);
     model.checkVisible(lac);
