@@ -2486,6 +2486,7 @@ declare const faultDescriptions: {
   readonly metadataOutage: "a process loses the metadata during one of its calls, for longer than its session";
   readonly race: "a step on a ledger or a stream is held while a competing operation runs, or starts and stalls";
   readonly stepError: "a disk operation at a rare call site fails";
+  readonly holdRead: "a leader's read of its log is held while replication continues or a follower restarts";
 };
 
 declare function formatDlsn(dlsn: Dlsn): string;
