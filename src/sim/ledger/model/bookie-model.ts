@@ -135,8 +135,8 @@ export class BookieModel {
         mayRefuse(request, status, conditions) || mayRefuse(request, status, outcome.conditions);
       return isJustified ? undefined : ["bookie-refuses-with-cause", "nothing prevents it from serving"];
     }
-    const isOfWriter = request.type === "write-lac" || (request.type === "add" && request.flag === undefined);
-    if (isOfWriter && status === "EFENCED" && this.isDeleted(request.ledgerId)) return undefined;
+    const isStoring = request.type === "write-lac" || request.type === "add";
+    if (isStoring && status === "EFENCED" && this.isDeleted(request.ledgerId)) return undefined;
     if (isLongPoll(request) && status === "EOK")
       exchange.ledger.tailedUntil = Math.max(exchange.ledger.tailedUntil, exchange.deadline);
     return (

@@ -155,6 +155,7 @@ export class BookieMonitor {
     this.checkEntries(entries, checkedEntriesMax);
     this.watchDeletions(node, bookie);
     this.watchResolutions(entries);
+    this.watchAdds(entries);
   }
 
   /** A bookie whose disk has failed keeps serving reads, so it must not have dropped anything. */
@@ -223,6 +224,22 @@ export class BookieMonitor {
       if (this.kept.includes(ledgerId)) fail("an operator chose to keep it");
       this.model.boundsOf(ledgerId).isCollected = true;
       forget(ledgerId);
+    };
+  }
+
+  /** After a restart, the bookie would accept the writer of a collected ledger that it stores without the fence. */
+  private watchAdds(store: EntryStore): void {
+    const add = store.add.bind(store);
+    store.add = (ledger, body) => {
+      const { id, fenced } = ledger;
+      const isDeleted = this.isCollected(id) && !this.mayBeRestored && this.znodeOf(id) === undefined;
+      if (isDeleted && !fenced && id <= counterIdMax && this.model.boundsOf(id).durable.fencedAt < never)
+        this.fail(
+          "fence-stays",
+          `stores the collected ledger ${id} again: expected a fence, but it has none`,
+          id,
+        );
+      return add(ledger, body);
     };
   }
 

@@ -167,10 +167,11 @@ export class BookieProbe {
     return { type: "add", ledgerId, entryId, masterKey, body: int64s(ledgerId, entryId, -1, 0) };
   }
 
-  /** A fence of such a ledger, between two explicit LACs of its writer. */
+  /** A late copy of such a ledger, or its fence between two explicit LACs of its writer. */
   private lateRecovery(bookie: BookieId): readonly OutgoingRequest[] {
     const add = this.addOfPausedWriter(bookie);
     if (add === undefined) return [];
+    if (this.dice.oneIn(3)) return [{ ...add, flag: "RECOVERY_ADD" }];
     const { ledgerId, masterKey } = add;
     const lac = { type: "write-lac", ledgerId, masterKey, lac: -1, body: int64s(ledgerId, -1) } as const;
     return [lac, { type: "read", ledgerId, masterKey, entryId: -1, flag: "FENCE_LEDGER" }, lac];

@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import { viewOf } from "#core/base/bytes";
 import { wait } from "#core/base/task";
 import { second } from "#core/base/units";
 import { CollectedLedgers } from "#core/ledger/bookie/serve/collected-ledgers";
@@ -28,6 +29,21 @@ describe("a bookie that has collected a ledger", () => {
     it(`refuses its writer${when}`, () => {
       const { cluster, writer } = collected();
       expect(() => cluster.append(writer)).to.throw("fenced");
+    });
+
+    it(`refuses a late copy, which would store the ledger without its fence${when}`, () => {
+      const { cluster, older, writer } = collected();
+      const [host] = cluster.bookies;
+      const copyTo = ({ ledgerId }) => {
+        const body = new Uint8Array(32);
+        viewOf(body).setBigInt64(0, ledgerId);
+        const request = { type: "add", ledgerId, entryId: 0, masterKey: body, body, flag: "RECOVERY_ADD" };
+        return cluster.run(
+          wait((done) => host.node.bookie.handle(request, ({ status }) => done(undefined, status))),
+        );
+      };
+      expect([writer, older].map(copyTo)).to.deep.equal(["EFENCED", "EOK"]);
+      expect([...host.node.entries.ledgers.keys()]).to.deep.equal([older.ledgerId]);
     });
 
     it(`accepts an older ledger's first entry, and a new ledger with that id${when}`, () => {

@@ -11,7 +11,7 @@ import type { MetadataGuard } from "../identity/metadata-guard.ts";
 const rememberedMax = 65_536;
 const waitingBytesMax: number = 64 * mebibyte;
 
-type WriterRequest = AddRequest | WriteLacRequest;
+type StoreRequest = AddRequest | WriteLacRequest;
 
 export interface Refusal {
   readonly status: Status;
@@ -34,7 +34,8 @@ export interface CollectedLedgersOptions {
  * 3. The writer resumes. The bookies take the ledger for a new one, and acknowledge entries that no reader finds.
  *
  * So a writer may start a ledger that the bookie may have collected only if the metadata has that ledger. New ledgers
- * have higher ids, and need no lookup.
+ * have higher ids, and need no lookup. The same holds for a recovery add: a late copy of re-replication would store the
+ * ledger again without its fence, and after a restart nothing would show that it was collected.
  */
 export class CollectedLedgers {
   private readonly options: CollectedLedgersOptions;
@@ -63,18 +64,18 @@ export class CollectedLedgers {
   }
 
   /** @returns the request if it must wait for `lookUp`. */
-  doubtful(request: BookieRequest): WriterRequest | undefined {
-    if (request.type !== "write-lac" && (request.type !== "add" || request.flag === "RECOVERY_ADD"))
-      return undefined;
+  doubtful(request: BookieRequest): StoreRequest | undefined {
+    if (request.type !== "write-lac" && request.type !== "add") return undefined;
     const { ledgerId } = request;
-    const mayBeCollected =
-      this.remembered.has(ledgerId) || (ledgerId <= this.bound && !this.options.stored.has(ledgerId));
-    // A recovery add may have created the ledger during the lookup. Later requests must not overtake those that wait.
+    const isStored = this.options.stored.has(ledgerId);
+    if (request.type === "add" && request.flag === "RECOVERY_ADD" && isStored) return undefined;
+    const mayBeCollected = this.remembered.has(ledgerId) || (ledgerId <= this.bound && !isStored);
+    // A fence may have created the ledger during the lookup. Later requests must not overtake those that wait.
     return mayBeCollected || this.waiting.has(ledgerId) ? request : undefined;
   }
 
   /** The requests of one ledger share a lookup, and keep their order. @param done receives a copy of the request. */
-  lookUp(request: WriterRequest, done: (request: WriterRequest, refusal: Refusal | undefined) => void): void {
+  lookUp(request: StoreRequest, done: (request: StoreRequest, refusal: Refusal | undefined) => void): void {
     const { ledgerId, body, masterKey } = request;
     if (this.waitingBytes >= waitingBytesMax)
       return done(request, {
