@@ -48,7 +48,9 @@ export class AppliedCommands<P extends Application> {
         isWriting = false;
       }
     }
+    const { keptOutcomesMax } = program;
     return {
+      ...(keptOutcomesMax !== undefined && { keptOutcomesMax }),
       apply: (command) => {
         const outcome = this.applyAndCheck(node, program, command);
         running.lastIndex = command.index;

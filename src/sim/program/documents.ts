@@ -37,6 +37,8 @@ export function mark(value: Document | undefined, index: number): void {
 
 /** A program that uses all of `Program` and `StateMap`. Its state spans many snapshot chunks. */
 export class Documents extends Program<DocumentsCommand, unknown[]> {
+  /** Scaled down to a few seconds of commands, so that retries arrive before, at and after their eviction. */
+  readonly keptOutcomesMax = 192;
   private readonly tables = [this.map<Document>("drafts"), this.map<Document>("published")] as const;
 
   check(input: unknown): DocumentsCommand {

@@ -1,6 +1,8 @@
 import { sameBytes } from "../../core/base/bytes.ts";
 import { type Application, type Command, snapshotChunkBytesMax } from "../../core/commitlog/application.ts";
 import type { Report } from "../checker/checker.ts";
+import { previewBytes } from "./applied.ts";
+import { OutcomeCheck } from "./outcome-check.ts";
 
 /** A simple model of a program, without snapshots. It receives every command once, in log order. */
 export interface ProgramReference {
@@ -22,6 +24,7 @@ export class ReferenceCheck {
   private readonly reference: ProgramReference;
   private readonly application: () => Application;
   private readonly report: Report;
+  private readonly outcomes = new OutcomeCheck();
   private shadow: Application;
   private snapshot: Iterator<Uint8Array> | undefined;
   private snapshots = 0;
@@ -46,8 +49,18 @@ export class ReferenceCheck {
   apply(command: Command, outcome: Uint8Array): void {
     this.compare("reference-outcomes", command, outcome, this.reference.apply(command));
     this.compare("snapshot-is-exact", command, this.shadow.apply(command), outcome);
+    this.checkRetries(command, outcome);
     this.applied.push([command, outcome]);
     if (this.snapshot === undefined || this.applied.length % commandsPerChunk === 0) this.advance(command);
+  }
+
+  private checkRetries(command: Command, outcome: Uint8Array): void {
+    const wrong = this.outcomes.keep(command.index, outcome);
+    if (wrong === undefined) return;
+    const { index, expected, found } = wrong;
+    const actual = found === undefined ? "outcome-unknown" : `"${previewBytes(found)}"`;
+    const what = `leaves a retry of command ${index} with ${actual}, not "${previewBytes(expected)}"`;
+    this.fail("first-outcome", command, what);
   }
 
   private advance(command: Command): void {
