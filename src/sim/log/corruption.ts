@@ -194,7 +194,9 @@ export function corruptRange(
   for (const frame of frames) {
     if (frame.header.count === 0) continue;
     first = Math.min(first, frame.header.previous.index + 1);
-    last = Math.max(last, lastUnreadable(map, frame, positionOf(segment, from)));
+    // Reading may continue past a corrupt body, and stop only at the last record header in the range.
+    const stop = recordsOf(frame).findLast((record) => record.from < from + bytes.length)?.from ?? from;
+    last = Math.max(last, lastUnreadable(map, frame, positionOf(segment, Math.max(from, stop))));
   }
   return { file, where: what, edits: [{ offset: from, bytes }], first, last };
 }
