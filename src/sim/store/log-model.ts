@@ -67,6 +67,8 @@ export class LogModel {
   savedTerm = 0;
   /** The store may have removed the entries up to here. */
   trimmedIndex = -1;
+  /** The end of the last snapshot that the store has started to write. */
+  snapshot: LogEnd = emptyLogEnd;
   /** The records that were corrupted on the disk and are not known to be repaired. */
   corrupted: { readonly first: number; readonly last: number } | undefined;
 
@@ -75,6 +77,15 @@ export class LogModel {
     this.former.unshift(this.log);
     for (const former of this.former) former.durableIndex = Math.min(former.durableIndex, from - 1);
     this.log = log;
+  }
+
+  /** Replaces the log with the snapshot, unless it has the snapshot's last entry. @returns whether it did. */
+  installSnapshot(): boolean {
+    const { snapshot } = this;
+    if (this.log.has(snapshot)) return false;
+    this.switchTo(new ModelLog(snapshot, [], snapshot.index));
+    this.trimmedIndex = snapshot.index;
+    return true;
   }
 
   synced(index: number): void {

@@ -11,8 +11,9 @@ import { emptyMeta } from "../../core/storage/format/meta.ts";
 import type { LogStore, StoreEvents } from "../../core/storage/log-store.ts";
 import type { StoreLimits } from "../../core/storage/options.ts";
 import { type Opened, openStore } from "../../core/storage/recovery/open-store.ts";
-import type { DirectoryTree } from "../world/sim-directory.ts";
-import { ModelLog } from "./log-model.ts";
+import { isSnapshotName } from "../../core/storage/snapshot-files.ts";
+import { type DirectoryTree, SimDirectory } from "../world/sim-directory.ts";
+import type { ModelLog } from "./log-model.ts";
 import { corruptBody, corruptClosedLog, corruptOffsetTable } from "./store-corruption.ts";
 import { repairFromPeers, repairWithRaft } from "./store-repair.ts";
 import { bodySizes, type StoreRun, sleep, storeGroup } from "./store-run.ts";
@@ -53,7 +54,7 @@ export class StoreDriver {
       if (store === undefined) return;
       for (let rounds = run.between(1, 8); rounds > 0 && machine.continues(); rounds--) {
         if (run.between(0, 5) === 0) this.vote(store);
-        if (run.between(0, 11) === 0) this.replace(store);
+        if (run.between(0, 11) === 0) yield* this.installSnapshot(store);
         else this.write(store);
         yield* this.drain(store);
         if (run.between(0, 7) === 0) yield* this.readCorrupt(store);
@@ -78,8 +79,14 @@ export class StoreDriver {
       ...{ formatVersion, cluster: "", group: storeGroup, node },
       ...{ directoryId: "0123456789abcdef", voters: [node], stage: "empty" },
     };
+    const directory = machine.tree.lookUp(storeGroup);
+    const hasSnapshot =
+      directory instanceof SimDirectory && [...directory.entries.keys()].some(isSnapshotName);
+    if (hasSnapshot) model.installSnapshot();
+    const restorer = () => ({ add: () => undefined, install: () => undefined });
+    const events = { ...this.events(), ...(hasSnapshot && { restorer }) };
     const { store, recovered } = yield* wait<Opened>((done) =>
-      openStore(machine.disk, options, () => identity, this.events(), done),
+      openStore(machine.disk, options, () => identity, events, done),
     );
     const { start, end, damage } = recovered;
     run.note("recovers", { first: start.index + 1, last: end.index, corruptRanges: damage.length });
@@ -87,6 +94,17 @@ export class StoreDriver {
       const synced = `it had synced up to ${model.log.durableIndex}`;
       return void run.fail(`recovery found a wrong log from ${start.index + 1} to ${end.index}; ${synced}`);
     }
+    if (hasSnapshot && !model.log.has(model.snapshot)) {
+      const { index, term } = model.snapshot;
+      const found = model.log.endAt(index);
+      const actual = found
+        ? `that entry has term ${found.term}`
+        : `it is from ${start.index + 1} to ${end.index}`;
+      return void run.fail(
+        `expected a recovered log that leads to the snapshot at ${index} of term ${term}, but ${actual}`,
+      );
+    }
+    if (hasSnapshot) yield* this.removeSnapshots(store);
     const { term, votedFor } = recovered.meta;
     if (term < model.savedTerm || (term > 0 && votedFor !== node))
       return void run.fail(
@@ -184,20 +202,31 @@ export class StoreDriver {
     this.append(store);
   }
 
-  /** Installs a snapshot that the log does not lead to. */
-  private replace(store: LogStore): void {
-    const { run } = this;
+  /** Stores a snapshot, and replaces the log unless that leads to it. Recovery must complete this after a crash. */
+  private *installSnapshot(store: LogStore): Task<void> {
+    const { run, machine } = this;
     const { model } = run;
     const other = model.log.upTo(run.between(this.appliedIndex, model.log.end.index));
-    other.extend(++model.term, bodySizes(run, run.between(1, 10)));
+    if (other.end.index === this.appliedIndex || run.between(0, 4) !== 0)
+      other.extend(++model.term, bodySizes(run, run.between(1, 10)));
     const { end } = other;
     run.note("installs a snapshot in", { index: end.index });
-    model.switchTo(new ModelLog(end, [], end.index));
-    model.trimmedIndex = end.index;
+    model.snapshot = end;
     this.appliedIndex = end.index;
-    store.replace(end);
+    const kill = ([undefined, "before", "after"] as const)[run.between(0, 2)];
+    if (kill === "before") machine.killSoon();
+    yield* store.snapshots.write({ end, at: 0 }, [].values(), (done) => done(undefined, undefined));
+    if (model.installSnapshot()) store.replace(end);
     this.append(store);
-    if (run.between(0, 1) === 0) this.machine.killSoon();
+    if (kill === "after") machine.killSoon();
+    yield* this.drain(store);
+    yield* this.removeSnapshots(store);
+  }
+
+  /** The driver trims and truncates without regard to snapshots, so none may outlast its installation. */
+  private *removeSnapshots({ snapshots }: LogStore): Task<void> {
+    for (const snapshot of snapshots.all) yield* snapshots.remove(snapshot);
+    yield* wait<void>((done) => this.machine.disk.syncDirectory(storeGroup, done));
   }
 
   /** Gives up preallocated space, as for a snapshot on a full disk. */

@@ -3,7 +3,7 @@ import { kibibyte, millisecond } from "../../core/base/units.ts";
 import { between } from "../../core/io/random.ts";
 import type { StoreLimits } from "../../core/storage/options.ts";
 import { DurableLog } from "../checker/files/durable-log.ts";
-import { watchFiles } from "../checker/files/file-rules.ts";
+import { allow, watchFiles } from "../checker/files/file-rules.ts";
 import { logFileRules } from "../checker/files/log-file-rules.ts";
 import type { CreateNode } from "../scenario.ts";
 import type { CreateService } from "../service.ts";
@@ -73,7 +73,8 @@ export const storeAgainstModel: CreateService = (world) => {
       const owner = { checkStart: () => undefined, mayBeCorrupt: () => true };
       for (const { node } of world.machines["store"] ?? []) {
         const log = new DurableLog(world.diskOf(node), storeGroup);
-        watchFiles(world, log.disk, log.path, logFileRules(log, owner), about);
+        const rules = [...logFileRules(log, owner), allow("remove", /^snapshot-/)];
+        watchFiles(world, log.disk, log.path, rules, about);
       }
     },
     finish: () => {
