@@ -19,6 +19,7 @@ import { WakeMonitor } from "../monitor/wake-monitor.ts";
 import { WatchMonitor } from "../monitor/watch-monitor.ts";
 import { EndQueryRules } from "../rules/end-query-rules.ts";
 import { ForceRules } from "../rules/force-rules.ts";
+import { WriteBackRules } from "../rules/write-back-rules.ts";
 
 const watchdogInterval: Micros = 500 * millisecond;
 /** A connection may be dead without the client knowing, so the first attempts may fail even when all is calm. */
@@ -106,6 +107,7 @@ export class SimLedgerClient {
       new WatchMonitor(this),
       this.forces,
       this.endQueries,
+      new WriteBackRules(this),
     ]);
     clientFaults.follow(this.name, metadata);
     this.watchMetadataReads();
