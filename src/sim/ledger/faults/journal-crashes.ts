@@ -14,6 +14,8 @@ const kind = "journal-crash";
 export class JournalCrashes implements BookieObserver {
   private readonly cluster: LedgerCluster;
   private readonly processes = new Map<BookieId, BookieProcess>();
+  /** As `bookie ledgerId entryId`. */
+  private readonly planned = new Set<string>();
   private count = 0;
 
   constructor(cluster: LedgerCluster) {
@@ -30,9 +32,15 @@ export class JournalCrashes implements BookieObserver {
     request: BookieRequest,
     response: BookieResponse,
   ): undefined {
-    if (request.type === "add" && response.status === "EOK" && request.body.length > entryBodyBytesMax)
-      this.crash(id);
+    if (request.type !== "add" || response.status !== "EOK") return undefined;
+    const isPlanned = this.planned.delete(`${id} ${request.ledgerId} ${request.entryId}`);
+    if (isPlanned || request.body.length > entryBodyBytesMax) this.crash(id);
     return undefined;
+  }
+
+  /** With deferred sync, the bookie then loses the entry. */
+  crashAtAcknowledgement(id: BookieId, ledgerId: bigint, entryId: number): void {
+    this.planned.add(`${id} ${ledgerId} ${entryId}`);
   }
 
   crash(id: BookieId): void {

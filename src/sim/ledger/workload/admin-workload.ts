@@ -62,7 +62,7 @@ export class AdminWorkload {
         ["empty", new Uint8Array(0)],
       ]),
       ownEntryIds: dice.oneIn(5),
-      deferredSync: dice.oneIn(5),
+      deferredSync: dice.oneIn(4),
     };
   }
 

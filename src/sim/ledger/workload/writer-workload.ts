@@ -17,6 +17,9 @@ const collectedWithin: Micros = 9 * second;
 /** Long enough for a recovery, and much shorter than the timeout of an add. */
 const copyDelay: Micros = 150 * millisecond;
 const firstCopyStoredWithin: Micros = 20 * millisecond;
+/** A bookie usually syncs its journal within this time, even without a force. */
+const syncedWithin: Micros = 50 * millisecond;
+const forceAttemptsMax = 6;
 const payloadBytesMax = 5_253_120;
 const digestBytes = { CRC32: 8, CRC32C: 4, HMAC: 20, DUMMY: 0 } as const;
 
@@ -48,6 +51,8 @@ export class WriterWorkload {
   /** Some ledgers are left open, and their writer resumes after a silence in which they may have been recovered. */
   *run(): Task<void> {
     const { client, dice } = this;
+    // In the background, so that it takes no time from the other ledgers.
+    if (this.model.options.deferredSync && dice.oneIn(4)) return client.spawn(this.forceAfterLoss());
     const isAbandoned = dice.oneIn(3);
     this.model.isLeftOpen = isAbandoned && dice.oneIn(2);
     yield* this.appendBursts(dice.below(client.workload.cluster.world.hasLargeState ? 60 : 10));
@@ -309,12 +314,37 @@ export class WriterWorkload {
     const writeSet = bookiesOf(metadata, Math.max(0, model.acknowledged));
     for (const bookie of writeSet.slice(metadata.ackQuorumSize - 1)) client.workload.crashes.crash(bookie);
     yield* client.pause(thinkTimeMax + dice.below(thinkTimeMax));
-    for (let left = metadata.ensembleSize; left > 0 && client.isActive; left--) {
+    yield* this.appendAndDrain(metadata.ensembleSize);
+    client.spawn(this.force());
+  }
+
+  /**
+   * Bookies keep some of their unforced entries and lose the last one, which has no ack quorum without them.
+   * The force is retried, because the first attempt only finds that their connections are dead.
+   */
+  private *forceAfterLoss(): Task<void> {
+    const { client, model } = this;
+    yield* this.appendAndDrain(model.options.ensembleSize);
+    yield* client.pause(syncedWithin);
+    const { metadata, ledgerId } = model;
+    if (metadata === undefined || this.hasFailed) return;
+    for (const bookie of bookiesOf(metadata, this.nextId).slice(metadata.ackQuorumSize - 1))
+      client.workload.crashes.crashAtAcknowledgement(bookie, ledgerId, this.nextId);
+    yield* this.appendAndDrain(1);
+    for (let left = forceAttemptsMax; left > 0 && this.writer.isWritable; left--) {
+      yield* client.pause(thinkTimeMax);
+      if (!client.isActive || model.confirmed === model.acknowledged) break;
+      yield* wait<void>((done) => client.spawn(this.force(), () => done(undefined, undefined)));
+    }
+    if (client.isActive) yield* this.close();
+  }
+
+  private *appendAndDrain(count: number): Task<void> {
+    for (let left = count; left > 0 && this.client.isActive; left--) {
       const entryId = this.nextId++;
       yield* this.append(entryId, this.payloadOf(entryId, true));
     }
     yield* this.drain();
-    client.spawn(this.force());
   }
 
   private *force(): Task<void> {
