@@ -375,7 +375,8 @@ export const properties: { readonly [checker: string]: Property } = {
   },
   "writer-table-is-complete": {
     subject: "service",
-    sentence: "A checkpoint of the writer table lists the last record of every client after its horizon.",
+    sentence:
+      "Each record is stamped with its own sequence number, and a checkpoint lists the last record of every client after its horizon.",
   },
   "counts-are-right": {
     subject: "service",

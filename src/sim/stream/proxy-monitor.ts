@@ -7,7 +7,7 @@ import { sessionTimeout } from "../ledger/ledger-cluster.ts";
 import { HandOverMonitor } from "./hand-over-monitor.ts";
 import { LockMonitor } from "./lock-monitor.ts";
 import { decodeText } from "./stream-formats.ts";
-import { recordName, type StreamModel } from "./stream-model.ts";
+import { originText, recordName, type StreamModel } from "./stream-model.ts";
 import type { StreamProcess } from "./stream-process.ts";
 
 /** How long an undisturbed owner may take for a write. */
@@ -88,6 +88,7 @@ export class ProxyMonitor {
         writer: `${context?.origin?.writer} ${stream}`,
         sequence: context?.origin?.sequence ?? Number.NaN,
       };
+      model.originsOf(one.text)?.add(originText(context?.origin));
       const ackedAt = this.ackedAt.get(model) ?? -1;
       let bytes = payload.length;
       for (const other of this.pending) if (other.model.name === stream) bytes += other.text.length;

@@ -9,6 +9,8 @@ export const positionText = ({ segment, entryId, slot }: Dlsn): string => `${seg
 export const startOf = (segment: number): Dlsn => ({ segment, entryId: 0, slot: 0 });
 /** A record's text is its writer, `#`, its number, and optionally a space and padding. */
 export const recordName = (text: string): string => `record ${text.split(" ", 1)[0]}`;
+export const originText = (origin: Pick<Stamp, "writer" | "sequence"> | undefined): string =>
+  origin === undefined ? "no sequence number" : `number ${origin.sequence} of client ${origin.writer}`;
 
 export interface ModelRecord {
   /** Its position among all records that the stream has ever had. */
@@ -35,6 +37,8 @@ interface Submission {
   outcome: "pending" | "acknowledged" | "refused" | "unknown";
   /** It is sent without deduplication, so a delayed request can store it after its client has given up. */
   readonly mayBeLate: boolean;
+  /** The `originText` of each copy that a proxy has received. */
+  readonly origins: Set<string>;
 }
 
 /**
@@ -98,8 +102,13 @@ export class StreamModel {
   }
 
   submit(text: string, txid: bigint | undefined, mayBeLate = false): void {
-    this.submissions.set(text, { txid, outcome: "pending", mayBeLate });
+    this.submissions.set(text, { txid, outcome: "pending", mayBeLate, origins: new Set() });
     if (txid !== undefined && txid > this.txidMax) this.txidMax = txid;
+  }
+
+  /** The origins with which proxies have received a record. Empty records cannot be told apart. */
+  originsOf(text: string): Set<string> | undefined {
+    return text === "" ? undefined : this.submissions.get(text)?.origins;
   }
 
   /** A writer sends an entry. @param isWallTime whether a writer's clock has shown this time. */

@@ -179,7 +179,7 @@ export class StreamProcess implements StreamPorts {
         this.openLedgers.delete(ledgerId);
         throw error;
       }
-      if (foreign === undefined) checkTrailer(model, segment, decodeTrailer(decodeRecords(entry)));
+      if (foreign === undefined) checkTrailer(model, segment, slots, decodeTrailer(decodeRecords(entry)));
       model.send(segment, slots, models.isWallTime);
     };
   }

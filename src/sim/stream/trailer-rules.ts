@@ -1,5 +1,13 @@
 import type { Checkpoint, EntryTrailer, Stamp } from "../../core/stream/entry-trailer.ts";
-import { compare, type ModelSegment, positionText, type StreamModel } from "./stream-model.ts";
+import type { Slot } from "./stream-formats.ts";
+import {
+  compare,
+  type ModelSegment,
+  originText,
+  positionText,
+  recordName,
+  type StreamModel,
+} from "./stream-model.ts";
 
 /**
  * A checkpoint lists every client with a record at or after its horizon, and the position of that client's last
@@ -9,6 +17,7 @@ import { compare, type ModelSegment, positionText, type StreamModel } from "./st
 export function checkTrailer(
   model: StreamModel,
   segment: ModelSegment,
+  slots: readonly Slot[],
   trailer: EntryTrailer | undefined,
 ): void {
   if (trailer === undefined || segment.isClosed || segment !== model.segments.at(-1)) return;
@@ -21,6 +30,24 @@ export function checkTrailer(
       segment.node.sequence,
     );
   segment.stamps[segment.entries.length] = stamps;
+  checkStamps(model, segment, slots, stamps);
+}
+
+/** A record is stamped with the client and the sequence number that it was sent with, by which a resend is recognised. */
+function checkStamps(
+  model: StreamModel,
+  segment: ModelSegment,
+  slots: readonly Slot[],
+  stamps: readonly Stamp[],
+): void {
+  for (const [at, { kind, text }] of slots.entries()) {
+    const sent = kind === "record" ? [...(model.originsOf(text) ?? [])] : [];
+    const stamp = stamps.find(({ slot, count }) => slot <= at && at < slot + count);
+    const actual = originText(stamp && { writer: stamp.writer, sequence: stamp.sequence + at - stamp.slot });
+    if (sent.length === 0 || sent.includes(actual)) continue;
+    const what = `was sent with ${sent.join(" or ")}, but entry ${segment.entries.length} stamps it with ${actual}`;
+    model.fail("writer-table-is-complete", `${recordName(text)} ${what}`, segment.node.sequence, text);
+  }
 }
 
 function checkpointProblem(model: StreamModel, { horizon, writers }: Checkpoint): string | undefined {
