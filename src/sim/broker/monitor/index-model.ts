@@ -40,7 +40,11 @@ export class IndexModel {
 
   /** Clients query only the leader, whose index is seldom incomplete. So any broker with a gap is queried here. */
   tick(): void {
-    if (!this.hasHadGap || !this.hasGap || this.isProbing) return;
+    if (!this.hasHadGap || !this.hasGap) return;
+    runTask(this.probeGaps(), (error) => {
+      if (error !== undefined) throw error;
+    });
+    if (this.isProbing) return;
     this.isProbing = true;
     runTask(this.probe(), (error) => {
       if (error !== undefined) throw error;
@@ -48,15 +52,33 @@ export class IndexModel {
     });
   }
 
-  /** Searches one of the queues for its first message in the log. The search may fail, but not skip any. */
+  /** Searches one of the queues for its first message in the log. */
   private *probe(): Task<void> {
+    const queues = [...this.context.state().queues.values()];
+    const queue = queues[this.probes++ % queues.length];
+    if (queue !== undefined) yield* this.search(queue, this.context.logStart());
+  }
+
+  /** Searches every queue from the start of each gap after the last file. That reads no disk, so it delays nothing. */
+  private *probeGaps(): Task<void> {
+    const { index, expired, position, firstCommitLogOffset } = this.service().state;
+    // The model has the imported queues from the start, but a broker may read them only for its first entry.
+    if (position < firstCommitLogOffset) return;
+    const from = Math.max(expired, (index.files.at(-1)?.to ?? -1) + 1);
+    for (const gap of index.gaps({ from, to: position }))
+      for (const queue of this.context.state().queues.values()) {
+        const oldest = queue.all[queue.first]?.message.commitLogOffset ?? 0;
+        yield* this.search(queue, Math.max(gap.from, oldest));
+      }
+  }
+
+  /** A search for a queue's first message from a commit log offset may fail, but not skip any. */
+  private *search(queue: Queue, start: number): Task<void> {
     const { context } = this;
     const { state } = this.service();
-    const [model, start] = [context.state(), context.logStart()];
-    const queues = [...model.queues.values()];
-    const queue = queues[this.probes++ % queues.length];
-    const first = queue && retained(queue).find(({ message }) => message.commitLogOffset >= start);
-    if (queue === undefined || first === undefined) return;
+    const model = context.state();
+    const first = retained(queue).find(({ message }) => message.commitLogOffset >= start);
+    if (first === undefined) return;
     const { expiries } = model;
     // A failure of the broker's own index would excuse its responses.
     const search = new MessageIndex(state).firstWith(
