@@ -1,9 +1,10 @@
 import { expect } from "chai";
-import { endOf } from "#core/base/entry";
+import { emptyLogEnd, endOf } from "#core/base/entry";
 import { LogError } from "#core/base/errors";
+import { runTask } from "#core/base/task";
 import { batchHeaderBytes, segmentHeaderBytes } from "#core/storage/format/format";
-import { recordOf, TestLog } from "#soak/storage/log-script";
-import { logOf, options, reopened, segmentsOf } from "./corrupt-log.ts";
+import { identity, recordOf, TestLog } from "#soak/storage/log-script";
+import { entriesOf, logOf, options, reopened, segmentsOf } from "./corrupt-log.ts";
 
 describe("corruption that a snapshot covers", () => {
   it("hides no later record, whichever batch it is in", () => {
@@ -44,4 +45,32 @@ describe("corruption that a snapshot covers", () => {
       expect(log.damagedRanges).to.deep.equal([{ first: held + 1, last: 4 }]);
     }
   });
+
+  for (const [which, leaderTerm] of [
+    ["matches", 1],
+    ["conflicts with", 3],
+  ] as const)
+    it(`hides the last entry of an interrupted installation's snapshot, which ${which} the log`, () => {
+      const leaderLog = entriesOf([[leaderTerm, [40, 60, 0, 17, 300]]], emptyLogEnd);
+      for (const end of leaderLog.slice(2).map(endOf)) {
+        const { disk, all } = logOf([[[1, [40, 60, 0, 17, 300]]], [[2, [10, 20]]]]);
+        const { snapshots } = new TestLog(disk, options).store;
+        const written = snapshots.write({ end, at: 0 }, [].values(), (done) => done(undefined, undefined));
+        runTask(written, (error) => expect(error).to.equal(undefined));
+        disk.run();
+        const name = segmentsOf(disk)[0] as string;
+        const at = segmentHeaderBytes + batchHeaderBytes + all[2].pos;
+        disk.putFile(name, disk.content(name).fill(255, at, at + 8));
+
+        const { recovered } = new TestLog(
+          disk.crashed(() => 0),
+          options,
+          identity,
+          () => undefined,
+        );
+        expect([recovered.start.index, recovered.end.index, recovered.damage.length]).to.deep.equal(
+          leaderTerm === 1 ? [-1, 6, 1] : [end.index, end.index, 0],
+        );
+      }
+    });
 });

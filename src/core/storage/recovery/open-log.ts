@@ -3,6 +3,7 @@ import { LogError } from "../../base/errors.ts";
 import { type Task, wait } from "../../base/task.ts";
 import { type Disk, DiskFault, isFull } from "../../io/disk.ts";
 import { Checkpoint, type ReadCheckpoint } from "../checkpoint.ts";
+import type { CorruptRangeEnds } from "../corruption.ts";
 import { toFilePosition } from "../format/format.ts";
 import {
   checkIdentity,
@@ -18,6 +19,7 @@ import { segmentNumber, unfinishedNumber } from "../format/segment.ts";
 import { LogFiles } from "../log-files.ts";
 import { createMeta, type MetaFile, metaName, openMeta } from "../meta-file.ts";
 import type { StoreOptions } from "../options.ts";
+import { continues } from "../scanner.ts";
 import { isSnapshotName, SnapshotFiles } from "../snapshot-files.ts";
 import type { StoreEvents } from "../store-types.ts";
 import type { OpenedLog } from "./opened-log.ts";
@@ -106,6 +108,7 @@ function* readDirectory(
   const reading = { replay, manifest: manifest, progress: events.progress };
   let recovered = yield* recoverLog(files, meta, { options, unfinished, reading });
   const { end, corruptRanges } = recovered.scan;
+  const differs = replay.differs || excludes(corruptRanges.at(restored.index), restored);
   // The state that covers the trimmed entries is lost. A peer's snapshot will repair it.
   if (restored.index < files.start.end.index)
     corruptRanges.add({
@@ -115,7 +118,7 @@ function* readDirectory(
       batch: undefined,
       stateLost: true,
     });
-  const reachesSnapshot = !replay.differs && end.index >= restored.index;
+  const reachesSnapshot = !differs && end.index >= restored.index;
   if (!reachesSnapshot) recovered = yield* switchToSnapshot(files, meta, { ...recovered, options }, restored);
   const read = reachesSnapshot ? manifest : undefined;
   // Remove the checkpoint, so that the next recovery finds the same corruption.
@@ -123,6 +126,13 @@ function* readDirectory(
   const readFrom = recoveryStart(files, read).end;
   const states = { replayed: replay.index, snapshots, checkpoint, restored, readFrom };
   return { ...recovered, ...states };
+}
+
+/** Whether the ends of the corrupt range that hides an entry prove that it is not the one that `end` describes. */
+function excludes(range: CorruptRangeEnds | undefined, end: LogEnd): boolean {
+  if (range === undefined) return false;
+  const { before, after } = range;
+  return after.index === end.index ? !continues(after, end) : end.term < before.term || end.term > after.term;
 }
 
 interface Stored {
