@@ -145,5 +145,6 @@ export const swarm: Scenario = {
     secondFault: sometimes(10),
     corruptSnapshots: sometimes(6),
     stepError: sometimes(6),
+    holdRead: sometimes(6),
   },
 };
