@@ -2313,6 +2313,7 @@ interface WorkloadPort {
   pause?(paused: boolean): void;
   avoid?(nodes: readonly NodeId[]): void;
   patient?(patient: boolean): void;
+  appendNow?(): void;
   burst?(what: Burst): void;
   crowd?(group: GroupId): void;
   stop(): void;

@@ -83,6 +83,7 @@ export class SimRun {
   private phase: Phase = "faults";
   private quiet = false;
   private deadline: Micros;
+  private hasPromptedAppend = false;
   /** When the phase is polled next. It does not depend on how the run is sliced. */
   private pollAt: Micros;
   private finished = false;
@@ -341,6 +342,10 @@ export class SimRun {
     } else if (due) {
       this.checkers.liveness.overdue(this.now, histories);
       if (!this.over) this.stalled(this.workload.waitingFor());
+    } else if (!this.hasPromptedAppend && this.now >= this.deadline - progressWithin / 2) {
+      // A light load may otherwise make no append before the deadline.
+      this.hasPromptedAppend = true;
+      this.workload.appendNow?.();
     }
   }
 

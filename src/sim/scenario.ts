@@ -179,6 +179,8 @@ export interface WorkloadPort {
   avoid?(nodes: readonly NodeId[]): void;
   /** If true, calls do not time out. */
   patient?(patient: boolean): void;
+  /** Each group receives an append at once. */
+  appendNow?(): void;
   /** Every client issues a burst of reads or large appends. */
   burst?(what: Burst): void;
   /** Many new clients connect to a group at the same time, and then leave. */

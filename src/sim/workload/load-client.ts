@@ -371,6 +371,10 @@ export class LoadClient {
     return () => handle.close();
   }
 
+  appendNow(): void {
+    if (!this.stopped && this.onQueueDrained === undefined) this.appendAll([this.options.payloadBytesMin]);
+  }
+
   burst(what: Burst): void {
     if (this.stopped || this.bursts === undefined) return;
     if (what !== "abandoned-appends") return this.bursts.now(what);

@@ -82,6 +82,10 @@ export class Workload implements WorkloadPort {
     for (const load of this.loads) for (const client of load.clients) client.patient = patient;
   }
 
+  appendNow(): void {
+    for (const load of this.loads) for (const client of load.clients) client.appendNow();
+  }
+
   burst(what: Burst): void {
     for (const load of this.loads) for (const client of load.clients) client.burst(what);
   }
