@@ -4,11 +4,14 @@ import { aboutMessage, aboutQueue } from "../../../core/broker/objects.ts";
 import type { BrokerService } from "../../../core/broker/service.ts";
 import { aboutGroup } from "../describe.ts";
 import { difference } from "../model/difference.ts";
-import { type Queue, retained } from "../model/state.ts";
+import { type Queue, retained, type StateModel } from "../model/state.ts";
 import type { MonitorContext } from "./context.ts";
 
 /** The audit looks up one message in this many by its id. */
 const keySample = 7;
+
+/** A topic may be deleted, and created again, before or while its queue is read. */
+const isDeleted = (model: StateModel, queue: Queue): boolean => ![...model.queues.values()].includes(queue);
 
 /**
  * Checks a broker's index. Failed queries excuse responses elsewhere, so here a query may fail only with a
@@ -29,18 +32,21 @@ export class IndexModel {
 
   /** Whether the index has lacked a part of the log since the process started. */
   get hasHadGap(): boolean {
-    this.hadGap ||= this.service().state.index.corruptRuns > 0 || this.hasGap;
+    if (!this.hadGap) this.noteGap();
     return this.hadGap;
   }
 
-  private get hasGap(): boolean {
+  /** @returns whether the index has a gap now. */
+  private noteGap(): boolean {
     const { index, expired, position } = this.service().state;
-    return index.gaps({ from: expired, to: position }).length > 0;
+    const hasGap = index.gaps({ from: expired, to: position }).length > 0;
+    this.hadGap ||= hasGap || index.corruptRuns > 0;
+    return hasGap;
   }
 
   /** Clients query only the leader, whose index is seldom incomplete. So any broker with a gap is queried here. */
   tick(): void {
-    if (!this.hasHadGap || !this.hasGap) return;
+    if (!this.noteGap()) return;
     runTask(this.probeGaps(), (error) => {
       if (error !== undefined) throw error;
     });
@@ -87,8 +93,7 @@ export class IndexModel {
       start,
     );
     const found = yield* orElse(search, "incomplete" as const);
-    const isOutdated =
-      context.state() !== model || model.expiries !== expiries || ![...model.queues.values()].includes(queue);
+    const isOutdated = context.state() !== model || model.expiries !== expiries || isDeleted(model, queue);
     if (found === "incomplete" || isOutdated || context.isStopped()) return;
     const problem = difference("commitLogOffset", found?.commitLogOffset, first.message.commitLogOffset);
     if (problem !== undefined)
@@ -125,13 +130,11 @@ export class IndexModel {
   private *compareAll(): Task<boolean> {
     const model = this.context.state();
     const { expiries } = model;
-    // A topic may be deleted, and created again, before or while its queue is read.
-    const isDeleted = (queue: Queue): boolean => ![...model.queues.values()].includes(queue);
     for (const queue of [...model.queues.values()]) {
-      if (isDeleted(queue)) return false;
+      if (isDeleted(model, queue)) return false;
       const problem = yield* this.compare(queue);
       if (this.context.state() !== model || model.expiries !== expiries) return false;
-      if (problem !== undefined && isDeleted(queue)) return false;
+      if (problem !== undefined && isDeleted(model, queue)) return false;
       if (problem !== undefined)
         this.context.fail("broker-index", [aboutQueue(queue.topic, queue.id)], problem);
     }
