@@ -64,6 +64,20 @@ describe("Raft §8 and dissertation §6.4, linearizable reads without a log entr
     expect(m.trace.of("read")[0]).to.include({ term: 1, index: 0 });
   });
 
+  it("§6.4: a response to a heartbeat of an earlier term confirms no read", () => {
+    const leader = new Machine({ term: 1 });
+    leader.becomeReadyLeader();
+    const follower = new Machine({ term: leader.raft.view.term });
+    follower.receive(1, { type: "heartbeat", term: 1, commitIndex: -1, round: 2 });
+    const [response] = follower.sent("heartbeat-result");
+    expect(response.term).to.equal(leader.raft.view.term);
+
+    read(leader, 1);
+    expect(leader.sent("heartbeat")[0].round).to.equal(2);
+    leader.receive(1, response);
+    expect(leader.effects("read-ready")).to.deep.equal([]);
+  });
+
   it("§6.4: a late response to an earlier round does not revoke a confirmation", () => {
     const m = new Machine({ voters: 5 });
     m.becomeReadyLeader();

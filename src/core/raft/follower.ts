@@ -210,7 +210,9 @@ export function onHeartbeat(s: RaftState, from: NodeId, m: Heartbeat): void {
   // A stale leader learns the current term from the response.
   const matchIndex = m.term === s.term ? matchIndexOf(s) : -1;
   if (matchIndex >= 0) traceMatch(s, matchIndex);
-  const response = { type: "heartbeat-result", term: s.term, round: m.round, matchIndex } as const;
+  // Rounds restart in each term. If the sender leads this one too, an old round could confirm a later read.
+  const round = m.term === s.term ? m.round : 0;
+  const response = { type: "heartbeat-result", term: s.term, round, matchIndex } as const;
   send(s, from, s.intake === "open" ? response : { ...response, intake: s.intake });
 }
 

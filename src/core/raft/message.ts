@@ -115,6 +115,7 @@ export interface Heartbeat {
 export interface HeartbeatResult {
   readonly type: "heartbeat-result";
   readonly term: number;
+  /** The heartbeat's round; 0 if it belongs to an earlier term. */
   readonly round: number;
   /** As in an accepted AppendEntriesResult; -1 when nothing of this leader's log was verified yet. */
   readonly matchIndex: number;

@@ -1,5 +1,5 @@
 import type { TraceEvent } from "../../../core/io/trace.ts";
-import type { ReadIndexResult } from "../../../core/raft/message.ts";
+import type { HeartbeatResult, ReadIndexResult } from "../../../core/raft/message.ts";
 import type { Member } from "../model/cluster-model.ts";
 import { listOrNone } from "../precondition.ts";
 import { type Fail, type MessageRule, nodeName, type PeerMessage } from "./peer-wire.ts";
@@ -13,7 +13,8 @@ interface Arrival {
 /**
  * A leader confirms a read only after it has committed an entry of its term. The index is at least the commit index at
  * the read's arrival, and a majority has answered a heartbeat that was sent after that. A follower uses the leader's
- * response to its latest request, which it first sent after the read arrived.
+ * response to its latest request, which it first sent after the read arrived. It acknowledges only rounds of the term
+ * that its response states.
  * Source: Raft §8; dissertation §6.4.
  */
 export class ValidReadIndex implements MessageRule {
@@ -27,6 +28,8 @@ export class ValidReadIndex implements MessageRule {
   private readonly arrivals = new Map<string, Arrival & { readonly request: number }>();
   /** The reads of its own clients, each with the last request that it had sent to the leader before. */
   private readonly ownReads = new Map<number, Arrival & { readonly forwarded: number }>();
+  /** By term, the latest heartbeat round that it has received. */
+  private readonly receivedRounds = new Map<number, number>();
   private latestRequest = 0;
   private arriving: ReadIndexResult | undefined;
 
@@ -46,6 +49,11 @@ export class ValidReadIndex implements MessageRule {
   receiving(message: PeerMessage, peer: string): void {
     this.enterTerm();
     if (message.type === "read-index-result") this.arriving = message;
+    else if (message.type === "heartbeat")
+      this.receivedRounds.set(
+        message.term,
+        Math.max(message.round, this.receivedRounds.get(message.term) ?? 0),
+      );
     else if (message.type === "heartbeat-result" && message.term === this.term)
       this.answeredRounds.set(
         nodeName(peer),
@@ -66,6 +74,7 @@ export class ValidReadIndex implements MessageRule {
   sending(message: PeerMessage, peer: string): void {
     this.enterTerm();
     if (message.type === "heartbeat") this.sentRound = Math.max(this.sentRound, message.round);
+    else if (message.type === "heartbeat-result") this.checkRound(message, peer);
     else if (message.type === "read-index") this.latestRequest = message.request;
     else if (message.type === "read-index-result" && message.index >= 0) this.checkResponse(message, peer);
   }
@@ -81,6 +90,16 @@ export class ValidReadIndex implements MessageRule {
     if (this.member.role !== "leader") return this.checkForwarded(index, arrival?.forwarded ?? 0);
     this.checkOwnTerm(term, index);
     if (arrival !== undefined) this.checkConfirmed(`confirms a read at index ${index}`, index, arrival);
+  }
+
+  private checkRound({ term, round }: HeartbeatResult, peer: string): void {
+    const received = this.receivedRounds.get(term) ?? 0;
+    if (round > received)
+      this.fail(
+        `acknowledges heartbeat round ${round} of term ${term} to ${peer}`,
+        "a heartbeat of that round and term",
+        received === 0 ? "it has received none in that term" : `its latest in that term is round ${received}`,
+      );
   }
 
   private checkForwarded(index: number, forwardedBefore: number): void {
