@@ -130,7 +130,10 @@ class Chaos {
     const { network } = this;
     this.cut.clear();
     for (const member of network.members) if (!member.up) network.restart(member);
-    const leader = network.elect(10_000_000);
+    network.settle();
+    // A node whose last vote was slow to sync waits twice that time for the result, but at most 20 s.
+    const saveTime = Math.max(...network.members.map((member) => member.raft.state.saveTime));
+    const leader = network.elect(10_000_000 + Math.min(2 * saveTime, 20_000_000));
     network.advance(1_000_000);
     this.awaitRetransmissions(leader);
     this.collect();
