@@ -135,6 +135,28 @@ describe("ledger client", () => {
       expect(cluster.bookie(id).has(writer.ledgerId, 1), id).equal(true);
   });
 
+  it("gives a busy replacement the whole timeout, however long the entry has waited", () => {
+    const cluster = new LedgerCluster(5);
+    const writer = cluster.create(cluster.client({ addTimeout: 1_000_000 }), { ackQuorumSize: 3 });
+    const members = cluster.stored(writer).fragments[0].bookies.map((id) => cluster.bookie(id));
+    const spares = cluster.bookies.filter((bookie) => !members.includes(bookie));
+    const refusing = new Set();
+    for (const bookie of [members[0], ...spares])
+      bookie.whim = (request) => {
+        if (request.type !== "add") return undefined;
+        refusing.add(bookie);
+        return "ETOOMANYREQUESTS";
+      };
+    const outcomes = flood(writer, 1);
+    cluster.pass(1_500_000);
+    expect(refusing.size, "the member and one replacement").equal(2);
+    cluster.pass(1_000_000);
+    expect(refusing.size, "the replacement times out too").equal(3);
+    for (const spare of spares) spare.whim = () => undefined;
+    cluster.until(() => outcomes.length === 1);
+    expect(outcomes).deep.equal([0]);
+  });
+
   it("rejects appends beyond its limit, and accepts them once there is capacity", () => {
     const cluster = new LedgerCluster(3);
     const writer = cluster.create(cluster.client({ pendingAddsMax: 10 }));

@@ -60,6 +60,7 @@ export interface EnsembleWriterPorts {
  */
 interface Slot {
   readonly bookie: BookieId;
+  readonly joinedAt: Micros;
   failed: boolean;
   failedAt: Micros;
   readonly unsynced: UnsyncedEntries;
@@ -118,7 +119,7 @@ export class EnsembleWriter {
     assert(options.bookies.length === ensembleSize, "the ensemble has the ledger's ensemble size");
     this.ports = ports;
     this.options = options;
-    this.slots = options.bookies.map(slotOf);
+    this.slots = options.bookies.map((bookie) => slotOf(bookie, ports.clock.monotonic()));
     this.last = options.lastStored;
     for (const slot of this.slots) slot.failed = options.absent?.includes(slot.bookie) === true;
     if (this.slots.some(({ failed }) => failed)) this.continueDegraded();
@@ -215,7 +216,8 @@ export class EnsembleWriter {
         return this.end(bookieDenial(slot.bookie, `write ledger ${this.options.ledgerId}`, "append", reused));
       }
       case "ETOOMANYREQUESTS":
-        if (clock.monotonic() - entry.since >= limits.addTimeout) break;
+        // A replacement receives all old entries at once. Dropping it for their age would overload the next one too.
+        if (clock.monotonic() - Math.max(entry.since, slot.joinedAt) >= limits.addTimeout) break;
         clock.at(clock.monotonic() + busyDelay, () => {
           if (this.failure === undefined && this.slots[index] === slot) this.send(entry, index);
         });
@@ -312,7 +314,7 @@ export class EnsembleWriter {
       if (this.failure !== undefined) return;
       this.slots = this.slots.map((slot, index) => {
         const bookie = found.get(index);
-        return bookie === undefined ? slot : slotOf(bookie);
+        return bookie === undefined ? slot : slotOf(bookie, this.ports.clock.monotonic());
       });
       for (const entry of this.entries.values()) this.resend(entry, found);
       this.isChanging = false;
@@ -458,8 +460,8 @@ export class EnsembleWriter {
   }
 }
 
-function slotOf(bookie: BookieId): Slot {
-  return { bookie, failed: false, failedAt: 0, unsynced: new UnsyncedEntries() };
+function slotOf(bookie: BookieId, joinedAt: Micros): Slot {
+  return { bookie, joinedAt, failed: false, failedAt: 0, unsynced: new UnsyncedEntries() };
 }
 
 function countBits(mask: number): number {
