@@ -71,7 +71,7 @@ class PlannedStops extends BrokerGroups {
     // Together they stay below the simulated log's limit on pending appends.
     for (const topic of ["first", "second"]) this.produce(topic, topic === "first" ? 3 : 2, brief, cacheTime);
     this.produce("slow", 1, () => slowPause, routeCacheTime);
-    produceAtEveryBroker(new BrokerClient(this.clients), () => this.isPausing);
+    produceAtEveryBroker(new BrokerClient(this.clients), () => this.isPausing, this.trackProducer());
     this.run.forwarding.onExecuted = ({ fields, body }) => {
       const send = `send ${new TextDecoder().decode(body)} to ${fields["b"]}`;
       if (this.abandoned.has(send)) this.fail(`${send} is forwarded after its producer has timed out`);
@@ -100,20 +100,25 @@ class PlannedStops extends BrokerGroups {
       if (response.code !== 0) this.fail(`${send} fails with ${codeName(response.code)}`);
       else if (latency > latencyMax) this.fail(`${send} takes ${Math.round(latency / millisecond)} ms`);
     };
-    const previous = new Map<string, Micros>();
-    const sent = (to: string): void => {
-      const paused = world.now() - (previous.get(to) ?? world.now());
-      this.longestPause.set(to, Math.max(paused, this.longestPause.get(to) ?? 0));
-      for (const times of [previous, this.lastSendAt]) times.set(to, world.now());
-    };
     produceWithCachedRoute(new BrokerClient(this.clients), {
       topic,
       inFlight,
       pause,
       cacheTime,
-      sent,
+      sent: this.trackProducer(),
       completed,
     });
+  }
+
+  /** @returns the function that one producer calls at each send. Its pauses decide how long a broker stays. */
+  private trackProducer(): (to: string) => void {
+    const previous = new Map<string, Micros>();
+    return (to) => {
+      const now = this.world.now();
+      const paused = now - (previous.get(to) ?? now);
+      this.longestPause.set(to, Math.max(paused, this.longestPause.get(to) ?? 0));
+      for (const times of [previous, this.lastSendAt]) times.set(to, now);
+    };
   }
 
   private *checkRoute(): Task<void> {

@@ -28,12 +28,19 @@ export function followStaleRoutes(client: BrokerClient, usesThisGroup: boolean):
 }
 
 /** A producer that ignores the routes, and sends to each broker without waiting for earlier responses. */
-export function produceAtEveryBroker(client: BrokerClient, isActive: () => boolean): void {
+export function produceAtEveryBroker(
+  client: BrokerClient,
+  isActive: () => boolean,
+  sent: (to: string) => void,
+): void {
   const fields = { b: mainTopic, c: "TBW102", d: 1, e: 0 };
   const request = { code: requests.sendMessageV2, fields, body: utf8("unrouted") };
   for (const broker of client.brokers)
     client.repeat(300, () => {
-      if (isActive()) client.fork(client.call(broker, request));
+      if (isActive()) {
+        sent(broker);
+        client.fork(client.call(broker, request));
+      }
       return client.pause(1);
     });
 }
