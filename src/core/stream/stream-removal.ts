@@ -9,7 +9,7 @@ import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
 import { isCompletedName, isLegacyName, refuseLegacyNames, type Segment, sequenceOfName } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
 import { openLedger, type Retention, type StreamPorts } from "./stream-ports.ts";
-import type { DatedSegment } from "./stream-store.ts";
+import type { DatedSegment, StreamCounters } from "./stream-store.ts";
 
 /** A writer that takes a stream over during its deletion can add new segments, so deletion is retried. */
 const removalRoundsMax = 10;
@@ -71,17 +71,18 @@ export function* deleteStream(ports: StreamPorts, stream: string): Task<void> {
     refuseLegacyNames(stream, names);
     try {
       if (all.length === 0) yield* removeOrphanedLedger(ports, stream, found);
+      for (const segment of all) {
+        const isOpen = segment.completed === undefined;
+        if (isOpen && (yield* otherOwnerOf(ports, stream, segment.ledgerId)) === undefined)
+          yield* fenceSegment(ports, segment);
+        const ended = isOpen ? yield* completeAsTruncated(ports, stream, segment, found) : segment;
+        yield* removeSegment(ports, stream, ended);
+      }
     } catch (fault) {
-      if (isMetadataFault(fault, "bad-version")) continue;
+      if (isMetadataFault(fault, "bad-version") || isMetadataFault(fault, "no-node")) continue;
       throw fault;
     }
     if (all.length === 0 && (yield* ports.store.remove(stream))) return;
-    for (const segment of all) {
-      const isOpen = segment.completed === undefined;
-      if (isOpen && (yield* otherOwnerOf(ports, stream, segment.ledgerId)) === undefined)
-        yield* fenceSegment(ports, segment);
-      yield* removeSegment(ports, stream, segment);
-    }
   }
   throw new StreamFault(
     "unavailable",
@@ -97,6 +98,24 @@ function* fenceSegment(ports: StreamPorts, { ledgerId }: Segment): Task<void> {
     // A stream can be deleted even if its bookies are permanently lost.
     if (!(fault instanceof LedgerFault)) throw fault;
   }
+}
+
+/**
+ * Ends a segment in progress without records, which needs no bookie. Otherwise a writer could complete it during the
+ * deletion of its ledger, and it would appear to have lost its records.
+ * @throws MetadataFault bad-version if a writer has changed the stream; no-node if it has deleted the segment.
+ */
+function* completeAsTruncated(
+  { store, clock }: StreamPorts,
+  stream: string,
+  segment: Segment,
+  counters: StreamCounters,
+): Task<Segment> {
+  const at = Math.floor(clock.wall() / millisecond);
+  const completed = { lastTxid: counters.txid.last, at, lastEntryId: -1, lastSlot: -1, records: 0 };
+  const truncated: Segment = { ...segment, completed, truncation: "truncated" };
+  yield* store.complete(stream, truncated, counters);
+  return truncated;
 }
 
 /**

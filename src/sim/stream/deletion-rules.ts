@@ -4,12 +4,13 @@ import type { LedgerRegistry } from "../ledger/model/ledger-registry.ts";
 import { ledgerPaths } from "../ledger/rules/client-rules.ts";
 import { type MetadataRule, metadataRule } from "../ledger/rules/metadata-rules.ts";
 import type { NamespaceModel } from "./namespace-model.ts";
+import { parseSegmentNode } from "./stream-formats.ts";
 
 const checker = "writer-is-stopped-first";
 
 /**
  * A stream's open ledger is deleted only after its writer was stopped: by a recovery if it is a segment, and otherwise
- * by reserving it again. A stream's deletion goes ahead if the recovery fails.
+ * by reserving it again. A stream's deletion goes ahead if the recovery fails, but truncates the segment first.
  */
 export function deletionRules(
   cluster: LedgerCluster,
@@ -29,6 +30,28 @@ export function deletionRules(
       return {
         expected,
         actual: `the writer of ledger ${ledgerId} can continue`,
+        about: ledgerName(ledgerId),
+      };
+    }),
+    // The model does not follow a stream once its deletion has begun, so this reads the znodes.
+    metadataRule("remove", ledgerPaths, "retention-is-exact", ({ path }) => {
+      const ledgerId = cluster.ledgerAt(path);
+      const owner = models.ownerOf(ledgerId);
+      const metadata = registry.of(ledgerId);
+      if (owner?.model.isDeleted !== true || metadata === undefined) return undefined;
+      if (metadata.state === "CLOSED" && metadata.lastEntryId < 0) return undefined;
+      const { sequence } = owner.segment.node;
+      const name = ["inprogress", "logrecs"]
+        .map((prefix) => `${prefix}_${String(sequence).padStart(18, "0")}`)
+        .find((name) => {
+          const text = models.textAt(owner.model.name, `ledgers/${name}`);
+          const node = text === undefined ? undefined : parseSegmentNode(text);
+          return node?.ledgerId === ledgerId && node.truncation !== 2;
+        });
+      if (name === undefined) return undefined;
+      return {
+        expected: `the truncation of segment ${sequence} of stream ${owner.model.name}`,
+        actual: `${name} is active`,
         about: ledgerName(ledgerId),
       };
     }),

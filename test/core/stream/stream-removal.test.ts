@@ -335,6 +335,59 @@ describe("a stream whose ledger id now belongs to another stream, as after the b
 });
 
 describe("the deletion of segments", () => {
+  for (const step of ["open", "remove"])
+    it(`leaves no active segment without a ledger if a takeover precedes the deletion's ${step}`, () => {
+      const kept = new Kept(forEver);
+      const { rig, ports } = kept;
+      kept.write(2);
+      const other = rig.ports();
+      const call = ports.ledgers[step].bind(ports.ledgers);
+      ports.ledgers[step] = (...args) => {
+        ports.ledgers[step] = call;
+        StreamWriter.open(other, "s", smallSegments, () => call(...args));
+      };
+      const forget = ports.store.forget.bind(ports.store);
+      const withoutLedger = [];
+      ports.store.forget = function* (stream, segment) {
+        const { all } = yield* other.store.read(stream);
+        withoutLedger.push(...all.filter(({ ledgerId }) => ledgerId === segment.ledgerId));
+        yield* forget(stream, segment);
+      };
+      rig.run(deleteStream(ports, "s"));
+      expect(withoutLedger.map(({ truncation }) => truncation)).to.deep.equal(["truncated"]);
+      expect(rig.run(ports.store.list())).to.deep.equal([]);
+    });
+
+  it("deletes a stream whose segment in progress another client deletes first", () => {
+    const kept = new Kept(forEver);
+    const { rig, ports } = kept;
+    kept.write(1);
+    const other = rig.ports();
+    const complete = ports.store.complete.bind(ports.store);
+    ports.store.complete = function* (stream, segment, counters) {
+      yield* other.store.forget(stream, { ...segment, completed: undefined });
+      return yield* complete(stream, segment, counters);
+    };
+    rig.run(deleteStream(ports, "s"));
+    expect(rig.run(ports.store.list())).to.deep.equal([]);
+  });
+
+  it("leaves a usable stream if its deletion is interrupted at the segment in progress", () => {
+    const kept = new Kept(forEver);
+    const { rig, ports } = kept;
+    kept.write(2);
+    const reader = new StreamReader(rig.ports(), "s", { dlsn: firstDlsn });
+    const denial = new LedgerFault("not-authorised", "protected");
+    ports.ledgers.remove = (_, done) => ports.clock.soon(() => done(denial));
+    expect(() => rig.run(deleteStream(ports, "s"))).to.throw(denial);
+    expect(kept.scan()).to.deep.equal([]);
+    kept.open(forEver);
+    kept.write(1);
+    expect(kept.scan()).to.deep.equal([2]);
+    expect(kept.count(firstDlsn, behindAll)).to.equal(1);
+    expect(rig.run(reader.next())?.[0]?.payload[0]).to.equal(2);
+  });
+
   it("leaves a stalled writer with stream-taken, not with no-such-stream", () => {
     const kept = new Kept(forEver);
     const { rig, ports } = kept;
