@@ -4,7 +4,7 @@ import { ledgerScenario } from "./support/ledger-scenario.ts";
 
 /**
  * Operators restart bookies as read-only and later as writable. Writers switch to other bookies, while reads
- * and recovery continue.
+ * and recovery continue. At times, all bookies are busy.
  */
 export const ledgerReadonly: Scenario = ledgerScenario(
   {
@@ -22,5 +22,5 @@ export const ledgerReadonly: Scenario = ledgerScenario(
       fullDisk: { min: 8 * second, max: 25 * second, last: { min: 1 * second, max: 6 * second } },
     },
   },
-  { readOnlyOneIn: 4 },
+  { readOnlyOneIn: 4, hasBusyBookies: true },
 );

@@ -9,6 +9,7 @@ import type { Competitor, CreateService, ServiceWorld, SimService } from "../ser
 import { bookies, journal } from "./bookies.ts";
 import { AnonymousBookies } from "./faults/anonymous-bookies.ts";
 import { BackgroundBugs } from "./faults/background-bugs.ts";
+import { BusyBookies } from "./faults/busy-bookies.ts";
 import { ClientFaults } from "./faults/client-faults.ts";
 import { CorruptResponses } from "./faults/corrupt-responses.ts";
 import { DiskAccidents } from "./faults/disk-accidents.ts";
@@ -59,6 +60,8 @@ export interface LedgerFaults {
   readonly hasDiskAccidents?: boolean;
   /** Some recoveries fail repeatedly while a bookie is absent. */
   readonly failsRecoveries?: boolean;
+  /** Bookies refuse the adds of some ledgers as busy for longer than the add timeout. */
+  readonly hasBusyBookies?: boolean;
   /** Records and indexes of entry logs are corrupted permanently. */
   readonly corruptsEntries?: boolean;
   /** Files are destroyed and bookies are salvaged. Requires `losesDisks`. */
@@ -159,6 +162,7 @@ class LedgerService implements SimService {
       new BackgroundBugs(cluster),
       new FailedCopies(this.workload),
       ...(faults.failsRecoveries ? [new FailedRecoveries(this.workload)] : []),
+      ...(faults.hasBusyBookies ? [new BusyBookies(this.workload)] : []),
       new LateAcknowledgements(this.workload),
       this.finalState,
       this.replacements,

@@ -1,4 +1,4 @@
-import type { Micros } from "../../../core/base/units.ts";
+import { type Micros, millisecond } from "../../../core/base/units.ts";
 import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
 import type { ClientRequestObserver, SentRequest } from "./client-requests.ts";
@@ -12,15 +12,40 @@ interface EntryReads {
   mayBeDecided: boolean;
 }
 
-/** Checks that a recovery repeats a read that has had no result because a bookie was busy. */
+/**
+ * Checks that a recovery repeats a read that has had no result because a bookie was busy, and that a writer gives a
+ * busy bookie time before it replaces it.
+ */
 export class BusyMonitor implements ClientRequestObserver {
   private readonly client: SimLedgerClient;
   private readonly all = new Map<string, EntryReads>();
   /** By the client's clock: when a refused read should have been repeated. */
   private readonly due = new Map<EntryReads, Micros>();
+  /** When each entry was first sent to each bookie, by `addKey`. */
+  private readonly addedAt = new Map<string, Micros>();
+  /** The add whose refusal the client is handling. */
+  private refused: SentRequest | undefined;
 
   constructor(client: SimLedgerClient) {
     this.client = client;
+    const { bookies } = client.ledgers;
+    const suspect = bookies.suspect.bind(bookies);
+    bookies.suspect = (bookie) => {
+      if (this.refused?.bookie === bookie) this.checkDrop(this.refused);
+      suspect(bookie);
+    };
+  }
+
+  private checkDrop(sent: SentRequest): void {
+    const { bookie, request, timeout } = sent;
+    const now = this.client.ports.clock.monotonic();
+    const waited = now - (this.addedAt.get(addKey(sent) ?? "") ?? 0);
+    if (request.type !== "add" || waited >= timeout / 2) return;
+    this.client.fail(
+      "ledger-progress",
+      request,
+      `${bookie} is busy: expected retries of entry ${request.entryId} for ${timeout / millisecond} ms, but it is dropped after ${Math.round(waited / millisecond)} ms`,
+    );
   }
 
   private readsOf({ request }: SentRequest): EntryReads | undefined {
@@ -33,17 +58,25 @@ export class BusyMonitor implements ClientRequestObserver {
   }
 
   sending(sent: SentRequest): void {
+    const key = addKey(sent);
+    if (key !== undefined && !this.addedAt.has(key))
+      this.addedAt.set(key, this.client.ports.clock.monotonic());
     const reads = this.readsOf(sent);
     if (reads !== undefined) this.due.delete(reads);
   }
 
   receiving(sent: SentRequest, response: BookieResponse | undefined): void {
+    if (response?.status === "ETOOMANYREQUESTS") this.refused = sent;
     const reads = this.readsOf(sent);
     if (reads === undefined) return;
     const now = this.client.ports.clock.monotonic();
     reads.mayBeDecided ||=
       response?.status !== "ETOOMANYREQUESTS" || now - reads.firstSentAt >= sent.timeout / 2;
     if (!reads.mayBeDecided) this.due.set(reads, now + sent.timeout / 2);
+  }
+
+  received(): void {
+    this.refused = undefined;
   }
 
   /** @param deadline that of the timer which calls it. The client's earlier timers have fired, even after a pause. */
@@ -56,4 +89,8 @@ export class BusyMonitor implements ClientRequestObserver {
           `a busy bookie has refused a recovery's read of entry ${reads.entryId}: expected a retry, but there is none`,
         );
   }
+}
+
+function addKey({ bookie, request }: SentRequest): string | undefined {
+  return request.type === "add" ? `${request.ledgerId} ${request.entryId} ${bookie}` : undefined;
 }
