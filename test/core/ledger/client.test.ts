@@ -285,6 +285,10 @@ describe("reading a ledger that is open", () => {
     expect(cluster.texts(client, reader)).deep.equal(["e0"]);
     damage(2);
     expect(faultOf(() => cluster.texts(client, reader))).include({ code: "damaged" });
+    const [, ...others] = cluster.stored(writer).fragments[0].bookies;
+    for (const id of others) cluster.bookie(id).ledgers.get(writer.ledgerId).entries.delete(0);
+    const { message } = faultOf(() => cluster.texts(client, reader));
+    expect(message.match(/damaged|ENOENTRY/g).sort()).deep.equal(["ENOENTRY", "ENOENTRY", "damaged"]);
   });
 });
 

@@ -104,7 +104,7 @@ class EntryRead {
     this.refused += 1;
     if (response?.status === "EUA") this.denials += 1;
     this.refusals.push(
-      `${bookie}: ${this.corruption === undefined ? (response?.status ?? "no response") : "damaged"}`,
+      `${bookie}: ${response?.status === "EOK" ? "damaged" : (response?.status ?? "no response")}`,
     );
     if (this.refused === this.bookies.length) this.finish(this.fault(), undefined);
     else if (this.refused === this.sent) this.tryNextBookie();
