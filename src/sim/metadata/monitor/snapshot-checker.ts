@@ -1,13 +1,16 @@
 import { LogError } from "../../../core/base/errors.ts";
 import { type Command, snapshotChunkBytesMax } from "../../../core/commitlog/application.ts";
+import { encodeEntry } from "../../../core/metadata/log-entry.ts";
 import { MetadataState } from "../../../core/metadata/state.ts";
 import type { Znode } from "../../../core/metadata/znode.ts";
 import { sameData } from "../model/fields.ts";
 import type { ModelState } from "../model/state.ts";
+import { initialZnodes, isExpired } from "../model/znodes.ts";
 import { stateDifference } from "./state-difference.ts";
 import type { Fail } from "./violations.ts";
 
 const entriesBetween = 48;
+const missingPath = "/missing";
 const paddingPaths = ["/padding0", "/padding1", "/padding2"];
 
 interface Round {
@@ -41,7 +44,7 @@ export class SnapshotChecker {
     this.applied += 1;
     const { round } = this;
     if (round === undefined) {
-      if (this.applied % entriesBetween === 0) this.begin(model);
+      if (this.applied % entriesBetween === 0) this.begin(command, model);
       return;
     }
     round.since.push({ ...command, body: command.body.slice() });
@@ -51,8 +54,29 @@ export class SnapshotChecker {
     else round.chunks.push(chunk.value);
   }
 
-  private begin(model: ModelState): void {
+  /**
+   * A write may commit between the leader's choice of a znode and its sweep entry, so that the entry names a
+   * znode that was refreshed, recreated or deleted. Runs rarely hit that window, so this applies such an entry.
+   */
+  private ignoresStaleSweep(command: Command, model: ModelState): boolean {
+    const znodes = [...model.znodes].filter(([path]) => !initialZnodes.has(path));
+    const time = Math.max(0, ...znodes.map(([, { mtime }]) => mtime));
+    const kept = znodes.filter(([, znode]) => !isExpired(znode, time)).map(([path]) => path);
+    const body = encodeEntry({ kind: "sweep", origin: 0, number: 0, time, paths: [missingPath, ...kept] });
+    this.replica.apply({ ...command, body });
+    const found = stateDifference(this.replica, model);
+    if (found !== undefined)
+      this.fail(
+        "metadata-state",
+        found.about,
+        `expected no change from a sweep of znodes that are not due after entry ${model.index}, but ${found.text}`,
+      );
+    return found === undefined;
+  }
+
+  private begin(command: Command, model: ModelState): void {
     if (!this.agrees(model, "a replica that was restored earlier")) return;
+    if (!this.ignoresStaleSweep(command, model)) return;
     const { tree } = this.replica;
     const padding = (this.draw(8) === 0 ? paddingPaths : []).map((path, at) => {
       const data = new Uint8Array(this.draw((3 - at) * snapshotChunkBytesMax));
