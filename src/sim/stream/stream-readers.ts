@@ -106,7 +106,10 @@ export class CheckedReader {
   *readFor(timeout: Micros): Task<boolean> {
     const { clock } = this.process;
     const timer = clock.at(clock.monotonic() + timeout, () => {
-      if (this.reader.isAwaitingConfirmation) this.process.run.world.world.count("stream-read-unconfirmed");
+      if (this.reader.isAwaitingConfirmation) {
+        this.process.run.world.world.count("stream-read-unconfirmed");
+        this.ports.checkStillPolls(this.model, this.check.description);
+      }
       this.close();
     });
     const isComplete = yield* this.readAll();
