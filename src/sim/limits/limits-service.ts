@@ -10,6 +10,7 @@ import { EvictedClients } from "./evicted-clients.ts";
 import { readImpatiently } from "./impatient-reader.ts";
 import { RudeClient } from "./rude-client.ts";
 import { guessSessions } from "./session-guesser.ts";
+import { appendWithoutSession } from "./sessionless-client.ts";
 import { SizesClient } from "./sizes-client.ts";
 
 const group = groupId("limits");
@@ -27,8 +28,8 @@ const limits: NodeLimits = {
 
 /**
  * A log at the limits that other scenarios scale down or never reach: entries from zero bytes to the largest
- * size, evicted sessions, and clients that nodes must disconnect. The log's checkers assume the scaled limits, so these nodes
- * are not traced.
+ * size, evicted sessions, appends without a session, and clients that nodes must disconnect. The log's checkers
+ * assume the scaled limits, so these nodes are not traced.
  */
 export const logAtItsLimits: CreateService = (world) => {
   const nodes = world.machines["node"] ?? [];
@@ -39,6 +40,7 @@ export const logAtItsLimits: CreateService = (world) => {
   const rude = new RudeClient(world.client(), nodes);
   let stopReading = (): void => undefined;
   let stopGuessing = (): void => undefined;
+  let stopAppending = (): void => undefined;
   const trace = { detailed: false, emit: (): void => undefined };
   return {
     roles: {
@@ -60,6 +62,7 @@ export const logAtItsLimits: CreateService = (world) => {
         connect(world.client()),
         nodes.map(({ node }) => node),
       );
+      stopAppending = appendWithoutSession(world, group, nodes);
     },
     finish: () => {
       sizes.finish();
@@ -67,6 +70,7 @@ export const logAtItsLimits: CreateService = (world) => {
       rude.stop();
       stopGuessing();
       stopReading();
+      stopAppending();
     },
     waitingFor: () => sizes.waitingFor(),
   };
