@@ -130,6 +130,7 @@ export class BrokerMonitor implements ServerModel {
         this.isServing();
         this.barrierTerm = undefined;
       },
+      locateHalf: (id) => this.replica.model.transactions.pending.get(id)?.copy,
       mayUpgrade: options.mayUpgrade,
       index: () => this.service.broker.index,
       indexFailed: () => this.indexModel.queryFailed(),

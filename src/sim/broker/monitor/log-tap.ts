@@ -43,6 +43,8 @@ export interface LogObserver {
   /** Called after the broker has handled the result of an append or of a read index. */
   settled(): void;
   isReadFailing(commitLogOffset: number): boolean;
+  /** The commit log offset to which a pending transaction's half message was last carried, if any. */
+  locateHalf(id: number): number | undefined;
   mayUpgrade(directoryFormat: number): boolean;
   index(): Pick<MessageIndex, "running" | "failures">;
   indexFailed(): void;
@@ -57,6 +59,12 @@ export class LogTap {
   private indexFailedAt = 0;
   /** For each commit log offset, the value of `failures` after its last failed read. */
   readonly failedAt: Map<number, number> = new Map();
+  /** The messages, by id, that could not be read. A read of a half message's outdated location does not count. */
+  readonly unreadable: Set<number> = new Set();
+  /** For each half message, the outdated location at which a read last failed. */
+  readonly misreadAt: Map<number, number> = new Map();
+  /** While positive, a new read may continue an earlier one, whose locations were current when it began. */
+  private completions = 0;
   /** Appends that must happen in this turn, in this order. */
   readonly immediate: Write[] = [];
   /** Appends that follow a read. */
@@ -170,15 +178,16 @@ export class LogTap {
       },
       readMany: (indexes, bytesMax, done) => {
         this.messageReads += 1;
+        const outdated = indexes.map((index) => this.isOutdated(base + index));
         group.readMany(indexes, bytesMax, (real) => {
           this.messageReads += real.length - 1;
           const bodies = real.map((body, at) => {
             const commitLogOffset = base + (indexes[at] as number);
             const isRead = body !== undefined && !this.observer.isReadFailing(commitLogOffset);
-            this.endRead(commitLogOffset, isRead);
+            this.endRead(commitLogOffset, isRead, outdated[at]);
             return isRead ? body : undefined;
           });
-          done(bodies);
+          this.complete(() => done(bodies));
         });
       },
     };
@@ -191,21 +200,42 @@ export class LogTap {
         this.messageReads += 1;
         log.read(commitLogOffset, (message) => {
           this.endRead(commitLogOffset, message !== undefined);
-          done(message);
+          this.complete(() => done(message));
         });
       },
       retainedFrom: (now) => log.retainedFrom(now),
     };
   }
 
-  private endRead(commitLogOffset: number, isRead: boolean): void {
+  private complete(done: () => void): void {
+    this.completions += 1;
+    try {
+      done();
+    } finally {
+      this.completions -= 1;
+    }
+  }
+
+  /** A copy is read in place of its original, whose commit log offset remains the message's id. */
+  private idAt(commitLogOffset: number): number {
+    const command = this.history.entries.get(commitLogOffset - this.history.base)?.command;
+    return (command?.kind === "message" ? command.note.carries?.id : undefined) ?? commitLogOffset;
+  }
+
+  /** Whether a read that begins now is of a half message that has already been carried to a later entry. */
+  private isOutdated(commitLogOffset: number): boolean {
+    const current = this.observer.locateHalf(this.idAt(commitLogOffset));
+    return this.completions === 0 && current !== undefined && current > commitLogOffset;
+  }
+
+  private endRead(commitLogOffset: number, isRead: boolean, isOutdated = false): void {
     this.messageReads -= 1;
     if (isRead) return;
     this.failedAt.set(commitLogOffset, ++this.failureCount);
-    // A copy is read in place of its original.
-    const command = this.history.entries.get(commitLogOffset - this.history.base)?.command;
-    const id = command?.kind === "message" ? command.note.carries?.id : undefined;
-    if (id !== undefined) this.failedAt.set(id, this.failureCount);
+    const id = this.idAt(commitLogOffset);
+    this.failedAt.set(id, this.failureCount);
+    if (isOutdated) this.misreadAt.set(id, commitLogOffset);
+    else this.unreadable.add(id);
   }
 
   private proposed(commands: readonly Command[]): (result: AppendResult) => void {

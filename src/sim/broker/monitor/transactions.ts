@@ -106,19 +106,29 @@ export class TransactionMonitor {
     if (wanted === "committed") this.commits.set(offset, refusals);
     let { appends } = this;
     return {
-      check: (response) =>
-        mismatchAll(response, [
+      check: (response) => {
+        const problem = mismatchAll(response, [
           ...(own()?.decision === undefined ? [] : [result()]),
           ...refusals,
-          ...(log.failedAt.has(offset) ? [notServing] : []),
+          ...(log.unreadable.has(offset) ? [notServing] : []),
           ...(context.state().transactions.mayBeForgotten(offset) ? [unknownTransaction, notServing] : []),
-        ]),
+        ]);
+        return problem && problem + this.misread(offset);
+      },
       mayWait: () => {
         const hasAppended = appends !== this.appends;
         appends = this.appends;
         return hasAppended || this.appendsInFlight > 0 || log.reads > 0 || context.isConfirming();
       },
     };
+  }
+
+  /** The likely cause of a violation, if the broker has failed to read a half message at an outdated location. */
+  private misread(offset: number): string {
+    const [actual, expected] = [this.context.log.misreadAt.get(offset), this.find(offset)?.copy];
+    return actual === undefined
+      ? ""
+      : `; its half message was read at ${actual}, expected its copy at ${expected}`;
   }
 
   /** The proxy's poll returns only half messages of gRPC producers whose checks have come due. */
@@ -258,11 +268,15 @@ export class TransactionMonitor {
     if (!context.isServing()) return overdue.clear();
     if (this.appendsInFlight > 0 || context.log.reads > 0) return;
     for (const [offset, { checkAt }] of context.state().transactions.pending) {
-      const isDue = checkAt <= context.nowMs() && !context.log.failedAt.has(offset);
+      const isDue = checkAt <= context.nowMs() && !context.log.unreadable.has(offset);
       const ticks = isDue ? (overdue.get(offset) ?? 0) + 1 : 0;
       overdue.set(offset, ticks);
       if (ticks > 2 * context.ticksFor(sweepInterval))
-        context.fail("broker-progress", [aboutMessage(offset)], "the transaction is due, but is not checked");
+        context.fail(
+          "broker-progress",
+          [aboutMessage(offset)],
+          `the transaction is due, but is not checked${this.misread(offset)}`,
+        );
     }
   }
 }
