@@ -11,7 +11,7 @@ import { brokerPort, servicePort } from "./machines.ts";
 import { failureReporter } from "./monitor/violations.ts";
 import { produceWithCachedRoute, routeCacheTime, type SendResult } from "./workload/cached-routes.ts";
 import { BrokerClient, noResponse } from "./workload/client.ts";
-import { produceAtEveryBroker } from "./workload/stale-routes.ts";
+import { pipelineSends, produceAtEveryBroker } from "./workload/stale-routes.ts";
 
 const latencyMax: Micros = second;
 const slowSyncs = { "disk.syncMin": 350 * millisecond, "disk.syncMax": 600 * millisecond };
@@ -23,6 +23,8 @@ const lingerMax: Micros = 3 * second;
 const groupStopMax: Micros = 4 * second;
 /** After a kill: a restart, an election and a registration. */
 const recoveryTime: Micros = 1_500 * millisecond;
+/** Long enough for a stop to begin, and for the leadership to move. */
+const pipelineTime: Micros = 300 * millisecond;
 
 /**
  * An operator restarts brokers under producers that cache their routes. There are no other faults, so every send must
@@ -45,7 +47,8 @@ class PlannedStops extends BrokerGroups {
   private isPausing = false;
   private faults: FaultControls | undefined;
   private isOperating = true;
-  readonly restWithin: Micros = 30 * second;
+  /** The last round and the restart that follows it may each use the whole drain time. */
+  readonly restWithin: Micros = 55 * second;
 
   constructor(world: ServiceWorld) {
     super(world, {
@@ -145,7 +148,23 @@ class PlannedStops extends BrokerGroups {
       else yield* this.restart(action === "leader" ? leader : operator.dice.pick(this.machines));
       yield* operator.pause(500 * millisecond);
     }
+    yield* this.restartUnderPipelinedSends();
     this.isOperating = false;
+  }
+
+  /**
+   * A follower receives new sends while the old leader returns earlier ones of the same connection. They may exceed the
+   * log's limit on pending appends, so this waits until the producers whose sends must succeed have finished.
+   */
+  private *restartUnderPipelinedSends(): Task<void> {
+    const { operator } = this;
+    yield* operator.pause(latencyMax);
+    const leader = this.machines.find(({ node }) => this.run.brokers.get(node)?.isServing());
+    if (leader === undefined) return;
+    for (const { address } of this.machines.filter((machine) => machine !== leader))
+      operator.fork(pipelineSends(operator, servicePort(address, brokerPort), pipelineTime));
+    yield* operator.pause(50 * millisecond);
+    yield* this.cycle([leader]);
   }
 
   private *kill({ node }: MachineAddress): Task<void> {

@@ -97,7 +97,8 @@ export class ForwardingModel {
     const connection = this.diverted.get(requestKey(link, request))?.receivedOn ?? link;
     const latest = this.latest.get(connection);
     if (latest === undefined || opaque > latest.opaque) this.latest.set(connection, { opaque, term });
-    else if (term >= latest.term) return `is executed after request ${latest.opaque} of its connection`;
+    else if (term >= latest.term)
+      return `is executed after request ${latest.opaque} of its connection, expected before it`;
     return undefined;
   }
 

@@ -1,5 +1,8 @@
+import type { Task } from "../../../core/base/task.ts";
+import { type Micros, millisecond } from "../../../core/base/units.ts";
 import { utf8 } from "../../../core/base/utf8.ts";
 import { requests } from "../../../core/broker/protocol/codes.ts";
+import type { Address } from "../../../core/io/network.ts";
 import { groupName } from "../describe.ts";
 import type { BrokerClient } from "./client.ts";
 import { mainTopic } from "./names.ts";
@@ -43,4 +46,15 @@ export function produceAtEveryBroker(
       }
       return client.pause(1);
     });
+}
+
+/** Sends to one queue on one connection, every few milliseconds, without waiting for responses. */
+export function* pipelineSends(client: BrokerClient, broker: Address, duration: Micros): Task<void> {
+  const { world } = client.clients;
+  const fields = { b: mainTopic, c: "TBW102", d: 1, e: 0 };
+  const request = { code: requests.sendMessageV2, fields, body: utf8("pipelined") };
+  for (const until = world.now() + duration; world.now() < until; ) {
+    client.fork(client.call(broker, request));
+    yield* client.pause(1 + client.dice.below(4 * millisecond));
+  }
 }
