@@ -241,8 +241,10 @@ export class StreamReader {
       const isControl = entry !== undefined && decodeRecords(entry.payload).every(({ control }) => control);
       const entryId = entry === undefined ? probe.lastAddConfirmed : entry.entryId - Number(isControl);
       this.bound = { ledgerId, entryId };
+      // An earlier attempt may have found another segment.
+      this.abandoned?.close();
       if (entry !== undefined && !this.closed)
-        this.abandoned ??= new AbandonedSegment(
+        this.abandoned = new AbandonedSegment(
           this.ports,
           this.stream,
           ledgerId,

@@ -1,5 +1,6 @@
 import { expect } from "chai";
 import { runTask, wait } from "#core/base/task";
+import { LedgerFault } from "#core/ledger/fault";
 import { type Dlsn, firstDlsn } from "#core/stream/dlsn";
 import { type ReadFrom, StreamReader } from "#core/stream/stream-reader";
 import { StreamWriter } from "#core/stream/stream-writer";
@@ -78,6 +79,29 @@ describe("a stream reader without follow", () => {
     for (const size of [1, 2]) append(writer, size);
     ports.ledgers.close();
     expect(sizes()).to.deep.equal([1, 2]);
+  });
+
+  it("recovers the current segment if it starts again after a failure", () => {
+    const writeAndDie = (...sizes: number[]): void => {
+      const ports = rig.ports();
+      const writer = writerOf(ports);
+      for (const size of sizes) append(writer, size);
+      ports.ledgers.close();
+    };
+    writeAndDie(1, 2);
+    const ports = rig.ports();
+    const reader = new StreamReader(ports, "s", "last", { follow: false });
+    const open = ports.ledgers.open.bind(ports.ledgers);
+    ports.ledgers.open = (id, options, done) => {
+      // The first attempt fails after it has found its bound.
+      if (options.recover)
+        ports.ledgers.open = (_id, _options, fail) => fail(new LedgerFault("bookies-unavailable", "down"));
+      open(id, options, done);
+    };
+    expect(() => rig.run(reader.next())).to.throw(/down/);
+    ports.ledgers.open = open;
+    writeAndDie(3, 4);
+    expect(rig.run(reader.next()).map(({ payload }) => payload.length)).to.deep.equal([4]);
   });
 
   it("delivers only the confirmed records, and leaves the ledger open, if it must not recover", () => {
