@@ -41,9 +41,8 @@ interface Absence {
 
 /** The entries that a bookie lost with its disk. */
 interface Loss {
-  readonly entries: readonly EntryRef[];
-  /** The same, as `ledgerId entryId`. */
-  readonly held: ReadonlySet<string>;
+  /** Those that the metadata has placed on it ever since. */
+  entries: readonly EntryRef[];
   /** The ledgers that it had fenced, and whose current ensemble contained it. */
   readonly fenced: ReadonlySet<bigint>;
   /** The closed ledgers that named it. */
@@ -87,15 +86,14 @@ export class RepairMonitor implements BookieObserver {
     cluster.ensemble.observe((path) => {
       const bookie = path.slice(path.lastIndexOf("/") + 1);
       if (path.startsWith(available) && bookie !== "readonly") this.registrationChanged(bookie);
+      else if (path.startsWith(`${cluster.root}/`)) this.forgetMovedEntries(path);
     });
     cluster.onLostDisk = (bookie) => {
       // It may lose its next disk before it has its entries back.
       const earlier =
         this.losses.get(bookie)?.entries.filter((entry) => this.isNeededOn(bookie, entry)) ?? [];
-      const entries = [...earlier, ...register.heldBy(bookie)];
       this.losses.set(bookie, {
-        entries,
-        held: new Set(entries.map(({ ledgerId, entryId }) => `${ledgerId} ${entryId}`)),
+        entries: [...earlier, ...register.heldBy(bookie)],
         fenced: new Set(register.ids.filter((id) => this.isFencedOn(bookie, id))),
         closed: register.ids.filter((id) => this.isClosedOn(bookie, id)),
         visibleAt: undefined,
@@ -105,6 +103,16 @@ export class RepairMonitor implements BookieObserver {
 
   private get now(): Micros {
     return this.world.world.scheduler.now;
+  }
+
+  /** A bookie that was replaced owes no copy. If it rejoins the ensemble, it is sent the entry like any other. */
+  private forgetMovedEntries(path: string): void {
+    const ledgerId = ledgerIdOf("hierarchical", path.slice(this.cluster.root.length + 1));
+    if (ledgerId === undefined) return;
+    for (const [bookie, loss] of this.losses)
+      loss.entries = loss.entries.filter(
+        (entry) => entry.ledgerId !== ledgerId || this.register.isPlacedOn(bookie, entry),
+      );
   }
 
   private registrationChanged(bookie: BookieId): void {
@@ -167,7 +175,9 @@ export class RepairMonitor implements BookieObserver {
     if (request.type === "add" && request.flag === undefined && status === "EOK" && loss.fenced.has(ledgerId))
       monitor.fail("fence-stays", `accepts the writer of ledger ${ledgerId}, which it had fenced`, ledgerId);
     const isDenial = request.type === "read" && (status === "ENOENTRY" || status === "ENOLEDGER");
-    if (isDenial && this.isNeededOn(id, request) && loss.held.has(`${ledgerId} ${entryId}`))
+    const isRequested = (entry: EntryRef): boolean =>
+      entry.ledgerId === ledgerId && entry.entryId === entryId;
+    if (isDenial && this.isNeededOn(id, request) && loss.entries.some(isRequested))
       monitor.fail("lost-entry-is-not-denied", `denies entry ${entryId} of ledger ${ledgerId}`, ledgerId);
   }
 
