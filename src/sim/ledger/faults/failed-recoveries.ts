@@ -6,6 +6,7 @@ import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import { isFence } from "../model/bookie-refusals.ts";
 import type { Workload } from "../workload/ledger-client.ts";
+import { LedgerPeriods } from "./ledger-periods.ts";
 
 const kind = "failed-recovery";
 const durationMin: Micros = 1 * second;
@@ -17,11 +18,16 @@ const durationMax: Micros = 6 * second;
  */
 export class FailedRecoveries implements BookieObserver {
   private readonly workload: Workload;
-  /** When the fault ends, for each ledger that was considered. */
-  private readonly endsAt = new Map<bigint, Micros>();
+  private readonly periods: LedgerPeriods;
 
   constructor(workload: Workload) {
     this.workload = workload;
+    const { world } = workload.cluster;
+    this.periods = new LedgerPeriods(world, kind, (n) =>
+      world.draw(kind, n) % 2 === 0
+        ? durationMin + (world.draw(`${kind}.lasts`, n) % (durationMax - durationMin))
+        : undefined,
+    );
   }
 
   sending(
@@ -35,8 +41,8 @@ export class FailedRecoveries implements BookieObserver {
     const { ledgerId } = request;
     const metadata = registry.of(ledgerId);
     if (metadata?.state !== "IN_RECOVERY") return undefined;
-    if (!this.endsAt.has(ledgerId) && this.isExposed(ledgerId, metadata)) this.decide(ledgerId, machine);
-    if (cluster.world.now() >= (this.endsAt.get(ledgerId) ?? 0)) return undefined;
+    if (this.isExposed(ledgerId, metadata)) this.periods.consider(ledgerId, machine);
+    if (!this.periods.affects(ledgerId)) return undefined;
     clientFaults.disturb(machine);
     return encodeResponse({ ...response, status: "EIO", body: undefined });
   }
@@ -48,19 +54,5 @@ export class FailedRecoveries implements BookieObserver {
       cluster.ensemble.view(`${cluster.root}/available/${bookie}`) === undefined &&
       cluster.ensemble.view(`${cluster.root}/available/readonly/${bookie}`) === undefined;
     return lastFragment(metadata).bookies.some(isAbsent) && models.some((one) => one.ledgerId === ledgerId);
-  }
-
-  private decide(ledgerId: bigint, machine: string): void {
-    const { world, draw } = this.workload.cluster.world;
-    const n = this.endsAt.size;
-    const duration = world.decisions.decide({ kind, key: `${kind}#${n}` }, () =>
-      draw(kind, n) % 2 === 0
-        ? `${durationMin + (draw(`${kind}.lasts`, n) % (durationMax - durationMin))}`
-        : undefined,
-    );
-    this.endsAt.set(ledgerId, world.scheduler.now + Number(duration ?? 0));
-    if (duration === undefined) return;
-    world.count(kind);
-    world.trace.fault(machine, kind, `ledger ${ledgerId}`);
   }
 }

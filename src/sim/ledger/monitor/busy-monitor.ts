@@ -38,9 +38,11 @@ export class BusyMonitor implements ClientRequestObserver {
 
   private checkDrop(sent: SentRequest): void {
     const { bookie, request, timeout } = sent;
-    const now = this.client.ports.clock.monotonic();
-    const waited = now - (this.addedAt.get(addKey(sent) ?? "") ?? 0);
-    if (request.type !== "add" || waited >= timeout / 2) return;
+    const key = addKey(sent);
+    const addedAt = key === undefined ? undefined : this.addedAt.get(key);
+    if (request.type !== "add" || addedAt === undefined) return;
+    const waited = this.client.ports.clock.monotonic() - addedAt;
+    if (waited >= timeout / 2) return;
     this.client.fail(
       "ledger-progress",
       request,
