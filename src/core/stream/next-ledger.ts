@@ -1,7 +1,10 @@
 import { type Task, wait } from "../base/task.ts";
+import { asFault } from "../io/faults.ts";
+import { isMetadataFault } from "../io/metadata.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { LedgerMetadata } from "../ledger/metadata/ledger-metadata.ts";
+import { type Segment, segmentName } from "./segment.ts";
 import { createLedger, type StreamConfig, type StreamPorts } from "./stream-ports.ts";
 import type { StreamCounters, StreamSegments } from "./stream-store.ts";
 
@@ -23,8 +26,7 @@ export function* createNextLedger(
   for (let { segments } = counters; ; ) {
     const ledgerId = yield* wait<bigint>((done) => ports.ledgers.newId(done));
     segments = yield* ports.store.reserve(stream, ledgerId, { ...counters, segments });
-    const about = [`ledger ${ledgerId}`, `stream ${stream}`];
-    ports.events?.emit({ action: "reserves", about, isHandOver: true });
+    ports.events?.emit({ action: "reserves", about: aboutLedger(stream, ledgerId), isHandOver: true });
     try {
       return { segments, ledger: yield* createLedger(ports, config, { ledgerId, customMetadata }) };
     } catch (fault) {
@@ -34,13 +36,50 @@ export function* createNextLedger(
   }
 }
 
-/** Deletes the ledger of a segment that never started. */
+/**
+ * Starts a segment with the ledger that this writer has just created. A writer that has lost the stream deletes the
+ * ledger, because its successor may have looked for it before it existed. @throws as `StreamStore.begin`.
+ */
+export function* startSegment(
+  ports: StreamPorts,
+  stream: string,
+  segment: Segment,
+  counters: StreamCounters,
+): Task<SegmentCounter> {
+  try {
+    return yield* ports.store.begin(stream, segment, counters);
+  } catch (fault) {
+    if (isRefusal(fault)) yield* removeOwnLedger(ports, stream, segment);
+    throw fault;
+  }
+}
+
+/** Whether the stream has changed, so that no attempt to start the segment can take effect any more. */
+function isRefusal(fault: unknown): boolean {
+  return (["bad-version", "node-exists", "no-node"] as const).some((code) => isMetadataFault(fault, code));
+}
+
+function* removeOwnLedger(ports: StreamPorts, stream: string, segment: Segment): Task<void> {
+  const { ledgerId } = segment;
+  try {
+    // An attempt whose response was lost may have started the segment. Its ledger is then deleted with it.
+    const listed = yield* ports.store.segmentOrCompleted(stream, segmentName(segment));
+    if (listed?.ledgerId !== ledgerId && (yield* isOurs(ports, stream, ledgerId)))
+      yield* removeUnusedLedger(ports, stream, ledgerId);
+  } catch (fault) {
+    // The caller must learn that it has lost the stream, not why the deletion failed.
+    const [about, values] = [aboutLedger(stream, ledgerId), { fault: asFault(fault).code }];
+    ports.events?.emit({ action: "cannot delete the unused", about, values });
+  }
+}
+
+/** Deletes the ledger of a segment that another writer never started. */
 export function* removeOrphanedLedger(
   ports: StreamPorts,
   stream: string,
   found: StreamSegments,
 ): Task<SegmentCounter> {
-  const { store, ledgers } = ports;
+  const { store } = ports;
   const reservedId = yield* store.reserved(stream);
   if (reservedId === undefined || found.all.some(({ ledgerId }) => ledgerId === reservedId))
     return found.segments;
@@ -48,10 +87,17 @@ export function* removeOrphanedLedger(
   // Its writer may still be alive. Bump the version so that it can no longer start a segment with this
   // ledger.
   const segments = yield* store.reserve(stream, reservedId, found);
-  const about = [`ledger ${reservedId}`, `stream ${stream}`];
-  ports.events?.emit({ action: "deletes the unused", about, isHandOver: true });
-  yield* wait<boolean>((done) => ledgers.remove(reservedId, done));
+  yield* removeUnusedLedger(ports, stream, reservedId);
   return segments;
+}
+
+function* removeUnusedLedger({ ledgers, events }: StreamPorts, stream: string, ledgerId: bigint): Task<void> {
+  events?.emit({ action: "deletes the unused", about: aboutLedger(stream, ledgerId), isHandOver: true });
+  yield* wait<boolean>((done) => ledgers.remove(ledgerId, done));
+}
+
+function aboutLedger(stream: string, ledgerId: bigint): readonly string[] {
+  return [`ledger ${ledgerId}`, `stream ${stream}`];
 }
 
 function* isOurs(ports: StreamPorts, stream: string, ledgerId: bigint): Task<boolean> {

@@ -294,9 +294,7 @@ export class StreamStore {
     const all: Segment[] = [];
     const store = this;
     function* add(name: string): Task<void> {
-      let segment = yield* store.segment(stream, name);
-      if (!isCompletedName(name))
-        segment ??= yield* store.segment(stream, name.replace("inprogress", "logrecs"));
+      const segment = yield* store.segmentOrCompleted(stream, name);
       if (segment !== undefined) all.push(segment);
     }
     yield* forEachConcurrently(names.filter(isCompletedName).reverse(), segmentReadsMax, add);
@@ -319,6 +317,13 @@ export class StreamStore {
   /** @param name the segment's znode. @returns undefined if it has since been completed or deleted. */
   *segment(stream: string, name: string): Task<Segment | undefined> {
     return (yield* this.datedSegment(stream, name))?.segment;
+  }
+
+  /** As `segment`, but finds a segment in progress also if it has since been completed. */
+  *segmentOrCompleted(stream: string, name: string): Task<Segment | undefined> {
+    const segment = yield* this.segment(stream, name);
+    if (segment !== undefined || isCompletedName(name)) return segment;
+    return yield* this.segment(stream, name.replace("inprogress", "logrecs"));
   }
 
   /** As `segment`, with the time of its znode. */

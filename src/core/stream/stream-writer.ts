@@ -7,7 +7,7 @@ import { continuesRun, Deduplicator, entryStampsMax } from "./deduplicator.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault, streamFaultOf } from "./fault.ts";
 import { checkAcknowledged, checkCompleted, checkIdle, checkNextSegment, checkSent } from "./invariants.ts";
-import { createNextLedger } from "./next-ledger.ts";
+import { createNextLedger, startSegment } from "./next-ledger.ts";
 import type { ProxyOutcome, RecordOrigin } from "./proxy-protocol.ts";
 import { encodeRecords, recordBytesMax, recordSize, type StreamRecord } from "./record.ts";
 import type { Segment } from "./segment.ts";
@@ -301,7 +301,7 @@ export class StreamWriter {
       region: 0,
     };
     checkNextSegment(previous, segment.sequence);
-    const segments = yield* this.ports.store.begin(this.stream, segment, this.counters);
+    const segments = yield* startSegment(this.ports, this.stream, segment, this.counters);
     this.counters = { ...this.counters, segments };
     this.ports.events?.emit({
       action: "starts",

@@ -4,13 +4,13 @@ import type { LedgerRegistry } from "../ledger/model/ledger-registry.ts";
 import { ledgerPaths } from "../ledger/rules/client-rules.ts";
 import { type MetadataRule, metadataRule } from "../ledger/rules/metadata-rules.ts";
 import type { NamespaceModel } from "./namespace-model.ts";
-import { parseSegmentNode } from "./stream-formats.ts";
+import { parseSegmentNode, segmentNodeName } from "./stream-formats.ts";
 
 const checker = "writer-is-stopped-first";
 
 /**
  * A stream's open ledger is deleted only after its writer was stopped: by a recovery if it is a segment, and otherwise
- * by reserving it again. A stream's deletion goes ahead if the recovery fails, but truncates the segment first.
+ * by a later reservation. A stream's deletion goes ahead if the recovery fails, but truncates the segment first.
  */
 export function deletionRules(
   cluster: LedgerCluster,
@@ -23,7 +23,7 @@ export function deletionRules(
       const metadata = registry.of(ledgerId);
       if (metadata?.state !== "OPEN" || !metadata.customMetadata.has("stream")) return undefined;
       const owner = models.ownerOf(ledgerId);
-      if (owner === undefined ? models.wasReservedAgain(ledgerId) : unreachable.has(path)) return undefined;
+      if (owner === undefined ? models.isReservationVoid(ledgerId) : unreachable.has(path)) return undefined;
       const expected = owner
         ? `a recovery of segment ${owner.segment.node.sequence} of stream ${owner.model.name}`
         : "a recovery or a new reservation";
@@ -41,8 +41,8 @@ export function deletionRules(
       if (owner?.model.isDeleted !== true || metadata === undefined) return undefined;
       if (metadata.state === "CLOSED" && metadata.lastEntryId < 0) return undefined;
       const { sequence } = owner.segment.node;
-      const name = ["inprogress", "logrecs"]
-        .map((prefix) => `${prefix}_${String(sequence).padStart(18, "0")}`)
+      const name = (["inprogress", "logrecs"] as const)
+        .map((prefix) => segmentNodeName(prefix, sequence))
         .find((name) => {
           const text = models.textAt(owner.model.name, `ledgers/${name}`);
           const node = text === undefined ? undefined : parseSegmentNode(text);

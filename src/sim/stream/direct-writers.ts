@@ -5,7 +5,7 @@ import type { Ledgers } from "../../core/ledger/client/ledgers.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
 import { ledgerPath } from "../../core/ledger/metadata/ledger-path.ts";
 import type { StreamFault } from "../../core/stream/fault.ts";
-import { createNextLedger } from "../../core/stream/next-ledger.ts";
+import { createNextLedger, startSegment } from "../../core/stream/next-ledger.ts";
 import type { Segment } from "../../core/stream/segment.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
 import { removeExpired, truncateStream } from "../../core/stream/stream-removal.ts";
@@ -168,7 +168,7 @@ export class DirectWriters {
       startRecords: -1,
       region: 0,
     };
-    yield* store.begin(stream, segment, { ...end, segments });
+    yield* startSegment(process, stream, segment, { ...end, segments });
     const name = `${process.name}.f${this.sessions++}`;
     let position = 0;
     const group = (): Slot[] => {

@@ -18,8 +18,10 @@ export class NamespaceModel {
   readonly streams: Map<string, StreamModel> = new Map();
   /** The ledgers that exist. */
   readonly ledgers: Set<bigint> = new Set();
-  /** Ledgers that another writer looked for before they were created. A race can leak them. */
+  /** Ledgers that were created after another writer looked for them. Only their own writer can delete them. */
   readonly overlooked: Set<bigint> = new Set();
+  /** The writers that were refused a segment, by its ledger. Each must delete it, unless it crashes or cannot. */
+  readonly refusedWriters: Map<bigint, { readonly isRunning: () => boolean }> = new Map();
   /** Since when each locked stream has had a lock without interruption. */
   readonly lockedSince: Map<string, Micros> = new Map();
   /** Called when a lock of a stream is created or deleted. */
@@ -30,6 +32,9 @@ export class NamespaceModel {
   >();
   /** The versions of the allocation znode that have named each ledger. */
   private readonly reservations = new Map<bigint, Set<number>>();
+  /** The ledger that each allocation znode names, and those that a reservation or deletion has displaced from one. */
+  private readonly allocations = new Map<string, bigint>();
+  private readonly displaced = new Set<bigint>();
   private readonly lengths = new Map<bigint, number>();
   private readonly proxies = new Map<string, string>();
   private readonly locks = new Map<string, Map<string, string>>();
@@ -77,9 +82,9 @@ export class NamespaceModel {
     return this.owners.get(ledgerId);
   }
 
-  /** Whether a second reservation has been committed, after which the first writer cannot start a segment. */
-  wasReservedAgain(ledgerId: bigint): boolean {
-    return (this.reservations.get(ledgerId)?.size ?? 0) > 1;
+  /** Whether a later reservation or the stream's deletion keeps the ledger's writer from starting a segment. */
+  isReservationVoid(ledgerId: bigint): boolean {
+    return this.displaced.has(ledgerId) || (this.reservations.get(ledgerId)?.size ?? 0) > 1;
   }
 
   /** The text of a znode below a stream's partition. */
@@ -161,8 +166,14 @@ export class NamespaceModel {
 
   private allocationChanged(model: StreamModel | undefined, path: string): void {
     const seen = this.cluster.ensemble.view(path);
-    if (seen === undefined || dataOf(seen).length === 0) return;
-    const ledgerId = BigInt(decodeText(dataOf(seen)));
+    const previous = this.allocations.get(path);
+    this.allocations.delete(path);
+    // A segment has started.
+    if (seen !== undefined && dataOf(seen).length === 0) return;
+    const ledgerId = seen && BigInt(decodeText(dataOf(seen)));
+    if (previous !== undefined && previous !== ledgerId) this.displaced.add(previous);
+    if (seen === undefined || ledgerId === undefined) return;
+    this.allocations.set(path, ledgerId);
     this.reservations.set(
       ledgerId,
       (this.reservations.get(ledgerId) ?? new Set<number>()).add(seen.znode.version),
@@ -228,6 +239,9 @@ export class NamespaceModel {
 
   private ledgerChanged(ledgerId: bigint, path: string): void {
     const seen = this.cluster.ensemble.view(path);
+    // The retry of a creation, after a takeover has deleted the result of the first attempt.
+    const isCreatedAgain = !this.ledgers.has(ledgerId) && (this.reservations.get(ledgerId)?.size ?? 0) > 1;
+    if (seen !== undefined && isCreatedAgain) this.overlooked.add(ledgerId);
     if (seen === undefined) this.ledgers.delete(ledgerId);
     else this.ledgers.add(ledgerId);
     const owner = this.owners.get(ledgerId);
@@ -241,7 +255,9 @@ export class NamespaceModel {
 
   /** The ledgers that may exist at the end of a run. */
   expectedLedgers(): ReadonlySet<bigint> {
-    const known = new Set(this.overlooked);
+    const known = new Set(
+      [...this.overlooked].filter((id) => this.refusedWriters.get(id)?.isRunning() !== true),
+    );
     for (const model of this.streams.values()) {
       if (model.isDeleted) continue;
       for (const { node } of model.segments) known.add(node.ledgerId);

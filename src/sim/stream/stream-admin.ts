@@ -12,7 +12,7 @@ import { deleteStream, removeExpired, truncateStream } from "../../core/stream/s
 import { StreamStore } from "../../core/stream/stream-store.ts";
 import { StreamWriter } from "../../core/stream/stream-writer.ts";
 import { takeOver } from "../../core/stream/takeover.ts";
-import { bytesOf } from "./stream-formats.ts";
+import { bytesOf, segmentNodeName } from "./stream-formats.ts";
 import { startOf } from "./stream-model.ts";
 import { attempt, type StreamProcess } from "./stream-process.ts";
 import { namespace, plans } from "./stream-settings.ts";
@@ -246,7 +246,7 @@ export class StreamAdmin {
     const { models, settings } = process.run;
     // The segments are new, although a writer whose clock is ahead finds their completion times old.
     if (settings.config.retention.expiresIdle !== true) yield* this.expectAfterRetention(4, day, 3);
-    const second = models.znodeAt(scratch, `ledgers/logrecs_${"2".padStart(18, "0")}`);
+    const second = models.znodeAt(scratch, `ledgers/${segmentNodeName("logrecs", 2)}`);
     if (second !== undefined && second.ctime < (models.znodeAt(scratch, "ledgers")?.mtime ?? 0))
       yield* this.expectAfterRetention(0, 0, 1);
     yield* this.delete(scratch);
@@ -269,7 +269,7 @@ export class StreamAdmin {
     const ledgerId = run.models.streams.get("orders")?.segments.at(-1)?.node.ledgerId;
     if (ledgerId === undefined) return;
     yield* this.retried(scratch, "creates", () => store.create(scratch));
-    const path = `${store.pathOf(scratch)}/ledgers/inprogress_${"1".padStart(18, "0")}`;
+    const path = `${store.pathOf(scratch)}/ledgers/${segmentNodeName("inprogress", 1)}`;
     const stale = `5;${ledgerId};0;1;0;0;-1`;
     yield* this.retried(scratch, "restores", () =>
       wait((done) => metadata.create(path, bytesOf(""), "persistent", done)),

@@ -131,3 +131,7 @@ export function compressLz4(plain: Uint8Array): Uint8Array {
   literals(plain.length, 0);
   return Uint8Array.from(out);
 }
+
+export function segmentNodeName(prefix: "inprogress" | "logrecs", sequence: number): string {
+  return `${prefix}_${String(sequence).padStart(18, "0")}`;
+}

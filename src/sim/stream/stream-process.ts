@@ -86,6 +86,8 @@ export class StreamProcess implements StreamPorts {
     this.events = {
       emit: (event) => {
         host.events.emit(event);
+        if (event.action === "cannot delete the unused")
+          run.models.refusedWriters.delete(BigInt(event.about[0]?.slice("ledger ".length) ?? ""));
         if (event.action.startsWith("releases"))
           this.onRelease(event.about[0]?.slice("stream ".length) ?? "", event.action === "releases the idle");
         if (event.action !== "starts to take over" && event.action !== "recovers the abandoned") return;
@@ -100,6 +102,25 @@ export class StreamProcess implements StreamPorts {
     this.metadata = metadata;
     this.store = withCheckedListings(new StreamStore(metadata, namespace), run.models, this.name);
     this.ledgers = this.observed(run.cluster.ledgers(host, metadata));
+    this.observeRefusals();
+  }
+
+  private observeRefusals(): void {
+    const { store, run } = this;
+    const { process } = this.host;
+    const { life } = process;
+    const isRunning = (): boolean => process.up && process.life === life;
+    const begin = store.begin.bind(store);
+    store.begin = function* (stream, segment, counters) {
+      try {
+        return yield* begin(stream, segment, counters);
+      } catch (fault) {
+        const { code } = fault as { code?: string };
+        if (code === "bad-version" || code === "node-exists" || code === "no-node")
+          run.models.refusedWriters.set(segment.ledgerId, { isRunning });
+        throw fault;
+      }
+    };
   }
 
   /** A new ledger client for this process, which can be closed by itself. */

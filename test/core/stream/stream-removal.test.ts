@@ -177,6 +177,58 @@ describe("removal from streams", function () {
     });
   });
 
+  describe("with a writer that stalls while it starts a segment", () => {
+    function* takeOverAndWrite(ports): Task<void> {
+      const writer = yield* wait<StreamWriter>((done) => StreamWriter.open(ports, "s", smallSegments, done));
+      yield* wait<Dlsn>((done) => writer.append(new Uint8Array(1), undefined, done));
+    }
+
+    /** Makes the first append, with `meanwhile` between the reservation and the creation of its ledger. */
+    function appendStalled(kept: Kept, meanwhile: Task<void>): bigint {
+      const ports = kept.rig.ports();
+      const create = ports.ledgers.create.bind(ports.ledgers);
+      let created = -1n;
+      ports.ledgers.create = (options, done) => {
+        created = options.ledgerId;
+        runTask(meanwhile, (error) => (error ? done(error, undefined) : create(options, done)));
+      };
+      const writer = kept.rig.ask<StreamWriter>((done) => StreamWriter.open(ports, "s", smallSegments, done));
+      expect(() => kept.rig.ask((done) => writer.append(new Uint8Array(1), undefined, done))).to.throw(
+        /lost the stream/,
+      );
+      expect(created).to.not.equal(-1n);
+      return created;
+    }
+
+    it("deletes the ledger that it creates after a takeover", () => {
+      const kept = new Kept(forEver);
+      expect(kept.ledgerExists(appendStalled(kept, takeOverAndWrite(kept.ports)))).to.equal(false);
+      const { all } = kept.rig.run(kept.ports.store.read("s"));
+      expect(all.map(({ ledgerId }) => kept.ledgerExists(ledgerId))).to.deep.equal([true]);
+    });
+
+    it("deletes the ledger that it creates after the stream's deletion", () => {
+      const kept = new Kept(forEver);
+      expect(kept.ledgerExists(appendStalled(kept, deleteStream(kept.ports, "s")))).to.equal(false);
+    });
+
+    it("keeps the ledger if an attempt whose response was lost has started the segment", () => {
+      const kept = new Kept(forEver);
+      const { store } = kept.ports;
+      const begin = store.begin.bind(store);
+      store.begin = function* (...args) {
+        yield* begin(...args);
+        throw new MetadataFault("node-exists", "segment");
+      };
+      const writer = kept.rig.ask<StreamWriter>((done) =>
+        StreamWriter.open(kept.ports, "s", smallSegments, done),
+      );
+      expect(() => kept.rig.ask((done) => writer.append(new Uint8Array(1), undefined, done))).to.throw();
+      const { all } = kept.rig.run(store.read("s"));
+      expect(all.map(({ ledgerId }) => kept.ledgerExists(ledgerId))).to.deep.equal([true]);
+    });
+  });
+
   it("removes truncated segments with their ledgers when the next one begins", () => {
     const kept = new Kept({ span: undefined, truncatedOnly: true });
     kept.write(14);
