@@ -1,5 +1,5 @@
 import { type GroupId, type NodeId, nodeId } from "../core/base/brand.ts";
-import type { Topology } from "./checker/checker.ts";
+import type { Report, Topology } from "./checker/checker.ts";
 import type { FaultBudget } from "./fault-budget.ts";
 import { DiskCorruption } from "./log/disk-corruption.ts";
 import { DuplicateProcesses } from "./log/duplicate-processes.ts";
@@ -19,6 +19,8 @@ export interface ClusterOptions {
   readonly groups: readonly GroupId[];
   readonly createNode: CreateNode;
   readonly budget: FaultBudget;
+  /** See `NodeSpec.report`. */
+  readonly report?: Report;
 }
 
 /** Machines that run the same program. */
@@ -45,13 +47,15 @@ export class Cluster extends Machines {
   readonly reusedAddresses: ReusedAddresses;
   /** The corruption injector of each voting machine. */
   private readonly corruptions = new Map<NodeId, DiskCorruption>();
+  private readonly report: Report | undefined;
 
   constructor(
     world: World<FaultSettings>,
-    { nodes, joiners = 0, groups, createNode, budget }: ClusterOptions,
+    { nodes, joiners = 0, groups, createNode, budget, report }: ClusterOptions,
   ) {
     super(world);
     this.groups = groups;
+    this.report = report;
     this.operator = new Operator(world, {
       nodes: () => this.nodes,
       machines: () => this.machines,
@@ -106,6 +110,7 @@ export class Cluster extends Machines {
       boot: ({ node, address, readOnly, process }, ports) => {
         const configured = {
           readOnly,
+          report: this.report,
           sessionsAside: voters === undefined ? 0 : sessionLimitOffset(this.world, process),
           timeoutOffset: timeoutOffset(this.world, process),
           varyLimits: limitsVariation(this.world, process),

@@ -120,14 +120,15 @@ export class SimRun {
       (node) => this.cluster.isWhole(node),
       (node) => this.checkers.model.countsOn(node) && !this.cluster.seconds.mayLoseVote(node),
     );
+    const report: Report = { fail: (violation) => this.failed(violation) };
     this.cluster = new Cluster(this.world, {
+      report,
       budget,
       nodes,
       joiners: scenario.joiners ?? 0,
       groups: this.groups,
       createNode: options.createNode ?? coreNode,
     });
-    const report: Report = { fail: (violation) => this.failed(violation) };
     const { world, cluster } = this;
     this.service = new ServiceRun(scenario, { world, cluster, random, report, roles: options.roles });
     const topology = { ...cluster.topology, others: this.service.voters, observers: this.service.observers };

@@ -232,6 +232,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A stream's open ledger is deleted only after its writer was stopped.",
   },
+  "log-terms": {
+    subject: "entries",
+    sentence: "The terms that a node keeps in memory equal those of its entries and its snapshot.",
+  },
   "true-match": {
     subject: "entries",
     sentence: "A follower acknowledges an entry only if it has the leader's entry there.",

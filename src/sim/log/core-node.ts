@@ -5,6 +5,7 @@ import { defaultLimits, type NodeLimits } from "../../core/node/config.ts";
 import { Node } from "../../core/node/node.ts";
 import type { NodePorts } from "../../core/node/ports.ts";
 import type { Retention } from "../../core/node/snapshot/retention.ts";
+import { LogTerms } from "../checker/raft/log-terms.ts";
 import type { NodeSpec } from "../scenario.ts";
 
 /**
@@ -83,7 +84,8 @@ export function coreNode(
     electionTimeoutMax: limits.electionTimeoutMax + (spec.timeoutOffset ?? 0),
   };
   const { keepBytes } = spec.varyLimits?.(spec, ["keepBytes"]) ?? spec;
-  return new Node(
+  const trace = spec.report && new LogTerms(ports.trace, spec.report, (group) => node.groups.get(group));
+  const node: Node = new Node(
     {
       self: spec.node,
       processId: 0,
@@ -106,6 +108,7 @@ export function coreNode(
       limits: spec.varyLimits?.(configured, localLimits) ?? configured,
       repairBytesMax: simulatedRepairBytesMax,
     },
-    ports,
+    { ...ports, trace: trace ?? ports.trace },
   );
+  return node;
 }
