@@ -119,7 +119,7 @@ export function brokerRole({
         clock,
         wires: monitor.wrap(ports.wire),
         events: ports.events,
-        members: () => node.channels.of(group),
+        members: () => forwarding.watchLinks(node.channels.of(group)),
         tapForwarded: (accept) => (wire) => monitor.link(wire, accept, true),
         capacity:
           spec.varyLimits?.(setup.capacity, ["indexCachePages", "indexFlushBytes", "chunkMessages"]) ??

@@ -1,8 +1,11 @@
+import { concatBytes } from "../../../core/base/bytes.ts";
 import { second } from "../../../core/base/units.ts";
+import { decodeRequest, decodeResponse } from "../../../core/broker/forward/frames.ts";
 import { requests } from "../../../core/broker/protocol/codes.ts";
+import type { MemberNetwork } from "../../../core/io/member-network.ts";
 import { objectsOfRequest } from "../describe.ts";
 import { difference } from "../model/difference.ts";
-import { type Frame, oneWayFlag } from "../model/frames.ts";
+import { type Frame, oneWayFlag, readFrame } from "../model/frames.ts";
 import { mismatch, notServing, outcomeUnknown } from "../model/responses.ts";
 import type { MonitorContext } from "./context.ts";
 import type { MonitoredLink, Pending } from "./link.ts";
@@ -18,13 +21,22 @@ export const forwardedRequests: readonly number[] = [
 interface Diverted {
   readonly request: Frame;
   readonly receivedOn: MonitoredLink;
+  readonly receivedBy: MonitorContext;
   state: "waiting" | "executed" | "refused";
+  /** The leader that it was last sent to, unless that leader has returned it. */
+  sentTo?: string | undefined;
+  /** Whether it was sent to a leader that has not responded. */
+  isInFlight?: boolean;
   executedBy?: MonitorContext;
   response?: Frame;
 }
 
-const clientAddress = ({ host, port }: MonitoredLink): string => `${host}:${port}`;
-const requestKey = (link: MonitoredLink, { opaque }: Frame): string => `${clientAddress(link)}#${opaque}`;
+type Client = Pick<MonitoredLink, "host" | "port">;
+
+const clientAddress = ({ host, port }: Client): string => `${host}:${port}`;
+const requestKey = (link: Client, { opaque }: Frame): string => `${clientAddress(link)}#${opaque}`;
+const notReturned = (leader: string): string =>
+  `expected no second attempt, because it was sent to ${leader}, which has not returned it`;
 
 /** Follows each request that a broker holds or forwards to the broker that executes it, and its response back. */
 export class ForwardingModel {
@@ -37,7 +49,7 @@ export class ForwardingModel {
   private readonly unanswered = new WeakMap<MonitoredLink, Set<Diverted>>();
 
   divert(context: MonitorContext, link: MonitoredLink, request: Frame): Pending {
-    const diverted: Diverted = { request, receivedOn: link, state: "waiting" };
+    const diverted: Diverted = { request, receivedOn: link, receivedBy: context, state: "waiting" };
     this.diverted.set(requestKey(link, request), diverted);
     const unanswered = this.unanswered.get(link) ?? new Set();
     if ((request.flag & oneWayFlag) === 0) this.unanswered.set(link, unanswered.add(diverted));
@@ -50,12 +62,70 @@ export class ForwardingModel {
         const { quorumlogForwarded: _, ...fields } = received.fields;
         const response = { ...received, fields };
         if (mismatch(response, outcomeUnknown) === undefined) return undefined;
+        if (diverted.isInFlight)
+          return `the code is ${response.code}, expected an unknown outcome, because ${diverted.sentTo} has not responded`;
         if (diverted.response !== undefined) return mismatch(response, diverted.response);
         if (diverted.state === "executed") return "the result is reported before the leader has one";
         diverted.state = "refused";
         return mismatch(response, notServing);
       },
     };
+  }
+
+  /**
+   * Observes a broker's links to its leaders. A request that was sent on one may have been executed, so the broker may
+   * dispatch it again only after the leader has returned it. This holds whether or not the first attempt took effect.
+   */
+  watchLinks(members: MemberNetwork): MemberNetwork {
+    return {
+      listen: (accept) => members.listen(accept),
+      connect: (leader, events) => {
+        const inFlight = new Map<number, Diverted | undefined>();
+        const connection = members.connect(leader, {
+          opened: () => events.opened(),
+          drained: () => events.drained(),
+          closed: (reason) => events.closed(reason),
+          frame: (bytes) => {
+            const { id, frame } = decodeResponse(bytes);
+            const diverted = inFlight.get(id);
+            inFlight.delete(id);
+            if (diverted !== undefined) {
+              diverted.isInFlight = false;
+              if (frame.length === 0) diverted.sentTo = undefined;
+            }
+            events.frame(bytes);
+          },
+        });
+        return {
+          queuedBytes: () => connection.queuedBytes(),
+          close: () => connection.close(),
+          send: (head, rest) => {
+            // The connection takes ownership of the bytes, so they are copied first.
+            const { id, term, client, frame } = decodeRequest(concatBytes([head, ...(rest ?? [])]));
+            if (!connection.send(head, rest)) return false;
+            inFlight.set(id, this.sent(client, readFrame(frame), `${leader} in term ${term}`));
+            return true;
+          },
+        };
+      },
+    };
+  }
+
+  private sent(client: Client, request: Frame | undefined, leader: string): Diverted | undefined {
+    if (request === undefined) return undefined;
+    const key = requestKey(client, request);
+    const diverted = this.diverted.get(key);
+    // The leader's monitor reports a request that no client has sent.
+    if (diverted === undefined) return undefined;
+    if (diverted.sentTo !== undefined)
+      diverted.receivedBy.fail(
+        "broker-forwarding",
+        objectsOfRequest(request),
+        `request ${key} is sent to ${leader}, ${notReturned(diverted.sentTo)}`,
+      );
+    diverted.sentTo = leader;
+    diverted.isInFlight = true;
+    return diverted;
   }
 
   /** Called for direct requests too, which must not overtake the others. */
@@ -84,6 +154,8 @@ export class ForwardingModel {
     const diverted = this.diverted.get(requestKey(link, request));
     if (diverted === undefined) return "was not sent from that address";
     if (diverted.state !== "waiting") return `is executed, although it has already been ${diverted.state}`;
+    if (diverted.receivedBy === context && diverted.sentTo !== undefined)
+      return `is executed by the broker that forwarded it, ${notReturned(diverted.sentTo)}`;
     diverted.state = "executed";
     diverted.executedBy = context;
     this.onExecuted?.(request);
