@@ -15,7 +15,7 @@ import { takeOver } from "../../core/stream/takeover.ts";
 import { bytesOf, foreignEntry, type Slot } from "./stream-formats.ts";
 import { recordName, startOf } from "./stream-model.ts";
 import { attempt, hasFailed, type StreamProcess, type Target } from "./stream-process.ts";
-import { CheckedReader } from "./stream-readers.ts";
+import { CheckedReader, pickStart } from "./stream-readers.ts";
 import { namespace } from "./stream-settings.ts";
 import { endWrite, oversized, padding, payloadBytesMax } from "./stream-writers.ts";
 
@@ -37,7 +37,9 @@ export class DirectWriters {
       plan.hasDirectWriters === true ? (plan.weight === 0 ? 3 : 1) : 0,
     );
     if (target === undefined) return;
-    if (target.plan.weight === 0 && process.draw(4) === 0) yield* this.overtakeWriter(target);
+    const overtaken = target.plan.weight === 0 ? process.pick(["writer", "reader", "none", "none"]) : "none";
+    if (overtaken === "writer") yield* this.overtakeWriter(target);
+    else if (overtaken === "reader") yield* this.overtakeReader(target);
     else if (process.draw(2) === 0)
       yield* this.write(target, process.pick(["close", "close", "die", "abort"]));
     else hasFailed(target.model, yield* attempt(target.model.name, this.writeForeign(target)), lostCodes);
@@ -65,7 +67,8 @@ export class DirectWriters {
           clock.at(clock.monotonic() + process.draw(millisecond), () => ledgers.close());
       },
     };
-    const ports: StreamPorts = { clock, store, events, ledgers };
+    const lagMax = process.pick([0, 0, 5 * millisecond, 5 * second]);
+    const ports: StreamPorts = { clock: process.unsteadyClock(lagMax), store, events, ledgers };
     const opening = wait<StreamWriter>((done) =>
       StreamWriter.open(ports, model.name, run.settings.config, done),
     );
@@ -200,6 +203,21 @@ export class DirectWriters {
     const before = process.draw(3) === 0 ? [] : [group()];
     yield* send([...before, [{ kind: "end", text: "", txid: 2n ** 63n - 1n, position }]]);
     yield* new CheckedReader(process, model, { dlsn: startOf(segment.sequence) }, true).readFor(second);
+  }
+
+  /** A read fails, and is retried after another writer has taken over. Both writers die without confirming. */
+  private *overtakeReader(target: Target): Task<void> {
+    const { process } = this;
+    const { model } = target;
+    const write = (): Task<boolean> => this.write(target, "die");
+    yield* write();
+    if (model.isDeleted) return;
+    // A read from "last" makes the most calls before it has a position.
+    const from = process.draw(2) === 0 ? "last" : pickStart(process, model);
+    const reader = new CheckedReader(process, model, from, process.draw(4) === 0);
+    reader.interrupt(write);
+    // The read runs in the background, so that it does not delay the next writer.
+    process.spawn(reader.readFor(4 * second));
   }
 
   /** A writer stalls before it completes a segment, until others have completed and deleted that segment. */

@@ -78,10 +78,7 @@ export class StreamProcess implements StreamPorts {
       monotonic: () => clock.monotonic(),
       at: (deadline, fire) => clock.at(deadline, fire),
       soon: (fire) => clock.soon(fire),
-      wall: () => {
-        run.models.noteWallTime(Math.floor(clock.wall() / millisecond));
-        return clock.wall();
-      },
+      wall: () => this.noted(clock.wall()),
     };
     this.events = {
       emit: (event) => {
@@ -121,6 +118,17 @@ export class StreamProcess implements StreamPorts {
         throw fault;
       }
     };
+  }
+
+  private noted(wall: Micros): Micros {
+    this.run.models.noteWallTime(Math.floor(wall / millisecond));
+    return wall;
+  }
+
+  /** Until the faults end, each reading of its wall time is behind by up to `lagMax`, so it steps both ways. */
+  unsteadyClock(lagMax: Micros): Clock {
+    const lag = (): Micros => (this.run.isFinished ? 0 : this.draw(lagMax + 1));
+    return { ...this.clock, wall: () => this.noted(this.host.clock.wall() - lag()) };
   }
 
   /** A new ledger client for this process, which can be closed by itself. */

@@ -10,6 +10,9 @@ import { compare, positionText, recordName, type StreamModel, startOf } from "./
 import { attempt, hasFailed, type StreamProcess } from "./stream-process.ts";
 
 const retryAfter: Micros = 200 * millisecond;
+const resumeCheckInterval: Micros = 500 * millisecond;
+/** An injected fault hits one of this many first calls of a reader. The first three find its position. */
+const interruptedCallsMax = [3, 3, 3, 12];
 
 export function pickScanStart(process: StreamProcess, model: StreamModel): ScanFrom {
   const kind = process.draw(8);
@@ -38,6 +41,9 @@ export class CheckedReader {
   private readonly from: ReadFrom;
   private readonly follow: boolean;
   private isClosed = false;
+  private isWaiting = false;
+  /** If set, the same reader is retried after its next fault, once this task has run. */
+  private beforeRetry: (() => Task<unknown>) | undefined;
 
   constructor(process: StreamProcess, model: StreamModel, from: ReadFrom, follow: boolean, recover = true) {
     this.process = process;
@@ -58,26 +64,57 @@ export class CheckedReader {
             "readers-agree",
             `${this.check.description} recovers a ledger, although it must only read`,
           );
+        if (event.action === "recovers the abandoned")
+          this.ports.checkRecovery(model, this.check.description, event.about[0]);
         process.events.emit(event);
       },
     };
     this.ports = new OperationPorts(process);
     const { clock, store, ledgers } = this.ports;
     this.reader = new StreamReader({ clock, store, ledgers, events }, model.name, from, { follow, recover });
+    if (process.run.isFinished) return;
+    const pause = (): Task<void> => process.sleep(process.draw(retryAfter));
+    if (process.draw(8) === 0) this.interrupt(pause);
+    else if (process.draw(2) === 0) this.beforeRetry = pause;
+  }
+
+  /** Fails one of the reader's first calls. @param beforeRetry runs before the same reader is called again. */
+  interrupt(beforeRetry: () => Task<unknown>): void {
+    this.ports.failAfter(this.process.draw(this.process.pick(interruptedCallsMax)));
+    this.beforeRetry = beforeRetry;
   }
 
   /** @returns whether it reached its end, as opposed to failing or being closed. */
   *readAll(): Task<boolean> {
+    const { clock } = this.process;
+    const check = (): void => {
+      if (this.isWaiting && !this.isClosed) this.ports.checkCanResume(this.model, this.check.description);
+      timer = clock.at(clock.monotonic() + resumeCheckInterval, check);
+    };
+    let timer = clock.at(clock.monotonic() + resumeCheckInterval, check);
+    const isComplete = yield* this.readRecords();
+    timer.cancel();
+    return isComplete;
+  }
+
+  private *readRecords(): Task<boolean> {
     const { process, model, reader, check, follow } = this;
     let countMax = Number.POSITIVE_INFINITY;
     for (;;) {
+      this.isWaiting = true;
       const records = yield* attempt(model.name, reader.next());
+      this.isWaiting = false;
       if (this.isClosed && records !== undefined)
         model.fail("readers-agree", `${check.description} continues after it was closed`);
       if (this.isClosed || model.isDeleted) return false;
       if (hasFailed(model, records, follow && model.isEnded ? ["end-of-stream"] : [])) {
         if (records.code === "end-of-stream") check.end(model.records.length);
-        return records.code === "end-of-stream";
+        const { beforeRetry } = this;
+        if (records.code !== "unavailable" || beforeRetry === undefined || process.run.isFinished)
+          return records.code === "end-of-stream";
+        this.beforeRetry = undefined;
+        yield* beforeRetry();
+        continue;
       }
       if (records === undefined) {
         if (follow) model.fail("readers-agree", `${check.description} stops following`);
