@@ -79,6 +79,11 @@ export class OperationPorts implements StreamPorts {
     this.callsUntilFault = calls;
   }
 
+  /** The read is retried. It may find a new bound that is already confirmed, and then need not poll. */
+  noteRetry(): void {
+    this.hasSetTimer = false;
+  }
+
   private *call<T>(task: Task<T>): Task<T> {
     if (this.callsUntilFault-- === 0) {
       const fault = new MetadataFault("connection-lost", "/");

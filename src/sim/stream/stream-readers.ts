@@ -114,6 +114,7 @@ export class CheckedReader {
           return records.code === "end-of-stream";
         this.beforeRetry = undefined;
         yield* beforeRetry();
+        this.ports.noteRetry();
         continue;
       }
       if (records === undefined) {
