@@ -10,7 +10,7 @@ const checker = "writer-is-stopped-first";
 
 /**
  * A stream's open ledger is deleted only after its writer was stopped: by a recovery if it is a segment, and otherwise
- * by a later reservation. A stream's deletion goes ahead if the recovery fails, but truncates the segment first.
+ * by a change of the segment counter. A stream's deletion goes ahead if the recovery fails, but truncates the segment first.
  */
 export function deletionRules(
   cluster: LedgerCluster,
@@ -26,7 +26,7 @@ export function deletionRules(
       if (owner === undefined ? models.isReservationVoid(ledgerId) : unreachable.has(path)) return undefined;
       const expected = owner
         ? `a recovery of segment ${owner.segment.node.sequence} of stream ${owner.model.name}`
-        : "a recovery or a new reservation";
+        : "a recovery or a change of the segment counter";
       return {
         expected,
         actual: `the writer of ledger ${ledgerId} can continue`,

@@ -12,6 +12,14 @@ import { namespace } from "./stream-settings.ts";
 
 const streamNode = /^\/messaging\/streams\/(.+)\/<default>\/(ledgers|lock|allocation)(?:\/(.+))?$/;
 
+interface Reservation {
+  readonly counterPath: string;
+  /** The zxid of the reservation, which also sets the stream's segment counter. */
+  readonly counterChangedIn: number;
+  /** Whether a takeover has reserved the ledger again, in order to delete it. */
+  isRepeated: boolean;
+}
+
 /** The models of all streams. It follows the metadata, and checks every change of a segment or its ledger. */
 export class NamespaceModel {
   /** The latest stream of each name. */
@@ -30,11 +38,10 @@ export class NamespaceModel {
     bigint,
     { readonly model: StreamModel; readonly segment: ModelSegment }
   >();
-  /** The versions of the allocation znode that have named each ledger. */
-  private readonly reservations = new Map<bigint, Set<number>>();
-  /** The ledger that each allocation znode names, and those that a reservation or deletion has displaced from one. */
+  /** The ledgers that were reserved, and whose segments have not started. */
+  private readonly reservations = new Map<bigint, Reservation>();
+  /** The ledger that each allocation znode names. */
   private readonly allocations = new Map<string, bigint>();
-  private readonly displaced = new Set<bigint>();
   private readonly lengths = new Map<bigint, number>();
   private readonly proxies = new Map<string, string>();
   private readonly locks = new Map<string, Map<string, string>>();
@@ -82,9 +89,16 @@ export class NamespaceModel {
     return this.owners.get(ledgerId);
   }
 
-  /** Whether a later reservation or the stream's deletion keeps the ledger's writer from starting a segment. */
+  /** Whether the segment counter has changed since the reservation, so that its writer cannot start a segment. */
   isReservationVoid(ledgerId: bigint): boolean {
-    return this.displaced.has(ledgerId) || (this.reservations.get(ledgerId)?.size ?? 0) > 1;
+    const reservation = this.reservations.get(ledgerId);
+    return (
+      reservation !== undefined && this.changedIn(reservation.counterPath) !== reservation.counterChangedIn
+    );
+  }
+
+  private changedIn(path: string): number | undefined {
+    return this.cluster.ensemble.view(path)?.znode.mzxid;
   }
 
   /** The text of a znode below a stream's partition. */
@@ -168,16 +182,16 @@ export class NamespaceModel {
     const seen = this.cluster.ensemble.view(path);
     const previous = this.allocations.get(path);
     this.allocations.delete(path);
+    if (seen === undefined) return;
     // A segment has started.
-    if (seen !== undefined && dataOf(seen).length === 0) return;
-    const ledgerId = seen && BigInt(decodeText(dataOf(seen)));
-    if (previous !== undefined && previous !== ledgerId) this.displaced.add(previous);
-    if (seen === undefined || ledgerId === undefined) return;
+    if (dataOf(seen).length === 0) return void (previous !== undefined && this.reservations.delete(previous));
+    const ledgerId = BigInt(decodeText(dataOf(seen)));
     this.allocations.set(path, ledgerId);
-    this.reservations.set(
-      ledgerId,
-      (this.reservations.get(ledgerId) ?? new Set<number>()).add(seen.znode.version),
-    );
+    const counterPath = path.replace(/allocation$/, "ledgers");
+    const first = this.reservations.get(ledgerId);
+    if (first === undefined)
+      this.reservations.set(ledgerId, { counterPath, counterChangedIn: seen.znode.mzxid, isRepeated: false });
+    else first.isRepeated ||= seen.znode.mzxid !== first.counterChangedIn;
     // A writer that was not stopped reserves a ledger while its stream is being deleted.
     if (model?.isDeleted === true && !this.ledgers.has(ledgerId)) this.overlooked.add(ledgerId);
   }
@@ -240,7 +254,8 @@ export class NamespaceModel {
   private ledgerChanged(ledgerId: bigint, path: string): void {
     const seen = this.cluster.ensemble.view(path);
     // The retry of a creation, after a takeover has deleted the result of the first attempt.
-    const isCreatedAgain = !this.ledgers.has(ledgerId) && (this.reservations.get(ledgerId)?.size ?? 0) > 1;
+    const isCreatedAgain =
+      !this.ledgers.has(ledgerId) && this.reservations.get(ledgerId)?.isRepeated === true;
     if (seen !== undefined && isCreatedAgain) this.overlooked.add(ledgerId);
     if (seen === undefined) this.ledgers.delete(ledgerId);
     else this.ledgers.add(ledgerId);
