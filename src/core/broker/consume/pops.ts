@@ -64,6 +64,8 @@ export class Pops {
   private readonly context: BrokerContext;
   private readonly sends: Sends;
   private readonly waiting = new Set<PendingPop>();
+  /** A pop that was being served when its connection closed must not wait again. */
+  private readonly closedConnections = new WeakSet<WireConnection>();
   private readonly sizes = new PopSizes();
   private readonly surplus = new PopSurplus();
   private readonly turns = new Map<string, Turns>();
@@ -327,6 +329,7 @@ export class Pops {
 
   private wait(pending: PendingPop): void {
     if (!this.isOpen) return pending.reply(notLeader);
+    if (this.closedConnections.has(pending.connection)) return;
     this.waiting.add(pending);
     this.pollTimer ??= this.context.clock.at(this.context.clock.monotonic() + pollInterval, () => {
       this.pollTimer = undefined;
@@ -360,6 +363,7 @@ export class Pops {
   }
 
   gone(connection: WireConnection): void {
+    this.closedConnections.add(connection);
     for (const pending of this.waiting) if (pending.connection === connection) this.waiting.delete(pending);
   }
 
