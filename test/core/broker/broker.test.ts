@@ -4,6 +4,7 @@ import { second } from "#core/base/units";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { decodeMessages, propertyOf } from "#core/broker/protocol/message";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
+import { RemotingPeer } from "./support/remoting-peer.ts";
 
 const texts = (messages: Parameters<typeof textOf>[0][] | readonly Parameters<typeof textOf>[0][]) =>
   messages.map(textOf);
@@ -133,6 +134,22 @@ describe("a leading broker", () => {
     }
     expect(broker.ask(requests.popMessage, take).code).to.equal(responseCodes.pullNotFound);
     expect(texts(broker.pull("%DLQ%g"))).to.deep.equal(["poison"]);
+  });
+
+  it("takes no message for a pop whose connection closed while it was being served", () => {
+    const broker = new InProcessBroker();
+    for (const text of ["first", "second"]) broker.send("t", text, { __SHARDINGKEY: "order", size: "1" });
+    const subscription = { consumerGroup: "g", topic: "t" };
+    const take = { ...subscription, maxMsgNums: "1", invisibleTime: "60000", pollTime: "0" };
+    expect(broker.ask(requests.popMessage, take).fields["receipts"]).to.equal("0:0:1");
+    // Its filter must read the second message, which then has to wait for the first.
+    const departed = new RemotingPeer((connection) => broker.accept(connection));
+    departed.post(requests.popMessage, { ...take, pollTime: "30000", expType: "SQL92", exp: "size = 1" });
+    departed.stream.lost("reset");
+    broker.clock.pass(second);
+    expect(broker.ask(requests.ackMessage, { ...subscription, extraInfo: "0:0:1" }).code).to.equal(0);
+    broker.clock.pass(second);
+    expect(broker.ask(requests.popMessage, take).fields["receipts"]).to.equal("0:1:1");
   });
 
   it("resumes from a snapshot, without the messages that the log has deleted", () => {
