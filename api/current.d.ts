@@ -1196,6 +1196,9 @@ interface NodeSpec extends MachineAddress {
   readonly keepBytes: number;
   readonly retention?: Retention;
   readonly checkpointBytes: number;
+  readonly report?: {
+    fail(violation: Violation): void;
+  } | undefined;
 }
 
 interface NodeStatus {

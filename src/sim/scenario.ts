@@ -10,7 +10,7 @@ import type { WireNetwork } from "../core/io/wire.ts";
 import type { GroupConfig } from "../core/node/config.ts";
 import type { NodePorts } from "../core/node/ports.ts";
 import type { Retention } from "../core/node/snapshot/retention.ts";
-import type { NodeAtEnd, Report, Violation } from "./checker/checker.ts";
+import type { NodeAtEnd, Violation } from "./checker/checker.ts";
 import type { History } from "./history/history.ts";
 import type { Situation } from "./log/situations.ts";
 import type { NemesisFault } from "./nemesis/catalogue.ts";
@@ -241,7 +241,7 @@ export interface NodeSpec extends MachineAddress {
   /** Log growth between two checkpoints, in bytes. 0 disables checkpoints. */
   readonly checkpointBytes: number;
   /** Receives the violations of checks that run inside the process. Without it they are skipped. */
-  readonly report?: Report | undefined;
+  readonly report?: { fail(violation: Violation): void } | undefined;
 }
 
 /** Creates a machine's process, at every start. */
