@@ -227,7 +227,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   }
 
   get isLookingUp(): boolean {
-    return (this.node.bookie?.lookupsInFlight ?? 0) > 0;
+    return (this.node.bookie?.collected?.lookupsInFlight ?? 0) > 0;
   }
 
   get openConnections(): number {

@@ -82,9 +82,8 @@ export class Bookie {
     return this.polls.count;
   }
 
-  /** Ledgers whose writers are waiting for the metadata. */
-  get lookupsInFlight(): number {
-    return this.options.collected?.lookupsInFlight ?? 0;
+  get collected(): CollectedLedgers | undefined {
+    return this.options.collected;
   }
 
   stop(): void {

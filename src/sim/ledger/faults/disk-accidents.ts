@@ -131,6 +131,8 @@ export class DiskAccidents implements BookieObserver {
     if (accident?.machine !== bookie.machine) return;
     if (accident.mustRefuse === true)
       bookie.monitor.fail("refuses-wrong-files", `starts after the accident ${accident.kind}`);
+    if (accident.kind === "lost-watermark" && accident.undo !== undefined)
+      bookie.monitor.servesWithoutWatermark();
     // The bookie does without the lost file, so restoring it would be another accident.
     if (!accident.kind.startsWith("corrupt")) this.current = undefined;
   }

@@ -229,7 +229,7 @@ export class BookieModel {
         : ["bookie-refuses-with-cause", "no fence applies"];
     }
     if (response.status !== "EOK") return wrong("expected EOK");
-    // A restarted bookie knows which ids it may have collected only if they came from the counter.
+    // A restarted bookie knows which ids it may have collected only up to `counterIdMax`.
     const keepsFence = !ledger.isCollected || ledgerId <= counterIdMax;
     if (flag === undefined && keepsFence && ledger.known.fencedAt < tick)
       return ["fenced-rejects-adds", "the ledger is fenced"];

@@ -35,6 +35,8 @@ export class BookieMonitor {
   protectedLedger: bigint | undefined;
   /** Orphans that an operator has told it to keep. */
   kept: readonly bigint[] = [];
+  /** It has stored entries, and then served without the watermark, which bounds the ids of its ledgers. */
+  private isHistoryLost = false;
   /** By ledger: how often this process has found its znode missing. */
   private readonly absences = new Map<bigint, number>();
   /** The ledgers that were missing twice before this process last read the cluster's instance id. */
@@ -129,8 +131,13 @@ export class BookieMonitor {
   lostDisk(): void {
     this.isLost = true;
     this.kept = [];
+    this.isHistoryLost = false;
     this.former.push(this.model);
     this.model = this.newModel();
+  }
+
+  servesWithoutWatermark(): void {
+    this.isHistoryLost ||= [...this.model.ledgers.values()].some(({ durable }) => durable.lastEntryId >= 0);
   }
 
   /** A salvage voids the bookie's earlier responses, except for the entries that must survive it. */
@@ -153,9 +160,21 @@ export class BookieMonitor {
     this.absences.clear();
     this.provenDeleted.clear();
     this.checkEntries(entries, checkedEntriesMax);
+    this.checkCollected(bookie, entries);
     this.watchDeletions(node, bookie);
     this.watchResolutions(entries);
     this.watchAdds(entries);
+  }
+
+  /** The writer of a fenced ledger may resume at any time, so the bookie must know which fences it may have dropped. */
+  private checkCollected({ collected }: Bookie, store: EntryStore): void {
+    if (this.isHistoryLost && collected?.mayInclude(counterIdMax) !== true)
+      this.fail("fence-stays", "has lost its watermark, but takes a ledger with a high id for a new one");
+    for (const [id, { isCollected, durable }] of this.model.ledgers) {
+      const isFenceDropped = isCollected && durable.fencedAt < never && !store.ledgers.has(id);
+      if (isFenceDropped && id <= counterIdMax && collected?.mayInclude(id) !== true)
+        this.fail("fence-stays", `starts, and takes the collected ledger ${id} for a new one`, id);
+    }
   }
 
   /** A bookie whose disk has failed keeps serving reads, so it must not have dropped anything. */

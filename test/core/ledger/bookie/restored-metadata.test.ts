@@ -133,21 +133,26 @@ describe("a bookie and metadata that was restored from a backup", () => {
     expect(c.holders(after)).to.equal(3);
   });
 
-  it("refuses the writer of a collected ledger although the watermark was lost", () => {
-    const c = new Cluster();
-    const writer = c.create();
-    c.append(writer);
-    c.run(c.store.remove(writer.ledgerId));
-    c.pass(rounds);
-    expect(c.holders(writer.ledgerId)).to.equal(0);
-    for (const bookie of c.bookies) c.run(removeFile(new SimDisk(bookie.disk), "ledgers/watermark"));
-    c.restartAll();
-    c.pass(rounds);
-    c.accept("delete");
-    c.restartAll();
-    c.pass(rounds);
-    expect(() => c.append(writer)).to.throw("fenced");
-  });
+  for (const [origin, ledgerId] of [
+    ["the counter", undefined],
+    ["its user", 2n ** 40n],
+  ])
+    it(`refuses the writer of a collected ledger with an id from ${origin} although the watermark was lost`, () => {
+      const c = new Cluster();
+      const writer = c.create({ ledgerId });
+      c.append(writer);
+      c.run(c.store.remove(writer.ledgerId));
+      c.pass(rounds);
+      expect(c.holders(writer.ledgerId)).to.equal(0);
+      for (const bookie of c.bookies) c.run(removeFile(new SimDisk(bookie.disk), "ledgers/watermark"));
+      c.restartAll();
+      c.pass(rounds);
+      c.accept("delete");
+      c.restartAll();
+      c.pass(rounds);
+      expect(() => c.append(writer)).to.throw("fenced");
+      expect(c.append(c.create())).to.equal(0);
+    });
 
   it("accepts a bookie that is newer than the backup once its cookie is recreated", () => {
     const c = new Cluster();

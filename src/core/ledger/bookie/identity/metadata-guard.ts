@@ -5,7 +5,7 @@ import { type Disk, DiskFault, isFull } from "../../../io/disk.ts";
 import { type Fault, rethrowBug } from "../../../io/faults.ts";
 import { isMetadataFault, type Metadata, type Znode, type ZnodeStat } from "../../../io/metadata.ts";
 import { PeriodicTask, type TaskPorts } from "../../../io/periodic-task.ts";
-import { counterIdMax, newLedgerId } from "../../metadata/ledger-ids.ts";
+import { counterIdMax } from "../../metadata/ledger-ids.ts";
 import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import { RestoreRecords } from "../../metadata/restore.ts";
 import type { EntryStore } from "../store/entry-store.ts";
@@ -61,6 +61,7 @@ export class MetadataGuard {
   private surveyed: Survey | undefined;
   private reported: { readonly token: string; readonly connection: number; readonly at: Micros } | undefined;
   private highestLedgerId = -1n;
+  private wasLost = false;
   /** The journal record that created the newest ledger. */
   private newestLedgerIndex = -1;
   private confirmations: Done<boolean>[] = [];
@@ -110,9 +111,10 @@ export class MetadataGuard {
     return this.surveyed;
   }
 
-  /** The highest counter id that the bookie may ever have stored; -1 for none. */
+  /** The highest id up to `counterIdMax` that the bookie may ever have stored; -1 for none. */
   get highestStoredId(): bigint {
-    return this.highestLedgerId;
+    // The counter is no bound after a loss, because users may choose ids above it.
+    return this.wasLost ? counterIdMax : this.highestLedgerId;
   }
 
   get kept(): ReadonlySet<bigint> {
@@ -129,12 +131,10 @@ export class MetadataGuard {
       throw new LogError("damaged", text, { retry: "never" });
     }
     this.highestLedgerId = this.file.mark?.highestLedgerId ?? -1n;
+    this.wasLost = this.file.mark?.wasLost ?? lastIndex >= 0;
     for (const id of this.options.store.ledgers.keys()) this.noteId(id);
     yield* this.verify();
     if (this.last.state === "foreign") throw new LogError("wrong-cluster", this.last.reason);
-    // Without a watermark, the bookie may have stored and collected any ledger that exists so far.
-    if (this.file.mark === undefined && lastIndex >= 0)
-      this.noteId(yield* newLedgerId(this.options.metadata, this.options.root));
     this.isStarted = true;
     this.schedule(0);
   }
@@ -234,7 +234,16 @@ export class MetadataGuard {
   private markOf({ modifiedIn, version, modifiedAt }: ZnodeStat, highestLedgerId: bigint): Watermark {
     const { layout } = this.options.ledgers;
     const journalIndex = this.options.store.journal.durable;
-    return { zxid: modifiedIn, version, writtenAt: modifiedAt, highestLedgerId, layout, journalIndex };
+    const { wasLost } = this;
+    return {
+      zxid: modifiedIn,
+      version,
+      writtenAt: modifiedAt,
+      highestLedgerId,
+      wasLost,
+      layout,
+      journalIndex,
+    };
   }
 
   /** Reports to the operator, and applies the decision once there is one. */

@@ -23,6 +23,8 @@ export interface Watermark {
   readonly writtenAt: number;
   /** The highest ledger id that the bookie had stored by then; -1 for none. */
   readonly highestLedgerId: bigint;
+  /** The bookie once lacked its watermark, so it may have stored and collected a ledger with a higher id. */
+  readonly wasLost: boolean;
   readonly layout: string;
   /** The journal was synced up to this record, so a shorter one is an old copy. */
   readonly journalIndex: number;
@@ -114,6 +116,7 @@ function encodeMark({
   version,
   writtenAt,
   highestLedgerId,
+  wasLost,
   layout,
   journalIndex,
 }: Watermark): Uint8Array {
@@ -123,7 +126,9 @@ function encodeMark({
   w.u32(version)
     .u64(writtenAt)
     .u64(journalIndex + 1)
-    .bytes(new TextEncoder().encode(layout));
+    .bytes(new TextEncoder().encode(layout))
+    // Version 0.3 writes zeros here, and ignores them.
+    .u8(wasLost ? 1 : 0);
   const head = new Uint8Array(headBytes);
   head.set(w.finish());
   return sealed(head);
@@ -134,14 +139,8 @@ function decodeMark(r: ByteReader): Watermark {
     throw new LogError("wrong-version", `the file "${ledgerFiles.watermark}" was written by a later version`);
   const [zxid, highestLedgerId] = [getId(r), getId(r)];
   const [version, writtenAt, journalIndex] = [r.u32(), r.u64(), r.u64() - 1];
-  return {
-    zxid,
-    highestLedgerId,
-    version,
-    writtenAt,
-    journalIndex,
-    layout: new TextDecoder().decode(r.bytes(textBytesMax)),
-  };
+  const layout = new TextDecoder().decode(r.bytes(textBytesMax));
+  return { zxid, highestLedgerId, version, writtenAt, journalIndex, layout, wasLost: r.u8() !== 0 };
 }
 
 function encodeKept({ token, ids }: KeptLedgers): Uint8Array {

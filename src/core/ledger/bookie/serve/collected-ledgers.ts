@@ -22,7 +22,7 @@ export interface CollectedLedgersOptions {
   readonly metadata: Pick<LedgerStore, "find">;
   readonly guard: Pick<MetadataGuard, "isVerified">;
   readonly stored: ReadonlyMap<bigint, unknown>;
-  /** The highest counter id that the bookie had stored before this start. */
+  /** The highest id up to `counterIdMax` that the bookie may have stored before this start. */
   readonly highestLedgerId: bigint;
 }
 
@@ -50,6 +50,7 @@ export class CollectedLedgers {
     this.bound = options.highestLedgerId;
   }
 
+  /** Ledgers whose writers are waiting for the metadata. */
   get lookupsInFlight(): number {
     return this.waiting.size;
   }
@@ -69,9 +70,12 @@ export class CollectedLedgers {
     const { ledgerId } = request;
     const isStored = this.options.stored.has(ledgerId);
     if (request.type === "add" && request.flag === "RECOVERY_ADD" && isStored) return undefined;
-    const mayBeCollected = this.remembered.has(ledgerId) || (ledgerId <= this.bound && !isStored);
     // A fence may have created the ledger during the lookup. Later requests must not overtake those that wait.
-    return mayBeCollected || this.waiting.has(ledgerId) ? request : undefined;
+    return this.mayInclude(ledgerId) || this.waiting.has(ledgerId) ? request : undefined;
+  }
+
+  mayInclude(ledgerId: bigint): boolean {
+    return this.remembered.has(ledgerId) || (ledgerId <= this.bound && !this.options.stored.has(ledgerId));
   }
 
   /** The requests of one ledger share a lookup, and keep their order. @param done receives a copy of the request. */
