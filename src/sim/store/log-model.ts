@@ -88,6 +88,13 @@ export class LogModel {
     return true;
   }
 
+  /** Whether a disk whose log ends at `writtenEnd` has the current log's entry at `index`. */
+  isWritten(index: number, writtenEnd: LogEnd): boolean {
+    const end = this.log.endAt(index);
+    if (end === undefined || index > writtenEnd.index) return false;
+    return [this.log, ...this.former].some((one) => one.has(end) && one.has(writtenEnd));
+  }
+
   synced(index: number): void {
     const end = this.log.endAt(index);
     this.log.durableIndex = index;

@@ -1,5 +1,5 @@
 import { sameBytes } from "../../core/base/bytes.ts";
-import { bodyOf } from "../../core/base/entry.ts";
+import { bodyOf, type LogEnd } from "../../core/base/entry.ts";
 import { type Task, wait } from "../../core/base/task.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { Disk } from "../../core/io/disk.ts";
@@ -84,7 +84,7 @@ export class StoreDriver {
       directory instanceof SimDirectory && [...directory.entries.keys()].some(isSnapshotName);
     if (hasSnapshot) model.installSnapshot();
     const restorer = () => ({ add: () => undefined, install: () => undefined });
-    const events = { ...this.events(), ...(hasSnapshot && { restorer }) };
+    const events = { ...this.events((): LogEnd => store.end), ...(hasSnapshot && { restorer }) };
     const { store, recovered } = yield* wait<Opened>((done) =>
       openStore(machine.disk, options, () => identity, events, done),
     );
@@ -126,10 +126,13 @@ export class StoreDriver {
     return store;
   }
 
-  private events(): StoreEvents {
+  private events(writtenEnd: () => LogEnd): StoreEvents {
     const { run } = this;
     return {
-      synced: (index) => run.model.synced(index),
+      synced: (index) => {
+        if (run.model.isWritten(index, writtenEnd())) run.model.synced(index);
+        else run.fail(`entry ${index} is reported as synced, but the disk has it only from an earlier log`);
+      },
       saved: () => {
         run.model.savedTerm = this.savingTerm ?? run.model.savedTerm;
         this.savingTerm = undefined;
@@ -175,8 +178,13 @@ export class StoreDriver {
   private append(store: LogStore): void {
     const { run } = this;
     if (run.between(0, 3) === 0) run.model.term += 1;
-    const entries = run.model.log.extend(run.model.term, bodySizes(run, run.between(1, 6)));
-    run.note("appends to", { count: entries.length, last: run.model.log.end.index, term: run.model.term });
+    this.appendInTerm(store, run.model.term);
+  }
+
+  private appendInTerm(store: LogStore, term: number): void {
+    const { run } = this;
+    const entries = run.model.log.extend(term, bodySizes(run, run.between(1, 6)));
+    run.note("appends to", { count: entries.length, last: run.model.log.end.index, term });
     store.append(entries);
   }
 
@@ -206,6 +214,7 @@ export class StoreDriver {
   private *installSnapshot(store: LogStore): Task<void> {
     const { run, machine } = this;
     const { model } = run;
+    const oldTerm = model.term;
     const other = model.log.upTo(run.between(this.appliedIndex, model.log.end.index));
     if (other.end.index === this.appliedIndex || run.between(0, 4) !== 0)
       other.extend(++model.term, bodySizes(run, run.between(1, 10)));
@@ -216,6 +225,8 @@ export class StoreDriver {
     const kill = ([undefined, "before", "after"] as const)[run.between(0, 2)];
     if (kill === "before") machine.killSoon();
     yield* store.snapshots.write({ end, at: 0 }, [].values(), (done) => done(undefined, undefined));
+    // The old log may still be written when its replacement is queued.
+    if (run.between(0, 1) === 0) this.appendInTerm(store, oldTerm);
     if (model.installSnapshot()) store.replace(end);
     this.append(store);
     if (kill === "after") machine.killSoon();
