@@ -198,6 +198,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "entries",
     sentence: "A node offers its snapshot to a peer that has lost its own.",
   },
+  "snapshot-is-sent": {
+    subject: "entries",
+    sentence: "A node sends the snapshot that it offers, also after a failed read.",
+  },
   "valid-checkpoint": {
     subject: "service",
     sentence: "A bookie's checkpoint lists synced files, which hold every entry and fence that it covers.",

@@ -9,6 +9,7 @@ import { brokenPrecondition } from "./precondition.ts";
 import { KeepsReplicating } from "./wire/keeps-replicating.ts";
 import { type Fail, PeerWire } from "./wire/peer-wire.ts";
 import { SnapshotIsOffered } from "./wire/snapshot-is-offered.ts";
+import { SnapshotIsSent } from "./wire/snapshot-is-sent.ts";
 import { SyncedBeforeSend } from "./wire/synced-before-send.ts";
 import { ValidReadIndex } from "./wire/valid-read-index.ts";
 import { ValidReplication } from "./wire/valid-replication.ts";
@@ -42,6 +43,7 @@ export function checkActions(
       new KeepsReplicating(member, log, () => world.scheduler.now, failAs("keeps-replicating")),
       new ValidReadIndex(member, failAs("valid-read-index")),
       new SnapshotIsOffered(log, failAs("snapshot-is-offered")),
+      new SnapshotIsSent(log, failAs("snapshot-is-sent")),
     ];
   });
   world.network.peerObserver = wire;

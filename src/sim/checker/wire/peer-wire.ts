@@ -2,7 +2,11 @@ import { ByteReader } from "../../../core/base/bytes.ts";
 import { LogError } from "../../../core/base/errors.ts";
 import type { TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import { decodeHello, type Hello, readFrameHeader } from "../../../core/node/peers/peer-frame.ts";
-import { type ChunkRequest, decodeChunkRequest } from "../../../core/node/snapshot/snapshot-frame.ts";
+import {
+  type ChunkRequest,
+  decodeChunkRequest,
+  decodeOffer,
+} from "../../../core/node/snapshot/snapshot-frame.ts";
 import { decodeMessage, messageKinds } from "../../../core/raft/codec.ts";
 import type { AppendEntries, Message } from "../../../core/raft/message.ts";
 import type { SimConnection } from "../../world/connection.ts";
@@ -21,7 +25,8 @@ export type PeerMessage =
   | AppendHead
   | { readonly type: "hello" | "welcome"; readonly hello: Hello }
   | ({ readonly type: "want" } & ChunkRequest)
-  | { readonly type: "offer" | "piece" | "fetch" | "records" | "refuse" };
+  | { readonly type: "offer"; readonly index: number }
+  | { readonly type: "piece" | "fetch" | "records" | "refuse" };
 
 /** Checks one process in one group, by the messages that it has received. */
 export interface MessageRule {
@@ -103,6 +108,7 @@ export class PeerWire implements PeerObserver, Checker {
       if (type === "raft") return { rules, message: decodeRaft(reader) };
       if (type === "hello" || type === "welcome")
         return { rules, message: { type, hello: decodeHello(reader) } };
+      if (type === "offer") return { rules, message: { type, index: decodeOffer(reader).end.index } };
       return { rules, message: type === "want" ? { type, ...decodeChunkRequest(reader) } : { type } };
     } catch (error) {
       // Its receiver rejects it too.
