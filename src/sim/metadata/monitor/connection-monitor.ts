@@ -229,19 +229,25 @@ export class MetadataConnectionMonitor {
     if (exchange !== undefined || xid === pingXid) this.checkLease();
   }
 
-  /** A follower responds only while the leader's allowance for the session's last heartbeat lasts. */
+  /**
+   * A server responds only while the leader's allowance for the session's last heartbeat lasts. A leader may
+   * instead rely on its last confirmation by a majority, because any successor grants the same allowance.
+   */
   private checkLease(): void {
     const { server } = this;
     const session = server.state.sessions.get(this.model.session);
     // A response that has waited for the socket was released earlier.
-    if (session === undefined || server.leads() || this.readyAt === server.now()) return;
+    if (session === undefined || this.readyAt === server.now()) return;
+    const allowance = Math.ceil((session.timeoutMs * millisecond) / 3) + server.limits.tick;
+    const confirmedAt = server.group()?.confirmedAt ?? Number.NEGATIVE_INFINITY;
+    if (server.leads() && server.clock.monotonic() <= confirmedAt + allowance) return;
     const age = server.now() - (server.history.appliedAt.get(session.heardIndex) ?? 0);
-    const ageMax = Math.ceil(((session.timeoutMs * millisecond) / 3 + server.limits.tick) * drift);
+    const ageMax = Math.ceil(allowance * drift);
     if (age > ageMax)
       this.fail(
         "sessions-last",
         [],
-        `responds without a lease: expected a heartbeat in the log within ${ageMax} us, but entry ${session.heardIndex} is ${age} us old`,
+        `responds without a lease: expected a heartbeat in the log, or a majority's confirmation of its leadership, within ${ageMax} us, but entry ${session.heardIndex} is ${age} us old`,
       );
   }
 
