@@ -62,6 +62,8 @@ export interface LedgerFaults {
   readonly failsRecoveries?: boolean;
   /** Bookies refuse the adds of some ledgers as busy for longer than the add timeout. */
   readonly hasBusyBookies?: boolean;
+  /** Some long polls reach their bookies so late that the reader no longer waits for the response. */
+  readonly hasLatePolls?: boolean;
   /** Records and indexes of entry logs are corrupted permanently. */
   readonly corruptsEntries?: boolean;
   /** Files are destroyed and bookies are salvaged. Requires `losesDisks`. */
@@ -125,6 +127,7 @@ class LedgerService implements SimService {
       limits: drawClientLimits(world),
       entryBytesMax,
       losesDisks,
+      hasLatePolls: faults.hasLatePolls === true,
       spareBookies: faults.decommissions === true ? 1 : 0,
       models: [],
       corrupted: corruption.affected,

@@ -9,6 +9,7 @@ import { LedgerFault, type LedgerFaultCode } from "../../../core/ledger/fault.ts
 import { ledgerIdOf } from "../../../core/ledger/metadata/ledger-path.ts";
 import type { ClientFaults } from "../faults/client-faults.ts";
 import type { JournalCrashes } from "../faults/journal-crashes.ts";
+import { delayLongPolls } from "../faults/late-polls.ts";
 import type { ClusterPorts, LedgerCluster } from "../ledger-cluster.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
 import type { LedgerRegistry } from "../model/ledger-registry.ts";
@@ -19,6 +20,7 @@ import { WakeMonitor } from "../monitor/wake-monitor.ts";
 import { WatchMonitor } from "../monitor/watch-monitor.ts";
 import { EndQueryRules } from "../rules/end-query-rules.ts";
 import { ForceRules } from "../rules/force-rules.ts";
+import { ReadRules } from "../rules/read-rules.ts";
 import { WriteBackRules } from "../rules/write-back-rules.ts";
 
 const watchdogInterval: Micros = 500 * millisecond;
@@ -35,6 +37,8 @@ export interface Workload {
   readonly entryBytesMax: number;
   /** Whether bookies may lose their disks. */
   readonly losesDisks: boolean;
+  /** Whether some long polls reach their bookies late. */
+  readonly hasLatePolls: boolean;
   /** How many bookies every ensemble leaves unused. */
   readonly spareBookies: number;
   /** In the order of their creation. */
@@ -75,6 +79,7 @@ export class SimLedgerClient {
   readonly acknowledgements: AcknowledgementMonitor;
   readonly forces: ForceRules;
   readonly endQueries: EndQueryRules;
+  readonly reads: ReadRules;
   private readonly busy: BusyMonitor;
   private readonly life: number;
   private readonly pending = new Set<Pending>();
@@ -100,6 +105,8 @@ export class SimLedgerClient {
     this.busy = new BusyMonitor(this);
     this.forces = new ForceRules(this);
     this.endQueries = new EndQueryRules(this);
+    this.reads = new ReadRules(this);
+    if (workload.hasLatePolls) delayLongPolls(this);
     observeRequests(this.ledgers, [
       this.wakes,
       this.acknowledgements,
@@ -107,6 +114,7 @@ export class SimLedgerClient {
       new WatchMonitor(this),
       this.forces,
       this.endQueries,
+      this.reads,
       new WriteBackRules(this),
     ]);
     clientFaults.follow(this.name, metadata);

@@ -113,7 +113,9 @@ export class ReaderWorkload {
       const entryId = dice.below(reader.lastAddConfirmed + 1);
       model.checkEntry(
         entryId,
-        yield* client.retried<Entry>(`read ${entryId}`, model, (done) => reader.read(entryId, done)),
+        yield* client.retried<Entry>(`read ${entryId}`, model, (done) =>
+          client.reads.read(reader, entryId, done),
+        ),
       );
     }
     yield* this.readBeyondEnd(model, reader);
@@ -121,7 +123,7 @@ export class ReaderWorkload {
 
   private readBeyondEnd(model: LedgerModel, reader: LedgerReader): Task<void> {
     return this.client.expectRefusal<Entry>("read beyond the end", model, "no-such-entry", (done) =>
-      reader.read(1_000_000, done),
+      this.client.reads.read(reader, 1_000_000, done),
     );
   }
 
@@ -159,7 +161,16 @@ export class ReaderWorkload {
   }
 
   /** @param span the stream is ended after this long. */
-  *scan(model: LedgerModel, reader: LedgerReader, options: EntryStreamOptions, span?: Micros): Task<void> {
+  scan(model: LedgerModel, reader: LedgerReader, options: EntryStreamOptions, span?: Micros): Task<void> {
+    return this.client.reads.scan(reader, this.readStream(model, reader, options, span));
+  }
+
+  private *readStream(
+    model: LedgerModel,
+    reader: LedgerReader,
+    options: EntryStreamOptions,
+    span?: Micros,
+  ): Task<void> {
     const { client } = this;
     const { clock } = client.ports;
     const stream = new EntryStream(reader, client.workload.limits, options);
