@@ -132,6 +132,7 @@ export class BrokerMonitor implements ServerModel {
       },
       locateHalf: (id) => this.replica.model.transactions.pending.get(id)?.copy,
       mayUpgrade: options.mayUpgrade,
+      position: () => this.service.state.position,
       index: () => this.service.broker.index,
       indexFailed: () => this.indexModel.queryFailed(),
       isReadFailing: (commitLogOffset) => isReadFailing(this.replica.model.delayed.has(commitLogOffset)),

@@ -46,6 +46,8 @@ export interface LogObserver {
   /** The commit log offset to which a pending transaction's half message was last carried, if any. */
   locateHalf(id: number): number | undefined;
   mayUpgrade(directoryFormat: number): boolean;
+  /** The commit log offset up to which the broker has applied the log. */
+  position(): number;
   index(): Pick<MessageIndex, "running" | "failures">;
   indexFailed(): void;
 }
@@ -63,6 +65,8 @@ export class LogTap {
   readonly unreadable: Set<number> = new Set();
   /** For each half message, the outdated location at which a read last failed. */
   readonly misreadAt: Map<number, number> = new Map();
+  /** For each message, by id, the broker's position when its last read began. */
+  readonly positionAtRead: Map<number, number> = new Map();
   /** While positive, a new read may continue an earlier one, whose locations were current when it began. */
   private completions = 0;
   /** Appends that must happen in this turn, in this order. */
@@ -178,6 +182,7 @@ export class LogTap {
       },
       readMany: (indexes, bytesMax, done) => {
         this.messageReads += 1;
+        for (const index of indexes) this.beginRead(base + index);
         const outdated = indexes.map((index) => this.isOutdated(base + index));
         group.readMany(indexes, bytesMax, (real) => {
           this.messageReads += real.length - 1;
@@ -198,6 +203,7 @@ export class LogTap {
       end: log.end,
       read: (commitLogOffset, done) => {
         this.messageReads += 1;
+        this.beginRead(commitLogOffset);
         log.read(commitLogOffset, (message) => {
           this.endRead(commitLogOffset, message !== undefined);
           this.complete(() => done(message));
@@ -226,6 +232,10 @@ export class LogTap {
   private isOutdated(commitLogOffset: number): boolean {
     const current = this.observer.locateHalf(this.idAt(commitLogOffset));
     return this.completions === 0 && current !== undefined && current > commitLogOffset;
+  }
+
+  private beginRead(commitLogOffset: number): void {
+    this.positionAtRead.set(this.idAt(commitLogOffset), this.observer.position());
   }
 
   private endRead(commitLogOffset: number, isRead: boolean, isOutdated = false): void {

@@ -66,13 +66,17 @@ export class TimerModel {
 
   private checkRelease(command: Command): string | undefined {
     if (command.kind !== "message") return "a release contains another kind of entry";
-    const { history } = this.context;
+    const { history, log } = this.context;
     const { released = -1, sweep } = command.note;
     const { storedAt } = command.message;
     const original = history.messages.get(released);
     if (original === undefined) return `message ${released} is released, but was never stored`;
     const due = this.context.state().delayed.get(released) ?? 0;
     if (storedAt < due) return `message ${released} is released ${due - storedAt} ms early`;
+    // The leader chose the message before reading it. A later entry may have scheduled one that is due first.
+    const seen = log.positionAtRead.get(released) ?? Number.POSITIVE_INFINITY;
+    if (sweep !== undefined && sweep.upTo > seen)
+      return `the release of message ${released} covers the log up to ${sweep.upTo}, but was chosen at or before ${seen}`;
     const note = { released, ...(sweep && { sweep }) };
     const expected = messageCommand({ ...destinationOf(original, history.base), storedAt }, note);
     return difference("release", command, expected) ?? this.checkOrder(released, sweep);
