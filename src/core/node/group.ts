@@ -354,7 +354,16 @@ export class Group implements LinkGroup {
   }
 
   trim(before: number, done: Done<number>): void {
-    if (this.serving(done)) this.live.compactor.trimBefore(before, done);
+    const start = (): void => {
+      if (this.serving(done)) this.live.compactor.trimBefore(before, done);
+    };
+    if (this.leader !== this.self) return start();
+    // A trim that moves nothing commits nothing, so a deposed leader would report an outdated start.
+    this.readIndex((error) => {
+      if (error !== undefined) return done(error, 0);
+      // Raft takes no proposal while it reports a read.
+      this.ports.clock.soon(start);
+    });
   }
 
   /** Reports the members as this node sees them. With a change, waits until it is committed. */

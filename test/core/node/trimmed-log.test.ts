@@ -112,6 +112,23 @@ describe("a group that keeps only the latest part of its log", () => {
     expect(answers).to.deep.equal(Array(5).fill(first + 2));
   });
 
+  it("does not report the log's start from a leader that is cut off, which may be outdated", () => {
+    const trimmed = new TrimmedGroup(8, 3, () => undefined);
+    const { cluster } = trimmed;
+    const leader = cluster.nodes.find((node) => trimmed.groupOf(node).leader === node);
+    const answers = [];
+    const trim = () => trimmed.groupOf(leader).trim(0, (error, first) => answers.push(error?.code ?? first));
+    trim();
+    trimmed.run(2);
+    cluster.cut(
+      cluster.nodes.filter((node) => node !== leader),
+      [leader],
+    );
+    trim();
+    trimmed.run(5);
+    expect(answers).to.deep.equal([0, "not-leader"]);
+  });
+
   it("is trimmed even on a full disk, as long as the reserve has space for the snapshot", () => {
     const trimmed = new TrimmedGroup(9, 3, () => undefined);
     const { cluster } = trimmed;
