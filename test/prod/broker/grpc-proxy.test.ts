@@ -54,6 +54,47 @@ describe("RocketMQ's gRPC proxy", function () {
     while (proxy.calls.inFlight > 0) await sleep(5);
   });
 
+  describe("a consumer that leaves while it waits", () => {
+    const waiting = (seconds: number) => ({ ...receiveOf("t"), longPollingTimeout: { seconds } });
+    async function leave(): Promise<void> {
+      const { path, requestSerialize, responseDeserialize } = messagingService.ReceiveMessage;
+      const call = cluster.client.makeServerStreamRequest(
+        path,
+        requestSerialize,
+        responseDeserialize,
+        waiting(30),
+      );
+      call.on("error", () => undefined);
+      while (cluster.proxy.calls.inFlight === 0) await sleep(5);
+      call.cancel();
+      while (cluster.proxy.calls.inFlight > 0) await sleep(5);
+    }
+    const attempts = async (seconds: number): Promise<number[]> =>
+      (await cluster.call("ReceiveMessage", waiting(seconds))).flatMap(
+        ({ message }) => message?.systemProperties.deliveryAttempt ?? [],
+      );
+
+    it("takes no later message", async () => {
+      cluster.isPaused = true;
+      await leave();
+      cluster.isPaused = false;
+      // This call outlasts the pop of the cancelled one.
+      expect(await attempts(3)).to.deep.equal([]);
+      await send(messageOf("later"));
+      await sleep(200);
+      expect(await attempts(0)).to.deep.equal([1]);
+    });
+
+    it("releases a message that its last pop takes", async () => {
+      await send(messageOf("taken"));
+      cluster.isPaused = true;
+      await leave();
+      cluster.isPaused = false;
+      await sleep(200);
+      expect(await attempts(30)).to.deep.equal([2]);
+    });
+  });
+
   it("polls until shortly before the deadline, unless the client asks for less", () => {
     const timeouts = [null, ...[0, 5, 20].map((seconds) => ({ seconds, nanos: 0 }))];
     expect(timeouts.map((timeout) => pollMsOf(timeout, 8_000))).to.deep.equal([7_000, 0, 5_000, 7_000]);

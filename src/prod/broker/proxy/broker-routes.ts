@@ -61,6 +61,8 @@ export class BrokerRoutes {
   private readonly client: RemotingClient;
   private readonly services: readonly string[];
   private isClosed = false;
+  /** The proxy is draining, so no call may wait for messages again. */
+  arePollsEnded = false;
   private readonly polls = new LongPolls((topic) => this.routes(topic, true));
   private readonly cached = new Map<
     string,
@@ -231,6 +233,7 @@ export class BrokerRoutes {
 
   /** Ends the waiting pops and pulls as if their time were up. */
   endPolls(): void {
+    this.arePollsEnded = true;
     this.polls.endAll();
   }
 

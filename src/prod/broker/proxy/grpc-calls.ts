@@ -24,6 +24,17 @@ export interface CallRule {
   readonly shape: Shape<unknown>;
 }
 
+/** A call whose response is a stream. */
+export interface StreamingCall {
+  /** The id that the client reports. */
+  readonly client: string;
+  readonly language: string;
+  /** From the start of the call until its deadline. */
+  readonly remainingMs: number;
+  /** Whether the client has cancelled it or disconnected, or its deadline has passed. */
+  isCancelled(): boolean;
+}
+
 export const clientOf = ({ metadata }: Call): string => String(metadata.get("x-mq-client-id")[0] ?? "");
 
 /**
@@ -65,20 +76,19 @@ export class GrpcCalls {
   /** @param run returns the parts of the response. They are produced lazily, as the client consumes them. */
   streaming<Request>(
     rule: CallRule,
-    run: (
-      request: Request,
-      client: string,
-      language: string,
-      remainingMs: number,
-    ) => Promise<Iterable<object>>,
+    run: (request: Request, call: StreamingCall) => Promise<Iterable<object>>,
   ): Handler {
     return async (call: ServerWritableStream<Request, object>) => {
       this.track(call);
       try {
         this.admit(call, rule, call.request);
-        const language = String(call.metadata.get("x-mq-language")[0] ?? "");
-        const remainingMs = Number(call.getDeadline()) - Date.now();
-        for (const part of await run(call.request, clientOf(call), language, remainingMs)) {
+        const parts = await run(call.request, {
+          client: clientOf(call),
+          language: String(call.metadata.get("x-mq-language")[0] ?? ""),
+          remainingMs: Number(call.getDeadline()) - Date.now(),
+          isCancelled: () => call.cancelled,
+        });
+        for (const part of parts) {
           if (call.destroyed) return;
           await written(call, part);
         }

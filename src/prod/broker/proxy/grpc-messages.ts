@@ -1,13 +1,14 @@
 import { LogError } from "../../../core/base/errors.ts";
 import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { decodeMessages, type StoredMessage } from "../../../core/broker/protocol/message.ts";
-import type { RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
+import type { Fields, RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
 import { isReceipt } from "../../../core/broker/protocol/request-rules.ts";
 import { asFault } from "../../../core/io/faults.ts";
 import type { TaskHealth } from "../../../core/io/task-health.ts";
 import type { FromCaller } from "../access/grpc-access.ts";
 import { loadDecoders } from "../compression.ts";
 import { type BrokerRoutes, routeNamed } from "./broker-routes.ts";
+import type { StreamingCall } from "./grpc-calls.ts";
 import {
   codes,
   faultOf,
@@ -28,7 +29,7 @@ import {
   type Time,
   timeOf,
 } from "./message-format.ts";
-import { type Attempt, Renewals, renewalPeriodMs } from "./renewals.ts";
+import { type Attempt, type InvisibleMessage, Renewals, redeliveryMs, renewalPeriodMs } from "./renewals.ts";
 
 export interface ReceiveRequest extends FromCaller {
   readonly group: Named;
@@ -66,6 +67,8 @@ interface Receiver {
 }
 
 const pollMsMax = 30_000;
+/** At most the delay of a release, so that the pops of other consumers that have left are over by then. */
+const popMsMax = redeliveryMs;
 /** For the response to reach the client. A message that is taken too late would stay invisible. */
 const deadlineMarginMs = 1_000;
 /** The values of `FilterType`. */
@@ -90,46 +93,34 @@ export class GrpcMessages {
     this.routes = routes;
   }
 
-  /** @param client the id that the client reports. @param remainingMs until the call's deadline. */
-  async receive(
-    request: ReceiveRequest,
-    client: string,
-    language: string,
-    remainingMs: number,
-  ): Promise<Iterable<object>> {
-    const { group, messageQueue, batchSize, longPollingTimeout, filterExpression, attemptId } = request;
-    const { topic, broker } = messageQueue;
+  async receive(request: ReceiveRequest, call: StreamingCall): Promise<Iterable<object>> {
+    const { client, language } = call;
+    const { filterExpression, attemptId } = request;
     const isRenewed = request.autoRenew === true;
     const invisibleMs = (isRenewed ? 0 : msOf(request.invisibleDuration)) || renewalPeriodMs;
-    const pollMs = pollMsOf(longPollingTimeout, remainingMs);
     const { type = byTag, expression = "*" } = filterExpression ?? {};
     if (type < 0 || type > bySql)
       return [{ status: refusal(codes.unsupported, "messages are filtered by tags or by SQL92") }];
     const attempt =
       isRenewed && attemptId ? this.renewals.begin(client, attemptId, performance.now()) : undefined;
-    const answer = await this.routes.sendToLeader(
-      topic.name,
-      routeNamed(broker?.name),
-      {
-        code: requests.popMessage,
-        caller: request.caller,
-        fields: {
-          consumerGroup: group.name,
-          topic: topic.name,
-          maxMsgNums: String(batchSize || 1),
-          invisibleTime: String(invisibleMs),
-          pollTime: String(pollMs),
-          exp: expression,
-          expType: type === bySql ? "SQL92" : "TAG",
-        },
-      },
-      { ...leaderTimeouts, responseMsMax: pollMs + leaderTimeouts.responseMsMax },
-    );
+    const answer = await this.pop(request, call, {
+      consumerGroup: request.group.name,
+      topic: request.messageQueue.topic.name,
+      maxMsgNums: String(request.batchSize || 1),
+      invisibleTime: String(invisibleMs),
+      exp: expression,
+      expType: type === bySql ? "SQL92" : "TAG",
+    });
     if (answer.code === responseCodes.pullNotFound)
       return [{ status: refusal(codes.noMessage, "there is no message") }];
     if (answer.code !== responseCodes.success) return [{ status: statusOf(answer) }];
     const messages = decodeMessages(answer.body);
     await loadDecoders(messages);
+    if (call.isCancelled()) {
+      for (const receipt of receiptsOf(answer))
+        this.renewals.release(this.invisibleMessage(settleRequestOf(request, receipt), client));
+      return [];
+    }
     return this.parts(answer, messages, request, {
       client,
       invisibleMs,
@@ -138,19 +129,41 @@ export class GrpcMessages {
     });
   }
 
+  /**
+   * Waits for messages with a series of short pops. A pop cannot be withdrawn from the connection that all consumers
+   * share, so a long one would keep taking messages for a consumer that has left.
+   */
+  private async pop(request: ReceiveRequest, call: StreamingCall, fields: Fields): Promise<RemotingCommand> {
+    const { messageQueue, longPollingTimeout, caller } = request;
+    let leftMs = pollMsOf(longPollingTimeout, call.remainingMs);
+    const until = performance.now() + leftMs;
+    for (;;) {
+      const pollMs = Math.min(leftMs, popMsMax);
+      const answer = await this.routes.sendToLeader(
+        messageQueue.topic.name,
+        routeNamed(messageQueue.broker?.name),
+        { code: requests.popMessage, caller, fields: { ...fields, pollTime: String(pollMs) } },
+        { ...leaderTimeouts, responseMsMax: leftMs + leaderTimeouts.responseMsMax },
+      );
+      leftMs = Math.min(leftMs - pollMs, Math.floor(until - performance.now()));
+      const keepsWaiting = leftMs > 0 && !call.isCancelled() && !this.routes.arePollsEnded;
+      if (answer.code !== responseCodes.pullNotFound || !keepsWaiting) return answer;
+    }
+  }
+
   /** Yields one message at a time, because a body may grow when it is decompressed. */
   private *parts(
     answer: RemotingCommand,
     messages: readonly StoredMessage[],
-    { group, messageQueue: { topic, broker }, autoRenew, caller }: ReceiveRequest,
+    request: ReceiveRequest,
     { client, invisibleMs, limits, attempt }: Receiver,
   ): Generator<object> {
-    const receipts = (answer.fields["receipts"] ?? "").split(" ");
+    const receipts = receiptsOf(answer);
     yield { status: ok };
     for (const [at, stored] of messages.entries()) {
-      const delivery = { receipt: receipts[at] ?? "", group: broker?.name ?? "", invisibleMs };
+      const delivery = { receipt: receipts[at] ?? "", group: brokerNameOf(request), invisibleMs };
       const message = deliveredMessage(stored, delivery, limits);
-      const receipt = { group, topic, caller, receiptHandle: receiptHandleOf(delivery) };
+      const receipt = settleRequestOf(request, delivery.receipt);
       if (message === undefined) {
         // The message can never be delivered and would block its queue. If dead-lettering fails, the next
         // delivery retries it.
@@ -160,18 +173,19 @@ export class GrpcMessages {
         });
         continue;
       }
-      if (autoRenew === true) this.hold(receipt, client, attempt);
+      if (request.autoRenew === true)
+        this.renewals.add(this.invisibleMessage(receipt, client), performance.now(), attempt);
       yield { message };
     }
     yield { deliveryTimestamp: timeOf(Date.now()) };
   }
 
-  private hold(delivery: SettleRequest, client: string, attempt: Attempt | undefined): void {
+  private invisibleMessage(delivery: SettleRequest, client: string): InvisibleMessage {
     const hold = async (ms: number): Promise<boolean> => {
       const request = { ...delivery, invisibleDuration: timeOf(ms) };
       return (await this.sendReceipt(requests.changeInvisibleTime, request)).code === codes.ok;
     };
-    this.renewals.add({ client, receipt: receiptKey(delivery), hold }, performance.now(), attempt);
+    return { client, receipt: receiptKey(delivery), hold };
   }
 
   /** Reports the outcome of a delivery, and stops renewing it. */
@@ -236,6 +250,16 @@ export class GrpcMessages {
   async sendToDeadLetter(request: SettleRequest): Promise<object> {
     return { status: await this.settle(requests.sendMessageBack, request) };
   }
+}
+
+const receiptsOf = ({ fields }: RemotingCommand): string[] => (fields["receipts"] ?? "").split(" ");
+
+const brokerNameOf = ({ messageQueue }: ReceiveRequest): string => messageQueue.broker?.name ?? "";
+
+function settleRequestOf(request: ReceiveRequest, receipt: string): SettleRequest {
+  const { group, messageQueue, caller } = request;
+  const receiptHandle = receiptHandleOf({ receipt, group: brokerNameOf(request) });
+  return { group, topic: messageQueue.topic, caller, receiptHandle };
 }
 
 const receiptKey = ({ group, topic, receiptHandle }: SettleRequest): string =>

@@ -4,6 +4,7 @@ import type { Fields, RemotingCommand } from "../../../core/broker/protocol/remo
 import type { FromCaller } from "../access/grpc-access.ts";
 import { loadDecoders } from "../compression.ts";
 import { type BrokerRoutes, routeNamed } from "./broker-routes.ts";
+import type { StreamingCall } from "./grpc-calls.ts";
 import { codes, leaderTimeouts, type Named, ok, refusal, statusOf } from "./grpc-status.ts";
 import { type BodyLimits, bodyLimitsOf, deliveredMessage, msOf, type Time } from "./message-format.ts";
 
@@ -63,7 +64,7 @@ export class GrpcPulls {
     );
   }
 
-  async pull(request: PullRequest, _client: string, language: string): Promise<Iterable<object>> {
+  async pull(request: PullRequest, { language }: StreamingCall): Promise<Iterable<object>> {
     const { offset, batchSize, filterExpression, longPollingTimeout } = request;
     const type = filterExpression?.type ?? 0;
     if (type < 0 || type > bySql)

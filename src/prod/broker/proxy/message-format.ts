@@ -139,7 +139,8 @@ export interface DeliveryInfo {
   readonly invisibleMs: number;
 }
 
-export const receiptHandleOf = ({ group, receipt }: DeliveryInfo): string => `${group} ${receipt}`;
+export const receiptHandleOf = ({ group, receipt }: Pick<DeliveryInfo, "group" | "receipt">): string =>
+  `${group} ${receipt}`;
 
 /** Call `loadDecoders` first. @returns undefined if the body is too large for the client, or cannot be decompressed. */
 export function deliveredMessage(

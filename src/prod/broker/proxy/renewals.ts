@@ -37,7 +37,7 @@ const processingMsMax = 3 * 3_600_000;
 /** How long a disconnected client has to reconnect. */
 const reconnectMsMax = 15_000;
 /** The delay before the messages of a terminated client are redelivered. */
-const redeliveryMs = 1_000;
+export const redeliveryMs = 1_000;
 
 /** Keeps messages invisible while their push consumers are connected and still processing them. */
 export class Renewals {
@@ -111,7 +111,8 @@ export class Renewals {
     for (const message of this.held.values()) if (message.client === client) this.release(message);
   }
 
-  private release(message: InvisibleMessage): void {
+  /** Has a message redelivered soon, because its consumer will not process it. */
+  release(message: InvisibleMessage): void {
     this.held.delete(message.receipt);
     // If this fails, the message is redelivered when its invisibility period expires.
     message.hold(redeliveryMs).catch((error: unknown) => this.failed(error));
