@@ -128,6 +128,7 @@ async function apply(
   force: boolean,
 ): Promise<boolean> {
   const answered = new Map<BookieId, string>();
+  let hasOrphans = false;
   for (;;) {
     const { reports } = await poll.decided(force);
     if (reports.size === 0) break;
@@ -142,9 +143,11 @@ async function apply(
     if (fresh.size > 0)
       printError(`New ledger ids will be above ${await promisedTask(records.accept(fresh, policy))}.`);
     for (const [bookie, { token }] of fresh) answered.set(bookie, token);
+    hasOrphans ||= [...reports.values()].some(({ orphanCount }) => orphanCount > 0);
     await poll.pause([...reports.keys()], "to resume");
   }
   printError(`The restore was accepted for ${[...answered.keys()].join(", ")}.`);
+  if (!hasOrphans) return true;
   printError(
     policy === "keep"
       ? "Orphans stay on their present disks until you run this command with -orphans delete. Repair does not copy them."
