@@ -12,6 +12,11 @@ type CollectDurations = (add: (durations: DurationHistogram, labels?: Labels) =>
  * `durations` add a metric of the table. The other methods also serve programs that embed a server.
  */
 export class MetricRegistry extends Registry {
+  /** The library prints `Nan`, but the exposition format says `NaN`. */
+  override async metrics(): Promise<string> {
+    return (await super.metrics()).replace(/ Nan$/gm, " NaN");
+  }
+
   /** A gauge or counter without labels. */
   value(name: string, read: () => number): void {
     this.collect(name, (add) => add(read()));

@@ -14,6 +14,12 @@ describe("docs/METRICS.md", () => {
 });
 
 describe("the Prometheus page", () => {
+  it("spells NaN as the exposition format does", async () => {
+    const registry = new MetricRegistry();
+    registry.gauge("lacking", "Unknown for now", [], (add) => add(Number.NaN));
+    expect(await registry.metrics()).to.match(/^lacking NaN$/m);
+  });
+
   it("collects each metric on every scrape, and writes its help, its type and a line for each value", async () => {
     const registry = new MetricRegistry();
     let asked = 0;
