@@ -206,7 +206,7 @@ export class BookieNode {
         metadata: autoRecovery.ledgers,
         guard,
         stored: store.ledgers,
-        highestLedgerId: guard.highestStoredId,
+        highestIds: guard.highestStoredIds,
       }),
       limits: config.limits,
       events: ports.events,

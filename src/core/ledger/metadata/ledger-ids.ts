@@ -70,6 +70,15 @@ function longCounter(high: number): string {
 
 /** Larger ids were chosen by users: no counter gets this far. */
 export const counterIdMax: bigint = 2n ** 52n;
+
+/** An upper bound for each of the two ranges of ids; -1 for an empty range. */
+export interface IdBounds {
+  /** Up to `counterIdMax`. */
+  readonly counted: bigint;
+  /** Above it. */
+  readonly chosen: bigint;
+}
+
 /** A counter only moves in steps of one, so a larger gap is skipped by starting the next counter. */
 const stepsMax = 1_000_000n;
 const stepsPerMultiMax = 500n;

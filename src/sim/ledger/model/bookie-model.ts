@@ -1,7 +1,6 @@
 import { sameBytes } from "../../../core/base/bytes.ts";
 import { type Micros, millisecond } from "../../../core/base/units.ts";
 import type { BookieLimits } from "../../../core/ledger/bookie/limits.ts";
-import { counterIdMax } from "../../../core/ledger/metadata/ledger-ids.ts";
 import type { AddRequest, BookieRequest } from "../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
 import type { Status } from "../../../core/ledger/protocol/status.ts";
@@ -229,9 +228,7 @@ export class BookieModel {
         : ["bookie-refuses-with-cause", "no fence applies"];
     }
     if (response.status !== "EOK") return wrong("expected EOK");
-    // A restarted bookie knows which ids it may have collected only up to `counterIdMax`.
-    const keepsFence = !ledger.isCollected || ledgerId <= counterIdMax;
-    if (flag === undefined && keepsFence && ledger.known.fencedAt < tick)
+    if (flag === undefined && ledger.known.fencedAt < tick)
       return ["fenced-rejects-adds", "the ledger is fenced"];
     if (flag === undefined && !ledger.isCollected) {
       if (ledger.denied.has(entryId) || entryId > ledger.deniedAbove)

@@ -6,6 +6,7 @@ import type { CorruptData } from "../../../core/ledger/bookie/store/findings.ts"
 import { ledgerName } from "../../../core/ledger/events.ts";
 import { counterIdMax } from "../../../core/ledger/metadata/ledger-ids.ts";
 import type { BookieId } from "../../../core/ledger/metadata/ledger-metadata.ts";
+import { ledgerIdMax } from "../../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../../core/ledger/metadata/metadata-codec.ts";
 import type { ZnodeView } from "../../../core/metadata/znode.ts";
 import { dataOf } from "../../metadata/outcomes.ts";
@@ -37,6 +38,8 @@ export class BookieMonitor {
   kept: readonly bigint[] = [];
   /** It has stored entries, and then served without the watermark, which bounds the ids of its ledgers. */
   private isHistoryLost = false;
+  /** No ledger with a higher id has reached the bookie before its last start. */
+  private doubtfulIdMax: bigint = counterIdMax;
   /** By ledger: how often this process has found its znode missing. */
   private readonly absences = new Map<bigint, number>();
   /** The ledgers that were missing twice before this process last read the cluster's instance id. */
@@ -60,9 +63,9 @@ export class BookieMonitor {
       if (znode === undefined) return this.mayBeRestored || this.former.length > 0;
       return decodeLedgerMetadata(dataOf(znode)).state !== "OPEN";
     };
-    // The probe's ledgers never have metadata.
+    // The probe's ledgers never have metadata. The bookie must accept those that it cannot have collected.
     const isDeleted = (ledgerId: bigint): boolean =>
-      this.znodeOf(ledgerId) === undefined && (ledgerId <= counterIdMax || this.isCollected(ledgerId));
+      this.znodeOf(ledgerId) === undefined && (ledgerId <= this.doubtfulIdMax || this.isCollected(ledgerId));
     return new BookieModel(mayFenceItself, isDeleted);
   }
 
@@ -137,6 +140,7 @@ export class BookieMonitor {
   }
 
   servesWithoutWatermark(): void {
+    if (this.model.ledgers.size > 0 || this.former.length > 0) this.doubtfulIdMax = ledgerIdMax;
     this.isHistoryLost ||= [...this.model.ledgers.values()].some(({ durable }) => durable.lastEntryId >= 0);
   }
 
@@ -157,6 +161,7 @@ export class BookieMonitor {
     this.isLost = false;
     this.hasLimbo = () => node.limbo.all.size > 0;
     this.model.restarted();
+    for (const id of this.model.ledgers.keys()) if (id > this.doubtfulIdMax) this.doubtfulIdMax = id;
     this.absences.clear();
     this.provenDeleted.clear();
     this.checkEntries(entries, checkedEntriesMax);
@@ -168,11 +173,11 @@ export class BookieMonitor {
 
   /** The writer of a fenced ledger may resume at any time, so the bookie must know which fences it may have dropped. */
   private checkCollected({ collected }: Bookie, store: EntryStore): void {
-    if (this.isHistoryLost && collected?.mayInclude(counterIdMax) !== true)
+    if (this.isHistoryLost && ![counterIdMax, ledgerIdMax].every((id) => collected?.mayInclude(id)))
       this.fail("fence-stays", "has lost its watermark, but takes a ledger with a high id for a new one");
     for (const [id, { isCollected, durable }] of this.model.ledgers) {
       const isFenceDropped = isCollected && durable.fencedAt < never && !store.ledgers.has(id);
-      if (isFenceDropped && id <= counterIdMax && collected?.mayInclude(id) !== true)
+      if (isFenceDropped && collected?.mayInclude(id) !== true)
         this.fail("fence-stays", `starts, and takes the collected ledger ${id} for a new one`, id);
     }
   }
@@ -252,7 +257,7 @@ export class BookieMonitor {
     store.add = (ledger, body) => {
       const { id, fenced } = ledger;
       const isDeleted = this.isCollected(id) && !this.mayBeRestored && this.znodeOf(id) === undefined;
-      if (isDeleted && !fenced && id <= counterIdMax && this.model.boundsOf(id).durable.fencedAt < never)
+      if (isDeleted && !fenced && this.model.boundsOf(id).durable.fencedAt < never)
         this.fail(
           "fence-stays",
           `stores the collected ledger ${id} again: expected a fence, but it has none`,

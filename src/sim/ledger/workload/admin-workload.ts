@@ -76,7 +76,8 @@ export class AdminWorkload {
         ? yield* client.call<bigint>("allocate an id", undefined, (done) => client.ledgers.newId(done))
         : undefined;
     if (ledgerId !== undefined) registry.claim(ledgerId);
-    if (how === 1) ledgerId = registry.chooseId(dice.pick([2n ** 31n - 1n, 2n ** 53n, 2n ** 63n - 1_000n]));
+    if (how === 1)
+      ledgerId = registry.chooseId(dice.pick([2n ** 31n - 1n, 2n ** 53n, 2n ** 63n - 2n ** 25n]));
     const options = { ...this.options(), ledgerId };
     const startedAt = client.now;
     let writer: LedgerWriter;

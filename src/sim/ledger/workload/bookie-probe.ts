@@ -15,8 +15,8 @@ import { protocolLimits } from "../model/bookie-refusals.ts";
 import { headerOf, type LedgerBounds, never } from "../model/bookie-state.ts";
 import { encodeV2Call, int64s, keyOfV2Call, type V2Call } from "./protocol-v2.ts";
 
-/** Scratch ledgers have ids from here on, which no counter reaches and a double cannot hold. */
-export const scratchIdMin: bigint = 2n ** 62n + 1n;
+/** Scratch ledgers have ids from here on, above those of all other clients. A double cannot hold them. */
+export const scratchIdMin: bigint = 2n ** 63n - 2n ** 24n + 1n;
 const { keyBytesMax, entryIdMax, lacBytesMin, lacBytesMax, overheadBytesMax } = protocolLimits;
 const malformedFrames: readonly (readonly number[])[] = [
   [2],

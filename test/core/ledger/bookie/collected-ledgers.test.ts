@@ -8,11 +8,13 @@ import { NodeCluster } from "../support/node-cluster.ts";
 const single = { ensembleSize: 1, writeQuorumSize: 1, ackQuorumSize: 1 };
 
 describe("a bookie that has collected a ledger", () => {
-  for (const restarts of [false, true]) {
+  for (const [restarts, firstId] of [[false], [true], [true, 2n ** 62n]]) {
     function collected() {
       const cluster = new NodeCluster(1, { collectInterval: 2 * second });
       const [host] = cluster.bookies;
-      const [older, writer] = [cluster.create(single), cluster.create(single)];
+      const [older, writer] = [0n, 1n].map((n) =>
+        cluster.create({ ...single, ledgerId: firstId && firstId + n }),
+      );
       cluster.append(writer);
       cluster.run(cluster.store.remove(writer.ledgerId));
       cluster.pass(6 * second);
@@ -24,7 +26,7 @@ describe("a bookie that has collected a ledger", () => {
       expect(host.node.entries.ledgers.size).to.equal(0);
       return { cluster, older, writer };
     }
-    const when = restarts ? ", also after a restart" : "";
+    const when = `${restarts ? ", also after a restart" : ""}${firstId ? ", if a user chose the id" : ""}`;
 
     it(`refuses its writer${when}`, () => {
       const { cluster, writer } = collected();
@@ -54,15 +56,18 @@ describe("a bookie that has collected a ledger", () => {
   }
 
   it("still doubts the ids that it no longer remembers", () => {
-    const collected = new CollectedLedgers({ stored: new Map(), highestLedgerId: -1n });
+    const collected = new CollectedLedgers({ stored: new Map(), highestIds: { counted: -1n, chosen: -1n } });
+    const chosen = 2n ** 62n;
+    collected.add(chosen);
     for (let ledgerId = 0n; ledgerId < 70_000n; ledgerId++) collected.add(ledgerId);
     const isDoubtful = (ledgerId) => collected.doubtful({ type: "add", ledgerId }) !== undefined;
     expect([0n, 69_999n, 70_000n].map(isDoubtful)).to.deep.equal([true, true, false]);
+    expect([chosen, chosen + 1n].map(isDoubtful)).to.deep.equal([true, false]);
   });
 
   it("keeps a writer's requests in order if a recovery creates the ledger during the lookup", () => {
     const [metadata, stored] = [{ find: () => wait(() => undefined) }, new Map()];
-    const collected = new CollectedLedgers({ metadata, stored, highestLedgerId: 1n });
+    const collected = new CollectedLedgers({ metadata, stored, highestIds: { counted: 1n } });
     const request = {
       type: "write-lac",
       ledgerId: 1n,
@@ -89,7 +94,7 @@ describe("a bookie that has collected a ledger", () => {
 
   it("limits the bytes that wait for the metadata, and refuses them when it stops", () => {
     const metadata = { find: () => wait(() => undefined) };
-    const collected = new CollectedLedgers({ metadata, stored: new Map(), highestLedgerId: 1n });
+    const collected = new CollectedLedgers({ metadata, stored: new Map(), highestIds: { counted: 1n } });
     const request = { ledgerId: 1n, masterKey: new Uint8Array(1), body: new Uint8Array(32 << 20) };
     const statuses = [];
     for (let n = 0; n < 3; n++) collected.lookUp(request, (_, { status }) => statuses.push(status));

@@ -3,6 +3,7 @@ import { wait } from "#core/base/task";
 import { second } from "#core/base/units";
 import { replaceFile } from "#core/io/replace-file";
 import { recreateCookie } from "#core/ledger/bookie/identity/identity";
+import { WatermarkFile } from "#core/ledger/bookie/identity/watermark";
 import { readWholeFile, removeFile } from "#core/ledger/bookie/small-file";
 import { advanceLedgerIds, newLedgerId } from "#core/ledger/metadata/ledger-ids";
 import { bookieIds } from "#core/ledger/metadata/registration";
@@ -136,6 +137,7 @@ describe("a bookie and metadata that was restored from a backup", () => {
   for (const [origin, ledgerId] of [
     ["the counter", undefined],
     ["its user", 2n ** 40n],
+    ["the upper range", 2n ** 62n],
   ])
     it(`refuses the writer of a collected ledger with an id from ${origin} although the watermark was lost`, () => {
       const c = new Cluster();
@@ -153,6 +155,24 @@ describe("a bookie and metadata that was restored from a backup", () => {
       expect(() => c.append(writer)).to.throw("fenced");
       expect(c.append(c.create())).to.equal(0);
     });
+
+  it("refuses the writer of a ledger with a chosen id that version 0.3 has collected", () => {
+    const c = new Cluster();
+    const writer = c.create({ ledgerId: 2n ** 62n });
+    c.append(writer);
+    c.run(c.store.remove(writer.ledgerId));
+    c.pass(rounds);
+    expect(c.holders(writer.ledgerId)).to.equal(0);
+    for (const bookie of c.bookies) {
+      const file = new WatermarkFile(new SimDisk(bookie.disk), "ledgers");
+      c.run(file.open());
+      c.run(file.save({ ...file.mark, highestChosenId: 0n }));
+    }
+    c.restartAll();
+    c.pass(rounds);
+    expect(() => c.append(writer)).to.throw("fenced");
+    expect(c.append(c.create({ ledgerId: 2n ** 61n }))).to.equal(0);
+  });
 
   it("accepts a bookie that is newer than the backup once its cookie is recreated", () => {
     const c = new Cluster();

@@ -5,7 +5,8 @@ import { type Disk, DiskFault, isFull } from "../../../io/disk.ts";
 import { type Fault, rethrowBug } from "../../../io/faults.ts";
 import { isMetadataFault, type Metadata, type Znode, type ZnodeStat } from "../../../io/metadata.ts";
 import { PeriodicTask, type TaskPorts } from "../../../io/periodic-task.ts";
-import { counterIdMax } from "../../metadata/ledger-ids.ts";
+import { counterIdMax, type IdBounds } from "../../metadata/ledger-ids.ts";
+import { ledgerIdMax } from "../../metadata/ledger-path.ts";
 import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import { RestoreRecords } from "../../metadata/restore.ts";
 import type { EntryStore } from "../store/entry-store.ts";
@@ -61,6 +62,7 @@ export class MetadataGuard {
   private surveyed: Survey | undefined;
   private reported: { readonly token: string; readonly connection: number; readonly at: Micros } | undefined;
   private highestLedgerId = -1n;
+  private highestChosenId = -1n;
   private wasLost = false;
   /** The journal record that created the newest ledger. */
   private newestLedgerIndex = -1;
@@ -111,10 +113,11 @@ export class MetadataGuard {
     return this.surveyed;
   }
 
-  /** The highest id up to `counterIdMax` that the bookie may ever have stored; -1 for none. */
-  get highestStoredId(): bigint {
+  /** The highest ids that the bookie may ever have stored. */
+  get highestStoredIds(): IdBounds {
     // The counter is no bound after a loss, because users may choose ids above it.
-    return this.wasLost ? counterIdMax : this.highestLedgerId;
+    if (this.wasLost) return { counted: counterIdMax, chosen: ledgerIdMax };
+    return { counted: this.highestLedgerId, chosen: this.highestChosenId };
   }
 
   get kept(): ReadonlySet<bigint> {
@@ -131,6 +134,7 @@ export class MetadataGuard {
       throw new LogError("damaged", text, { retry: "never" });
     }
     this.highestLedgerId = this.file.mark?.highestLedgerId ?? -1n;
+    this.highestChosenId = this.file.mark?.highestChosenId ?? -1n;
     this.wasLost = this.file.mark?.wasLost ?? lastIndex >= 0;
     for (const id of this.options.store.ledgers.keys()) this.noteId(id);
     yield* this.verify();
@@ -148,6 +152,7 @@ export class MetadataGuard {
 
   private noteId(id: bigint): void {
     if (id > this.highestLedgerId && id <= counterIdMax) this.highestLedgerId = id;
+    if (id > this.highestChosenId && id > counterIdMax) this.highestChosenId = id;
   }
 
   /** @param done receives whether a check that began after this call verified the metadata and moved the watermark. */
@@ -234,12 +239,13 @@ export class MetadataGuard {
   private markOf({ modifiedIn, version, modifiedAt }: ZnodeStat, highestLedgerId: bigint): Watermark {
     const { layout } = this.options.ledgers;
     const journalIndex = this.options.store.journal.durable;
-    const { wasLost } = this;
+    const { highestChosenId, wasLost } = this;
     return {
       zxid: modifiedIn,
       version,
       writtenAt: modifiedAt,
       highestLedgerId,
+      highestChosenId,
       wasLost,
       layout,
       journalIndex,

@@ -3,6 +3,7 @@ import { LogError } from "../../../base/errors.ts";
 import { type Task, wait } from "../../../base/task.ts";
 import type { Disk, DiskFile } from "../../../io/disk.ts";
 import { replaceFile } from "../../../io/replace-file.ts";
+import { ledgerIdMax } from "../../metadata/ledger-path.ts";
 import { isSealed, readWholeFile, sealed } from "../small-file.ts";
 import { getId, putId } from "../store/ledger-state.ts";
 import { ledgerFiles } from "./directories.ts";
@@ -21,8 +22,10 @@ export interface Watermark {
   readonly version: number;
   /** Milliseconds since the Unix epoch, by the metadata server's clock. */
   readonly writtenAt: number;
-  /** The highest ledger id that the bookie had stored by then; -1 for none. */
+  /** The highest ledger id up to `counterIdMax` that the bookie had stored by then; -1 for none. */
   readonly highestLedgerId: bigint;
+  /** The highest id above `counterIdMax` that it may have stored; -1 for none. */
+  readonly highestChosenId: bigint;
   /** The bookie once lacked its watermark, so it may have stored and collected a ledger with a higher id. */
   readonly wasLost: boolean;
   readonly layout: string;
@@ -116,6 +119,7 @@ function encodeMark({
   version,
   writtenAt,
   highestLedgerId,
+  highestChosenId,
   wasLost,
   layout,
   journalIndex,
@@ -127,8 +131,9 @@ function encodeMark({
     .u64(writtenAt)
     .u64(journalIndex + 1)
     .bytes(new TextEncoder().encode(layout))
-    // Version 0.3 writes zeros here, and ignores them.
+    // Version 0.3 writes zeros from here on, and ignores them.
     .u8(wasLost ? 1 : 0);
+  putId(w, highestChosenId);
   const head = new Uint8Array(headBytes);
   head.set(w.finish());
   return sealed(head);
@@ -140,7 +145,10 @@ function decodeMark(r: ByteReader): Watermark {
   const [zxid, highestLedgerId] = [getId(r), getId(r)];
   const [version, writtenAt, journalIndex] = [r.u32(), r.u64(), r.u64() - 1];
   const layout = new TextDecoder().decode(r.bytes(textBytesMax));
-  return { zxid, highestLedgerId, version, writtenAt, journalIndex, layout, wasLost: r.u8() !== 0 };
+  const [wasLost, chosenId] = [r.u8() !== 0, getId(r)];
+  // Version 0.3 keeps no record of these ids, so it may have stored any.
+  const highestChosenId = chosenId === 0n ? ledgerIdMax : chosenId;
+  return { zxid, highestLedgerId, highestChosenId, version, writtenAt, journalIndex, layout, wasLost };
 }
 
 function encodeKept({ token, ids }: KeptLedgers): Uint8Array {

@@ -1,7 +1,7 @@
 import { runTask, type Task } from "../../../base/task.ts";
 import { mebibyte } from "../../../base/units.ts";
 import { asFault, rethrowBug } from "../../../io/faults.ts";
-import { counterIdMax } from "../../metadata/ledger-ids.ts";
+import { counterIdMax, type IdBounds } from "../../metadata/ledger-ids.ts";
 import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import type { AddRequest, BookieRequest, WriteLacRequest } from "../../protocol/request.ts";
 import type { Status } from "../../protocol/status.ts";
@@ -22,8 +22,13 @@ export interface CollectedLedgersOptions {
   readonly metadata: Pick<LedgerStore, "find">;
   readonly guard: Pick<MetadataGuard, "isVerified">;
   readonly stored: ReadonlyMap<bigint, unknown>;
-  /** The highest id up to `counterIdMax` that the bookie may have stored before this start. */
-  readonly highestLedgerId: bigint;
+  /** The highest ids that the bookie may have stored before this start. */
+  readonly highestIds: IdBounds;
+}
+
+/** Each range has its own bound, so that one chosen id does not cost every later ledger a lookup. */
+function rangeOf(ledgerId: bigint): keyof IdBounds {
+  return ledgerId <= counterIdMax ? "counted" : "chosen";
 }
 
 /**
@@ -40,14 +45,14 @@ export interface CollectedLedgersOptions {
 export class CollectedLedgers {
   private readonly options: CollectedLedgersOptions;
   private readonly remembered = new Set<bigint>();
-  /** Any ledger up to this id may have been collected. */
-  private bound: bigint;
+  /** Any ledger up to the bound of its range may have been collected. */
+  private readonly bounds: Record<keyof IdBounds, bigint>;
   private readonly waiting = new Map<bigint, ((refusal: Refusal | undefined) => void)[]>();
   private waitingBytes = 0;
 
   constructor(options: CollectedLedgersOptions) {
     this.options = options;
-    this.bound = options.highestLedgerId;
+    this.bounds = { ...options.highestIds };
   }
 
   /** Ledgers whose writers are waiting for the metadata. */
@@ -60,7 +65,7 @@ export class CollectedLedgers {
     for (const oldest of this.remembered) {
       if (this.remembered.size <= rememberedMax) return;
       this.remembered.delete(oldest);
-      if (oldest > this.bound && oldest <= counterIdMax) this.bound = oldest;
+      if (oldest > this.bounds[rangeOf(oldest)]) this.bounds[rangeOf(oldest)] = oldest;
     }
   }
 
@@ -75,7 +80,8 @@ export class CollectedLedgers {
   }
 
   mayInclude(ledgerId: bigint): boolean {
-    return this.remembered.has(ledgerId) || (ledgerId <= this.bound && !this.options.stored.has(ledgerId));
+    if (this.remembered.has(ledgerId)) return true;
+    return ledgerId <= this.bounds[rangeOf(ledgerId)] && !this.options.stored.has(ledgerId);
   }
 
   /** The requests of one ledger share a lookup, and keep their order. @param done receives a copy of the request. */
