@@ -112,6 +112,23 @@ describe("a group that keeps only the latest part of its log", () => {
     expect(answers).to.deep.equal(Array(5).fill(first + 2));
   });
 
+  it("answers a trim that has nothing to delete while a snapshot is being written", () => {
+    const trimmed = new TrimmedGroup(8, 3, () => undefined);
+    const node = trimmed.cluster.nodes.find((one) => trimmed.groupOf(one).leader === one);
+    const [leader, registers] = [trimmed.groupOf(node), trimmed.registersOf(node)];
+    const answers = [];
+    const trim = (before) => leader.trim(before, (error, first) => answers.push([before, error ?? first]));
+    trimmed.append(20);
+    registers.snapshot = function* () {
+      trim(0);
+      for (let n = 0; n < 200; n++) yield new Uint8Array(1_000);
+      answers.push("written");
+    };
+    trim(10);
+    trimmed.run(5);
+    expect(answers).to.deep.equal([[0, 0], "written", [10, 0]]);
+  });
+
   it("does not report the log's start from a leader that is cut off, which may be outdated", () => {
     const trimmed = new TrimmedGroup(8, 3, () => undefined);
     const { cluster } = trimmed;

@@ -201,6 +201,9 @@ export class LogCompactor {
       requested ||= store.snapshots.all.some(({ end }) => end.index >= before);
       if (format < trimmedFormatVersion) {
         if (!this.proposing) this.propose({ kind: "format", version: trimmedFormatVersion });
+      } else if (start.index + 1 >= before && this.options.format() >= trimmedFormatVersion) {
+        // Nothing is left to delete, so the snapshot that another trim may be writing does not matter.
+        return done(undefined, start.index + 1);
       } else if (ready && snapshot !== undefined && snapshot.end.index > start.index) {
         moved = true;
         this.propose({ kind: "start", before: snapshot.end });
