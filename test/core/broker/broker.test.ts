@@ -3,6 +3,7 @@ import type { NodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
 import { decodeMessages, propertyOf } from "#core/broker/protocol/message";
+import { takeEntry } from "#core/broker/state/entries";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
 import { RemotingPeer } from "./support/remoting-peer.ts";
 
@@ -134,6 +135,21 @@ describe("a leading broker", () => {
     }
     expect(broker.ask(requests.popMessage, take).code).to.equal(responseCodes.pullNotFound);
     expect(texts(broker.pull("%DLQ%g"))).to.deep.equal(["poison"]);
+  });
+
+  it("appends one take for a message, however many pops ask for it", () => {
+    const broker = new InProcessBroker();
+    broker.send("t", "only", { TAGS: "a" });
+    const pop = { topic: "t", maxMsgNums: "1", invisibleTime: "1000", pollTime: "500" };
+    const receiptsOfMany = (fields) => {
+      const ids = Array.from({ length: 20 }, () => broker.peer.post(requests.popMessage, fields));
+      broker.clock.pass(2 * second);
+      return ids.flatMap((id) => broker.peer.answers.get(id).fields["receipts"] ?? []);
+    };
+    expect(receiptsOfMany({ ...pop, consumerGroup: "g" })).to.deep.equal(["0:0:1"]);
+    expect(receiptsOfMany({ ...pop, consumerGroup: "g" }), "after it has expired").to.deep.equal(["0:0:2"]);
+    expect(receiptsOfMany({ ...pop, consumerGroup: "h", exp: "b" }), "to skip it").to.deep.equal([]);
+    expect(broker.log.filter(([kind]) => kind === takeEntry({})[0])).to.have.length(3);
   });
 
   it("takes no message for a pop whose connection closed while it was being served", () => {

@@ -13,7 +13,7 @@ import { decodeMessage, withOffsets } from "../protocol/message.ts";
 import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { outcomeUnknown, type RemotingResponse, type Reply } from "../protocol/remoting-server.ts";
 import type { BrokerState } from "../state/broker-state.ts";
-import type { Delivery, Receipt, Take } from "../state/deliveries.ts";
+import { countAccepted, type Delivery, type Receipt, type Take } from "../state/deliveries.ts";
 import { receiptEntry, takeEntry, takenOf } from "../state/entries.ts";
 import { retains } from "../state/queues.ts";
 import { respondAfter } from "../steps.ts";
@@ -41,6 +41,8 @@ interface Turns {
   firstQueue: number;
   /** The most messages that the takes in flight deliver. A new take must look past them. */
   claimed: number;
+  /** The messages that they are expected to deliver. Another take would only compete for these. */
+  expected: number;
 }
 
 const plannedMax = 1_024;
@@ -146,7 +148,7 @@ export class Pops {
 
   private turnsOf({ group, topic }: PendingPop): Turns {
     const key = `${group}@${topic}`;
-    const turns = this.turns.get(key) ?? { firstQueue: 0, claimed: 0 };
+    const turns = this.turns.get(key) ?? { firstQueue: 0, claimed: 0, expected: 0 };
     if (this.turns.size === subscriptionsMax) this.turns.clear();
     this.turns.set(key, turns);
     return turns;
@@ -176,8 +178,11 @@ export class Pops {
       // Serve the surplus first, because a take would count another attempt for these messages.
       const surplus = this.surplus.claim(group, topic, countMax);
       if (surplus.length > 0) return void this.serveSurplus(pending, surplus);
-      if (scans.length > 0 || state.deliveries.hasExpired(group, topic, this.now))
-        return void this.propose(pending, { countMax, scans });
+      const found = countAccepted(scans) + state.deliveries.countExpired(group, topic, this.now, count);
+      const unclaimed = found - turns.expected;
+      // A take that only skips messages is needed too, but one at a time is enough.
+      if (unclaimed > 0 || (scans.length > 0 && turns.claimed === 0))
+        return void this.propose(pending, { countMax, scans }, Math.min(countMax, unclaimed));
       // A change while the index was being read has woken no pop.
       if (changes === countChanges()) return void unavailable();
     }
@@ -186,12 +191,14 @@ export class Pops {
   private propose(
     pending: PendingPop,
     { countMax, scans }: Required<Pick<Take, "countMax" | "scans">>,
+    expected: number,
   ): void {
     const { state, log } = this.context;
     const { group, topic, invisibleMs, reply, filter } = pending;
     const turns = this.turnsOf(pending);
     turns.firstQueue = scans[0] === undefined ? turns.firstQueue : scans[0].queue + 1;
     turns.claimed += countMax;
+    turns.expected += expected;
     const tags = filter.hashes === undefined ? {} : { tags: filter.hashes };
     const take = {
       group,
@@ -206,6 +213,9 @@ export class Pops {
       [takeEntry(take)],
       reply.guard((refusal, [applied]) => {
         turns.claimed -= countMax;
+        turns.expected -= expected;
+        // Other pops may have left messages to this take that it has not delivered.
+        this.arrived(topic);
         if (refusal !== undefined) return reply(refusal);
         if (applied?.outcome === undefined)
           return reply(outcomeUnknown("the result of the pop is no longer known"));

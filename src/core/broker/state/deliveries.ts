@@ -47,6 +47,14 @@ export interface Scan {
 /** Marks messages that the consumer's filter rejects. */
 export const skipped = -1;
 
+/** The messages of the scans that the filter accepts. */
+export function countAccepted(scans: readonly Scan[]): number {
+  let count = 0;
+  for (const { runs } of scans)
+    for (let at = 0; at < runs.length; at += 2) if (runs[at + 1] !== skipped) count += runs[at] as number;
+  return count;
+}
+
 export interface Receipt {
   readonly group: string;
   readonly topic: string;
@@ -251,10 +259,12 @@ export class Deliveries {
     return taken;
   }
 
-  /** Whether the invisible time of a message in flight has expired. */
-  hasExpired(group: string, topic: string, now: number): boolean {
-    for (const { until } of this.of(group, topic)?.open.values() ?? []) if (until <= now) return true;
-    return false;
+  /** Counts the messages in flight whose invisible time has expired, up to `countMax`. */
+  countExpired(group: string, topic: string, now: number, countMax: number): number {
+    let count = 0;
+    for (const { until } of this.of(group, topic)?.open.values() ?? [])
+      if (until <= now && ++count === countMax) break;
+    return count;
   }
 
   /** Whether a message group of a queue has a message in flight. */

@@ -413,14 +413,22 @@ export class StateModel {
 
   /** Whether a pop without a filter would receive a message. @param only restricts it to new messages of a queue. */
   canDeliver(group: string, topic: string, now: number, only?: number): boolean {
+    return this.canDeliverMore(0, { group, topic, now, only });
+  }
+
+  /** Whether pops without a filter would receive more than `count` messages. */
+  canDeliverMore(
+    count: number,
+    { group, topic, now, only }: { group: string; topic: string; now: number; only?: number | undefined },
+  ): boolean {
     const { next, open } = this.subscription(group, topic) ?? {
       next: this.readQueues(topic).map(({ id }) => this.committed(group, topic, id) ?? 0),
       open: [],
     };
     const copy = { group, topic, next: [...next], open: [...open] };
     const queues = this.readQueues(topic).filter(({ id }) => id === (only ?? id));
-    const take = { group, topic, now: only === undefined ? now : -1, countMax: 1, invisibleMs: 0 };
-    return this.deliver(copy, take, queues.map(wholeOf)).length > 0;
+    const take = { group, topic, now: only === undefined ? now : -1, countMax: count + 1, invisibleMs: 0 };
+    return this.deliver(copy, take, queues.map(wholeOf)).length > count;
   }
 
   private deliver(

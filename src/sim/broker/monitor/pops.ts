@@ -1,6 +1,12 @@
 import { millisecond } from "../../../core/base/units.ts";
 import { aboutSubscription } from "../../../core/broker/objects.ts";
-import type { Delivery, Receipt, Scan, Take } from "../../../core/broker/state/deliveries.ts";
+import {
+  countAccepted,
+  type Delivery,
+  type Receipt,
+  type Scan,
+  type Take,
+} from "../../../core/broker/state/deliveries.ts";
 import { mayRead, rightsByAccount } from "../model/access.ts";
 import type { Command } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
@@ -76,6 +82,9 @@ export class PopModel {
   private readonly passedOver: number[] = [];
   private appends = 0;
   private appendsInFlight = 0;
+  private readonly takesInFlight = new Set<Take>();
+  /** A take in flight that began alone, and has room for all that its scans have found. */
+  private exhaustiveTake: Take | undefined;
 
   constructor(context: MonitorContext, group: string, topic: string) {
     this.context = context;
@@ -94,6 +103,14 @@ export class PopModel {
       if (pop.ticksLeft !== undefined && pop.ticksLeft-- === 0 && !pop.hasAppended) this.pops.delete(pop);
   }
 
+  /** Whether the takes in flight leave a message for a pop. A filter may reject all that they leave. */
+  private hasMessageFor({ filter }: Pop): boolean {
+    const { context, group, topic, takesInFlight } = this;
+    if (takesInFlight.size > 0 && filter !== "all") return false;
+    const claimed = [...takesInFlight].reduce((sum, { countMax }) => sum + countMax, 0);
+    return context.state().canDeliverMore(claimed, { group, topic, now: context.nowMs() });
+  }
+
   /** Called when a topic may have a new message to deliver. @returns a check that a waiting pop has tried to take it. */
   expectWakeUp(changed: string): (() => void) | undefined {
     const { context, group, topic, appends } = this;
@@ -102,7 +119,7 @@ export class PopModel {
       !pop.hasAppended &&
       pop.ticksLeft === undefined &&
       pop.isPolling() &&
-      context.state().canDeliver(group, topic, context.nowMs());
+      this.hasMessageFor(pop);
     const waiting = changed === topic ? [...this.pops].find(isNeglected) : undefined;
     if (waiting === undefined) return undefined;
     const { failures } = context.log;
@@ -141,8 +158,7 @@ export class PopModel {
     };
     this.pops.add(pop);
     const { failures } = context.log;
-    const isEmpty = (): boolean =>
-      context.log.hasIndexFailedSince(failures) || !context.state().canDeliver(group, topic, context.nowMs());
+    const isEmpty = (): boolean => context.log.hasIndexFailedSince(failures) || !this.hasMessageFor(pop);
     let { appends } = this;
     return {
       check: (response, isLate) => {
@@ -295,12 +311,29 @@ export class PopModel {
       return `no pending pop calls for ${JSON.stringify(take)}`;
     const starved = take.scans && this.starvedQueue(take.scans);
     if (starved !== undefined) return `queue ${starved} has a backlog, but no take begins with it`;
+    if (this.isRedundant(take)) return "the take can deliver only what a take in flight delivers";
+    if (this.takesInFlight.size === 0 && take.scans && countAccepted(take.scans) <= take.countMax)
+      this.exhaustiveTake = take;
+    this.takesInFlight.add(take);
     return this.track(pops, (result) => {
+      this.takesInFlight.delete(take);
+      if (this.exhaustiveTake === take) this.exhaustiveTake = undefined;
       if (!("stored" in result)) return;
       if (result.stored[0]?.isReported === true)
         this.grant(result.stored[0].outcome as readonly Delivery[], take.invisibleMs);
       else for (const { failures } of pops) failures.push(outcomeUnknown);
     });
+  }
+
+  /** With many waiting pops, such takes would multiply the entries that each message costs. */
+  private isRedundant({ scans = [], now }: Take): boolean {
+    const covered = this.exhaustiveTake?.scans?.map((scan) => JSON.stringify(scan));
+    const open = this.context.state().subscription(this.group, this.topic)?.open ?? [];
+    return (
+      covered !== undefined &&
+      scans.every((scan) => covered.includes(JSON.stringify(scan))) &&
+      open.every(({ until }) => until > now)
+    );
   }
 
   /** Takes that are planned at the same time may begin with the same queue, so the bound is generous. */
