@@ -149,8 +149,8 @@ class RetentionService implements SimService {
     const earlier = model.trimmedBefore;
     model.trimmedBefore = Math.max(earlier, before);
     const isHurried = this.draw(3) === 0;
-    const least = Math.max(model.first, model.coveredBefore(before, this.nodes.length));
     const since = world.now();
+    const leastFirst = model.expectTrim(before, since);
     this.client.trim(
       before,
       { timeout: isHurried ? 1 + this.draw(20 * millisecond) : timeout },
@@ -162,6 +162,7 @@ class RetentionService implements SimService {
             "trim-result",
             `a trim before entry ${before} took effect, but failed: ${error?.message}`,
           );
+        const least = leastFirst();
         if (error === undefined && (first < least || first > model.first))
           this.fail(
             "trim-result",
