@@ -7,9 +7,11 @@ import type { Clock } from "../../core/io/clock.ts";
 import type { Retention } from "../../core/node/snapshot/retention.ts";
 import { segmentNumber } from "../../core/storage/format/segment.ts";
 import { isSnapshotName } from "../../core/storage/snapshot-files.ts";
+import type { Checker } from "../checker/checker.ts";
 import { coreNode, simulatedLimits } from "../log/core-node.ts";
 import type { MachineAddress } from "../scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../service.ts";
+import { LeaderConfirmations } from "./leader-confirmations.ts";
 import { PaddedCounter } from "./padded-counter.ts";
 import { RetentionModel } from "./retention-model.ts";
 
@@ -35,13 +37,14 @@ const slackBytes = 8 * snapshotBytes;
 class RetentionService implements SimService {
   acked = 0;
   readonly roles: SimService["roles"];
-  readonly checkers: readonly RetentionModel[];
+  readonly checkers: readonly Checker[];
   /** Appends go on until the log has deleted what it should. */
   readonly restWithin: Micros = 20 * second;
   private readonly world: ServiceWorld;
   private readonly nodes: readonly MachineAddress[];
   private readonly retention: Retention;
   private readonly model: RetentionModel;
+  private readonly confirmations = new LeaderConfirmations(group);
   private readonly client: Client;
   private draws = 0;
   private isFinished = false;
@@ -52,7 +55,7 @@ class RetentionService implements SimService {
     const retention = retentions[this.draw(retentions.length)] ?? common;
     this.retention = retention;
     this.model = new RetentionModel(group, retention, world);
-    this.checkers = [this.model];
+    this.checkers = [this.model, this.confirmations];
     const chunks = 1 + this.draw(20);
     const counts = new Map<number, number>();
     const counter = (): PaddedCounter =>
@@ -167,6 +170,11 @@ class RetentionService implements SimService {
           this.fail(
             "trim-result",
             `a trim before entry ${before} returned ${first}, not ${least} to ${model.first}`,
+          );
+        if (error === undefined && !this.confirmations.isConfirmedSince(since))
+          this.fail(
+            "trim-result",
+            `a trim before entry ${before} returned ${first}, which may be outdated: no majority has confirmed the leader since the request`,
           );
         if (
           error !== undefined &&
