@@ -3,6 +3,7 @@ import { fileURLToPath } from "node:url";
 import type { HostOptions, SimulateOptions } from "#simulate/options";
 import { checkHistory } from "./brokers/check.ts";
 import { brokers, cluster, nameServers, portOf } from "./brokers/cluster.ts";
+import { checkDepartures, type Probe } from "./brokers/departures/check.ts";
 import type { History } from "./brokers/history.ts";
 import { checkNoInternalError } from "./support/logs.ts";
 import { command } from "./support/programs.ts";
@@ -27,13 +28,13 @@ function server(role: string, settings: Readonly<Record<string, string | number>
   };
 }
 
-const broker = (name: string, n: number): HostOptions =>
+const broker = (name: string, n: number, peers = brokers): HostOptions =>
   server("broker", {
     brokerClusterName: cluster,
     brokerIP1: name,
     namesrvAddr,
     storePathRootDir: "/srv/store",
-    dLegerPeers: brokers.map((peer, id) => `n${id}-${peer}:${portOf.raft}`).join(";"),
+    dLegerPeers: peers.map((peer, id) => `n${id}-${peer}:${portOf.raft}`).join(";"),
     dLegerSelfId: `n${n}`,
     transactionTimeOut: 1_000,
     transactionCheckInterval: 2_000,
@@ -74,4 +75,19 @@ export const simulation: SimulateOptions<History> = {
     "network.halfOpen": [0, 0.5],
     "process.pauseMax": "4s",
   },
+};
+
+/** Only the consumers that leave, with one broker and without faults. */
+export const departures: SimulateOptions<readonly Probe[]> = {
+  name: "prod-brokers-departures",
+  hosts: {
+    ...Object.fromEntries(Object.entries(simulation.hosts).filter(([name]) => !brokers.includes(name))),
+    broker0: broker("broker0", 0, ["broker0"]),
+  },
+  client: { entry: new URL("brokers/departures/client.js", import.meta.url) },
+  check(probes, { logs }) {
+    checkNoInternalError(logs);
+    checkDepartures(probes);
+  },
+  timeoutSeconds: 100,
 };

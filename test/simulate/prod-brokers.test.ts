@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { simulate } from "quorumlog/simulate";
-import { simulation } from "../../dist/scenarios/prod/brokers.js";
+import { checkDepartures, lastPopMsMax } from "../../dist/scenarios/prod/brokers/departures/check.js";
+import { departures, simulation } from "../../dist/scenarios/prod/brokers.js";
 import { isFull } from "./support/scale.js";
 import { simulateWithFault } from "./support/with-fault.js";
 
@@ -19,5 +20,27 @@ describe("the real brokers and gRPC proxy", () => {
       deliveries.filter(({ attempt }) => attempt > 1),
       "redeliveries",
     ).to.not.have.length(0);
+  });
+
+  it("delay no message for a gRPC consumer that has left", async () => {
+    const probes = [];
+    const isReleased = (probe) => probe.afterDepartureMs !== undefined && probe.delivery.attempt > 1;
+    // In some seeds, every last pop ends before the message is sent.
+    for (let seed = 1; seed <= 30 && (isFull || !probes.some(isReleased)); seed++)
+      probes.push(...(await simulate({ ...departures, seed })).runs[0].value);
+    expect(probes.filter(isReleased), "messages that a last pop took").to.not.have.length(0);
+    const later = probes.filter(({ afterDepartureMs }) => afterDepartureMs > lastPopMsMax);
+    expect(later, "messages after the last pop").to.not.have.length(0);
+  });
+});
+
+describe("the check of consumers that leave", () => {
+  const checking = (afterDepartureMs, delivery) => () =>
+    checkDepartures([{ body: "m", afterDepartureMs, acknowledgedAt: 0, delivery }]);
+
+  it("rejects a lost message, a delayed one, and an attempt that was used up after the last pop", () => {
+    expect(checking(undefined, undefined)).to.throw("never reached");
+    expect(checking(300, { at: 5_000, attempt: 2 })).to.throw("delayed by 5000 ms");
+    expect(checking(2_000, { at: 1_000, attempt: 2 })).to.throw("as attempt 2");
   });
 });

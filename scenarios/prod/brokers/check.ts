@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
+import { checkDepartures } from "./departures/check.ts";
 import { type Delivery, type History, type Send, unconsumed } from "./history.ts";
 
 /** @throws AssertionError if the history breaks a guarantee of docs/BROKERS.md. */
 export function checkHistory(history: History): void {
   const { groups, sends, deliveries } = history;
   checkContents(history);
+  checkDepartures(history.probes ?? []);
   for (const group of groups) {
     const lost = unconsumed(history, group);
     assert(

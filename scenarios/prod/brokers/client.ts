@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Simulation } from "#simulate/simulate";
 import { brokers, nameServers } from "./cluster.ts";
+import { runDepartures } from "./departures/workload.ts";
 import { startProducer, startPushConsumer, startSimpleConsumer } from "./grpc.ts";
 import { type Group, type History, type Send, unconsumed } from "./history.ts";
 import { Remoting } from "./remoting.ts";
@@ -71,7 +72,8 @@ async function loseNameServers(sim: Simulation, producer: Producer): Promise<voi
 }
 
 export default async function client(sim: Simulation): Promise<History> {
-  // To limit the cost of a run, a third of the seeds have a push consumer, and a third lose the name servers.
+  // To limit the cost of a run, a third of the seeds have a push consumer, a third lose the name servers, and a
+  // third have consumers that leave.
   const groups: readonly Group[] = sim.seed % 3 === 0 ? ["simple", "pull", "push"] : ["simple", "pull"];
   const history: History = { groups, sends: [], deliveries: [] };
   const remoting = new Remoting();
@@ -97,5 +99,6 @@ export default async function client(sim: Simulation): Promise<History> {
   if (sim.seed % 3 === 1) await loseNameServers(sim, normal);
   const isDrained = (): boolean => groups.every((group) => unconsumed(history, group).length === 0);
   for (const deadline = Date.now() + drainMsMax; !isDrained() && Date.now() < deadline; ) await pause(500);
+  if (sim.seed % 3 === 2) history.probes = await runDepartures(2);
   return history;
 }

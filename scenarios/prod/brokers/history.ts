@@ -1,4 +1,5 @@
 /** What the clients observed. Times are milliseconds since the Unix epoch; all clocks agree. */
+import type { Probe } from "./departures/check.ts";
 
 export interface Call {
   readonly startedAt: number;
@@ -39,6 +40,8 @@ export interface History {
   readonly sends: Send[];
   /** In the order of arrival. */
   readonly deliveries: Delivery[];
+  /** The messages of the consumers that leave after the faults, on a topic of their own. */
+  probes?: readonly Probe[];
 }
 
 /** The acknowledged sends that a group has not consumed yet. */

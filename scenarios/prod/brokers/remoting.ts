@@ -16,9 +16,9 @@ export class Remoting {
     return new Admin(`${nameServer}:${portOf.nameServer}`, this.client);
   }
 
-  async createTopic(): Promise<void> {
+  async createTopic(name: string = topic): Promise<void> {
     const { admin } = this;
-    const fields = { topic, readQueueNums: `${queues}`, writeQueueNums: `${queues}`, perm: "6" };
+    const fields = { topic: name, readQueueNums: `${queues}`, writeQueueNums: `${queues}`, perm: "6" };
     for (const address of await admin.leadersOf(cluster))
       await admin.request(address, requests.createTopic, fields);
   }
