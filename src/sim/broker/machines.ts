@@ -102,6 +102,7 @@ export function brokerRole({
           world.now() >= Math.max(setup.upgradeAt, format < carryingFormatVersion ? 0 : setup.carriesFrom),
         isOverDiskLimit,
         isBufferFull: () => setup.hasSlowReaders && dice.oneIn(100),
+        isResetting: () => setup.resetsConnections === true && dice.oneIn(40),
         isReadFailing: (isDelayed) =>
           setup.hasReadErrors && dice.oneIn(isDelayed ? (isClockWrong() ? 3 : 10) : 150),
       });

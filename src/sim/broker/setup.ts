@@ -23,6 +23,8 @@ export interface Setup {
   /** Whether some reads of messages fail, and whether send buffers fill up at random. */
   readonly hasReadErrors: boolean;
   readonly hasSlowReaders: boolean;
+  /** Whether connections with pending requests are reset as reads begin and as appends complete. */
+  readonly resetsConnections?: boolean;
   /** Until this time the group stays in format 1, as if a member ran an older version. */
   readonly upgradeAt: Micros;
   /** Until this time it does not reach format 3. */

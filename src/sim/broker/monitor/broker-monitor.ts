@@ -51,6 +51,8 @@ export interface MonitorOptions
   readonly mayUpgrade: (directoryFormat: number) => boolean;
   readonly isOverDiskLimit: () => boolean;
   readonly isBufferFull: () => boolean;
+  /** Whether to reset a connection with pending requests, in the middle of the broker's work. */
+  readonly isResetting: () => boolean;
   readonly isReadFailing: (isDelayed: boolean) => boolean;
 }
 
@@ -130,6 +132,7 @@ export class BrokerMonitor implements ServerModel {
         this.isServing();
         this.barrierTerm = undefined;
       },
+      interleave: () => this.resetConnections(),
       locateHalf: (id) => this.replica.model.transactions.pending.get(id)?.copy,
       mayUpgrade: options.mayUpgrade,
       position: () => this.service.state.position,
@@ -232,6 +235,13 @@ export class BrokerMonitor implements ServerModel {
 
   stop(): void {
     this.isStopped = true;
+  }
+
+  /** A reset comes before the turns that the broker schedules next, which the network's timing rarely achieves. */
+  private resetConnections(): void {
+    for (const link of this.links)
+      if (link.hasPendingRequests && !link.isForwarded && this.options.isResetting())
+        this.clock.soon(() => this.isStopped || link.reset());
   }
 
   private leads(): boolean {

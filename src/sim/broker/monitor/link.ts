@@ -114,6 +114,7 @@ export class MonitoredLink {
   sender: ReturnType<typeof senderOf> = senderOf(false);
   readonly addressee: AddresseeModel = new AddresseeModel();
   private readonly model: ServerModel;
+  private readonly wire: WireConnection;
   private readonly server: AcceptedEvents;
   private readonly exchanges = new Map<number, Exchange>();
   /** The server's requests that the client has not responded to. */
@@ -130,6 +131,7 @@ export class MonitoredLink {
   ) {
     this.isForwarded = isForwarded;
     this.model = model;
+    this.wire = wire;
     this.host = wire.remote.host;
     this.port = wire.remote.port;
     this.server = accept({
@@ -153,6 +155,19 @@ export class MonitoredLink {
       ended: () => this.close(() => this.server.ended()),
       closed: (reason) => this.close(() => this.server.closed(reason)),
     };
+  }
+
+  get hasPendingRequests(): boolean {
+    return this.exchanges.size > 0;
+  }
+
+  /** Closes the connection as if the network had reset it. */
+  reset(): void {
+    if (!this.isOpen) return;
+    this.close(() => {
+      this.wire.close();
+      this.server.closed("reset");
+    });
   }
 
   tick(): void {

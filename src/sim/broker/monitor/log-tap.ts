@@ -42,6 +42,8 @@ export interface LogObserver {
   readsIndex(): (isConfirmed: boolean) => void;
   /** Called after the broker has handled the result of an append or of a read index. */
   settled(): void;
+  /** Called when a read of messages begins, and before the broker handles the result of an append. */
+  interleave(): void;
   isReadFailing(commitLogOffset: number): boolean;
   /** The commit log offset to which a pending transaction's half message was last carried, if any. */
   locateHalf(id: number): number | undefined;
@@ -176,11 +178,13 @@ export class LogTap {
           const result =
             error === undefined ? this.stored(batch.bodies, appended) : { failure: failureOf(error) };
           settled(result);
+          this.observer.interleave();
           done(error, appended);
           this.observer.settled();
         });
       },
       readMany: (indexes, bytesMax, done) => {
+        this.observer.interleave();
         this.messageReads += 1;
         for (const index of indexes) this.beginRead(base + index);
         const outdated = indexes.map((index) => this.isOutdated(base + index));

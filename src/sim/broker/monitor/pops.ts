@@ -50,6 +50,8 @@ interface Pop {
   hasAppended: boolean;
   /** Counts down once its connection has closed. */
   ticksLeft?: number;
+  /** Its connection has closed, and any planning that was in progress then is over. Nothing may be taken for it. */
+  isGone?: boolean;
 }
 
 /** A delivery that the log has granted to this broker, and that no consumer has received yet. */
@@ -99,8 +101,12 @@ export class PopModel {
   tick(): void {
     // A take may still be being planned for a pop whose connection has closed.
     if (this.context.log.reads > 0) return;
-    for (const pop of this.pops)
-      if (pop.ticksLeft !== undefined && pop.ticksLeft-- === 0 && !pop.hasAppended) this.pops.delete(pop);
+    for (const pop of this.pops) {
+      if (pop.ticksLeft === undefined || pop.ticksLeft-- !== 0) continue;
+      pop.isGone = true;
+      // The messages of an earlier take may still be read, and be acknowledged if its filter rejects them.
+      if (!pop.hasAppended) this.pops.delete(pop);
+    }
   }
 
   /** Whether the takes in flight leave a message for a pop. A filter may reject all that they leave. */
@@ -300,7 +306,8 @@ export class PopModel {
     if (waiting !== undefined)
       return `a take would count another attempt for ${waiting}, which no consumer has received`;
     const pops = [...this.pops].filter(
-      ({ countMax, invisibleMs, filter }) =>
+      ({ countMax, invisibleMs, filter, isGone }) =>
+        !isGone &&
         take.countMax >= (this.hasOverflowed ? 1 : countMax) &&
         take.countMax <= countMax &&
         take.invisibleMs === invisibleMs &&
@@ -353,7 +360,7 @@ export class PopModel {
   ): ((result: AppendResult) => void) | string {
     const invisibleMs = (receipts[0]?.until ?? Number.NaN) - this.context.nowMs();
     const pops = [...this.pops].filter(
-      (pop) => pop.invisibleMs === invisibleMs && pop.countMax >= receipts.length,
+      (pop) => !pop.isGone && pop.invisibleMs === invisibleMs && pop.countMax >= receipts.length,
     );
     if (pops.length === 0 || !receipts.every((one) => this.surplus.delete(receiptText(one))))
       return `no request calls for ${JSON.stringify(receipts[0])}`;
