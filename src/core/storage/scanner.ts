@@ -277,7 +277,9 @@ export class Scanner {
     leftovers: Leftovers,
   ): Anchor | undefined {
     const { bytes, start } = this.window;
-    for (let at = offset - start; at < bytes.length; at += frameAlignmentBytes) {
+    // Most windows hold only preallocated zeros.
+    const end = endOfData(bytes, offset - start, bytes.length);
+    for (let at = offset - start; at < end; at += frameAlignmentBytes) {
       if (bytes.length - at >= batchHeaderBytes && getU32(bytes, at) === batchMagic) {
         const position = positionOf(number, start + at);
         const header = decodeBatchHeader(bytes, at, this.files.seed, position);
@@ -293,7 +295,7 @@ export class Scanner {
         }
       }
     }
-    this.noteDirty(number, offset, start + bytes.length, leftovers);
+    this.noteDirty(number, offset, start + end, leftovers);
     return undefined;
   }
 
