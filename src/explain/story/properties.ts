@@ -70,7 +70,8 @@ export const properties: { readonly [checker: string]: Property } = {
   },
   "trim-result": {
     subject: "service",
-    sentence: "A trim moves the log's start as far as its snapshots allow.",
+    sentence:
+      "A trim moves the log's start as far as its snapshots allow, and a confirmed leader reports it.",
   },
   "catches-up": { subject: "service", sentence: "A node catches up soon after its fault ends." },
   "boundary-sizes": {
