@@ -38,7 +38,7 @@ export class BookieMonitor {
   kept: readonly bigint[] = [];
   /** It has stored entries, and then served without the watermark, which bounds the ids of its ledgers. */
   private isHistoryLost = false;
-  /** No ledger with a higher id has reached the bookie before its last start. */
+  /** The bookie cannot have collected a ledger with a higher id before its last start. */
   private doubtfulIdMax: bigint = counterIdMax;
   /** By ledger: how often this process has found its znode missing. */
   private readonly absences = new Map<bigint, number>();
@@ -140,7 +140,6 @@ export class BookieMonitor {
   }
 
   servesWithoutWatermark(): void {
-    if (this.model.ledgers.size > 0 || this.former.length > 0) this.doubtfulIdMax = ledgerIdMax;
     this.isHistoryLost ||= [...this.model.ledgers.values()].some(({ durable }) => durable.lastEntryId >= 0);
   }
 
@@ -161,7 +160,7 @@ export class BookieMonitor {
     this.isLost = false;
     this.hasLimbo = () => node.limbo.all.size > 0;
     this.model.restarted();
-    for (const id of this.model.ledgers.keys()) if (id > this.doubtfulIdMax) this.doubtfulIdMax = id;
+    this.raiseDoubtfulIds(bookie);
     this.absences.clear();
     this.provenDeleted.clear();
     this.checkEntries(entries, checkedEntriesMax);
@@ -169,6 +168,13 @@ export class BookieMonitor {
     this.watchDeletions(node, bookie);
     this.watchResolutions(entries);
     this.watchAdds(entries);
+  }
+
+  private raiseDoubtfulIds({ collected }: Bookie): void {
+    for (const { ledgers } of [this.model, ...this.former])
+      for (const id of ledgers.keys()) if (id > this.doubtfulIdMax) this.doubtfulIdMax = id;
+    // It has no bound if it has started without a watermark, as after a crash before it saved the first one.
+    if (collected?.mayInclude(ledgerIdMax) === true) this.doubtfulIdMax = ledgerIdMax;
   }
 
   /** The writer of a fenced ledger may resume at any time, so the bookie must know which fences it may have dropped. */
