@@ -152,6 +152,19 @@ describe("a leading broker", () => {
     expect(broker.log.filter(([kind]) => kind === takeEntry({})[0])).to.have.length(3);
   });
 
+  it("serves the pops of a backlog at once, even if they take more messages than one plan finds", () => {
+    const broker = new InProcessBroker();
+    for (let n = 0; n < 2_200; n++) broker.send("t", "x", {}, { e: String(n % 4) });
+    const pop = { consumerGroup: "g", topic: "t", maxMsgNums: "32", invisibleTime: "60000", pollTime: "0" };
+    broker.ask(requests.popMessage, pop);
+    const peers = Array.from({ length: 40 }, () => broker.connect());
+    broker.appendDelay = second / 100;
+    for (const peer of peers) peer.post(requests.popMessage, pop);
+    broker.clock.pass(1.5 * broker.appendDelay);
+    const receipts = peers.flatMap(({ answers }) => answers.get(1)?.fields["receipts"].split(" ") ?? []);
+    expect(receipts).to.have.length(40 * 32);
+  });
+
   it("takes no message for a pop whose connection closed while it was being served", () => {
     const broker = new InProcessBroker();
     for (const text of ["first", "second"]) broker.send("t", text, { __SHARDINGKEY: "order", size: "1" });

@@ -130,7 +130,7 @@ export class Pops {
     this.context.log.append([entry], (refusal, [applied]) => {
       const counted = applied?.outcome?.[0] === 1;
       // The next message of its message group can now be delivered.
-      if (counted) this.arrived(receipt.topic);
+      if (counted) this.arrived(receipt.topic, receipt.group);
       const stale = {
         code: responseCodes.staleReceipt,
         remark: "the receipt is stale: the message was redelivered or already acknowledged",
@@ -179,7 +179,8 @@ export class Pops {
       const surplus = this.surplus.claim(group, topic, countMax);
       if (surplus.length > 0) return void this.serveSurplus(pending, surplus);
       const found = countAccepted(scans) + state.deliveries.countExpired(group, topic, this.now, count);
-      const unclaimed = found - turns.expected;
+      // A plan that has reached its limit does not show that nothing is left.
+      const unclaimed = found >= count ? countMax : found - turns.expected;
       // A take that only skips messages is needed too, but one at a time is enough.
       if (unclaimed > 0 || (scans.length > 0 && turns.claimed === 0))
         return void this.propose(pending, { countMax, scans }, Math.min(countMax, unclaimed));
@@ -215,7 +216,7 @@ export class Pops {
         turns.claimed -= countMax;
         turns.expected -= expected;
         // Other pops may have left messages to this take that it has not delivered.
-        this.arrived(topic);
+        this.arrived(topic, group);
         if (refusal !== undefined) return reply(refusal);
         if (applied?.outcome === undefined)
           return reply(outcomeUnknown("the result of the pop is no longer known"));
@@ -359,13 +360,14 @@ export class Pops {
     }
   }
 
-  /** Wakes one waiting pop of each consumer group. */
-  arrived(topic: string): void {
+  /** Wakes one waiting pop of each consumer group, or of only one group. */
+  arrived(topic: string, only?: string): void {
     this.changes += 1;
     if (this.waiting.size === 0) return;
     const groups = new Set<string>();
     for (const pending of this.waiting) {
       if (pending.topic !== topic || groups.has(pending.group) || pending.hasSkipped === true) continue;
+      if (only !== undefined && pending.group !== only) continue;
       groups.add(pending.group);
       this.waiting.delete(pending);
       this.context.clock.soon(() => this.serve(pending, () => this.wait(pending)));

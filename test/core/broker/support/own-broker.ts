@@ -54,6 +54,8 @@ export class InProcessBroker {
   canReplay = true;
   /** The number of entries read. */
   reads = 0;
+  /** The time that an append takes. */
+  appendDelay = 0;
 
   private readonly old: LegacyLog | undefined;
 
@@ -91,6 +93,11 @@ export class InProcessBroker {
     this.clock.settle();
   }
 
+  private afterAppendDelay(run: () => void): void {
+    if (this.appendDelay === 0) this.clock.soon(run);
+    else this.clock.at(this.clock.monotonic() + this.appendDelay, run);
+  }
+
   private run(): Broker {
     const { state, log, disk } = this;
     const leader = (): NodeId => this.leader;
@@ -117,7 +124,7 @@ export class InProcessBroker {
           done(leader() === self ? undefined : new LogError("not-leader", "not the leader"), log.length - 1),
         ),
       append: ({ bodies }, done) =>
-        this.clock.soon(() => {
+        this.afterAppendDelay(() => {
           const isTooLarge = bodies.reduce((sum, { length }) => sum + length, 0) > entryBodyBytesMax;
           const fault = isTooLarge ? "batch-too-large" : this.faults.shift();
           const error = fault && new LogError(fault, fault);
