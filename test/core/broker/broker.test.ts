@@ -165,6 +165,24 @@ describe("a leading broker", () => {
     expect(receipts).to.have.length(40 * 32);
   });
 
+  it("serves a waiting pop once if the take of the pop before it is refused at once", () => {
+    const broker = new InProcessBroker();
+    broker.send("t", "first");
+    const pop = { consumerGroup: "g", topic: "t", maxMsgNums: "1", invisibleTime: "60000", pollTime: "9000" };
+    broker.ask(requests.popMessage, { ...pop, invisibleTime: "2000" });
+    const ids = [0, 1].map(() => broker.peer.post(requests.popMessage, pop));
+    broker.clock.pass(second);
+    broker.faults.push("pending-full");
+    broker.isNextAppendImmediate = true;
+    broker.clock.pass(2 * second);
+    expect(ids.map((id) => broker.peer.answers.get(id).fields["receipts"])).to.deep.equal([
+      undefined,
+      "0:0:2",
+    ]);
+    broker.send("t", "second");
+    expect(broker.ask(requests.popMessage, pop).fields["receipts"]).to.equal("0:1:1");
+  });
+
   it("takes no message for a pop whose connection closed while it was being served", () => {
     const broker = new InProcessBroker();
     for (const text of ["first", "second"]) broker.send("t", text, { __SHARDINGKEY: "order", size: "1" });

@@ -351,7 +351,8 @@ export class Pops {
   private poll(): void {
     const now = this.context.clock.monotonic();
     for (const pending of [...this.waiting]) {
-      this.waiting.delete(pending);
+      // A take that was refused at once has woken it already.
+      if (!this.waiting.delete(pending)) continue;
       pending.hasSkipped = false;
       this.serve(pending, () => {
         if (now < pending.until) this.wait(pending);

@@ -56,6 +56,8 @@ export class InProcessBroker {
   reads = 0;
   /** The time that an append takes. */
   appendDelay = 0;
+  /** Whether the next append ends before it returns, as a refusal may. */
+  isNextAppendImmediate = false;
 
   private readonly old: LegacyLog | undefined;
 
@@ -94,7 +96,10 @@ export class InProcessBroker {
   }
 
   private afterAppendDelay(run: () => void): void {
-    if (this.appendDelay === 0) this.clock.soon(run);
+    const isImmediate = this.isNextAppendImmediate;
+    this.isNextAppendImmediate = false;
+    if (isImmediate) run();
+    else if (this.appendDelay === 0) this.clock.soon(run);
     else this.clock.at(this.clock.monotonic() + this.appendDelay, run);
   }
 
