@@ -179,11 +179,13 @@ export class Pops {
       const surplus = this.surplus.claim(group, topic, countMax);
       if (surplus.length > 0) return void this.serveSurplus(pending, surplus);
       const found = countAccepted(scans) + state.deliveries.countExpired(group, topic, this.now, count);
-      // A plan that has reached its limit does not show that nothing is left.
-      const unclaimed = found >= count ? countMax : found - turns.expected;
+      // In a backlog that is deeper than a plan, the takes in flight cannot be compared with what is available.
+      const unclaimed = found >= plannedMax ? countMax : found - turns.expected;
       // A take that only skips messages is needed too, but one at a time is enough.
       if (unclaimed > 0 || (scans.length > 0 && turns.claimed === 0))
         return void this.propose(pending, { countMax, scans }, Math.min(countMax, unclaimed));
+      // A take that began meanwhile has claimed all that this plan looked for. There may be more.
+      if (found >= count) return void this.wait(pending);
       // A change while the index was being read has woken no pop.
       if (changes === countChanges()) return void unavailable();
     }
