@@ -303,8 +303,8 @@ export class BrokerMonitor implements ServerModel {
   }
 
   /** The broker wakes waiting pops in the next turn. The check follows a turn later. */
-  private expectWakeUp(topic: string): void {
-    for (const pops of this.pops.values()) {
+  private expectWakeUp(topic: string, group?: string): void {
+    for (const pops of group === undefined ? this.pops.values() : [this.popsOf({ group, topic })]) {
       const check = pops.expectWakeUp(topic);
       if (check !== undefined) this.clock.soon(() => this.clock.soon(check));
     }
@@ -505,7 +505,8 @@ export class BrokerMonitor implements ServerModel {
       case requests.ackMessage: {
         const write = this.write({ kind: "receipt", receipt: receiptIn(context, fields) });
         write.settled = (result) => {
-          if ("stored" in result && receiptResponse(result.stored) === success) this.expectWakeUp(topic);
+          if ("stored" in result && receiptResponse(result.stored) === success)
+            this.expectWakeUp(topic, group);
         };
         return afterWrite(write, receiptResponse);
       }
