@@ -145,7 +145,15 @@ describe("differences between systems", () => {
       call(...args);
     });
     const file = new WatermarkFile(new FileDisk(path.dirname(root), new Turns()), path.basename(root));
-    const mark = { zxid: 1n, version: 1, writtenAt: 1, highestLedgerId: 1n, layout: "", journalIndex: 1 };
+    const mark = {
+      zxid: 1n,
+      version: 1,
+      writtenAt: 1,
+      highestLedgerId: 1n,
+      highestChosenId: -1n,
+      layout: "",
+      journalIndex: 1,
+    };
     await promisedTask(file.save(mark));
     expect(open.size).to.equal(1);
     await promisedTask(file.replace(mark, noneKept));
