@@ -411,15 +411,10 @@ export class StateModel {
     return this.deliver(this.subscribe(take.group, take.topic), take, windows);
   }
 
-  /** Whether a pop without a filter would receive a message. @param only restricts it to new messages of a queue. */
-  canDeliver(group: string, topic: string, now: number, only?: number): boolean {
-    return this.canDeliverMore(0, { group, topic, now, only });
-  }
-
-  /** Whether pops without a filter would receive more than `count` messages. */
+  /** Whether pops without a filter would receive more than `count` messages. `only` names a queue, whose new messages alone count. */
   canDeliverMore(
     count: number,
-    { group, topic, now, only }: { group: string; topic: string; now: number; only?: number | undefined },
+    { group, topic, now, only }: { group: string; topic: string; now: number; only?: number },
   ): boolean {
     const { next, open } = this.subscription(group, topic) ?? {
       next: this.readQueues(topic).map(({ id }) => this.committed(group, topic, id) ?? 0),

@@ -348,7 +348,8 @@ export class PopModel {
     const { context, group, topic, passedOver } = this;
     const queues = context.state().readQueues(topic);
     for (const { id } of first === undefined || context.hasIndexGap() ? [] : queues) {
-      const isWaiting = id !== first?.queue && context.state().canDeliver(group, topic, 0, id);
+      const isWaiting =
+        id !== first?.queue && context.state().canDeliverMore(0, { group, topic, now: 0, only: id });
       passedOver[id] = isWaiting ? (passedOver[id] ?? 0) + 1 : 0;
       if (passedOver[id] > 3 * queues.length + 6) return id;
     }
