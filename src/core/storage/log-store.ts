@@ -362,7 +362,7 @@ export class LogStore {
     // will replace.
     const truncatedFrom = this.writer.corruptRanges.startOf(this.truncatedFrom);
     const last = this.state === "open" ? this.lastIndex : Math.min(this.writer.end.index, truncatedFrom - 1);
-    return { last, truncatedFrom };
+    return { last, truncatedFrom, hasFailed: this.state === "failed" };
   }
 
   /**

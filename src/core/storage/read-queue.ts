@@ -13,6 +13,8 @@ export interface Expected {
   readonly last: number;
   /** Entries on disk from here on are about to be truncated; Infinity if no truncation is queued. */
   readonly truncatedFrom: number;
+  /** A write or sync failed, so the disk may hold fewer entries than the writer counts. */
+  readonly hasFailed: boolean;
 }
 
 interface WaitingRead {
@@ -86,6 +88,8 @@ export class ReadQueue {
   private rebuildTable(segment: number): void {
     const { tables } = this.writer;
     if (this.rebuilding || this.exclusive !== undefined || tables?.needsRebuild(segment) !== true) return;
+    // It would report the entries that a failed truncation has removed as corrupt.
+    if (this.expected().hasFailed) return;
     this.rebuilding = true;
     const task = (): Task<void> => tables.rebuild(segment, () => this.exclusive !== undefined);
     const done = (error: Error | undefined): void => {

@@ -152,6 +152,17 @@ describe("offset tables", () => {
     expect(cost(log.disk, () => readMany(log, [2_000])).bytes).to.equal(1_024 + 100);
   });
 
+  it("are not rebuilt after a failed truncation, whose entries would seem to be corrupt", () => {
+    const log = new TestLog(written().disk.killed(), large);
+    log.disk.fault = ({ kind, path }) =>
+      kind === "write" && path.includes("segment-") ? new DiskFault("io", "write failed") : undefined;
+    log.store.truncate(8_100);
+    log.disk.run();
+    expect(log.failures).to.have.length(1);
+    expect(records(readMany(log, [8_099]))).to.deep.equal(records(entries.slice(8_099, 8_100)));
+    expect(log.damagedRanges).to.deep.equal([]);
+  });
+
   it("do not fail the log if they cannot be written, and are removed with their segments", () => {
     const disk = new MemoryDisk();
     disk.fault = ({ kind, path }) =>
