@@ -12,7 +12,11 @@ export const brokerBacklog: Scenario = serviceScenario({
   rolesMin: { broker: 1 },
   createService: brokersWithBacklog,
   duration: 10 * second,
-  faults: { ...mildFaults, "log.keepBytes": [64 * kibibyte, 128 * kibibyte] },
+  faults: {
+    ...mildFaults,
+    "log.keepBytes": [64 * kibibyte, 128 * kibibyte],
+    "process.pageSizeMax": { oneIn: 2, low: 4, high: 32 },
+  },
   disturbances: { crashLeader: { first: 4 * second, about: 8 * second } },
   // A follower writes its index slowly but its log quickly, so retention overtakes a flush.
   nemesis: (world) =>

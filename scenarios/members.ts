@@ -1,6 +1,7 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import { changeMembers } from "#sim/nemesis/change-members";
 import { faultDuringMembershipChange } from "#sim/nemesis/lost-disk";
+import { strandOwnEntries } from "#sim/nemesis/strand-entry";
 import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
@@ -41,6 +42,7 @@ export const members: Scenario = {
   },
   nemesis(world) {
     changeMembers(world, { first: 2 * second, min: 1 * second, max: 5 * second }, first);
-    faultDuringMembershipChange(world);
+    if (world.seed % 2 === 0) faultDuringMembershipChange(world);
+    else strandOwnEntries(world);
   },
 };

@@ -1,4 +1,5 @@
 import { millisecond, second } from "#core/base/units";
+import { strandOwnEntries } from "#sim/nemesis/strand-entry";
 import { retainedLog } from "#sim/retention/retention-service";
 import type { Scenario } from "#sim/scenario";
 import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
@@ -24,5 +25,8 @@ export const trim: Scenario = serviceScenario({
     slowDisk: { min: 8 * second, max: 30 * second },
     interruptDownload: { min: 1 * second, max: 8 * second },
     holdRead: { min: 150 * millisecond, max: 450 * millisecond },
+  },
+  nemesis(world) {
+    if (world.seed % 2 === 1) strandOwnEntries(world);
   },
 });

@@ -19,6 +19,7 @@ export function serviceScenario(specifics: Specifics): Scenario {
     ...specifics,
     faults: {
       "network.bytesPerSecond": { oneIn: 4, low: 512 * kibibyte, high: 8 * mebibyte },
+      "process.pageSizeMax": { oneIn: 3, low: 2, high: 8 },
       ...specifics.faults,
     },
     disturbances: { ...commonFaults, ...specifics.disturbances },

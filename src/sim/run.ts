@@ -1,5 +1,6 @@
 import { AssertionError, assertions } from "../core/base/assert.ts";
 import { type GroupId, groupId, type NodeId } from "../core/base/brand.ts";
+import { pageSizes } from "../core/base/page-size.ts";
 import { type Micros, millisecond, second } from "../core/base/units.ts";
 import { checkActions } from "./checker/actions.ts";
 import { allCheckers, type Checkers } from "./checker/all.ts";
@@ -434,7 +435,9 @@ export class SimRun {
   /** Runs a part of the simulation. An exception counts as a crash of the process whose turn it was. */
   private guard<T>(part: () => T): T | undefined {
     const before = assertions.enabled;
+    const pageSizeMax = pageSizes.max;
     assertions.enabled = this.options.assertions ?? true;
+    pageSizes.max = this.settings["process.pageSizeMax"] || pageSizeMax;
     try {
       return part();
     } catch (error) {
@@ -443,6 +446,7 @@ export class SimRun {
       return undefined;
     } finally {
       assertions.enabled = before;
+      pageSizes.max = pageSizeMax;
     }
   }
 }

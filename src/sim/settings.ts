@@ -23,6 +23,7 @@ export type KnobPath =
   | "load.clients"
   | "load.largeState"
   | "process.limitsSpread"
+  | "process.pageSizeMax"
   | NemesisKnob;
 
 /** The mean interval between two injections of a fault. 0 disables it. */
@@ -180,6 +181,12 @@ export const knobs: { readonly [path in KnobPath]: Knob } = addAliasKeys({
     calm: 0,
     max: 4,
     about: "at each start, a server halves each of its buffer and batch limits up to this many times",
+  },
+  "process.pageSizeMax": {
+    unit: "count",
+    calm: 0,
+    max: 1_000,
+    about: "items in one step of a long scan or deletion; 0 for production's sizes",
   },
   // These come last: their intervals are picked elsewhere.
   ...nemesisKnobs,

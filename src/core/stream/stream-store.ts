@@ -1,4 +1,5 @@
 import { sameBytes } from "../base/bytes.ts";
+import { pageSize } from "../base/page-size.ts";
 import { sharedCall } from "../base/shared-call.ts";
 import { type Call, forEachConcurrently, runTask, type Task, wait } from "../base/task.ts";
 import {
@@ -203,7 +204,8 @@ export class StreamStore {
             kind: "persistent",
           }),
         );
-      while (creations.length > segmentWritesMax) yield* store.multi(creations.splice(0, segmentWritesMax));
+      while (creations.length > pageSize(segmentWritesMax))
+        yield* store.multi(creations.splice(0, pageSize(segmentWritesMax)));
       yield* store.multi([
         ...creations,
         { type: "create", path: `${base}/lock`, data: nothing, kind: "persistent" },
@@ -242,7 +244,9 @@ export class StreamStore {
     const streams: string[] = [];
     while (unvisited.length > 0)
       yield* concurrently(
-        unvisited.splice(-listBatchMax).map((name) => attempt(this.visit(name, streams, unvisited))),
+        unvisited
+          .splice(-pageSize(listBatchMax))
+          .map((name) => attempt(this.visit(name, streams, unvisited))),
       );
     return streams.sort();
   }

@@ -28,6 +28,7 @@ export function checkActions(
   const logs = new Map<Member, DurableLog>();
   for (const { group, members } of model.groups)
     for (const member of members) logs.set(member, new DurableLog(diskOf(member.node), group));
+  const firstReadRequests = new Map([...logs.keys()].map((member) => [member, new Set<number>()]));
   const wire = new PeerWire(model, (member) => {
     const log = logs.get(member) as DurableLog;
     const failAs =
@@ -41,7 +42,7 @@ export function checkActions(
       new ValidVote(member, () => world.scheduler.now, failAs("valid-vote")),
       new ValidReplication(member, failAs("valid-replication")),
       new KeepsReplicating(member, log, () => world.scheduler.now, failAs("keeps-replicating")),
-      new ValidReadIndex(member, failAs("valid-read-index")),
+      new ValidReadIndex(member, firstReadRequests.get(member) as Set<number>, failAs("valid-read-index")),
       new SnapshotIsOffered(log, failAs("snapshot-is-offered")),
       new SnapshotIsSent(log, failAs("snapshot-is-sent")),
     ];

@@ -8,6 +8,7 @@ import type { ClientHost } from "../scenario.ts";
 import type { CreateService } from "../service.ts";
 import { EvictedClients } from "./evicted-clients.ts";
 import { readImpatiently } from "./impatient-reader.ts";
+import { InterruptingClient } from "./interrupting-client.ts";
 import { RudeClient } from "./rude-client.ts";
 import { guessSessions } from "./session-guesser.ts";
 import { appendWithoutSession } from "./sessionless-client.ts";
@@ -38,6 +39,7 @@ export const logAtItsLimits: CreateService = (world) => {
   const sizes = new SizesClient(world, nodes, connect);
   const evicted = new EvictedClients(world, connect);
   const rude = new RudeClient(world.client(), nodes);
+  const interrupting = new InterruptingClient(world, group, nodes);
   let stopReading = (): void => undefined;
   let stopGuessing = (): void => undefined;
   let stopAppending = (): void => undefined;
@@ -56,6 +58,7 @@ export const logAtItsLimits: CreateService = (world) => {
       sizes.start();
       evicted.start();
       rude.start();
+      interrupting.start();
       stopGuessing = guessSessions(world, group, nodes);
       stopReading = readImpatiently(
         world,
@@ -68,6 +71,7 @@ export const logAtItsLimits: CreateService = (world) => {
       sizes.finish();
       evicted.stop();
       rude.stop();
+      interrupting.stop();
       stopGuessing();
       stopReading();
       stopAppending();

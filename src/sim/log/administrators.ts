@@ -1,17 +1,19 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
-import { type Micros, second } from "../../core/base/units.ts";
+import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import { Client } from "../../core/client/client.ts";
 import { clientConfig } from "../../core/client/client-config.ts";
 import type { MembersChange } from "../../core/raft/members.ts";
 import type { Cluster } from "../cluster.ts";
 
-const timeout: Micros = 10 * second;
+/** Changes take turns. After the short one, no retry follows an entry that a change of leader has discarded. */
+const timeouts: readonly Micros[] = [10 * second, 400 * millisecond];
 
 /** Changes the members and leaders of groups through an ordinary client. */
 export class Administrators {
   private readonly cluster: Cluster;
   private readonly clients = new Map<GroupId, Client>();
+  private changes = 0;
 
   constructor(cluster: Cluster) {
     this.cluster = cluster;
@@ -26,6 +28,7 @@ export class Administrators {
     change: MembersChange,
     done: (members: readonly NodeId[] | undefined) => void,
   ): void {
+    const timeout = timeouts[this.changes++ % timeouts.length] as Micros;
     this.clientOf(group).changeMembers(change, { timeout }, (error, members) => {
       if (error !== undefined && !(error instanceof LogError)) throw error;
       done(error === undefined ? members.map(({ node }) => node) : undefined);

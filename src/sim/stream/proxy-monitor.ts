@@ -247,6 +247,9 @@ function describeResult(
   context: WriteContext | undefined,
 ): string {
   if (error === undefined) return "dlsn" in written ? "ok" : "owner" in written ? "a redirect" : "a session";
-  const { code } = error as StreamFault;
-  return code === "outcome-unknown" && context?.origin !== undefined ? "no position" : code;
+  const { code, cause } = error as StreamFault;
+  // A fault with a cause is the writer's own failure, not its answer to a resent record.
+  return code === "outcome-unknown" && context?.origin !== undefined && cause === undefined
+    ? "no position"
+    : code;
 }

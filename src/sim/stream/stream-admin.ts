@@ -241,7 +241,8 @@ export class StreamAdmin {
     yield* create();
     if ((yield* attempt(scratch, this.writeSegments([2, -2, 0]))) instanceof StreamFault)
       return yield* this.delete(scratch);
-    const reader = new StreamReader(process, scratch, { dlsn: startOf(1) }, { follow: false });
+    const follow = process.draw(2) === 0;
+    const reader = new StreamReader(process, scratch, { dlsn: startOf(1) }, { follow });
     const first = yield* attempt(scratch, reader.next());
     const { models, settings } = process.run;
     // The segments are new, although a writer whose clock is ahead finds their completion times old.

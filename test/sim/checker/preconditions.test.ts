@@ -129,7 +129,7 @@ describe("the rules for Raft messages", () => {
 
   it("confirm a read only by a round that began after it", () => {
     const { member, actuals, fail } = memberAs("leader");
-    const rule = new ValidReadIndex(member, fail);
+    const rule = new ValidReadIndex(member, new Set(), fail);
     rule.sending({ type: "heartbeat", term: 2, round: 1 }, "n2");
     rule.receiving({ type: "read-index", term: 2, request: 7 }, "n1");
     for (const round of [1, 2]) {
@@ -137,5 +137,19 @@ describe("the rules for Raft messages", () => {
       rule.sending({ type: "read-index-result", term: 2, request: 7, index: 1 }, "n1");
       expect(actuals).to.deep.equal(["only these have: n0"]);
     }
+  });
+
+  it("reject a read request whose id was used before a restart", () => {
+    const { member, actuals, fail } = memberAs("follower");
+    const firstRequests = new Set<number>();
+    const start = (...requests: number[]) => {
+      const rule = new ValidReadIndex(member, firstRequests, fail);
+      for (const request of requests) rule.sending({ type: "read-index", term: 2, request }, "n1");
+    };
+    start(7, 7, 8);
+    start(90);
+    expect(actuals).to.deep.equal([]);
+    start(7);
+    expect(actuals).to.deep.equal(["it used that id before its restart"]);
   });
 });

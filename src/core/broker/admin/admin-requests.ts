@@ -1,3 +1,4 @@
+import { pageSize } from "../../base/page-size.ts";
 import type { Task } from "../../base/task.ts";
 import { pause } from "../../io/pause.ts";
 import { lagOf, progressOf, type QueueProgress, storeTimeAt } from "../consume/consumer-progress.ts";
@@ -129,10 +130,10 @@ export class AdminRequests {
     const topics = this.topicsOf(group).filter((topic) => only === "" || topic === only);
     const rate = statistics.getRate(group, topics);
     const progress = [];
-    let turnEnd = rowsPerTurn;
+    let turnEnd = pageSize(rowsPerTurn);
     for (const topic of topics) {
       if (progress.push(...progressOf(state, group, topic)) < turnEnd) continue;
-      turnEnd = progress.length + rowsPerTurn;
+      turnEnd = progress.length + pageSize(rowsPerTurn);
       yield* pause(clock, 0);
     }
     return { body: encoder.encode(yield* this.statsJson(progress, rate)) };
@@ -145,7 +146,7 @@ export class AdminRequests {
     for (const { queue, consumerOffset, pullOffset } of progress) {
       const lastTimestamp = yield* storeTimeAt(this.context, queue, consumerOffset - 1);
       const row = JSON.stringify({ brokerOffset: queue.end, consumerOffset, lastTimestamp, pullOffset });
-      if (rows.push(`${queueJson(name, queue.topic, queue.id)}:${row}`) % rowsPerTurn === 0)
+      if (rows.push(`${queueJson(name, queue.topic, queue.id)}:${row}`) % pageSize(rowsPerTurn) === 0)
         yield* pause(clock, 0);
     }
     return `{"consumeTps":${rate},"offsetTable":{${rows.join(",")}}}`;
@@ -155,7 +156,7 @@ export class AdminRequests {
   private *allConsumeStats(): Task<RemotingResponse> {
     const { state, clock, statistics, address } = this.context;
     const groups: string[] = [];
-    let [rows, turnEnd, lag, inFlight] = [0, rowsPerTurn, 0, 0];
+    let [rows, turnEnd, lag, inFlight] = [0, pageSize(rowsPerTurn), 0, 0];
     for (const group of [...state.readers.groups()]) {
       const topics: string[] = [];
       for (const topic of this.topicsOf(group)) {
@@ -172,7 +173,7 @@ export class AdminRequests {
         }
         topics.push(yield* this.statsJson(progress, statistics.getRate(group, [topic])));
         if (rows < turnEnd) continue;
-        turnEnd = rows + rowsPerTurn;
+        turnEnd = rows + pageSize(rowsPerTurn);
         yield* pause(clock, 0);
       }
       groups.push(`{${JSON.stringify(group)}:[${topics.join(",")}]}`);

@@ -1,3 +1,4 @@
+import { pageSize } from "../../base/page-size.ts";
 import type { Task } from "../../base/task.ts";
 import { millisecond } from "../../base/units.ts";
 import { pause } from "../../io/pause.ts";
@@ -50,7 +51,7 @@ function* trimQueues({ log, state, clock, index }: BrokerContext, before: number
       queues.push({ topic: queue.topic, queue: queue.id, first: next?.offset ?? queue.end, ...oldest });
       trimmed += 1;
     }
-    if (++visited % queuesPerStep !== 0) continue;
+    if (++visited % pageSize(queuesPerStep) !== 0) continue;
     if (queues.length === 0) yield* pause(clock, 0);
     else if (!(yield* commit())) return -1;
   }

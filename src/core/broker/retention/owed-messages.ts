@@ -1,3 +1,4 @@
+import { pageSize } from "../../base/page-size.ts";
 import type { Task } from "../../base/task.ts";
 import { millisecond } from "../../base/units.ts";
 import type { BrokerContext } from "../context.ts";
@@ -72,12 +73,12 @@ export class OwedMessages {
         { from: state.expired, to: state.position, retainedFrom: log.firstRetained, start },
         () => {
           page = [];
-          return (scheduled) => page.push(scheduled) <= pageMax;
+          return (scheduled) => page.push(scheduled) <= pageSize(pageMax);
         },
       );
-    const old = page.slice(0, pageMax).filter(({ message }) => message < this.before);
+    const old = page.slice(0, pageSize(pageMax)).filter(({ message }) => message < this.before);
     const locations = yield* index.locateScheduled(old, log.firstRetained);
-    this.scheduleStart = page[pageMax];
+    this.scheduleStart = page[pageSize(pageMax)];
     return old.map(({ message: id, due }, at) => ({
       carried: { kind: "delayed", id, due, sweeps },
       location: locations[at] as number,
@@ -95,7 +96,7 @@ export class OwedMessages {
   private *undelayed(): Task<readonly Owed[] | undefined> {
     const { transactions } = this.context.state;
     const page: Owed[] = [];
-    for (let count = 0; count < pageMax; count++) {
+    for (let count = 0; count < pageSize(pageMax); count++) {
       const { done, value } = this.others.next();
       if (done === true) return count === 0 ? undefined : page;
       if (typeof value !== "number") page.push(...(yield* this.popped(value)));

@@ -1,3 +1,4 @@
+import { pageSize } from "../../base/page-size.ts";
 import type { Task } from "../../base/task.ts";
 import { anyVersion, type Znode } from "../../io/metadata.ts";
 import { LedgerFault } from "../fault.ts";
@@ -85,7 +86,7 @@ export class EvacuationRecord {
         const index = bookies.indexOf(this.bookie);
         if (index >= 0 && this.note(ledgerId, { firstEntryId, index }))
           lines.push(`${ledgerId} ${firstEntryId} ${index}`);
-        if (lines.length === linesPerZnodeMax) yield* this.write(lines.splice(0));
+        if (lines.length === pageSize(linesPerZnodeMax)) yield* this.write(lines.splice(0));
       }
     if (lines.length > 0) yield* this.write(lines);
   }

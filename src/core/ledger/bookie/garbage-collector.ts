@@ -1,3 +1,4 @@
+import { pageSize } from "../../base/page-size.ts";
 import { type Task, wait } from "../../base/task.ts";
 import { type Micros, second } from "../../base/units.ts";
 import { PeriodicTask, type TaskPorts } from "../../io/periodic-task.ts";
@@ -69,8 +70,8 @@ export class GarbageCollector {
     const candidates = yield* this.missing(ids, connection);
     if (candidates.length === 0) return;
     yield* this.task.sleep(Math.min(graceMax, Math.floor(interval / 4)));
-    for (let at = 0; at < candidates.length; at += batchMax) {
-      const batch = yield* this.missing(candidates.slice(at, at + batchMax), connection);
+    for (let at = 0; at < candidates.length; at += pageSize(batchMax)) {
+      const batch = yield* this.missing(candidates.slice(at, at + pageSize(batchMax)), connection);
       if (!(yield* this.confirm(connection))) return;
       for (const id of batch) {
         if (guard.kept.has(id)) continue;

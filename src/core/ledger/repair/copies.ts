@@ -1,3 +1,4 @@
+import { pageSize } from "../../base/page-size.ts";
 import { type Done, runTask, type Task, wait } from "../../base/task.ts";
 import { type Micros, mebibyte, millisecond } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -66,7 +67,7 @@ export function* firstMissing(
 ): Task<number | undefined> {
   for (let entryId = first; entryId <= last; entryId++) {
     if (positionInWriteSet(metadata, entryId, index) >= 0 && !has(entryId)) return entryId;
-    if ((entryId + 1) % checksPerTurnMax === 0)
+    if ((entryId + 1) % pageSize(checksPerTurnMax) === 0)
       yield* wait<void>((done) => clock.soon(() => done(undefined, undefined)));
   }
   return undefined;
@@ -123,7 +124,7 @@ export function forEachEntry(
     };
     const advance = (): void => {
       for (let checks = 0; !isDone && inFlight < window.size && next <= share.last; checks++) {
-        if (checks === checksPerTurnMax) return context.clock.soon(advance);
+        if (checks === pageSize(checksPerTurnMax)) return context.clock.soon(advance);
         const entryId = next++;
         if (positionInWriteSet(metadata, entryId, share.index) < 0 || isSkipped(entryId)) continue;
         inFlight += 1;

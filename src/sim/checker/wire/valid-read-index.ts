@@ -13,12 +13,13 @@ interface Arrival {
 /**
  * A leader confirms a read only after it has committed an entry of its term. The index is at least the commit index at
  * the read's arrival, and a majority has answered a heartbeat that was sent after that. A follower uses the leader's
- * response to its latest request, which it first sent after the read arrived. It acknowledges only rounds of the term
- * that its response states.
+ * response to its latest request, which it first sent after the read arrived, and does not reuse request ids after a
+ * restart. It acknowledges only rounds of the term that its response states.
  * Source: Raft §8; dissertation §6.4.
  */
 export class ValidReadIndex implements MessageRule {
   private readonly member: Member;
+  private readonly firstRequests: Set<number>;
   private readonly fail: Fail;
   /** The term to which the next three fields belong. */
   private term = 0;
@@ -33,8 +34,10 @@ export class ValidReadIndex implements MessageRule {
   private latestRequest = 0;
   private arriving: ReadIndexResult | undefined;
 
-  constructor(member: Member, fail: Fail) {
+  /** @param firstRequests the first request of each earlier start of the member. This start adds its own. */
+  constructor(member: Member, firstRequests: Set<number>, fail: Fail) {
     this.member = member;
+    this.firstRequests = firstRequests;
     this.fail = fail;
   }
 
@@ -75,7 +78,7 @@ export class ValidReadIndex implements MessageRule {
     this.enterTerm();
     if (message.type === "heartbeat") this.sentRound = Math.max(this.sentRound, message.round);
     else if (message.type === "heartbeat-result") this.checkRound(message, peer);
-    else if (message.type === "read-index") this.latestRequest = message.request;
+    else if (message.type === "read-index") this.checkRequest(message.request, peer);
     else if (message.type === "read-index-result" && message.index >= 0) this.checkResponse(message, peer);
   }
 
@@ -90,6 +93,19 @@ export class ValidReadIndex implements MessageRule {
     if (this.member.role !== "leader") return this.checkForwarded(index, arrival?.forwarded ?? 0);
     this.checkOwnTerm(term, index);
     if (arrival !== undefined) this.checkConfirmed(`confirms a read at index ${index}`, index, arrival);
+  }
+
+  private checkRequest(request: number, peer: string): void {
+    const isFirst = this.latestRequest === 0;
+    this.latestRequest = request;
+    if (!isFirst) return;
+    if (this.firstRequests.has(request))
+      this.fail(
+        `forwards its first read to ${peer} as request ${request}`,
+        "a request id that no late response can have",
+        "it used that id before its restart",
+      );
+    this.firstRequests.add(request);
   }
 
   private checkRound({ term, round }: HeartbeatResult, peer: string): void {

@@ -19,14 +19,22 @@ interface Query {
 
 /**
  * A reader that asks for the end of an open ledger must report the highest values among the responses, whatever
- * their order. Any one of them may be the only response from the ack quorum of the last acknowledged entry.
+ * their order. Any one of them may be the only response from the ack quorum of the last acknowledged entry. It syncs
+ * the metadata first, because a stale copy may name an ensemble that the writer has left.
  */
 export class EndQueryRules implements ClientRequestObserver {
   private readonly client: SimLedgerClient;
   private readonly queries = new Set<Query>();
+  private syncs = 0;
 
   constructor(client: SimLedgerClient) {
     this.client = client;
+    const { metadata } = client;
+    const sync = metadata.sync.bind(metadata);
+    metadata.sync = (path, done) => {
+      this.syncs += 1;
+      sync(path, done);
+    };
   }
 
   /** Runs a query for the last add confirmed, and checks its result. */
@@ -47,9 +55,16 @@ export class EndQueryRules implements ClientRequestObserver {
   /** @returns the task's result, and the query if the responses bind the reader. */
   private *observe<T>(model: LedgerModel, reader: LedgerReader, task: Task<T>): Task<[T, Query | undefined]> {
     const query: Query = { model, requests: new Set(), lac: -1, lastEntryId: -1 };
+    const [syncsBefore, wasClosed] = [this.syncs, reader.isClosed];
     this.queries.add(query);
     try {
       const result = yield* task;
+      if (!wasClosed && !reader.isClosed && this.syncs === syncsBefore)
+        this.client.fail(
+          "reader-finds-the-end",
+          model,
+          "a reader reports the end of the open ledger: expected a sync of the metadata after the call began, but it has sent none",
+        );
       // A query asks each bookie once. Further requests are those of a concurrent query, and look the same.
       const isAlone = query.requests.size === reader.metadata.ensembleSize;
       return [result, isAlone && !reader.isClosed ? query : undefined];

@@ -1,3 +1,4 @@
+import { pageSize } from "../../../base/page-size.ts";
 import { type Task, wait } from "../../../base/task.ts";
 import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import { type RestoreReport, reportedIdsMax } from "../../metadata/restore.ts";
@@ -42,8 +43,8 @@ export function reportOf({ orphans, reused }: Survey, token: string, highestLedg
 /** Returns once the fences are durable. */
 export function* fenceAll(store: EntryStore, ids: readonly bigint[]): Task<void> {
   const { journal } = store;
-  for (let at = 0; at < ids.length; at += fenceBatchMax) {
-    for (const id of ids.slice(at, at + fenceBatchMax)) {
+  for (let at = 0; at < ids.length; at += pageSize(fenceBatchMax)) {
+    for (const id of ids.slice(at, at + pageSize(fenceBatchMax))) {
       const ledger = store.ledgers.get(id);
       if (ledger?.fenced === false) store.fence(ledger);
     }
