@@ -28,6 +28,8 @@ const wrongClockAt: Micros = 20 * second;
 const appendEveryMax: Micros = 60 * millisecond;
 const bodyBytesMax = 2 * kibibyte;
 const tailPauseMax: Micros = 800 * millisecond;
+/** Longer than any retention keeps an entry. */
+const longTailPauseMax: Micros = 12 * second;
 const trimEveryMax: Micros = 5 * second;
 const timeout: Micros = 8 * second;
 /** A node may skip the snapshots that fall due while it writes one, and the start moves only to a snapshot. */
@@ -124,7 +126,7 @@ class RetentionService implements SimService {
               return this.fail("valid-log-start", `a tail skips entry ${index} without an error`);
           expected = next;
           tail.pause();
-          this.later(tailPauseMax, () => tail.resume());
+          this.later(this.draw(4) === 0 ? longTailPauseMax : tailPauseMax, () => tail.resume());
         },
         failed: () => this.later(appendEveryMax, () => this.tailSlowly()),
       },

@@ -62,6 +62,13 @@ export class TransactionMonitor {
   private readonly lastPoll = new Map<number, Fields>();
   /** Polls that should have received a check. That is certain once one ends without any. */
   private readonly passedOver = new Map<Fields, number>();
+  /** The last check of each transaction that went to a remoting producer, and the members of its group then. */
+  private readonly lastCheck = new Map<
+    number,
+    { link: object; checks: number; members: readonly object[] }
+  >();
+  /** The connections that have received a check, and a transaction whose checks should have rotated to them. */
+  private readonly askedLinks = new Map<object, number | undefined>();
   private appends = 0;
   private appendsInFlight = 0;
   /** The most that the wall clock has been ahead of the monotonic one. It may jump back after the broker reads it. */
@@ -190,6 +197,7 @@ export class TransactionMonitor {
     )
       return fail("a client outside the producer group is asked about the transaction");
     this.asked.add(offset);
+    this.checkProducerRotation(offset, one, link);
     const problem = difference(
       "the check",
       [fields["transactionId"], readMessages(body)],
@@ -197,6 +205,28 @@ export class TransactionMonitor {
     );
     return problem === undefined ? undefined : fail(problem);
   };
+
+  /** A producer is not passed over for a repeated check if it can receive checks both before and afterwards. */
+  private checkProducerRotation(offset: number, { group, checks }: Transaction, link: object): void {
+    const { context, askedLinks } = this;
+    const missed = askedLinks.get(link);
+    if (missed !== undefined)
+      context.fail(
+        "broker-response",
+        [aboutMessage(missed)],
+        "two checks in a row went to the same producer: expected the next one of the group",
+      );
+    askedLinks.set(link, undefined);
+    const members: readonly object[] = context
+      .clients()
+      .producers(group)
+      .map((member) => member.link);
+    const last = this.lastCheck.get(offset);
+    this.lastCheck.set(offset, { link, checks, members });
+    if (last?.link !== link || last.checks + 1 !== checks || last.members.length !== members.length) return;
+    if (members.some((member, at) => member !== last.members[at])) return;
+    for (const other of members) if (other !== link && askedLinks.has(other)) askedLinks.set(other, offset);
+  }
 
   /** As `LogObserver.unannounced`. */
   proposed(commands: readonly Command[]): Explanation {

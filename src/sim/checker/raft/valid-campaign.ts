@@ -31,7 +31,7 @@ interface Seen {
 /**
  * Every term begins with a campaign. Every campaign follows a pre-vote, or a transfer request from the leader
  * of the previous term. A node that hears from a leader, or has just granted a vote, does not start an
- * election.
+ * election. A node that campaigns names no leader.
  * Source: Raft §5.2; dissertation §3.10, §4.2.3 and §9.6.
  */
 export class ValidCampaign implements Checker {
@@ -104,6 +104,14 @@ export class ValidCampaign implements Checker {
         event,
         `began to campaign ${at - seen.heardAt} us after responding to a leader or granting a vote`,
         `Its election timeout is at least ${simulatedLimits.electionTimeoutMin} us.`,
+      );
+      return;
+    }
+    if ((event.role === "pre-candidate" || event.role === "candidate") && event.leader !== "") {
+      this.fail(
+        event,
+        `becomes a ${event.role}, but still names ${event.leader} as its leader`,
+        "It has given up on that leader. A node that names one sends clients there, and serves tails as if it were current.",
       );
       return;
     }

@@ -16,6 +16,7 @@ import type { LedgerRegistry } from "../model/ledger-registry.ts";
 import { AcknowledgementMonitor } from "../monitor/acknowledgement-monitor.ts";
 import { BusyMonitor } from "../monitor/busy-monitor.ts";
 import { observeRequests } from "../monitor/client-requests.ts";
+import { watchBookieDiscovery } from "../monitor/discovery-monitor.ts";
 import { WakeMonitor } from "../monitor/wake-monitor.ts";
 import { WatchMonitor } from "../monitor/watch-monitor.ts";
 import { EndQueryRules } from "../rules/end-query-rules.ts";
@@ -118,6 +119,7 @@ export class SimLedgerClient {
       new WriteBackRules(this),
     ]);
     clientFaults.follow(this.name, metadata);
+    watchBookieDiscovery(this);
     this.watchMetadataReads();
     this.watchProgress();
   }
