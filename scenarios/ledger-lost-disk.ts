@@ -23,5 +23,5 @@ export const ledgerLostDisk: Scenario = ledgerScenario(
       slowDisk: { min: 8 * second, max: 25 * second },
     },
   },
-  { losesDisks: true },
+  { losesDisks: true, failsRecoveries: true },
 );

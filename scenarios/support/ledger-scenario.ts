@@ -1,4 +1,4 @@
-import { second } from "#core/base/units";
+import { kibibyte, second } from "#core/base/units";
 import { type LedgerFaults, ledgers } from "#sim/ledger/ledgers";
 import type { Scenario } from "#sim/scenario";
 import type { FaultRanges } from "#sim/settings";
@@ -13,6 +13,12 @@ const diskErrors: FaultRanges = {
   "disk.syncError": { oneIn: 3, low: 0.0002, high: 0.001 },
 };
 
+/** In some runs, send buffers fill up all the time. */
+const smallBuffers: FaultRanges = {
+  "network.bufferBytes": { oneIn: 4, low: kibibyte, high: 8 * kibibyte },
+  "network.bufferFrames": { oneIn: 4, low: 2, high: 8 },
+};
+
 /** The base of all ledger scenarios: bookies, writers and readers, with mild network and disk faults. */
 export function ledgerScenario(
   { faults, roles, ...specifics }: Specifics,
@@ -25,7 +31,7 @@ export function ledgerScenario(
     duration: 25 * second,
     rolesMin: { bookie: 3, writer: 1, reader: 1 },
     createService: ledgers(specifics.name, accidents),
-    faults: { ...mildFaults, ...diskErrors, ...faults },
+    faults: { ...mildFaults, ...diskErrors, ...smallBuffers, ...faults },
     ...specifics,
   });
 }

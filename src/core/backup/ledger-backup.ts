@@ -1,3 +1,4 @@
+import { pageBytes } from "../base/page-size.ts";
 import type { Task } from "../base/task.ts";
 import { mebibyte } from "../base/units.ts";
 import { isClosed } from "../ledger/client/context.ts";
@@ -86,7 +87,7 @@ export class LedgerBackup {
 
   private *copyEntries(ledger: LiveLedger, from: number, bound: number): Task<EntryFile | undefined> {
     const { directory } = this.writer;
-    const window = new ReadWindow({ entriesMax: entriesInFlightMax, bytesMax: readBytesMax });
+    const window = new ReadWindow({ entriesMax: entriesInFlightMax, bytesMax: pageBytes(readBytesMax) });
     let last: Uint8Array | undefined;
     const file = yield* this.writer.writeFile(`ledger-${ledger.id}`, function* (records) {
       for (let next = from; next < bound; ) {

@@ -8,3 +8,8 @@ export const pageSizes: { max: number } = { max: Number.POSITIVE_INFINITY };
 export function pageSize(usual: number): number {
   return Math.min(usual, pageSizes.max);
 }
+
+/** As `pageSize`, for a step that is limited in bytes. An item counts as 256 bytes. */
+export function pageBytes(usual: number): number {
+  return Math.min(usual, 256 * pageSizes.max);
+}

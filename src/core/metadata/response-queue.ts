@@ -1,3 +1,4 @@
+import { assert } from "../base/assert.ts";
 import type { WireConnection } from "../io/wire.ts";
 
 /**
@@ -55,5 +56,9 @@ export class ResponseQueue {
       this.bytes -= frame.length;
     }
     this.waiting.splice(0, taken);
+    assert(
+      this.blocked || this.held.length > 0 || this.bytes === 0,
+      "an empty response queue counts no bytes",
+    );
   }
 }

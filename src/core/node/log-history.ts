@@ -1,5 +1,6 @@
 import { bodyOf } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
+import { pageBytes } from "../base/page-size.ts";
 import { wait } from "../base/task.ts";
 import { kibibyte } from "../base/units.ts";
 import type { CommitLog } from "../commitlog/commit-log.ts";
@@ -32,7 +33,7 @@ export function logHistory(replica: {
       return readSnapshot(yield* store.snapshots.read(snapshot)).program.state;
     },
     *read(first, last) {
-      const limit = { last: Math.min(last, commitLog.appliedIndex), bytesMax: readBytesMax };
+      const limit = { last: Math.min(last, commitLog.appliedIndex), bytesMax: pageBytes(readBytesMax) };
       const { entries } = yield* wait<ReadResult>((done) => store.read(first, limit, done));
       const end = entries.at(-1);
       if (end === undefined) throw new LogError("unavailable", `entry ${first} is not on disk yet`);

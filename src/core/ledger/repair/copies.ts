@@ -1,4 +1,4 @@
-import { pageSize } from "../../base/page-size.ts";
+import { pageBytes, pageSize } from "../../base/page-size.ts";
 import { type Done, runTask, type Task, wait } from "../../base/task.ts";
 import { type Micros, mebibyte, millisecond } from "../../base/units.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -104,7 +104,7 @@ export function forEachEntry(
 ): Task<number> {
   return wait<number>((done) => {
     const entriesMax = Math.min(copiesMax, context.limits.readAheadEntriesMax);
-    const window = new ReadWindow({ entriesMax, bytesMax: copyBytesMax });
+    const window = new ReadWindow({ entriesMax, bytesMax: pageBytes(copyBytesMax) });
     let next = share.first;
     let inFlight = 0;
     let visited = 0;

@@ -9,7 +9,7 @@ const unrequested: Mismatch = { expected: "a request from that process", actual:
 
 /**
  * A candidate does not overstate its log. A vote or a pre-vote goes to a process that has requested it with a log
- * that is at least as up to date, while the voter had no live leader.
+ * that is at least as up to date, while the voter had no live leader. A pre-vote is refused only for a reason.
  * Source: Raft §5.4.1; dissertation §4.2.3 and §9.6.
  */
 export class ValidVote implements MessageRule {
@@ -21,6 +21,10 @@ export class ValidVote implements MessageRule {
   /** The round of the heartbeat that the node is handling. */
   private arrivingRound: number | undefined;
   private heard: { readonly at: Micros; readonly term: number } | undefined;
+  /** The latest term in which it may have voted, unless it has followed a leader since. The vote may be unsynced. */
+  private votingTerm = -1;
+  /** Whether it has no reason to refuse the pre-vote that it is handling. */
+  private mustGrant = false;
 
   constructor(member: Member, now: () => Micros, fail: Fail) {
     this.member = member;
@@ -30,6 +34,8 @@ export class ValidVote implements MessageRule {
 
   receiving(message: PeerMessage, peer: string): void {
     if (message.type === "heartbeat" && message.term === this.member.term) this.arrivingRound = message.round;
+    if (message.type === "request-vote") this.votingTerm = Math.max(this.votingTerm, message.term);
+    if (message.type === "pre-vote") this.mustGrant = this.isUnobjectionable(message);
     if (message.type !== "pre-vote" && message.type !== "request-vote") return;
     const key = `${message.type}-result ${message.term} ${peer}`;
     if (this.requests.get(key) !== "grantable")
@@ -38,6 +44,7 @@ export class ValidVote implements MessageRule {
 
   received(): void {
     this.arrivingRound = undefined;
+    this.mustGrant = false;
   }
 
   /** The node may take that as a hint that its leader has failed. */
@@ -47,9 +54,17 @@ export class ValidVote implements MessageRule {
 
   sending(message: PeerMessage, peer: string): void {
     const { type } = message;
-    if (type === "heartbeat-result" && message.round === this.arrivingRound)
+    if (type === "request-vote") this.votingTerm = Math.max(this.votingTerm, message.term);
+    if (type === "pre-vote-result" && this.mustGrant && !message.granted && message.veto !== true)
+      this.fail(
+        `refuses ${peer} a pre-vote`,
+        "a reason: a leader, a later term, an unsynced vote or a longer log",
+        "it has none, and its own list of members may be outdated",
+      );
+    if (type === "heartbeat-result" && message.round === this.arrivingRound) {
       this.heard = { at: this.now(), term: message.term };
-    else if (type === "pre-vote" || type === "request-vote") {
+      if (this.votingTerm <= message.term) this.votingTerm = -1;
+    } else if (type === "pre-vote" || type === "request-vote") {
       if (this.member.role !== "follower" && this.compareWithOwnLog(message) > 0)
         this.fail(
           `sends ${type} to ${peer}`,
@@ -62,6 +77,19 @@ export class ValidVote implements MessageRule {
       const vote = type === "pre-vote-result" ? "pre-vote" : "vote";
       this.fail(`grants ${peer} a ${vote} for term ${message.term}`, verdict.expected, verdict.actual);
     }
+  }
+
+  /** With a membership in its log, only the logs decide: the candidate's list may be newer. */
+  private isUnobjectionable(request: PreVote): boolean {
+    const { member } = this;
+    return (
+      member.standing === "member" &&
+      member.leader === "" &&
+      request.term > member.term &&
+      this.votingTerm < member.term &&
+      this.compareWithOwnLog(request) >= 0 &&
+      member.group.lists.in(member).length > 0
+    );
   }
 
   private objection(request: PreVote | RequestVote): Mismatch | undefined {

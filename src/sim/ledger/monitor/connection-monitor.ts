@@ -64,6 +64,8 @@ export class BookieConnectionMonitor {
   private isMalformed = false;
   /** The client has been slow to take responses, so the bookie may have answered more than it has sent. */
   private wasBlocked = false;
+  /** Since when the send buffer has had space. */
+  private writableSince: Micros = 0;
 
   constructor(bookie: MonitoredBookie, connection: WireConnection, mayOnlyRead = false) {
     this.bookie = bookie;
@@ -94,7 +96,10 @@ export class BookieConnectionMonitor {
         if (this.isMalformed && this.isOpen)
           this.bookie.monitor.fail("bookie-response", "keeps a connection open after a malformed frame");
       },
-      drained: () => inner.drained(),
+      drained: () => {
+        this.writableSince = this.bookie.clock.monotonic();
+        inner.drained();
+      },
       ended: () => inner.ended(),
       closed: (reason, why) => {
         this.isOpen = false;
@@ -144,7 +149,7 @@ export class BookieConnectionMonitor {
         );
       const isSent = send(frame);
       if (isSent) this.denied.delete(key);
-      else this.wasBlocked = true;
+      else this.noteBlocked();
       return isSent;
     }
     const pending = this.pending.get(key);
@@ -153,7 +158,7 @@ export class BookieConnectionMonitor {
       return send(frame);
     }
     if (!send(this.bookie.sending(frame, pending.exchange.request, response))) {
-      this.wasBlocked = true;
+      this.noteBlocked();
       return false;
     }
     this.pending.delete(key);
@@ -172,6 +177,11 @@ export class BookieConnectionMonitor {
       for (const observer of cluster.requestObservers)
         observer.answered(this.client, monitor.id, pending.exchange.request, response.status);
     return true;
+  }
+
+  private noteBlocked(): void {
+    this.wasBlocked = true;
+    this.writableSince = Number.POSITIVE_INFINITY;
   }
 
   private check(pending: Pending, response: BookieResponse, entries: readonly Uint8Array[]): void {
@@ -227,12 +237,11 @@ export class BookieConnectionMonitor {
   /** Call regularly. @param calmFor how long nothing has slowed the bookie down. */
   checkProgress(calmFor: Micros): void {
     const now = this.bookie.clock.monotonic();
-    if (this.wasBlocked) return;
     for (const pending of this.pending.values()) {
       // A long poll that was held back starts to wait only afterwards.
       if (pending.exchange.conditions.isHanging) continue;
       if (pending.dueAt > now && this.bookie.monitor.model.isReady(pending.exchange)) pending.dueAt = now;
-      if (Math.min(calmFor, now - pending.dueAt) > respondsWithin)
+      if (Math.min(calmFor, now - pending.dueAt, now - this.writableSince) > respondsWithin)
         this.fail(pending, "bookie-responds", "too late, although nothing disturbs it");
     }
   }

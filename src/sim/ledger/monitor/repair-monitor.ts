@@ -41,6 +41,8 @@ interface Absence {
 
 /** The entries that a bookie lost with its disk. */
 interface Loss {
+  /** The unclosed ledgers that had it in their last ensemble, with the first entry of that. */
+  readonly unclosed: ReadonlyMap<bigint, number>;
   /** Those that the metadata has placed on it ever since. */
   entries: readonly EntryRef[];
   /** The ledgers that it had fenced, and whose current ensemble contained it. */
@@ -96,6 +98,12 @@ export class RepairMonitor implements BookieObserver {
         entries: [...earlier, ...register.heldBy(bookie)],
         fenced: new Set(register.ids.filter((id) => this.isFencedOn(bookie, id))),
         closed: register.ids.filter((id) => this.isClosedOn(bookie, id)),
+        unclosed: new Map(
+          register.ids.flatMap((id) => {
+            const first = this.lastEnsembleWith(bookie, id);
+            return first === undefined || this.isClosedOn(bookie, id) ? [] : [[id, first]];
+          }),
+        ),
         visibleAt: undefined,
       });
     };
@@ -148,6 +156,12 @@ export class RepairMonitor implements BookieObserver {
   private isClosedOn(bookie: BookieId, ledgerId: bigint): boolean {
     const metadata = this.register.of(ledgerId);
     return metadata?.state === "CLOSED" && metadata.fragments.some(({ bookies }) => bookies.includes(bookie));
+  }
+
+  /** @returns the first entry of the ledger's last ensemble, if the bookie is in it. */
+  private lastEnsembleWith(bookie: BookieId, ledgerId: bigint): number | undefined {
+    const last = this.register.of(ledgerId)?.fragments.at(-1);
+    return last?.bookies.includes(bookie) ? last.firstEntryId : undefined;
   }
 
   private isNeededOn(bookie: BookieId, entry: EntryRef): boolean {
@@ -217,12 +231,12 @@ export class RepairMonitor implements BookieObserver {
     // Without its metadata the master key is unknown, so the journal cannot have the fence.
     const isFencedByLimbo = (ledgerId: bigint): boolean =>
       ledgerId === monitor.protectedLedger && node.limbo.all.get(ledgerId) === "fence";
-    for (const ledgerId of loss.closed)
-      if (
-        this.isClosedOn(id, ledgerId) &&
-        node.entries?.ledgers.get(ledgerId)?.fenced !== true &&
-        !isFencedByLimbo(ledgerId)
-      )
+    const closed = loss.closed.filter((ledgerId) => this.isClosedOn(id, ledgerId));
+    const unclosed = [...loss.unclosed.keys()].filter(
+      (ledgerId) => this.lastEnsembleWith(id, ledgerId) === loss.unclosed.get(ledgerId),
+    );
+    for (const ledgerId of [...closed, ...unclosed])
+      if (node.entries?.ledgers.get(ledgerId)?.fenced !== true && !isFencedByLimbo(ledgerId))
         this.fail(
           "fence-stays",
           ledgerId,

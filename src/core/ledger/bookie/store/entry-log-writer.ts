@@ -1,6 +1,7 @@
 import { ByteWriter, putU32, putU64 } from "../../../base/bytes.ts";
 import { crc32c } from "../../../base/crc32c.ts";
 import { bodyChecksumOf, bodyOf } from "../../../base/entry.ts";
+import { pageBytes } from "../../../base/page-size.ts";
 import { type Task, wait } from "../../../base/task.ts";
 import { mebibyte } from "../../../base/units.ts";
 import type { Disk, DiskFile } from "../../../io/disk.ts";
@@ -50,7 +51,7 @@ export class EntryLogWriter {
   }
 
   get isFull(): boolean {
-    return this.chunkBytes >= writeBytes;
+    return this.chunkBytes >= pageBytes(writeBytes);
   }
 
   /** @returns the offset of that many new bytes in `chunk`. */

@@ -10,6 +10,7 @@ import {
   type LogEnd,
 } from "../../../base/entry.ts";
 import { LogError } from "../../../base/errors.ts";
+import { pageBytes } from "../../../base/page-size.ts";
 import type { Done } from "../../../base/task.ts";
 import { type Micros, mebibyte, millisecond } from "../../../base/units.ts";
 import type { Clock, Timer } from "../../../io/clock.ts";
@@ -161,7 +162,7 @@ export class Journal {
     done: Done<Journal>,
   ): void {
     if (first > this.end.index) return done(undefined, this);
-    this.store.read(first, { last: this.end.index, bytesMax: replayBytes }, (error, value) => {
+    this.store.read(first, { last: this.end.index, bytesMax: pageBytes(replayBytes) }, (error, value) => {
       if (error !== undefined) return done(error, undefined as never);
       try {
         for (const entry of value.entries) {

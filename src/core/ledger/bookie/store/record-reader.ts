@@ -1,3 +1,4 @@
+import { pageBytes } from "../../../base/page-size.ts";
 import type { Task } from "../../../base/task.ts";
 import { kibibyte } from "../../../base/units.ts";
 import { type Checked, type EntryLocation, type EntryLog, isRecordOf, recordHeadBytes } from "./entry-log.ts";
@@ -20,7 +21,7 @@ export class RecordReader {
     if (log !== this.log || offset < this.start || end > this.end) {
       this.log = log;
       this.start = offset;
-      this.end = Math.max(end, Math.min(log.bytes, offset + windowBytes));
+      this.end = Math.max(end, Math.min(log.bytes, offset + pageBytes(windowBytes)));
       this.bytesRead += this.end - offset;
       this.window = yield* log.readAt(offset, this.end - offset);
     }
