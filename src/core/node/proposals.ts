@@ -102,6 +102,7 @@ export class Proposals {
 
   /** A batch of client entries, or (undefined) the entry that opens a session, whose id is then its index. */
   submit(batch: AppendBatch | undefined, done: Done<Appended>): void {
+    assert(this.count > 0 || this.bytes === 0, "without pending appends, no bytes are pending");
     let bytes = 0;
     for (const body of batch?.bodies ?? []) bytes += body.length;
     const recordBytes = recordBytesOf({ batch, bytes });

@@ -54,6 +54,27 @@ function* createAll(client: BrokerClient): Task<void> {
   while (!client.clients.isFinished && [-1, 14].includes((yield* client.send(request)).code));
 }
 
+/** A consumer names a group while the entry that creates it with its settings is not yet committed. */
+function* createUnderConsumer(client: BrokerClient): Task<void> {
+  const groupName = "new";
+  yield* client.send({ code: requests.deleteConsumerGroup, fields: { groupName } });
+  const consumer = {
+    groupName,
+    consumeType: "CONSUME_PASSIVELY",
+    messageModel: "CLUSTERING",
+    subscriptionDataSet: [],
+  };
+  const heartbeat = { clientID: "newcomer", producerDataSet: [], consumerDataSet: [consumer] };
+  client.fork(
+    client.send({ code: requests.createConsumerGroup, body: json(settingsFor(client.dice, groupName)) }),
+  );
+  yield* client.send({ code: requests.heartBeat, body: json(heartbeat) });
+  yield* client.send({
+    code: requests.unregisterClient,
+    fields: { clientID: "newcomer", consumerGroup: groupName },
+  });
+}
+
 /** Sends the requests of `mqadmin` about clients and consumer groups. */
 export function administerGroups(client: BrokerClient): void {
   const { dice, clients } = client;
@@ -83,5 +104,6 @@ export function administerGroups(client: BrokerClient): void {
   client.repeat(300, () => client.send(query()));
   client.repeat(600, () => client.send(change(client)));
   if (!clients.setup.createsGroups) client.fork(createAll(client));
+  client.repeat(4_000, () => createUnderConsumer(client));
   client.repeat(8_000, () => createAll(client));
 }

@@ -83,7 +83,7 @@ export class ValidVote implements MessageRule {
   private isUnobjectionable(request: PreVote): boolean {
     const { member } = this;
     return (
-      member.standing === "member" &&
+      (member.standing === "member" || member.standing === "wiped") &&
       member.leader === "" &&
       request.term > member.term &&
       this.votingTerm < member.term &&
