@@ -917,7 +917,7 @@ interface Knob {
   readonly about: string;
 }
 
-type KnobPath = WorldKnob | "clock.jumpMax" | "process.downMin" | "process.downMax" | "process.powerLoss" | "process.pauseMax" | "load.sessionSpan" | "load.transferEvery" | "process.sessionsSpread" | "operator.away" | "operator.majorityFirst" | "load.entryBytesMax" | "log.keepBytes" | "log.checkpointBytes" | "load.clients" | "load.largeState" | "process.limitsSpread" | NemesisKnob;
+type KnobPath = WorldKnob | "clock.jumpMax" | "process.downMin" | "process.downMax" | "process.powerLoss" | "process.pauseMax" | "load.sessionSpan" | "load.transferEvery" | "process.sessionsSpread" | "operator.away" | "operator.majorityFirst" | "load.entryBytesMax" | "log.keepBytes" | "log.checkpointBytes" | "load.clients" | "load.largeState" | "process.limitsSpread" | "process.pageSizeMax" | NemesisKnob;
 
 type KnobUnit = "probability" | "time" | "bytes" | "count" | "ppm";
 

@@ -64,6 +64,8 @@ export class SessionClient {
   private wire: OutboundWire | undefined;
   /** One for each request without a response, oldest first. */
   private pending: ((r: ByteReader) => void)[] = [];
+  /** The requests for which the send buffer has had no space. */
+  private unsent: Uint8Array[] = [];
   private reconnectTimer: Timer | undefined;
   private readonly watchdog: ServerWatchdog;
   private xid = 0;
@@ -95,12 +97,15 @@ export class SessionClient {
       frame: (frame) => {
         if (wire === this.wire) this.frame(frame);
       },
-      drained: () => undefined,
+      drained: () => {
+        if (wire === this.wire) this.flush(wire);
+      },
       closed: () => this.lose(wire, reconnectDelay),
     });
     this.wire = wire;
     this.isOpen = false;
     this.pending = [];
+    this.unsent = [];
     this.armTimeout(wire, () => !this.isOpen && this.pending.length === 0);
     this.watchdog.watch({
       isWaiting: () => this.servers.hasSeveral && (!this.isOpen || this.pending.length > 0),
@@ -183,8 +188,12 @@ export class SessionClient {
     put(w);
     this.watchdog.sending();
     this.pending.push(onResponse);
-    wire.send(w.finish());
+    if (this.unsent.push(w.finish()) === 1) this.flush(wire);
     this.armTimeout(wire, () => this.pending.includes(onResponse));
+  }
+
+  private flush(wire: OutboundWire): void {
+    while (this.unsent[0] !== undefined && wire.send(this.unsent[0])) this.unsent.shift();
   }
 
   /** Disconnects from a server that does not respond in time. */

@@ -85,10 +85,11 @@ export class ValidVote implements MessageRule {
     return (
       (member.standing === "member" || member.standing === "wiped") &&
       member.leader === "" &&
+      member.role !== "candidate" &&
       request.term > member.term &&
       this.votingTerm < member.term &&
       this.compareWithOwnLog(request) >= 0 &&
-      member.group.lists.in(member).length > 0
+      member.group.lists.in(member).some(({ index }) => index >= 0)
     );
   }
 
