@@ -86,6 +86,28 @@ describe("the rules for Raft messages", () => {
     expect(actuals).to.deep.equal(["none has arrived", "the candidate's ends at index 9 of term 1"]);
   });
 
+  it("allow a refused pre-vote only for a reason", () => {
+    function isAccepted({ listIndex = 0, lastIndex = 1, hasVoted = false, veto = false, leader = "" }) {
+      const { member, actuals, fail } = memberAs("follower");
+      Object.assign(member, { standing: "member", leader });
+      member.group.lists.in = () => [{ index: listIndex }];
+      const rule = new ValidVote(member, () => 0, fail);
+      if (hasVoted) rule.receiving({ type: "request-vote", term: 2, lastIndex: 1, lastTerm: 2 }, "n2");
+      rule.receiving({ type: "pre-vote", term: 3, lastIndex, lastTerm: 2 }, "n1");
+      rule.sending({ type: "pre-vote-result", term: 2, granted: false, veto }, "n1");
+      return actuals.length === 0;
+    }
+    expect(isAccepted({})).to.equal(false);
+    for (const reason of [
+      { listIndex: -1 },
+      { lastIndex: 0 },
+      { hasVoted: true },
+      { veto: true },
+      { leader: "n2" },
+    ])
+      expect(isAccepted(reason), JSON.stringify(reason)).to.equal(true);
+  });
+
   it("limit a heartbeat's commit index to what its receiver has acknowledged in this term", () => {
     const { member, actuals, fail } = memberAs("leader");
     const rule = new ValidReplication(member, fail);
