@@ -42,7 +42,7 @@ export const members: Scenario = {
   },
   nemesis(world) {
     changeMembers(world, { first: 2 * second, min: 1 * second, max: 5 * second }, first);
-    if (world.seed % 2 === 0) faultDuringMembershipChange(world);
-    else strandOwnEntries(world);
+    faultDuringMembershipChange(world);
+    strandOwnEntries(world);
   },
 };

@@ -26,7 +26,5 @@ export const trim: Scenario = serviceScenario({
     interruptDownload: { min: 1 * second, max: 8 * second },
     holdRead: { min: 150 * millisecond, max: 450 * millisecond },
   },
-  nemesis(world) {
-    if (world.seed % 2 === 1) strandOwnEntries(world);
-  },
+  nemesis: strandOwnEntries,
 });

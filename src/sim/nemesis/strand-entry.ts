@@ -16,7 +16,7 @@ const restSpan: Micros = 8 * second;
 /**
  * Isolates a leader as it appends an entry of its own: a membership, a snapshot marker, a new start or a format. Its
  * successor overwrites that entry, or replaces the whole log with a snapshot. Then the same process leads again, with
- * whatever the abandoned entry has left in its memory.
+ * whatever the abandoned entry has left in its memory. Only odd seeds have this fault.
  */
 export function strandOwnEntries(world: FaultControls): void {
   const restsUntil = new Map<string, Micros>();
@@ -27,11 +27,11 @@ export function strandOwnEntries(world: FaultControls): void {
     const entry = event.entries.find(({ kind }) => kind === "configuration");
     if (entry === undefined) return;
     const kind = changeOf(entry)?.kind ?? "members";
-    if (world.now() < Math.max(busyUntil, restsUntil.get(kind) ?? 0)) return;
     const n = seen++;
     const draw = drawsOf(world, name, n);
+    const isResting = world.now() < Math.max(busyUntil, restsUntil.get(kind) ?? 0);
     const chosen = world.decide({ kind: name, key: `${name}#${n}` }, () =>
-      draw("skips", 0, 1) === 0 ? event.node : undefined,
+      world.seed % 2 === 1 && !isResting && draw("skips", 0, 1) === 0 ? event.node : undefined,
     );
     const leader = nodeNamed(world, chosen);
     if (leader === undefined) return;

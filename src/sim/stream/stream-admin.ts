@@ -241,7 +241,8 @@ export class StreamAdmin {
     yield* create();
     if ((yield* attempt(scratch, this.writeSegments([2, -2, 0]))) instanceof StreamFault)
       return yield* this.delete(scratch);
-    const follow = process.draw(2) === 0;
+    // If idle streams expire, a follower may find no segment, and wait forever.
+    const follow = process.draw(2) === 0 && process.run.settings.config.retention.expiresIdle !== true;
     const reader = new StreamReader(process, scratch, { dlsn: startOf(1) }, { follow });
     const first = yield* attempt(scratch, reader.next());
     const { models, settings } = process.run;

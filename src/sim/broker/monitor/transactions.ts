@@ -203,7 +203,11 @@ export class TransactionMonitor {
       [fields["transactionId"], readMessages(body)],
       [one.id, [forRemoting(half)]],
     );
-    return problem === undefined ? undefined : fail(problem);
+    if (problem !== undefined) return fail(problem);
+    // If the connection's buffer is full, the broker asks the next producer instead, so the order proves nothing.
+    return () => {
+      this.askedLinks.delete(link);
+    };
   };
 
   /** A producer is not passed over for a repeated check if it can receive checks both before and afterwards. */

@@ -68,6 +68,10 @@ export class Member {
     this.group = group;
   }
 
+  get hasCorruptRange(): boolean {
+    return !this.corrupt.isEmpty;
+  }
+
   /** The id of its directory. */
   get directory(): string {
     return this.directories.now;

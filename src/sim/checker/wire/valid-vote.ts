@@ -84,6 +84,7 @@ export class ValidVote implements MessageRule {
     const { member } = this;
     return (
       (member.standing === "member" || member.standing === "wiped") &&
+      !member.hasCorruptRange &&
       member.leader === "" &&
       member.role !== "candidate" &&
       request.term > member.term &&

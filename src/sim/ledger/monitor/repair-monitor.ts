@@ -41,8 +41,8 @@ interface Absence {
 
 /** The entries that a bookie lost with its disk. */
 interface Loss {
-  /** The unclosed ledgers that had it in their last ensemble, with the first entry of that. */
-  readonly unclosed: ReadonlyMap<bigint, number>;
+  /** The ledgers that were not closed, and have had it in their last ensemble ever since. */
+  readonly unclosed: Set<bigint>;
   /** Those that the metadata has placed on it ever since. */
   entries: readonly EntryRef[];
   /** The ledgers that it had fenced, and whose current ensemble contained it. */
@@ -98,11 +98,8 @@ export class RepairMonitor implements BookieObserver {
         entries: [...earlier, ...register.heldBy(bookie)],
         fenced: new Set(register.ids.filter((id) => this.isFencedOn(bookie, id))),
         closed: register.ids.filter((id) => this.isClosedOn(bookie, id)),
-        unclosed: new Map(
-          register.ids.flatMap((id) => {
-            const first = this.lastEnsembleWith(bookie, id);
-            return first === undefined || this.isClosedOn(bookie, id) ? [] : [[id, first]];
-          }),
+        unclosed: new Set(
+          register.ids.filter((id) => this.isInLastEnsemble(bookie, id) && !this.isClosedOn(bookie, id)),
         ),
         visibleAt: undefined,
       });
@@ -117,10 +114,12 @@ export class RepairMonitor implements BookieObserver {
   private forgetMovedEntries(path: string): void {
     const ledgerId = ledgerIdOf("hierarchical", path.slice(this.cluster.root.length + 1));
     if (ledgerId === undefined) return;
-    for (const [bookie, loss] of this.losses)
+    for (const [bookie, loss] of this.losses) {
       loss.entries = loss.entries.filter(
         (entry) => entry.ledgerId !== ledgerId || this.register.isPlacedOn(bookie, entry),
       );
+      if (!this.isInLastEnsemble(bookie, ledgerId)) loss.unclosed.delete(ledgerId);
+    }
   }
 
   private registrationChanged(bookie: BookieId): void {
@@ -158,10 +157,8 @@ export class RepairMonitor implements BookieObserver {
     return metadata?.state === "CLOSED" && metadata.fragments.some(({ bookies }) => bookies.includes(bookie));
   }
 
-  /** @returns the first entry of the ledger's last ensemble, if the bookie is in it. */
-  private lastEnsembleWith(bookie: BookieId, ledgerId: bigint): number | undefined {
-    const last = this.register.of(ledgerId)?.fragments.at(-1);
-    return last?.bookies.includes(bookie) ? last.firstEntryId : undefined;
+  private isInLastEnsemble(bookie: BookieId, ledgerId: bigint): boolean {
+    return this.register.of(ledgerId)?.fragments.at(-1)?.bookies.includes(bookie) === true;
   }
 
   private isNeededOn(bookie: BookieId, entry: EntryRef): boolean {
@@ -232,9 +229,7 @@ export class RepairMonitor implements BookieObserver {
     const isFencedByLimbo = (ledgerId: bigint): boolean =>
       ledgerId === monitor.protectedLedger && node.limbo.all.get(ledgerId) === "fence";
     const closed = loss.closed.filter((ledgerId) => this.isClosedOn(id, ledgerId));
-    const unclosed = [...loss.unclosed.keys()].filter(
-      (ledgerId) => this.lastEnsembleWith(id, ledgerId) === loss.unclosed.get(ledgerId),
-    );
+    const unclosed = [...loss.unclosed].filter((ledgerId) => this.isInLastEnsemble(id, ledgerId));
     for (const ledgerId of [...closed, ...unclosed])
       if (node.entries?.ledgers.get(ledgerId)?.fenced !== true && !isFencedByLimbo(ledgerId))
         this.fail(
