@@ -82,7 +82,11 @@ function watchMoves({ world, models }: StreamRun): (stream: string, owner: strin
     const host = (address: string): string => address.replace(/:\d+$/, "");
     const node = world.machines["proxy"]?.find(({ address }) => host(address) === host(owner))?.node ?? "";
     const now = world.now();
-    if (world.undisturbedSince([node]) > now - bounds.silence) return;
+    // Without any bookie, no owner can respond, and clients give up on one after another.
+    const bookieSince = Math.min(
+      ...(world.machines["bookie"] ?? []).map((bookie) => world.undisturbedSince([bookie.node])),
+    );
+    if (Math.max(world.undisturbedSince([node]), bookieSince) > now - bounds.silence) return;
     const elapsed = now - (movedAt.get(stream) ?? -moveInterval);
     movedAt.set(stream, now);
     if (elapsed < moveInterval)

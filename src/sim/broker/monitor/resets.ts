@@ -35,6 +35,8 @@ export class ResetModel {
     readonly link: MonitoredLink;
     readonly fields: Fields;
     readonly offsets: readonly ConsumerOffset[];
+    /** After a pause, the broker may notify such a consumer before its timer has removed it. */
+    readonly hasExpired: boolean;
   }[] = [];
 
   constructor(context: MonitorContext) {
@@ -90,8 +92,10 @@ export class ResetModel {
       },
       settled: (result) => {
         const fields = { group, topic, timestamp, isForce: "true" };
-        const connected = listeners.filter((link) => context.clients().isRegistered(link));
-        if ("stored" in result) this.unnotified.push(...connected.map((link) => ({ link, fields, offsets })));
+        for (const link of listeners) {
+          const hasExpired = !context.clients().isRegistered(link);
+          if ("stored" in result) this.unnotified.push({ link, fields, offsets, hasExpired });
+        }
       },
     };
     log.deferred.add(write);
@@ -135,7 +139,8 @@ export class ResetModel {
   }
 
   readonly observe: RequestObserver = (link, sent) => {
-    const at = this.unnotified.findIndex((one) => one.link === link);
+    const required = this.unnotified.findIndex((one) => one.link === link && !one.hasExpired);
+    const at = required >= 0 ? required : this.unnotified.findIndex((one) => one.link === link);
     const [due] = at < 0 ? [] : this.unnotified.splice(at, 1);
     const list = due?.offsets.map(({ topic, queue, offset }) => ({
       brokerName,
@@ -154,7 +159,7 @@ export class ResetModel {
 
   tick(): void {
     for (const one of this.unnotified.splice(0))
-      this.fail(one, "a broadcasting consumer is not notified of a reset");
+      if (!one.hasExpired) this.fail(one, "a broadcasting consumer is not notified of a reset");
   }
 
   private fail({ fields: { group = "", topic = "" } }: Pick<Frame, "fields">, problem: string): void {
