@@ -62,6 +62,7 @@ export class OwedMessages {
   private *delayed(start: ScheduleKey): Task<readonly Owed[]> {
     const { state, index, log } = this.context;
     const { sweeps } = state.schedule;
+    const size = pageSize(pageMax);
     let page: Scheduled[] = [];
     // Nothing is copied in format 1, so the oldest message decides.
     if (state.formatOne !== undefined)
@@ -73,12 +74,12 @@ export class OwedMessages {
         { from: state.expired, to: state.position, retainedFrom: log.firstRetained, start },
         () => {
           page = [];
-          return (scheduled) => page.push(scheduled) <= pageSize(pageMax);
+          return (scheduled) => page.push(scheduled) <= size;
         },
       );
-    const old = page.slice(0, pageSize(pageMax)).filter(({ message }) => message < this.before);
+    const old = page.slice(0, size).filter(({ message }) => message < this.before);
     const locations = yield* index.locateScheduled(old, log.firstRetained);
-    this.scheduleStart = page[pageSize(pageMax)];
+    this.scheduleStart = page[size];
     return old.map(({ message: id, due }, at) => ({
       carried: { kind: "delayed", id, due, sweeps },
       location: locations[at] as number,

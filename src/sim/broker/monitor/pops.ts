@@ -109,12 +109,24 @@ export class PopModel {
     }
   }
 
-  /** Whether the takes in flight leave a message for a pop. A filter may reject all that they leave. */
+  /**
+   * Whether the takes in flight leave a message for a pop. A filter may reject all that they leave. A message that has
+   * expired in flight holds back its message group until such a take is applied.
+   */
   private hasMessageFor({ filter }: Pop): boolean {
     const { context, group, topic, takesInFlight } = this;
-    if (takesInFlight.size > 0 && filter !== "all") return false;
+    if (takesInFlight.size > 0 && (filter !== "all" || this.hasExpiredHolder())) return false;
     const claimed = [...takesInFlight].reduce((sum, { countMax }) => sum + countMax, 0);
     return context.state().canDeliverMore(claimed, { group, topic, now: context.nowMs() });
+  }
+
+  private hasExpiredHolder(): boolean {
+    const { context, group, topic } = this;
+    const queues = context.state().readQueues(topic);
+    const open = context.state().subscription(group, topic)?.open ?? [];
+    return open.some(
+      ({ queue, offset, order }) => order !== undefined && offset < (queues[queue]?.first ?? 0),
+    );
   }
 
   /** Called when a topic may have a new message to deliver. @returns a check that a waiting pop has tried to take it. */

@@ -1,5 +1,6 @@
 import { type Micros, second } from "../../../core/base/units.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
+import { CallTracker } from "./call-tracker.ts";
 
 /** The client's poll interval, and a margin. */
 const listsWithin: Micros = 2.5 * second;
@@ -8,24 +9,15 @@ const listsWithin: Micros = 2.5 * second;
 export function watchBookieDiscovery(client: SimLedgerClient): void {
   const { metadata, ledgers } = client;
   const { clock } = client.ports;
-  let listingsInFlight = 0;
-  let listedAt: Micros = 0;
+  const listings = new CallTracker(clock);
   const children = metadata.children.bind(metadata);
-  metadata.children = (path, done, watch) => {
-    listingsInFlight += 1;
-    const listed: typeof done = (error, names) => {
-      listingsInFlight -= 1;
-      listedAt = clock.monotonic();
-      done(error, names);
-    };
-    children(path, listed, watch);
-  };
+  metadata.children = (path, done, watch) => children(path, listings.track(done), watch);
   const { replacements } = ledgers.bookies;
   const whenAvailable = replacements.whenAvailable.bind(replacements);
   replacements.whenAvailable = (inUse, wake) => {
     const checkFrom = (since: Micros) =>
       clock.at(since + listsWithin, () => {
-        if (client.isRunning && listingsInFlight === 0 && listedAt <= since)
+        if (client.isRunning && !listings.isActiveSince(since + 1))
           client.fail(
             "ledger-progress",
             undefined,

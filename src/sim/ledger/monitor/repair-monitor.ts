@@ -229,8 +229,7 @@ export class RepairMonitor implements BookieObserver {
     const isFencedByLimbo = (ledgerId: bigint): boolean =>
       ledgerId === monitor.protectedLedger && node.limbo.all.get(ledgerId) === "fence";
     const closed = loss.closed.filter((ledgerId) => this.isClosedOn(id, ledgerId));
-    const unclosed = [...loss.unclosed].filter((ledgerId) => this.isInLastEnsemble(id, ledgerId));
-    for (const ledgerId of [...closed, ...unclosed])
+    for (const ledgerId of [...closed, ...loss.unclosed])
       if (node.entries?.ledgers.get(ledgerId)?.fenced !== true && !isFencedByLimbo(ledgerId))
         this.fail(
           "fence-stays",

@@ -1,19 +1,14 @@
-import type { Done } from "../../../core/base/task.ts";
 import { type Micros, second } from "../../../core/base/units.ts";
 import { isMetadataFault, type Watch } from "../../../core/io/metadata.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
+import { CallTracker } from "./call-tracker.ts";
 import type { ClientRequestObserver, SentRequest } from "./client-requests.ts";
 
 /** A reader without a watch reads the metadata this often. */
 const refreshInterval: Micros = second;
 
-interface Calls {
-  callsInFlight: number;
-  /** By the client's clock. */
-  lastCallEndedAt: Micros;
-}
-
-interface Interest extends Calls {
+interface Interest {
+  readonly reads: CallTracker;
   readonly watches: Set<Watch>;
   /** The latest read that a server answered found no ledger, so it is repeated after a sync. */
   isMissing: boolean;
@@ -24,13 +19,14 @@ export class WatchMonitor implements ClientRequestObserver {
   private readonly client: SimLedgerClient;
   private readonly interests = new Map<bigint, Interest>();
   /** A client's ledgers share their syncs. */
-  private readonly syncs: Calls = { callsInFlight: 0, lastCallEndedAt: 0 };
+  private readonly syncs: CallTracker;
 
   constructor(client: SimLedgerClient) {
     this.client = client;
+    this.syncs = new CallTracker(client.ports.clock);
     const { metadata } = client;
     const [get, sync] = [metadata.get.bind(metadata), metadata.sync.bind(metadata)];
-    metadata.sync = (path, done) => sync(path, this.tracked(this.syncs, done));
+    metadata.sync = (path, done) => sync(path, this.syncs.track(done));
     metadata.get = (path, done, watch) => {
       const interest = this.interestIn(path);
       const answered: typeof done = (error, znode) => {
@@ -44,7 +40,7 @@ export class WatchMonitor implements ClientRequestObserver {
         if (watch !== undefined) interest.watches.delete(watch);
         watch?.(event);
       };
-      get(path, this.tracked(interest, answered), watch && fired);
+      get(path, interest.reads.track(answered), watch && fired);
     };
   }
 
@@ -53,30 +49,18 @@ export class WatchMonitor implements ClientRequestObserver {
     const interest = this.interests.get(ledgerId) ?? {
       watches: new Set(),
       isMissing: false,
-      callsInFlight: 0,
-      lastCallEndedAt: 0,
+      reads: new CallTracker(this.client.ports.clock),
     };
     this.interests.set(ledgerId, interest);
     return interest;
-  }
-
-  private tracked<T>(calls: Calls, done: Done<T>): Done<T> {
-    calls.callsInFlight += 1;
-    return (error, value) => {
-      calls.callsInFlight -= 1;
-      calls.lastCallEndedAt = this.client.ports.clock.monotonic();
-      done(error, value);
-    };
   }
 
   sending({ bookie, request }: SentRequest): void {
     if (request.type !== "read" || request.flag !== "ENTRY_PIGGYBACK") return;
     const interest = this.interests.get(request.ledgerId);
     if (interest === undefined || interest.watches.size > 0) return;
-    const now = this.client.ports.clock.monotonic();
-    const isRecent = ({ callsInFlight, lastCallEndedAt }: Calls): boolean =>
-      callsInFlight > 0 || now <= lastCallEndedAt + refreshInterval;
-    if (!isRecent(interest) && !(interest.isMissing && isRecent(this.syncs)))
+    const since = this.client.ports.clock.monotonic() - refreshInterval;
+    if (!interest.reads.isActiveSince(since) && !(interest.isMissing && this.syncs.isActiveSince(since)))
       this.client.fail(
         "reader-is-woken",
         request,
