@@ -34,6 +34,7 @@ export const corruptSnapshot: Scenario = {
     corruptSnapshots: { first: 1 * second, min: 1 * second, max: 6 * second },
     secondFault: { first: 1 * second, about: 5 * second },
     snapshotCrash: { first: 1 * second, about: 8 * second },
+    interruptDownload: { first: 1 * second, about: 2 * second },
     crashNode: { first: 1 * second, about: 10 * second },
     idleClients: { first: 1 * second, about: 8 * second },
   },

@@ -58,7 +58,7 @@ export function drawSetup(dice: Dice, fixedSpeed?: number): Setup {
     capacity: {
       topicsMax: scaled("topicsMax", 5, 14, 8),
       topicTableBytesMax: scaled("topicTableBytesMax", 5, 1_600, 800),
-      positionsMax: scaled("positionsMax", 3, 15, 30),
+      positionsMax: scaled("positionsMax", 3, 6, 20),
       groupsMax: scaled("groupsMax", 4, 5, 3),
       youngQueueMax: scaled("youngQueueMax", 2, 1, 60),
       delayedMax: scaled("delayedMax", 3, 10, 40),

@@ -57,7 +57,7 @@ export const faultDescriptions = {
     "after a step of a hand-over, a request is delayed or lost, or the process pauses or crashes",
   secondFault: "a machine fails again while it recovers from a crash or a pause",
   corruptSnapshots: "snapshots and checkpoints are corrupted or deleted, on one node or on all but one",
-  interruptDownload: "the leader crashes or changes while a follower fetches its snapshot",
+  interruptDownload: "a step of a snapshot transfer is held or fails, or the leader crashes or changes at it",
   reuseAddresses: "servers restart at each other's addresses, or a server of another cluster gets one",
   interleave: "a single disk operation or message is held while something else happens, or is interrupted",
   reelectLeader: "the leader is deposed during a step of its work, and then leads again",

@@ -27,9 +27,9 @@ export const removalCrash: StartFault = at(/^remove \S*segment-#( |$)/, 1, {
   interferences: ["crash"],
 });
 
-export const interruptDownload: StartFault = at(/snapshot\.part/, 3, {
+export const interruptDownload: StartFault = at(/^(?!remove).*snapshot(\.part|-# after receive want)/, 2, {
   kind: "interrupt-download",
-  interferences: ["crash-peer", "change-leader"],
+  interferences: ["crash-peer", "change-leader", "delay", "fail"],
 });
 
 export const interruptHandOver: StartFault = at(/./, 3, {

@@ -2,8 +2,11 @@ import { concatBytes, getU32, getU64 } from "../../../core/base/bytes.ts";
 import { crc32c } from "../../../core/base/crc32c.ts";
 import { type LogEnd, recordHeaderBytes } from "../../../core/base/entry.ts";
 import { changeOf } from "../../../core/commitlog/group-entry.ts";
+import { readSnapshot } from "../../../core/commitlog/log-snapshot.ts";
+import type { SessionRecord } from "../../../core/commitlog/session-table.ts";
 import type { AppendEvent, DamageEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import { decodeIdentity } from "../../../core/storage/format/identity.ts";
+import { stateHeaderBytes, takeChunks } from "../../../core/storage/state-file.ts";
 import { duplicateProcessFaults } from "../../log/duplicate-processes.ts";
 import { snapshotFault } from "../../log/snapshot-corruption.ts";
 import type { SimFile } from "../../world/sim-file.ts";
@@ -234,8 +237,15 @@ class MemberFiles implements LogOwner {
   }
 
   private checkTaken(file: SimFile, name: string): Mismatch | undefined {
-    if (name === "snapshot.new") this.group.snapshots?.add(crc32c(file.read(0, file.length)));
+    const bytes = file.read(0, file.length);
+    if (name === "snapshot.new") this.group.snapshots?.add(crc32c(bytes));
     const { index } = stateEnd(file);
+    const ahead = sessionsIn(bytes).find(({ lastIndex }) => lastIndex > index);
+    if (ahead !== undefined)
+      return {
+        expected: `the state as of index ${index}`,
+        actual: `session ${ahead.id} includes entry ${ahead.lastIndex}`,
+      };
     const { syncedIndex } = this.member;
     if (index <= syncedIndex || this.log.snapshots.some((later) => later >= index)) return undefined;
     return {
@@ -274,4 +284,10 @@ class MemberFiles implements LogOwner {
         brokenPrecondition(checker, `${this.member.node} ${action} in ${this.log.path}`, mismatch),
       );
   }
+}
+
+function sessionsIn(stateFile: Uint8Array): readonly SessionRecord[] {
+  const chunks: Uint8Array[] = [];
+  takeChunks(stateFile.subarray(stateHeaderBytes), chunks);
+  return unlessCorrupt(() => readSnapshot(chunks))?.sessions ?? [];
 }
