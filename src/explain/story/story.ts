@@ -96,18 +96,24 @@ export class Story {
     // A service without a Raft group has no leaders to show.
     if (groups.length === 0) return faultLines;
     const long = longerThan(stalls, stallMin).sort((a, b) => a.from - b.from);
+    // The clients of a service keep no history of appends, so their stalls are unknown.
+    const groupsWithHistory = histories
+      .filter(({ operations }) => operations.some(({ kind }) => kind === "append"))
+      .map(({ group }) => group);
     return [
       ...timelineLines({
         course: this.course,
         stalls: long,
         groups,
+        groupsWithHistory,
         nodes,
         until: simulatedMicros,
       }),
       "",
       ...faultLines,
-      "",
-      ...this.stallLines(long, { nodes, several: groups.length > 1 }),
+      ...(groupsWithHistory.length === 0
+        ? []
+        : ["", ...this.stallLines(long, { nodes, several: groups.length > 1 })]),
     ];
   }
 

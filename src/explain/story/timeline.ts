@@ -12,6 +12,8 @@ export interface TimelineOptions {
   readonly course: RunTimeline;
   readonly stalls: readonly Stall[];
   readonly groups: readonly string[];
+  /** The groups whose appends are recorded. */
+  readonly groupsWithHistory: readonly string[];
   readonly nodes: number;
   readonly until: Micros;
 }
@@ -20,7 +22,8 @@ export interface TimelineOptions {
  * The whole run as a few rows of characters, with a second or more per column: the leader, whether appends
  * succeeded, and how many nodes were unreachable.
  */
-export function timelineLines({ course, stalls, groups, nodes, until }: TimelineOptions): string[] {
+export function timelineLines(options: TimelineOptions): string[] {
+  const { course, stalls, groups, groupsWithHistory, nodes, until } = options;
   const width = Math.ceil(until / columnsMax / second) * second;
   const columns = Array.from({ length: Math.ceil(until / width) }, (_, i): Span => {
     return { from: i * width, to: Math.min(until, (i + 1) * width) };
@@ -29,13 +32,14 @@ export function timelineLines({ course, stalls, groups, nodes, until }: Timeline
     `  ${label.padEnd(labelWidth)}${columns.map(mark).join("")}`.trimEnd();
   const each = width === second ? "a second" : `${width / second} seconds`;
   const lines = [
-    `Each column is ${each}; 1 is ${course.leaderships[0]?.node.replace(/\d+$/, "") ?? "n"}1, - is no leader, or no append acknowledged.`,
+    `Each column is ${each}; 1 is ${course.leaderships[0]?.node.replace(/\d+$/, "") ?? "n"}1, - is no leader${groupsWithHistory.length === 0 ? "" : ", or no append acknowledged"}.`,
     rulerLine(columns.length, width),
   ];
   for (const group of groups) {
     const of = groups.length === 1 ? "" : ` ${group}`;
     const reigns = course.leaderships.filter((leadership) => leadership.group === group);
     lines.push(row(`leader${of}`, (column) => longest(reigns, column)?.node.replace(/^\D+/, "") ?? "-"));
+    if (!groupsWithHistory.includes(group)) continue;
     const waits = stalls.filter((stall) => stall.group === group);
     lines.push(
       row(`appends${of}`, (column) =>

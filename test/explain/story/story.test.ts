@@ -63,6 +63,16 @@ function linesOf(
 }
 
 describe("the timeline of a run", () => {
+  it("says nothing about appends if none is recorded", () => {
+    const elections = Array.from({ length: 30 }, (_, at) => [2 * at, leads(`n${at % 3}`, at + 1)] as const);
+    const unrecorded = linesOf(elections).join("\n");
+    expect(unrecorded).to.match(/^ {2}leader +001122/m);
+    expect(unrecorded).not.to.match(/append/i);
+    const recorded = linesOf(elections, [acked(1, 1.01), acked(2, 2.01)]).join("\n");
+    expect(recorded).to.match(/^ {2}appends +\++$/m);
+    expect(recorded).to.include("Appends never stalled");
+  });
+
   it("reports leaders, faults and append stalls, one line each", () => {
     const lines = linesOf(
       [
