@@ -261,6 +261,17 @@ describe("client deadlines of appends", () => {
     expect(b.error?.message).to.contain("pending-full");
   });
 
+  it("fails each append at its own deadline, even if an earlier append has a later one", () => {
+    const h = new Harness(["absent"]);
+    const all = [3, 1, 2].map((seconds) => h.append("x", seconds * second));
+    h.run(second + millisecond);
+    expect(all.map(codeOf)).to.deep.equal(["waiting", "timeout", "waiting"]);
+    h.run(second);
+    expect(all.map(codeOf)).to.deep.equal(["waiting", "timeout", "timeout"]);
+    h.run(second);
+    expect(all.map(codeOf)).to.deep.equal(["timeout", "timeout", "timeout"]);
+  });
+
   it("fails with outcome-unknown when an attempt may have been stored", () => {
     const h = new Harness([firstAppends(99, swallow, soleLeader())]);
     const a = h.append("x", second);

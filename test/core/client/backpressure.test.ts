@@ -133,6 +133,22 @@ describe("client appends without a session", () => {
     expect(h.node(0).appends.length).to.equal(1);
   });
 
+  it("fills its whole pipeline again after a connection was lost with a full one", () => {
+    const h = new Harness([() => undefined], { sessions: false, inFlightMax: 4, appendEntriesMax: 1 });
+    for (const connection of [1, 2]) {
+      const lost = ["a", "b", "c", "d"].map((text) => h.append(text));
+      h.run(second);
+      expect(h.node(0).appends, `sent up to connection ${connection}`).to.have.length(4 * connection);
+      for (const link of h.network.linksTo(addressOf("n0"))) link.reset();
+      h.run(second);
+      expect(lost.map(codeOf)).to.deep.equal(new Array(4).fill("outcome-unknown"));
+    }
+    h.node(0).script = soleLeader();
+    const next = h.append("e");
+    h.run(second);
+    expect(codeOf(next)).to.equal("ok");
+  });
+
   it("does not resend appends that are still in flight when an earlier frame is rejected", () => {
     const leader = soleLeader();
     const seen: string[] = [];

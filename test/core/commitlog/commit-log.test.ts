@@ -2,7 +2,9 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { AssertionError } from "#core/base/assert";
 import { LogError } from "#core/base/errors";
+import { snapshotChunkBytesMax } from "#core/commitlog/application";
 import { CommitLog } from "#core/commitlog/commit-log";
+import { Program } from "#core/program/program";
 import { bytes, data, LogBuilder, noOp, opening } from "./log-builder.ts";
 
 const limits = { sessionsMax: 3, inFlightMax: 4 };
@@ -22,6 +24,20 @@ function plausibleLog(picks: readonly number[]): LogBuilder {
     } else add(log.append(1, [pick % 2 === 0 ? opening : data("loose")]));
   }
   return log;
+}
+
+/** Stores a value under each command. The value fills a large part of a snapshot chunk. */
+class LargeValues extends Program<string, boolean> {
+  readonly values = this.map<string>("values");
+
+  check(input: unknown): string {
+    return String(input);
+  }
+
+  execute(key: string): boolean {
+    this.values.set(key, "x".repeat(snapshotChunkBytesMax / 4));
+    return true;
+  }
 }
 
 function snapshotOf(machine: CommitLog): Uint8Array[] {
@@ -142,6 +158,22 @@ describe("commit log", () => {
         expect(snapshotOf(restored)).to.deep.equal(whole);
       }),
     );
+  });
+
+  it("takes a complete snapshot of its program after one was abandoned at any chunk", () => {
+    const log = new LogBuilder();
+    const machine = new CommitLog(limits, undefined, new LargeValues());
+    machine.apply(log.append(1, [noOp, opening, data('"a"'), data('"b"'), data('"c"')]));
+    const whole = snapshotOf(machine);
+    const large = whole.filter(({ length }) => length > snapshotChunkBytesMax / 4);
+    expect(large.length, "the program's state spans several chunks").to.be.above(1);
+    for (let taken = 0; taken < whole.length; taken++) {
+      const abandoned = machine.snapshot();
+      for (let n = 0; n < taken; n++) abandoned.next();
+      abandoned.return?.();
+      const isSame = Buffer.concat(snapshotOf(machine)).equals(Buffer.concat(whole));
+      expect(isSame, `abandoned after ${taken} chunks`).to.equal(true);
+    }
   });
 
   it("asserts that entries come in log order, each once", () => {

@@ -1,10 +1,13 @@
 import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { LogError } from "#core/base/errors";
+import { second } from "#core/base/units";
 import { clientConfig } from "#core/client/client-config";
 import { EnsembleLog } from "#core/metadata/group-log";
 import { calmSettings } from "#sim/settings";
 import { World } from "#sim/world/world";
+import { FakeClock, FakeNetwork, fakeRandom } from "../client/fake-world.ts";
+import { addressOf, ScriptedNode, soleLeader } from "../client/scripted-node.ts";
 
 describe("the log of a metadata server", () => {
   const self = nodeId("n0");
@@ -84,5 +87,29 @@ describe("the log of a metadata server", () => {
     group.leader = self;
     append(2);
     expect(direct.size).to.equal(0);
+  });
+
+  it("sends every entry once and in order when far more are waiting than the log client accepts", () => {
+    const clock = new FakeClock();
+    const network = new FakeNetwork(clock);
+    const leader = new ScriptedNode(network, "n1", soleLeader());
+    const log = new EnsembleLog({
+      self,
+      group: () => ({ leader: leader.id }),
+      client: clientConfig({
+        group: groupId("g0"),
+        peers: [{ node: leader.id, address: addressOf(leader.id) }],
+        pendingAppendsMax: 4,
+      }),
+      ports: { clock, network, random: fakeRandom(1) },
+      timeout: second,
+    });
+    const ids = [...new Array(20).keys()];
+    const failed: number[] = [];
+    for (const id of ids) log.append(Uint8Array.of(id), () => failed.push(id));
+    clock.run(second);
+    expect(leader.appends[0].bodies, "the client's limit was reached").to.have.length(4);
+    expect(leader.appends.flatMap(({ bodies }) => bodies.map(([id]) => id))).to.deep.equal(ids);
+    expect(failed).to.deep.equal([]);
   });
 });

@@ -4,7 +4,7 @@ import { encodeEntries } from "#core/base/entry";
 import { majority } from "#core/base/quorum";
 import { changeContent } from "#core/commitlog/group-entry";
 import { type Member, membersOf } from "#core/raft/members";
-import { content, endOfLog, Machine, node, nodes } from "../../support/raft-machine.ts";
+import { appendFrom, content, endOfLog, Machine, node, nodes } from "../../support/raft-machine.ts";
 
 const own = "0000000000000000";
 const directoryOf = (number: number, life = 0): string => `${life}${number}`.padStart(16, "a");
@@ -171,6 +171,24 @@ describe("members in the log", () => {
     m.receive(2, { ...append, term: 3, entries: encodeEntries(end, 3, [noOp]) });
     expect(m.raft.view.members).to.deep.equal(list(3));
     expect(m.raft.view.listed).to.equal(true);
+  });
+
+  it("stay those of the latest entry when an earlier entry is repaired", () => {
+    // n3 joins as a learner and is promoted. Then n4 joins.
+    const lists = [list(4, [3]), list(4), list(5, [4])];
+    for (const repaired of [1, 2, 3]) {
+      const m = machine(list(3));
+      const changes = lists.map((members) => changeContent({ kind: "members", members }));
+      const log = [...m.log, ...encodeEntries(endOfLog(m.log), 2, changes)];
+      m.receive(1, appendFrom(2, log, 0, 2));
+      m.synced();
+      m.step({ type: "learned", now: m.now, records: [log[repaired]] });
+      expect(m.raft.view.members, `entry ${repaired} was repaired`).to.deep.equal(lists[2]);
+      // A new leader truncates the uncommitted change, so the one before it applies again.
+      const noOp = encodeEntries(endOfLog(log.slice(0, 3)), 3, [{ ...content(""), kind: "no-op" }]);
+      m.receive(2, appendFrom(3, [...log.slice(0, 3), ...noOp], 2));
+      expect(m.raft.view.members, `entry ${repaired} was repaired`).to.deep.equal(lists[1]);
+    }
   });
 
   it("leave no read unanswered when the leader is the only remaining voter", () => {

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { Machine, node } from "../../support/raft-machine.ts";
+import { heartbeatOf, Machine, node } from "../../support/raft-machine.ts";
 import { RaftNetwork } from "../../support/raft-network.ts";
 
 /** The leader of three nodes, which is transferring leadership to n1 and has sent TimeoutNow. */
@@ -64,6 +64,19 @@ describe("a leader that accepts no entries", () => {
 });
 
 describe("a read index request", () => {
+  it("is rejected, whether local or forwarded, if the leader steps down before its first commit", () => {
+    const m = new Machine();
+    m.becomeLeader();
+    m.step({ type: "read", now: m.now, request: 1 });
+    m.receive(2, { type: "read-index", term: 1, request: 5 });
+    expect(m.sent("read-index-result"), "the request waits").to.deep.equal([]);
+    m.receive(1, heartbeatOf(2));
+    expect(m.sent("read-index-result")).to.deep.equal([
+      { type: "read-index-result", term: 2, request: 5, index: -1, to: node(2) },
+    ]);
+    expect(m.effects("read-failed")).to.deep.equal([{ type: "read-failed", request: 1, code: "not-leader" }]);
+  });
+
   it("has a different id after a restart, even though the clock starts over", () => {
     const asked = (drawn: number): number => {
       const m = new Machine({ term: 3, log: [1, 3], draw: () => drawn });

@@ -84,6 +84,27 @@ describe("a log on a full disk", () => {
     });
   }
 
+  it("resumes an entry larger than a segment once there is space, even if earlier checks found none for the next segment", () => {
+    const disk = new MemoryDisk();
+    const log = new TestLog(disk);
+    disk.run();
+    disk.capacityBytes = disk.usedBytes;
+    const all = makeEntries(emptyLogEnd, 1, [1_000, 20_000, 100]);
+    for (const entry of all) log.store.append([entry]);
+    disk.run();
+    for (let checks = 0; checks < 3; checks++) {
+      log.store.lookForRoom();
+      disk.run();
+      expect(log.store.durableIndex, "the large entry waits").to.equal(0);
+    }
+    disk.capacityBytes = Number.POSITIVE_INFINITY;
+    log.store.lookForRoom();
+    disk.run();
+    expect(log.store.durableIndex).to.equal(2);
+    expect(log.readAll().map(recordOf)).to.deep.equal(all.map(recordOf));
+    expect(log.failures).to.deep.equal([]);
+  });
+
   it("writes its sync marker when it is closed while an append waits for space", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);

@@ -88,11 +88,11 @@ class Rig {
     return this.next++;
   }
 
-  send(topic: string, queue: number, key = "k", storedAt = 1): number {
+  send(topic: string, queue: number, key = "k", storedAt = 1, due?: number): number {
     const properties = joinProperties([["KEYS", `${key} other`]]);
     const fields = { flag: 0, sysFlag: 0, bornAt: 0, bornHost: host, storeHost: host, reconsumed: 0 };
     const message = encodeMessage({ ...fields, topic, queue, properties, storedAt, body: new Uint8Array(1) });
-    return this.apply(messageEntry(message, { queues: 2 }));
+    return this.apply(messageEntry(message, { queues: 2, due }));
   }
 
   offsets(topic: string, id: number, from = 0): number[] {
@@ -250,6 +250,24 @@ describe("the message index", () => {
     rig.restart(2);
     expect(() => rig.offsets("t", 0)).to.throw("being rebuilt");
     expect(rig.disk.tree.list("index")).to.deep.equal([]);
+  });
+
+  it("lists delayed messages despite a gap before the first retained entry, and reports a gap after it", () => {
+    const rig = new Rig();
+    const missing = rig.send("t", 0);
+    // Like a broker that caught up by snapshot, it has the state but no index of the earlier entries.
+    rig.restart(2);
+    const delayed = [2_000, 1_000].map((due) => rig.send("t", 0, "k", 1, due));
+    const span = { from: 0, to: rig.next - 1 };
+    expect(rig.state.index.gaps(span)).to.deep.equal([{ from: 0, to: missing }]);
+    const waiting = (from: number, retainedFrom: number): number[] => {
+      const found: number[] = [];
+      rig.run(rig.index.waiting({ ...span, from, retainedFrom }, () => (one) => found.push(one.message) > 0));
+      return found;
+    };
+    expect(waiting(0, missing + 1)).to.deep.equal(delayed.toReversed());
+    expect(waiting(missing + 1, 0), "the gap is before the span").to.deep.equal(delayed.toReversed());
+    expect(() => waiting(0, missing)).to.throw("being rebuilt");
   });
 
   it("serves from memory on a full disk, bounds that memory, and writes again once there is space", () => {
