@@ -34,6 +34,23 @@ describe("client appends", () => {
     expect(h.node(0).appends.map((append) => append.firstSequence)).to.deep.equal([1, 4]);
   });
 
+  it("fails with outcome-unknown if a command was applied but the node no longer has its outcome", () => {
+    const leader = soleLeader();
+    const outcomes = [bytes("first"), undefined, bytes("third"), bytes("fourth")];
+    const h = new Harness([
+      (request, link, node) => {
+        const response = leader(request, link, node);
+        return response?.type === "appended" ? { ...response, outcomes } : response;
+      },
+    ]);
+    const calls = [h.append("a"), h.append(["b", "c"]), h.append("d")];
+    h.run(second);
+    expect(h.node(0).appends).to.have.length(1);
+    expect(calls.map(codeOf)).to.deep.equal(["ok", "outcome-unknown", "ok"]);
+    expect(calls[1].error).to.include({ retry: "never" });
+    expect([calls[0].value.outcomes, calls[2].value.outcomes]).to.deep.equal([[outcomes[0]], [outcomes[3]]]);
+  });
+
   it("batches the appends of one turn into one frame, up to the count and byte limits", () => {
     const h = new Harness([soleLeader()], { appendEntriesMax: 4, entryBodyBytesMax: 8, appendBytesMax: 10 });
     for (let i = 0; i < 10; i++) h.append("a");

@@ -10,6 +10,19 @@ const step = fc.oneof(
 );
 
 describe("a map that changes during its snapshot", () => {
+  it("yields exactly the remaining keys after adjacent ones are deleted", () => {
+    const map = new SnapshotMap<number>();
+    for (const name of "abcde") map.set(name, 0);
+    for (const name of "bc") map.delete(name);
+    // Bounded, so that a cycle among the keys fails the test instead of hanging it.
+    const keys = map.keys();
+    const first = Array.from({ length: 4 }, () => keys.next().value);
+    expect(first).to.deep.equal(["a", "d", "e", undefined]);
+    for (const name of "de") map.delete(name);
+    map.set("f", 0);
+    expect([...map.snapshot()].map(([name]) => name)).to.deep.equal(["a", "f"]);
+  });
+
   it("yields its contents at the start of the snapshot, each key once, whatever changes meanwhile", () => {
     fc.assert(
       fc.property(

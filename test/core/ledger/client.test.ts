@@ -157,6 +157,17 @@ describe("ledger client", () => {
     expect(outcomes).deep.equal([0]);
   });
 
+  it("sends every append of a burst that fills the send buffers several times", () => {
+    const cluster = new LedgerCluster(3, 1, { "network.bufferBytes": 65_536 });
+    const writer = cluster.create(cluster.client());
+    const outcomes: unknown[] = [];
+    for (let n = 0; n < 20; n++)
+      writer.append(new Uint8Array(50_000), (error, id) => outcomes.push(error ?? id));
+    cluster.pass(1_000_000);
+    expect(outcomes).deep.equal(ids(20));
+    expect([...cluster.suspected]).deep.equal([]);
+  });
+
   it("rejects appends beyond its limit, and accepts them once there is capacity", () => {
     const cluster = new LedgerCluster(3);
     const writer = cluster.create(cluster.client({ pendingAddsMax: 10 }));

@@ -2,6 +2,7 @@ import { expect } from "chai";
 import type { GroupId, NodeId } from "#core/base/brand";
 import { ByteWriter } from "#core/base/bytes";
 import { type Entry, emptyLogEnd, encodeEntries } from "#core/base/entry";
+import { LogError } from "#core/base/errors";
 import { defaultCommitLogLimits } from "#core/commitlog/limits";
 import type { ClientRequest, ClientResponse } from "#core/commitlog/protocol";
 import { encodeRequest } from "#core/commitlog/request-codec";
@@ -36,8 +37,8 @@ class Served {
   readonly events: TraceEvent[] = [];
   readonly turns: ReadBudget;
   readonly reads: Reads;
-  /** Pending disk reads. */
-  readonly disk: (() => void)[] = [];
+  /** Pending disk reads. Each fails if it is called with an error. */
+  readonly disk: ((error?: Error) => void)[] = [];
   hot = true;
   cluster = "";
   private readonly ports: NodePorts;
@@ -62,8 +63,8 @@ class Served {
       confirm: () => undefined,
       fromWindow: (first, bytesMax) => (this.hot ? this.upTo(first, bytesMax) : undefined),
       fromDisk: (first, { bytesMax }, done) =>
-        void this.disk.push(() =>
-          done(undefined, { before: emptyLogEnd, entries: this.upTo(first, bytesMax) }),
+        void this.disk.push((error) =>
+          done(error, { before: emptyLogEnd, entries: this.upTo(first, bytesMax) }),
         ),
     });
   }
@@ -255,6 +256,19 @@ describe("a client's connection", () => {
       expect(client.answers.filter(({ type }) => type === "pong")).to.have.length(1);
       expect(client.closed).to.equal(false);
     }
+  });
+
+  it("keeps serving reads after more disk reads have failed than may be in flight", () => {
+    const served = new Served();
+    served.hot = false;
+    const client = served.connect();
+    client.tails(10);
+    for (let n = 0; n < 10; n++) served.disk.shift()?.(new LogError("damaged", "the entry is corrupt"));
+    served.hot = true;
+    client.tails(1);
+    served.turn();
+    client.read();
+    expect([client.codes().length, client.read1MiB]).to.deep.equal([10, 1]);
   });
 
   it("counts waiting reads towards its request limit", () => {

@@ -4,7 +4,15 @@ import { encodeEntries } from "#core/base/entry";
 import { majority } from "#core/base/quorum";
 import { changeContent } from "#core/commitlog/group-entry";
 import { type Member, membersOf } from "#core/raft/members";
-import { appendFrom, content, endOfLog, Machine, node, nodes } from "../../support/raft-machine.ts";
+import {
+  appendFrom,
+  content,
+  endOfLog,
+  heartbeat,
+  Machine,
+  node,
+  nodes,
+} from "../../support/raft-machine.ts";
 
 const own = "0000000000000000";
 const directoryOf = (number: number, life = 0): string => `${life}${number}`.padStart(16, "a");
@@ -189,6 +197,32 @@ describe("members in the log", () => {
       m.receive(2, appendFrom(3, [...log.slice(0, 3), ...noOp], 2));
       expect(m.raft.view.members, `entry ${repaired} was repaired`).to.deep.equal(lists[1]);
     }
+  });
+
+  it("commit the removal of a voter that acknowledges it before the leader's own sync", () => {
+    const m = leader(list(2));
+    expect(propose(m, list(1))).to.equal(true);
+    const { lastIndex } = m.raft.view;
+    accept(m, 1, lastIndex);
+    m.synced();
+    expect(m.raft.view.commitIndex).to.equal(lastIndex);
+  });
+
+  it("are replicated to a removed follower until it has been sent the commit of its removal", () => {
+    const m = leader(list(3));
+    expect(propose(m, list(2))).to.equal(true);
+    m.synced();
+    const { lastIndex } = m.raft.view;
+    accept(m, 2, lastIndex);
+    accept(m, 1, lastIndex);
+    const effects = [...m.last, ...m.tick(heartbeat)];
+    const sent = [...m.sent("append-entries", effects), ...m.sent("heartbeat", effects)];
+    expect(sent.filter(({ to }) => to === node(2)).map(({ commitIndex }) => commitIndex)).to.include(
+      lastIndex,
+    );
+    accept(m, 2, lastIndex);
+    m.tick(heartbeat);
+    expect(m.sent("heartbeat").map(({ to }) => to)).to.deep.equal([node(1)]);
   });
 
   it("leave no read unanswered when the leader is the only remaining voter", () => {

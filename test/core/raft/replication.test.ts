@@ -236,6 +236,24 @@ describe("Raft's replication", () => {
     expect(far.commitIndex).to.equal(200);
   });
 
+  it("catches up a lagging follower from disk with entries that exceed the message limit, one per message", () => {
+    const m = new Machine({ term: 1, log: [1, 1, 1, 1], config: { messageBytesMax: 10 } });
+    expect(m.log[1].size).to.be.above(10);
+    m.becomeLeader();
+    m.receive(1, refusal(2, 3, 0, 1));
+    const received: number[][] = [];
+    for (let round = 0; round < 10 && m.effects("load").length > 0; round++) {
+      const [{ first }] = m.effects("load");
+      const before = endOfLog(m.log.slice(0, first));
+      m.step({ type: "loaded", now: m.now, peer: node(1), before, entries: m.log.slice(first) });
+      const sent = m.sent("append-entries");
+      received.push(...sent.map(({ entries }) => entries.map(({ index }) => index)));
+      const { prevIndex, entries } = sent.at(-1);
+      m.accept(1, prevIndex + entries.length);
+    }
+    expect(received.filter(({ length }) => length > 0).slice(0, 3)).to.deep.equal([[1], [2], [3]]);
+  });
+
   it("continues after the entries that a corrupt follower checked but cannot acknowledge, however small the in-flight limit", () => {
     const m = new Machine({ config: { inFlightBytesMax: 400, messageBytesMax: 200 } });
     m.becomeLeader();

@@ -84,6 +84,19 @@ describe("adaptive timeouts", () => {
     expect(machine.raft.view).to.include({ role: "leader", term: 1 });
   });
 
+  it("do not count the pre-votes of an earlier round together with a late vote", () => {
+    const machine = new Machine({ voters: 5 });
+    machine.becomeCandidate();
+    machine.saved();
+    machine.tick(timeLeft(machine));
+    machine.receive(1, { type: "pre-vote-result", term: 2, granted: true });
+    machine.tick(timeLeft(machine));
+    expect(machine.sent("pre-vote"), "a second round").to.have.length(4);
+    // Only n0 and n2 have voted for n0 in term 1. The other three may have elected another leader.
+    machine.receive(2, vote(1));
+    expect(machine.raft.view).to.include({ role: "candidate", term: 1 });
+  });
+
   it("do not count the earlier vote of a node that now has another directory", () => {
     const machine = new Machine({ voters: 5 });
     machine.becomeCandidate();

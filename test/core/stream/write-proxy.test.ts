@@ -126,6 +126,20 @@ describe("write proxies", function () {
     expect(b.write("s", "two", { origin: { ...origin, sequence: 2, session } })).to.have.property("dlsn");
   });
 
+  it("accept records again after an outage of all bookies has failed a record in flight", () => {
+    const rig = withStreams("s");
+    const { write } = proxyOf(rig, "a:1");
+    write("s", "one");
+    rig.pass(second);
+    for (const n of [0, 1, 2]) rig.crashBookie(n, "kill");
+    expect(() => write("s", "two"))
+      .to.throw()
+      .with.property("code", "outcome-unknown");
+    for (const n of [0, 1, 2]) rig.startBookie(n);
+    rig.pass(15 * second);
+    expect(write("s", "three")).to.have.property("dlsn");
+  });
+
   it("reject invalid writer ids and sequence numbers", () => {
     const { write } = proxyOf(withStreams("s"), "a:1");
     for (const flaw of [

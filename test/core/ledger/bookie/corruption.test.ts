@@ -102,6 +102,24 @@ describe("a corrupt entry log", () => {
     });
   }
 
+  it("is not compacted while a record is unreadable, so the entry is never denied", () => {
+    const rig = filled(3);
+    const [{ file, path }] = rig.store.entryLogs;
+    const { from, to } = regionsOf(rig.disk.tree.find(path)).filter(({ part }) => part === "record")[1];
+    const read = file.read.bind(file);
+    file.read = (offset, length, done) => {
+      if (offset < to && offset + length > from) rig.disk.failNext = "read";
+      read(offset, length, done);
+    };
+    for (const ledgerId of [2n, 3n, 4n]) rig.bookie.forget(ledgerId);
+    rig.compact();
+    expect(rig.found, "found by the compaction").to.have.length(1);
+    expect(rig.found[0]).to.include({ ledgerId: 1n, firstEntryId: 1, isUnreadable: true });
+    expect([0, 1, 2].map((entryId) => rig.read(1n, entryId))).to.deep.equal(["1/0", "EIO", "1/2"]);
+    file.read = read;
+    expect(rig.read(1n, 1)).to.equal("1/1");
+  });
+
   it("does not deny an entry that is repaired and resolved during a slow read", () => {
     const rig = filled();
     corrupt(rig, "record");

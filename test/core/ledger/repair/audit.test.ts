@@ -58,6 +58,21 @@ describe("the audit", () => {
     expect(restarted.entryIds(writer.ledgerId)).to.deep.equal(upTo(3));
   });
 
+  it("re-replicates a ledger that it has verified, once an absent bookie counts as lost", () => {
+    const cluster = new NodeCluster(3);
+    const ledgerId = cluster.written(3);
+    const spare = cluster.addBookie();
+    cluster.pass(10 * second);
+    const { data } = cluster.call((done) => cluster.session.get(`${root}/underreplication/repairer`, done));
+    const lost = cluster.bookies.find(({ id }) => id !== new TextDecoder().decode(data));
+    lost.kill();
+    cluster.pass(repair.lostAfter / 2);
+    expect([spare.node.underReplicatedLedgers, spare.entryIds(ledgerId)]).to.deep.equal([1, []]);
+    cluster.pass(repair.lostAfter);
+    expect([spare.node.underReplicatedLedgers, spare.entryIds(ledgerId)]).to.deep.equal([0, upTo(3)]);
+    expect(cluster.stored(ledgerId).fragments[0].bookies).to.include(spare.id).and.not.include(lost.id);
+  });
+
   it("does not rely on what it verified on a former disk", () => {
     const cluster = new NodeCluster(3);
     const ledgerId = cluster.written(3);

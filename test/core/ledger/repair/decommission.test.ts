@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { runTask } from "#core/base/task";
 import { second } from "#core/base/units";
+import { MetadataFault } from "#core/io/metadata";
 import { enrolledBookies } from "#core/ledger/admin/cookies";
 import { decommission } from "#core/ledger/admin/decommission";
 import { namesBookie } from "#core/ledger/metadata/ledger-metadata";
@@ -61,6 +62,29 @@ describe("decommissioning", () => {
       cluster.run(decommission(cluster.context, leaving.id, { ...options, progress })).remaining.size,
     ).to.equal(0);
     expect([...seen, isLocked()]).to.deep.equal([true, false]);
+  });
+
+  it("releases the lock although the first requests to remove it are lost and the session survives", () => {
+    const cluster = new NodeCluster(2);
+    const leaving = hostOf(cluster, cluster.written(3, { ...single, ledgerId: 42n }));
+    const { session, clock } = cluster;
+    const lock = `${root}/underreplication/locks/urL0000000042`;
+    const [multi, remove] = [session.multi.bind(session), session.remove.bind(session)];
+    let lost = 0;
+    const lose = (done) => {
+      lost += 1;
+      clock.soon(() => done(new MetadataFault("connection-lost", lock)));
+    };
+    session.multi = (operations, done) =>
+      lost < 2 && operations.some(({ type, path }) => type === "remove" && path === lock)
+        ? lose(done)
+        : multi(operations, done);
+    session.remove = (path, version, done) =>
+      lost < 2 && path === lock ? lose(done) : remove(path, version, done);
+    cluster.run(decommission(cluster.context, leaving.id, options));
+    cluster.pass(3 * second);
+    expect(cluster.ensemble.view(lock)).to.equal(undefined);
+    expect(lost).to.equal(2);
   });
 
   for (const [when, isDue] of [

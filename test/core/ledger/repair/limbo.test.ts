@@ -60,6 +60,21 @@ describe("a bookie with a new disk", () => {
       expect(statusAt(wiped, { type: "read", entryId: 5 })).to.equal("ENOENTRY");
     });
 
+  it("is not ready, and denies no entry of a closed ledger, until it can copy from the other bookie", () => {
+    const { cluster, writer, ledgerId, statusAt } = withOpenLedger(pulsar);
+    cluster.call((done) => writer.close(done));
+    const [wiped, other] = cluster.bookies;
+    other.kill();
+    wiped.restartWithNewDisk();
+    cluster.until(() => wiped.isServing);
+    cluster.pass(10 * second);
+    expect(statusAt(wiped, { type: "read", entryId: 2 })).to.equal("EUNKNOWNLEDGERSTATE");
+    expect(wiped.isReady).to.equal(false);
+    other.start();
+    cluster.until(() => wiped.isReady);
+    expect(wiped.entryIds(ledgerId)).to.deep.equal([0, 1, 2, 3, 4]);
+  });
+
   it("rejects the writer of a ledger with unreadable metadata, and repairs the other ledgers", () => {
     const { cluster, writer, ledgerId } = withOpenLedger(pulsar);
     const sound = cluster.written(3, pulsar);
