@@ -1,10 +1,11 @@
 import { expect } from "chai";
 import { emptyLogEnd } from "#core/base/entry";
-import { type Done, runTask, type Task } from "#core/base/task";
+import type { Done } from "#core/base/task";
 import { DiskFault, type DiskFile } from "#core/io/disk";
 import { OpenFiles } from "#core/storage/open-files";
 import { endOfAll, makeEntries, recordOf, smallOptions, TestLog } from "#soak/storage/log-script";
 import { MemoryDisk } from "#soak/storage/memory-disk";
+import { finish } from "./finish.ts";
 
 /** A disk that tracks its open files and their peak count. */
 class CountingDisk extends MemoryDisk {
@@ -69,30 +70,25 @@ describe("the open files of a log", () => {
 
   it("do not include a snapshot after a chunk of it was read, or after the read failed", () => {
     const disk = new CountingDisk();
-    const run = <T>(task: Task<T>): { error?: Error; value?: T } => {
-      let result = {};
-      runTask(task, (error, value) => {
-        result = { error, value };
-      });
-      disk.run();
-      return result;
-    };
     const { store } = new TestLog(disk);
     const entries = makeEntries(emptyLogEnd, 1, [100]);
     store.append(entries);
     disk.run();
     const { snapshots } = store;
     const header = { end: endOfAll(entries, emptyLogEnd), at: 0 };
-    run(snapshots.write(header, [new Uint8Array(2_500)].values(), (done) => done(undefined, undefined)));
+    finish(
+      disk,
+      snapshots.write(header, [new Uint8Array(2_500)].values(), (done) => done(undefined, undefined)),
+    );
     const [snapshot] = snapshots.all;
     const path = snapshots.path(snapshot);
     for (const offset of [0, 1_000, 2_000]) {
-      const { value } = run(snapshots.readChunk(snapshot, offset, 1_000));
+      const value = finish(disk, snapshots.readChunk(snapshot, offset, 1_000));
       expect(value).to.deep.equal(disk.content(path).slice(offset, offset + 1_000));
       expect(disk.held, `after the chunk at ${offset}`).not.to.include(path);
     }
     disk.fault = ({ kind }) => (kind === "read" ? new DiskFault("io", "the read failed") : undefined);
-    expect(run(snapshots.readChunk(snapshot, 0, 1_000)).error).to.be.instanceOf(DiskFault);
+    expect(() => finish(disk, snapshots.readChunk(snapshot, 0, 1_000))).to.throw(DiskFault);
     expect(disk.held, "after the failed read").not.to.include(path);
   });
 

@@ -1,9 +1,10 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { runTask, type Task, wait } from "#core/base/task";
+import { type Task, wait } from "#core/base/task";
 import { DiskFault, type DiskFile } from "#core/io/disk";
 import { Window } from "#core/storage/window";
 import { MemoryDisk } from "#soak/storage/memory-disk";
+import { finish } from "./finish.ts";
 
 const size = 10_000;
 const content = Uint8Array.from({ length: size }, (_, at) => (at * 31 + (at >> 8)) & 255);
@@ -11,18 +12,6 @@ const content = Uint8Array.from({ length: size }, (_, at) => (at * 31 + (at >> 8
 function* openFile(disk: MemoryDisk): Task<DiskFile> {
   yield* wait<void>((done) => disk.makeDirectory("g0", done));
   return yield* wait<DiskFile>((done) => disk.open("g0/file", "existing", done));
-}
-
-/** Runs a task, one disk call at a time. */
-function finish<T>(disk: MemoryDisk, task: Task<T>): T {
-  let result: { readonly error: Error | undefined; readonly value: T | undefined } | undefined;
-  runTask(task, (error, value) => {
-    result = { error, value };
-  });
-  while (result === undefined && disk.step());
-  if (result === undefined) throw new Error("the task waits for a call that was not made");
-  if (result.error !== undefined) throw result.error;
-  return result.value as T;
 }
 
 function made(): { readonly disk: MemoryDisk; readonly file: DiskFile } {
