@@ -63,7 +63,8 @@ export class RetentionSweep {
       ? Math.min(yield* this.metadataTime(), ports.clock.wall())
       : ports.clock.wall();
     const overdue = new Set<string>();
-    for (const stream of yield* ports.store.listNested((visit) => this.task.attempt(visit))) {
+    // A nested namespace may inherit the binding, but its own proxies decide on its retention.
+    for (const stream of yield* ports.store.listNested((visit) => this.task.attempt(visit), proxiesNode)) {
       if (this.task.isStopped) return;
       yield* this.task.attempt(this.visit(stream, now, overdue));
     }

@@ -238,27 +238,37 @@ export class StreamStore {
   /**
    * The full names of all streams, sorted. @throws as `list`.
    * @param attempt runs the visit of each name, and may contain its fault.
+   * @param boundary the streams below a znode that has a child of this name are omitted.
    */
-  *listNested(attempt: (visit: Task<void>) => Task<void> = (visit) => visit): Task<readonly string[]> {
+  *listNested(
+    attempt: (visit: Task<void>) => Task<void> = (visit) => visit,
+    boundary?: string,
+  ): Task<readonly string[]> {
     const unvisited = [...(yield* this.list())];
     const streams: string[] = [];
     while (unvisited.length > 0)
       yield* concurrently(
         unvisited
           .splice(-pageSize(listBatchMax))
-          .map((name) => attempt(this.visit(name, streams, unvisited))),
+          .map((name) => attempt(this.visit(name, streams, unvisited, boundary))),
       );
     return streams.sort();
   }
 
   /** Adds a name to `streams` if it is a stream, and the names below it to `unvisited`. */
-  private *visit(name: string, streams: string[], unvisited: string[]): Task<void> {
+  private *visit(
+    name: string,
+    streams: string[],
+    unvisited: string[],
+    boundary: string | undefined,
+  ): Task<void> {
     const path = `${this.namespace}/${name}`;
     try {
       const children = yield* this.retried<readonly string[]>((done) => this.metadata.children(path, done));
       if (children.includes(partition)) streams.push(name);
       // A znode with data holds a binding: it is another namespace.
       else if ((yield* this.retried<Znode>((done) => this.metadata.get(path, done))).data.length > 0) return;
+      if (boundary !== undefined && children.includes(boundary)) return;
       for (const child of children) if (child !== partition) unvisited.push(`${name}/${child}`);
     } catch (fault) {
       if (!isMetadataFault(fault, "no-node")) throw fault;

@@ -533,6 +533,26 @@ describe("the retention of an idle stream", () => {
     expect(kept.scan()).to.deep.equal([]);
   });
 
+  for (const parent of ["audit", "s"])
+    it(`is left to the proxies of a nested namespace without a binding, here /ns/${parent}`, () => {
+      const kept = idle();
+      const { rig, ports } = kept;
+      const nested = `${parent}/events`;
+      rig.run(identifyNamespace(ports.metadata, `/ns/${parent}`));
+      for (const stream of [nested, "own/events"]) {
+        rig.run(ports.store.create(stream));
+        const config = { ...smallSegments, retention: forEver };
+        const writer = rig.ask((done) => StreamWriter.open(ports, stream, config, done));
+        rig.ask((done) => writer.append(new Uint8Array(500), undefined, done));
+        rig.ask((done) => writer.close(done));
+      }
+      const hasRecords = (stream: string): boolean =>
+        rig.run(ports.store.read(stream)).all.some(({ truncation }) => truncation !== "truncated");
+      sweepOf(kept, true);
+      rig.pass(2 * span);
+      expect(["s", "own/events", nested].filter(hasRecords)).to.deep.equal([nested]);
+    });
+
   it("expires other streams if one cannot be listed", () => {
     const kept = idle();
     const ports = kept.rig.ports();
