@@ -295,6 +295,17 @@ describe("RocketMQ's gRPC proxy", function () {
     expect(cluster.broker.pull("%DLQ%g")).to.have.length(1);
   });
 
+  it("does not copy an undeliverable message again if a group reads its own dead letters", async () => {
+    sendCompressed(Buffer.alloc(9 * mebibyte));
+    await cluster.register(["t", "%DLQ%g"]);
+    await received("t");
+    for (let n = 0; n < 500 && cluster.broker.state.queue("%DLQ%g", 0).end === 0; n++) await sleep(10);
+    const statusOfReceive = async () => (await cluster.call("ReceiveMessage", receiveOf("%DLQ%g")))[0].status;
+    expect((await statusOfReceive()).code).to.equal(ok);
+    expect((await statusOfReceive()).code).to.equal(40_401);
+    expect(cluster.broker.state.queue("%DLQ%g", 0).end).to.equal(1);
+  });
+
   it("has a broker client that keeps large requests in order and does not retain the caller's buffer", async () => {
     const client = new RemotingClient();
     const body = new Uint8Array(3 * mebibyte);

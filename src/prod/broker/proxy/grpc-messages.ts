@@ -1,5 +1,5 @@
 import { LogError } from "../../../core/base/errors.ts";
-import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
+import { deadLetterTopicOf, requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { decodeMessages, type StoredMessage } from "../../../core/broker/protocol/message.ts";
 import type { Fields, RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
 import { isReceipt } from "../../../core/broker/protocol/request-rules.ts";
@@ -165,6 +165,8 @@ export class GrpcMessages {
       const message = deliveredMessage(stored, delivery, limits);
       const receipt = settleRequestOf(request, delivery.receipt);
       if (message === undefined) {
+        // The copy would be the next message of this topic, and so on without end.
+        if (receipt.topic.name === deadLetterTopicOf(receipt.group.name)) continue;
         // The message can never be delivered and would block its queue. If dead-lettering fails, the next
         // delivery retries it.
         this.sendToDeadLetter(receipt).catch((error: unknown) => {

@@ -19,6 +19,8 @@ export const messagingService = loadService("rocketmq", "apache.rocketmq.v2.Mess
   oneofs: true,
 });
 
+const topicConfig = { readQueueNums: 1, writeQueueNums: 1, perm: 6 };
+
 /**
  * A name server, a broker with the topics `t` and `other`, and a gRPC proxy in this process, on free ports.
  */
@@ -46,7 +48,6 @@ export class InProcessCluster {
     addresses.broker = await this.listen(remotingProtocol, (connection) => broker.accept(connection));
     // Makes long polls expire quickly.
     const ticks = setInterval(() => this.isPaused || broker.clock.pass(200_000), 1);
-    const registrar = new RemotingClient(tls);
     const endpoint = new GrpcProxy(
       [addresses.names],
       tls,
@@ -57,21 +58,29 @@ export class InProcessCluster {
     this.proxy = endpoint;
     this.ends.push(
       () => clearInterval(ticks),
-      () => registrar.close(),
       () => endpoint.stop(),
     );
-    const topic = { readQueueNums: 1, writeQueueNums: 1, perm: 6 };
-    for (const name of ["t", "other"]) broker.ask(requests.createTopic, { topic: name, ...topic });
+    const topics = ["t", "other"];
+    for (const name of topics) broker.ask(requests.createTopic, { topic: name, ...topicConfig });
     broker.access = this.access.broker;
     if (broker.access !== undefined) broker.restart();
-    await registrar.send(
-      addresses.names,
-      requests.registerBroker,
-      { brokerName: "g", brokerAddr: addresses.broker, clusterName: "c", brokerId: "0" },
-      bytesOfJson({ topicConfigSerializeWrapper: { topicConfigTable: { t: topic, other: topic } } }),
-    );
+    await this.register(topics);
     addresses.endpoint = `127.0.0.1:${await endpoint.start("127.0.0.1", 0)}`;
     return this;
+  }
+
+  /** Tells the name server which topics the broker has. */
+  async register(topics: readonly string[]): Promise<void> {
+    const registrar = new RemotingClient(this.tls);
+    const topicConfigTable = Object.fromEntries(topics.map((name) => [name, topicConfig]));
+    // The registration lasts as long as its connection.
+    this.ends.push(() => registrar.close());
+    await registrar.send(
+      this.addresses.names,
+      requests.registerBroker,
+      { brokerName: "g", brokerAddr: this.addresses.broker, clusterName: "c", brokerId: "0" },
+      bytesOfJson({ topicConfigSerializeWrapper: { topicConfigTable } }),
+    );
   }
 
   listen(protocol: WireProtocol, accept: Parameters<WireNetwork["listen"]>[1]): Promise<string> {
