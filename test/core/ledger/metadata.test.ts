@@ -8,6 +8,7 @@ import { layoutOf, layoutText, ledgerIdOf, ledgerPath } from "#core/ledger/metad
 import { LedgerStore } from "#core/ledger/metadata/ledger-store";
 import { decodeLedgerMetadata, encodeLedgerMetadata } from "#core/ledger/metadata/metadata-codec";
 import {
+  addressOf,
   bookieIds,
   decodeBookieService,
   encodeBookieService,
@@ -69,6 +70,19 @@ describe("ledger metadata", () => {
         expect([...read.customMetadata]).deep.equal([...metadata.customMetadata]);
       }),
     );
+  });
+
+  it("reads a long value in the text format", () => {
+    const customMetadata = new Map([["note", utf8("x".repeat(500_000))]]);
+    const read = decodeLedgerMetadata(encodeLedgerMetadata({ ...open, formatVersion: 2, customMetadata }));
+    expect(read.customMetadata.get("note")).to.have.length(500_000);
+  });
+
+  it("takes a bookie's id for its address if its endpoint lacks the host or the port", () => {
+    for (const part of [{ port: 3181 }, { host: "other" }]) {
+      const data = encodeBookieService({ endpoints: [{ id: "bookie", ...part }], properties: [] });
+      expect(addressOf("b1:3181", decodeBookieService(data))).to.equal("b1:3181");
+    }
   });
 
   it("reads every znode that Apache BookKeeper wrote, and writes it back identically", () => {

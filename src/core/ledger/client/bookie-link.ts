@@ -231,7 +231,7 @@ export class BookieLink {
       expired.push(pending);
     }
     if (this.unsent.some(({ deadline }) => deadline <= now)) {
-      expired.push(...this.unsent.filter(({ deadline }) => deadline <= now));
+      for (const pending of this.unsent) if (pending.deadline <= now) expired.push(pending);
       this.unsent = this.unsent.filter(({ deadline }) => deadline > now);
     }
     // A bookie that has been silent since an expired request was issued is down or partitioned. The next

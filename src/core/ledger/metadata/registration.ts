@@ -10,8 +10,8 @@ import type { BookieId } from "./ledger-metadata.ts";
  */
 export interface Endpoint {
   readonly id: string;
-  readonly port: number;
-  readonly host: string;
+  readonly port?: number;
+  readonly host?: string;
   readonly protocol: string;
 }
 
@@ -72,11 +72,11 @@ export interface Bookie {
   readonly readOnly: boolean;
 }
 
-/** @returns the endpoint's address, or the bookie's id if it lists no endpoint. */
+/** @returns the endpoint's address, or the bookie's id if it lists no complete endpoint. */
 export function addressOf(id: BookieId, service: BookieService): string {
-  const endpoint = service.endpoints.find((one) => one.id === bookieEndpoint);
-  if (endpoint === undefined) return id;
-  return `${endpoint.host.includes(":") ? `[${endpoint.host}]` : endpoint.host}:${endpoint.port}`;
+  const { host, port } = service.endpoints.find((one) => one.id === bookieEndpoint) ?? {};
+  if (host === undefined || port === undefined) return id;
+  return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
 /** Ids of the currently registered bookies. @param watch fires once when they change. */

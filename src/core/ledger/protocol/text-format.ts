@@ -128,7 +128,7 @@ function unquoted(inside: string): Uint8Array {
   for (const [match, hex, octal, letter] of inside.matchAll(parts)) {
     if (hex !== undefined) bytes.push(Number.parseInt(hex, 16));
     else if (octal !== undefined) bytes.push(Number.parseInt(octal, 8) & 255);
-    else if (letter === undefined) bytes.push(...new TextEncoder().encode(match));
+    else if (letter === undefined) for (const byte of new TextEncoder().encode(match)) bytes.push(byte);
     else {
       const byte = escapes.get(letter);
       if (byte === undefined) throw malformed(`unknown escape \\${letter}`);
