@@ -25,7 +25,7 @@ export function* copyStream(
       const copied = yield* copyOnce(store, name, ledgers);
       if (copied !== undefined) return copied;
     } catch (error) {
-      if (error instanceof LogError && error.code === "malformed-frame")
+      if (error instanceof LogError && ["malformed-frame", "wrong-version"].includes(error.code))
         throw new StreamFault("damaged", `stream ${name} is corrupt: ${error.message}`, error);
       if (isMetadataFault(error, "no-node") && !(yield* store.existsAt(store.pathOf(name)))) return undefined;
       if (!isMetadataFault(error, "no-node") && !isMetadataFault(error, "bad-version")) throw error;

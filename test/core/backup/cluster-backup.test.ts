@@ -99,6 +99,17 @@ describe("the backup of streams", () => {
     expect(() => one.backUp()).to.throw("cannot read entry 1");
   });
 
+  it("names a stream whose segment it cannot decode", () => {
+    for (const text of ["5;x", "9;1;0;1"]) {
+      const one = new BackedUp();
+      one.write(1);
+      const { store, metadata } = one.ports;
+      const path = `${store.pathOf("s")}/ledgers/${one.rig.run(store.read("s")).names[0]}`;
+      one.rig.ask((done) => metadata.set(path, new TextEncoder().encode(text), -1, done));
+      expect(() => one.backUp()).to.throw("stream s is corrupt");
+    }
+  });
+
   it("reports the streams that it omits, and never drops a namespace", () => {
     const one = new BackedUp();
     one.write(1);
