@@ -265,9 +265,12 @@ export class StreamStore {
     const path = `${this.namespace}/${name}`;
     try {
       const children = yield* this.retried<readonly string[]>((done) => this.metadata.children(path, done));
-      if (children.includes(partition)) streams.push(name);
-      // A znode with data holds a binding: it is another namespace.
-      else if ((yield* this.retried<Znode>((done) => this.metadata.get(path, done))).data.length > 0) return;
+      if (children.includes(partition)) {
+        streams.push(name);
+        if (children.length === 1) return;
+      }
+      // A znode with data holds a binding: it is another namespace, even if it is also a stream of this one.
+      if ((yield* this.retried<Znode>((done) => this.metadata.get(path, done))).data.length > 0) return;
       if (boundary !== undefined && children.includes(boundary)) return;
       for (const child of children) if (child !== partition) unvisited.push(`${name}/${child}`);
     } catch (fault) {

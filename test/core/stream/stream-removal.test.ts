@@ -553,6 +553,25 @@ describe("the retention of an idle stream", () => {
       expect(["s", "own/events", nested].filter(hasRecords)).to.deep.equal([nested]);
     });
 
+  it("is left alone in a bound namespace whose znode is also a stream", () => {
+    const kept = idle();
+    const { rig, ports } = kept;
+    for (const stream of ["audit", "audit/events", "s/events"]) {
+      rig.run(ports.store.create(stream));
+      const config = { ...smallSegments, retention: forEver };
+      const writer = rig.ask((done) => StreamWriter.open(ports, stream, config, done));
+      rig.ask((done) => writer.append(new Uint8Array(500), undefined, done));
+      rig.ask((done) => writer.close(done));
+    }
+    const hasRecords = (stream: string): boolean =>
+      rig.run(ports.store.read(stream)).all.some(({ truncation }) => truncation !== "truncated");
+    const binding = new TextEncoder().encode("1\nBKDL\n{}");
+    rig.ask((done) => ports.metadata.set("/ns/audit", binding, -1, done));
+    sweepOf(kept, true);
+    rig.pass(2 * span);
+    expect(["audit", "audit/events", "s/events"].filter(hasRecords)).to.deep.equal(["audit/events"]);
+  });
+
   it("expires other streams if one cannot be listed", () => {
     const kept = idle();
     const ports = kept.rig.ports();
