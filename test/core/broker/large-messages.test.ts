@@ -177,6 +177,15 @@ describe("a broker and large messages", () => {
       );
   });
 
+  it("keeps delivering a dead letter to its own group, and does not copy it again", () => {
+    const broker = large(1, 10);
+    const pop = (topic: string) =>
+      broker.ask(requests.popMessage, { ...take, topic, invisibleTime: "0" }).fields["receipts"];
+    for (let attempt = 1; attempt <= 18; attempt++) pop("t");
+    for (let attempt = 1; attempt <= 19; attempt++) expect(pop("%DLQ%g")).to.equal(`0:0:${attempt}`);
+    expect(broker.state.queue("%DLQ%g", 0).end).to.equal(1);
+  });
+
   it("pops more than a frame holds in several responses, without using up delivery attempts", () => {
     const broker = large(32, mebibyte);
     const receipts: string[] = [];

@@ -8,7 +8,7 @@ import { type BrokerContext, needsUpgrade, noTopic, notLeader, tooManyTopics } f
 import { type Located, orElse } from "../index/message-index.ts";
 import { aboutSubscription } from "../objects.ts";
 import type { Sends } from "../produce/sends.ts";
-import { requests, responseCodes, retryTopicOf } from "../protocol/codes.ts";
+import { deadLetterTopicOf, requests, responseCodes, retryTopicOf } from "../protocol/codes.ts";
 import { decodeMessage, withOffsets } from "../protocol/message.ts";
 import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { outcomeUnknown, type RemotingResponse, type Reply } from "../protocol/remoting-server.ts";
@@ -335,6 +335,8 @@ export class Pops {
       return false;
     }
     if (attempt <= this.context.groups.setting(group, "retryMaxTimes") + 1) return true;
+    // Its copy would be delivered to this group again, and copied in turn.
+    if (topic === deadLetterTopicOf(group)) return true;
     // A message that cannot become a dead letter is still delivered, or it would block its message group
     // forever.
     return this.sends.sendToDeadLetter(decodeMessage(message), receipt, ignoreResponse) !== undefined;
