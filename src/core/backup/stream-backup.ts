@@ -1,7 +1,6 @@
-import { LogError } from "../base/errors.ts";
 import type { Task } from "../base/task.ts";
 import { isMetadataFault } from "../io/metadata.ts";
-import { StreamFault } from "../stream/fault.ts";
+import { isUndecodable, StreamFault } from "../stream/fault.ts";
 import { encodeSegment, refuseLegacyNames, type Segment, segmentName } from "../stream/segment.ts";
 import type { StreamStore } from "../stream/stream-store.ts";
 import type { StreamItem } from "./cluster.ts";
@@ -25,7 +24,7 @@ export function* copyStream(
       const copied = yield* copyOnce(store, name, ledgers);
       if (copied !== undefined) return copied;
     } catch (error) {
-      if (error instanceof LogError && ["malformed-frame", "wrong-version"].includes(error.code))
+      if (isUndecodable(error))
         throw new StreamFault("damaged", `stream ${name} is corrupt: ${error.message}`, error);
       if (isMetadataFault(error, "no-node") && !(yield* store.existsAt(store.pathOf(name)))) return undefined;
       if (!isMetadataFault(error, "no-node") && !isMetadataFault(error, "bad-version")) throw error;

@@ -69,6 +69,11 @@ export function clientFaultOf(stream: string, error: unknown): StreamFault {
   return new StreamFault("not-authorised", `stream ${stream}: ${denial.message}`, error);
 }
 
+/** Whether an error says that stored records or metadata cannot be decoded. */
+export function isUndecodable(error: unknown): error is LogError {
+  return error instanceof LogError && ["malformed-frame", "wrong-version", "damaged"].includes(error.code);
+}
+
 /** Converts an error from bookies or metadata servers to a stream fault. */
 export function streamFaultOf(stream: string, error: unknown): StreamFault {
   if (error instanceof StreamFault) return error;
@@ -90,9 +95,7 @@ export function streamFaultOf(stream: string, error: unknown): StreamFault {
       return new StreamFault("unavailable", `stream ${stream}: no metadata server is reachable`, error);
     return faultWith(error.code === "closed" ? "closed" : "unavailable");
   }
-  // Stored records or metadata that cannot be decoded.
-  if (error instanceof LogError && ["malformed-frame", "wrong-version", "damaged"].includes(error.code))
-    return faultWith("damaged");
+  if (isUndecodable(error)) return faultWith("damaged");
   // Anything else is a bug, so rethrow it.
   throw error;
 }
