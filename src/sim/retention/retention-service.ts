@@ -24,7 +24,12 @@ const retentions: readonly Retention[] = [
   { ...common, ageMax: 4 * second, bytesMax: 128 * kibibyte },
   common,
 ];
-const wrongClockAt: Micros = 20 * second;
+const clockBehindAt: Micros = 20 * second;
+const clockAheadAt: Micros = 30 * second;
+/** Longer than the run. A time that is behind, but later than the previous snapshot's, looks correct after a restart. */
+const clockError: Micros = 60 * second;
+/** A process that starts with a clock that is ahead cannot tell that from having been down. */
+const uptimeBeforeJumpMin: Micros = 5 * second;
 const appendEveryMax: Micros = 60 * millisecond;
 const bodyBytesMax = 2 * kibibyte;
 const tailPauseMax: Micros = 800 * millisecond;
@@ -189,13 +194,20 @@ class RetentionService implements SimService {
     );
   }
 
-  /** For one second, the wall clock is far behind and runs backwards. Nothing may expire early because of that. */
+  /**
+   * For one second, the wall clock is far behind and runs backwards. For another, it is far ahead. Nothing may expire
+   * early because of that.
+   */
   private brieflyWrong(clock: Clock): Clock {
+    const jumpsAhead = this.world.now() + uptimeBeforeJumpMin <= clockAheadAt;
+    const isDuring = (start: Micros): boolean =>
+      this.world.now() >= start && this.world.now() < start + second;
     return {
       monotonic: () => clock.monotonic(),
       wall: () => {
-        const elapsed = this.world.now() - wrongClockAt;
-        return clock.wall() - (elapsed >= 0 && elapsed < second ? 10 * second + 2 * elapsed : 0);
+        if (isDuring(clockBehindAt))
+          return clock.wall() - clockError - 2 * (this.world.now() - clockBehindAt);
+        return clock.wall() + (jumpsAhead && isDuring(clockAheadAt) ? clockError : 0);
       },
       at: (deadline, fire) => clock.at(deadline, fire),
       soon: (fire) => clock.soon(fire),

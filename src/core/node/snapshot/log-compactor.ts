@@ -103,7 +103,7 @@ export class LogCompactor {
   private check(): void {
     const { commitLog, store, clock } = this.options;
     this.checkedAtPos = commitLog.appliedEnd.pos;
-    this.policy.observe(store.snapshots.all, clock.monotonic());
+    this.policy.observe(store.snapshots.all, clock.monotonic(), clock.wall());
     if (this.options.isReadyLeader() && !this.proposing && !this.stopped) this.decide();
   }
 

@@ -33,6 +33,8 @@ export class RetentionPolicy {
   /** By the snapshot's index, on the monotonic clock. */
   private firstSeenAt: ReadonlyMap<number, Micros> = new Map();
   private observedAt: Micros = 0;
+  /** The least that the wall clock has been ahead of the monotonic one. Any increase is a jump, not age. */
+  private wallOffsetMin: Micros = Number.POSITIVE_INFINITY;
 
   constructor(retention: Retention) {
     this.retention = retention;
@@ -75,8 +77,9 @@ export class RetentionPolicy {
   }
 
   /** Records how long this node has had each snapshot. Its entries are at least that old, whatever any wall clock says. */
-  observe(snapshots: readonly RetentionPoint[], monotonic: Micros): void {
+  observe(snapshots: readonly RetentionPoint[], monotonic: Micros, wall: Micros): void {
     this.observedAt = monotonic;
+    this.wallOffsetMin = Math.min(this.wallOffsetMin, wall - monotonic);
     this.firstSeenAt = new Map(
       snapshots.map(({ end }) => [end.index, this.firstSeenAt.get(end.index) ?? monotonic]),
     );
@@ -97,10 +100,11 @@ export class RetentionPolicy {
     // log's start is lost, that may be true of any time.
     const hasBase = startIndex < 0 || snapshots.some(({ end }) => end.index <= startIndex);
     let latest = hasBase ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+    const steadyNow = Math.min(now.at, this.observedAt + this.wallOffsetMin);
     let count = 0;
     for (const [position, { at, end }] of snapshots.entries()) {
       const observedAge = this.observedAt - (this.firstSeenAt.get(end.index) ?? this.observedAt);
-      const isOld = observedAge >= ageMax || (at >= latest && now.at - at >= ageMax);
+      const isOld = observedAge >= ageMax || (at >= latest && steadyNow - at >= ageMax);
       // A time in the future is wrong itself, and says nothing about later snapshots.
       if (at <= now.at) latest = Math.max(latest, at);
       if (isOld || now.end.pos - end.pos >= bytesMax) count = position + 1;

@@ -14,10 +14,21 @@ describe("retention by age", () => {
     const policy = new RetentionPolicy({ ageMax: 100 });
     const snapshots = [point(5, 10), point(6, 11), point(1_020, 12)];
     const counts = [0, 99, 100].map((elapsed) => {
-      policy.observe(snapshots, elapsed);
+      policy.observe(snapshots, elapsed, 1_030 + elapsed);
       return policy.expired(snapshots, point(1_030 + elapsed, 13), 9).length;
     });
     expect(counts).to.deep.equal([0, 0, 3]);
+  });
+
+  it("does not count a forward jump of the wall clock as age", () => {
+    const policy = new RetentionPolicy({ ageMax: 100 });
+    const snapshots = [point(960, 0), point(1_000, 1)];
+    const counts = [0, 1, 59, 60, 100].map((elapsed) => {
+      const wall = 1_000 + elapsed + (elapsed > 0 ? 5_000 : 0);
+      policy.observe(snapshots, elapsed, wall);
+      return policy.expired(snapshots, point(wall, 2), -1).length;
+    });
+    expect(counts).to.deep.equal([0, 0, 0, 1, 2]);
   });
 
   it("is not stopped by a snapshot with a time in the future", () => {
