@@ -3,6 +3,7 @@ import { type Micros, millisecond, second } from "../base/units.ts";
 import { isMetadataFault, type Metadata, type Znode } from "../io/metadata.ts";
 import { retried } from "../io/metadata-retries.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
+import { SteadyWall } from "../io/steady-wall.ts";
 import { proxiesNode } from "./proxy-members.ts";
 import { isCompletedName } from "./segment.ts";
 import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
@@ -37,10 +38,12 @@ export class RetentionSweep {
   overdue: OverdueStreams = { count: 0, examples: [] };
   private readonly options: RetentionSweepOptions;
   private readonly task: PeriodicTask;
+  private readonly steadyWall: SteadyWall;
 
   constructor(options: RetentionSweepOptions) {
     const { ports, interval } = options;
     this.options = options;
+    this.steadyWall = new SteadyWall(ports.clock, this.span);
     this.task = new PeriodicTask(ports, {
       name: "idle-stream-retention",
       round: () => this.sweep(),
@@ -58,9 +61,9 @@ export class RetentionSweep {
   private *sweep(): Task<void> {
     const { ports, config } = this.options;
     if (config.retention.expiresIdle !== true && this.span === undefined) return;
-    // One wrong clock must not expire a whole namespace.
+    // One wrong clock must not expire a whole namespace, even if the metadata server runs on this host.
     const now = config.retention.expiresIdle
-      ? Math.min(yield* this.metadataTime(), ports.clock.wall())
+      ? Math.min(yield* this.metadataTime(), this.steadyWall.now())
       : ports.clock.wall();
     const overdue = new Set<string>();
     // A nested namespace may inherit the binding, but its own proxies decide on its retention.

@@ -136,7 +136,7 @@ export function* removeExpired(
   const names = yield* store.completedNames(stream);
   const excess = yield* ledgersBeyondSize(ports, stream, retention);
   const now = {
-    own: sweptAt ?? clock.wall(),
+    own: sweptAt ?? ports.steadyWall?.now() ?? clock.wall(),
     // A writer has just started a segment, so this time is recent.
     metadata: sweptAt ?? (yield* store.changedAtMs(stream)) * millisecond,
   };

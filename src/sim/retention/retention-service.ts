@@ -205,7 +205,8 @@ class RetentionService implements SimService {
     return {
       monotonic: () => clock.monotonic(),
       wall: () => {
-        if (isDuring(clockBehindAt))
+        // The first snapshot has no earlier one that could expose a wrong time.
+        if (this.model.first > 0 && isDuring(clockBehindAt))
           return clock.wall() - clockError - 2 * (this.world.now() - clockBehindAt);
         return clock.wall() + (jumpsAhead && isDuring(clockAheadAt) ? clockError : 0);
       },

@@ -11,6 +11,7 @@ import { StreamReader } from "#core/stream/stream-reader";
 import { deleteStream, removeExpired, truncateStream } from "#core/stream/stream-removal";
 import { countRecords, lastRecordOf, type ScannedRecord, scanStream } from "#core/stream/stream-scan";
 import { StreamWriter } from "#core/stream/stream-writer";
+import { WriteProxy } from "#core/stream/write-proxy";
 import { StreamRig, smallSegments } from "./stream-rig.ts";
 
 const second = 1_000_000;
@@ -520,6 +521,31 @@ describe("the retention of an idle stream", () => {
     kept.write(1);
     expect(kept.places.at(-1)?.segment).to.equal(3);
   });
+
+  for (const deleter of ["sweep", "writer"])
+    it(`is not hastened in a proxy's ${deleter} by a clock jump that the metadata server shares`, () => {
+      const kept = idle();
+      const { rig } = kept;
+      const ports = rig.ports();
+      const { metadata } = ports;
+      const config = { ...smallSegments, retention: { span, truncatedOnly: false } };
+      const proxy = new WriteProxy({ ports, metadata, config, self: "a:1" });
+      if (deleter === "sweep") sweepOf(kept, true, 0, ports);
+      ports.clock.jumpWall(day);
+      const get = metadata.get.bind(metadata);
+      metadata.get = (path, done, ...rest) => {
+        const isTimeSource = path.endsWith("/.write_proxy") || path.endsWith("/ledgers");
+        const later = (znode) => ({
+          ...znode,
+          stat: { ...znode.stat, modifiedAt: ports.clock.wall() / 1_000 },
+        });
+        get(path, (error, znode) => done(error, isTimeSource && znode ? later(znode) : znode), ...rest);
+      };
+      if (deleter === "writer")
+        rig.ask((done) => proxy.write("s", new Uint8Array(1).fill(6), undefined, done));
+      rig.pass(15 * second);
+      expect(kept.scan().slice(0, 6)).to.deep.equal(range(0, 6));
+    });
 
   it("does not trust the completion times of a writer whose clock was behind", () => {
     const kept = idle(-day);

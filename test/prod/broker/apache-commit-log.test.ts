@@ -177,6 +177,13 @@ describe("the store of an old RocketMQ master", () => {
     expect((await compareCommitLogs([root, copy("b")], () => undefined)).next?.[0]?.queueOffset).to.equal(17);
   });
 
+  it("does not expire when the wall clock jumps forward", async () => {
+    const centuryMs = 100 * 365 * 86_400_000;
+    const { opened } = await open(copy("a"), { retentionMs: centuryMs });
+    expect(opened.retainedFrom(Date.now() + centuryMs)).to.equal(0);
+    opened.stop();
+  });
+
   it("belongs to its group from then on, until its messages expire", async () => {
     const root = copy("a");
     const { opened } = await open(root, { retentionMs: 1_000 });

@@ -6,6 +6,7 @@ import type { CommitLog } from "../../commitlog/commit-log.ts";
 import { changeContent, type GroupChange } from "../../commitlog/group-entry.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { isFull } from "../../io/disk.ts";
+import { SteadyWall } from "../../io/steady-wall.ts";
 import { trimmedFormatVersion } from "../../storage/format/format.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
@@ -61,6 +62,7 @@ const trimRequestsMax = 1_024;
 export class LogCompactor {
   private readonly options: LogCompactorOptions;
   private readonly policy: RetentionPolicy;
+  private readonly steadyWall: SteadyWall;
   private timer: Timer | undefined;
   private pinnedRetry: Timer | undefined;
   private writing = false;
@@ -85,6 +87,7 @@ export class LogCompactor {
   constructor(options: LogCompactorOptions) {
     this.options = options;
     this.policy = new RetentionPolicy(options.retention ?? {});
+    this.steadyWall = new SteadyWall(options.clock, options.retention?.ageMax);
   }
 
   start(): void {
@@ -103,7 +106,7 @@ export class LogCompactor {
   private check(): void {
     const { commitLog, store, clock } = this.options;
     this.checkedAtPos = commitLog.appliedEnd.pos;
-    this.policy.observe(store.snapshots.all, clock.monotonic(), clock.wall());
+    this.policy.observe(store.snapshots.all, clock.monotonic(), this.steadyWall.now());
     if (this.options.isReadyLeader() && !this.proposing && !this.stopped) this.decide();
   }
 

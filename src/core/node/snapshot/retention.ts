@@ -33,8 +33,7 @@ export class RetentionPolicy {
   /** By the snapshot's index, on the monotonic clock. */
   private firstSeenAt: ReadonlyMap<number, Micros> = new Map();
   private observedAt: Micros = 0;
-  /** The least that the wall clock has been ahead of the monotonic one. Any increase is a jump, not age. */
-  private wallOffsetMin: Micros = Number.POSITIVE_INFINITY;
+  private steadyNow: Micros = Number.POSITIVE_INFINITY;
 
   constructor(retention: Retention) {
     this.retention = retention;
@@ -76,10 +75,13 @@ export class RetentionPolicy {
     );
   }
 
-  /** Records how long this node has had each snapshot. Its entries are at least that old, whatever any wall clock says. */
-  observe(snapshots: readonly RetentionPoint[], monotonic: Micros, wall: Micros): void {
+  /**
+   * Records how long this node has had each snapshot. Its entries are at least that old, whatever any wall clock says.
+   * @param steadyNow from `SteadyWall`.
+   */
+  observe(snapshots: readonly RetentionPoint[], monotonic: Micros, steadyNow: Micros): void {
     this.observedAt = monotonic;
-    this.wallOffsetMin = Math.min(this.wallOffsetMin, wall - monotonic);
+    this.steadyNow = steadyNow;
     this.firstSeenAt = new Map(
       snapshots.map(({ end }) => [end.index, this.firstSeenAt.get(end.index) ?? monotonic]),
     );
@@ -100,7 +102,7 @@ export class RetentionPolicy {
     // log's start is lost, that may be true of any time.
     const hasBase = startIndex < 0 || snapshots.some(({ end }) => end.index <= startIndex);
     let latest = hasBase ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
-    const steadyNow = Math.min(now.at, this.observedAt + this.wallOffsetMin);
+    const steadyNow = Math.min(now.at, this.steadyNow);
     let count = 0;
     for (const [position, { at, end }] of snapshots.entries()) {
       const observedAge = this.observedAt - (this.firstSeenAt.get(end.index) ?? this.observedAt);

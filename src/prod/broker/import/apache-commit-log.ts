@@ -4,11 +4,12 @@ import { type FileHandle, open, rm } from "node:fs/promises";
 import * as path from "node:path";
 import { getU32 } from "../../../core/base/bytes.ts";
 import { LogError } from "../../../core/base/errors.ts";
-import { mebibyte } from "../../../core/base/units.ts";
+import { mebibyte, millisecond } from "../../../core/base/units.ts";
 import type { ConsumerSettings } from "../../../core/broker/consume/consumer-settings.ts";
 import { legacyMessageBytesMax } from "../../../core/broker/import/apache-records.ts";
 import { beginsMessage } from "../../../core/broker/protocol/message.ts";
 import type { LegacyLog } from "../../../core/broker/raft-log.ts";
+import { SteadyWall } from "../../../core/io/steady-wall.ts";
 import { type ImportedFile, type Manifest, readManifest, writeManifest } from "./apache-manifest.ts";
 import { type CommitLogFile, CommitLogReader, commitLogFiles, dledgerDirectory } from "./commit-log-files.ts";
 import { digestsOf, importLegacyLog, type LegacyOptions, stateName } from "./import-apache.ts";
@@ -30,6 +31,7 @@ export class LegacyCommitLog implements LegacyLog {
   private readonly fileOf: FileOf;
   private manifest: Manifest;
   private readonly files = new Map<number, Promise<FileHandle>>();
+  private readonly steadyWall: SteadyWall;
   private isDeleting = false;
 
   private constructor(options: LegacyOptions, fileOf: FileOf, manifest: Manifest) {
@@ -39,6 +41,9 @@ export class LegacyCommitLog implements LegacyLog {
     this.digest = manifest.digest;
     this.options = options;
     this.manifest = manifest;
+    const { turns, retentionMs } = options;
+    const clock = { monotonic: () => turns.now(), wall: () => turns.wall() };
+    this.steadyWall = new SteadyWall(clock, retentionMs * millisecond);
   }
 
   /**
@@ -83,7 +88,8 @@ export class LegacyCommitLog implements LegacyLog {
   }
 
   retainedFrom(now: number): number {
-    const kept = this.manifest.files.find(({ newestAt }) => newestAt + this.options.retentionMs > now);
+    const steadyNow = Math.min(now, this.steadyWall.now() / millisecond);
+    const kept = this.manifest.files.find(({ newestAt }) => newestAt + this.options.retentionMs > steadyNow);
     return kept?.start ?? this.end;
   }
 

@@ -25,7 +25,7 @@ describe("retention by age", () => {
     const snapshots = [point(960, 0), point(1_000, 1)];
     const counts = [0, 1, 59, 60, 100].map((elapsed) => {
       const wall = 1_000 + elapsed + (elapsed > 0 ? 5_000 : 0);
-      policy.observe(snapshots, elapsed, wall);
+      policy.observe(snapshots, elapsed, 1_000 + elapsed);
       return policy.expired(snapshots, point(wall, 2), -1).length;
     });
     expect(counts).to.deep.equal([0, 0, 0, 1, 2]);
