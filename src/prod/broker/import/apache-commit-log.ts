@@ -10,6 +10,7 @@ import { legacyMessageBytesMax } from "../../../core/broker/import/apache-record
 import { beginsMessage } from "../../../core/broker/protocol/message.ts";
 import type { LegacyLog } from "../../../core/broker/raft-log.ts";
 import { SteadyWall } from "../../../core/io/steady-wall.ts";
+import { SystemClock } from "../../ports/clock.ts";
 import { type ImportedFile, type Manifest, readManifest, writeManifest } from "./apache-manifest.ts";
 import { type CommitLogFile, CommitLogReader, commitLogFiles, dledgerDirectory } from "./commit-log-files.ts";
 import { digestsOf, importLegacyLog, type LegacyOptions, stateName } from "./import-apache.ts";
@@ -41,9 +42,7 @@ export class LegacyCommitLog implements LegacyLog {
     this.digest = manifest.digest;
     this.options = options;
     this.manifest = manifest;
-    const { turns, retentionMs } = options;
-    const clock = { monotonic: () => turns.now(), wall: () => turns.wall() };
-    this.steadyWall = new SteadyWall(clock, retentionMs * millisecond);
+    this.steadyWall = new SteadyWall(new SystemClock(options.turns), options.retentionMs * millisecond);
   }
 
   /**
