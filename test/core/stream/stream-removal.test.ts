@@ -504,6 +504,19 @@ describe("the retention of an idle stream", () => {
     kept.rig.ask((done) => kept.writer.close(done));
     return kept;
   };
+  const createWithRecord = ({ rig, ports }: Kept, streams: string[]): void => {
+    const config = { ...smallSegments, retention: forEver };
+    for (const stream of streams) {
+      rig.run(ports.store.create(stream));
+      const writer = rig.ask((done) => StreamWriter.open(ports, stream, config, done));
+      rig.ask((done) => writer.append(new Uint8Array(500), undefined, done));
+      rig.ask((done) => writer.close(done));
+    }
+  };
+  const withRecords = ({ rig, ports }: Kept, streams: string[]): string[] =>
+    streams.filter((stream) =>
+      rig.run(ports.store.read(stream)).all.some(({ truncation }) => truncation !== "truncated"),
+    );
 
   it("is only reported by default; with the setting, all ledgers expire and positions continue", () => {
     const kept = idle();
@@ -565,37 +578,21 @@ describe("the retention of an idle stream", () => {
       const { rig, ports } = kept;
       const nested = `${parent}/events`;
       rig.run(identifyNamespace(ports.metadata, `/ns/${parent}`));
-      for (const stream of [nested, "own/events"]) {
-        rig.run(ports.store.create(stream));
-        const config = { ...smallSegments, retention: forEver };
-        const writer = rig.ask((done) => StreamWriter.open(ports, stream, config, done));
-        rig.ask((done) => writer.append(new Uint8Array(500), undefined, done));
-        rig.ask((done) => writer.close(done));
-      }
-      const hasRecords = (stream: string): boolean =>
-        rig.run(ports.store.read(stream)).all.some(({ truncation }) => truncation !== "truncated");
+      createWithRecord(kept, [nested, "own/events"]);
       sweepOf(kept, true);
       rig.pass(2 * span);
-      expect(["s", "own/events", nested].filter(hasRecords)).to.deep.equal([nested]);
+      expect(withRecords(kept, ["s", "own/events", nested])).to.deep.equal([nested]);
     });
 
   it("is left alone in a bound namespace whose znode is also a stream", () => {
     const kept = idle();
     const { rig, ports } = kept;
-    for (const stream of ["audit", "audit/events", "s/events"]) {
-      rig.run(ports.store.create(stream));
-      const config = { ...smallSegments, retention: forEver };
-      const writer = rig.ask((done) => StreamWriter.open(ports, stream, config, done));
-      rig.ask((done) => writer.append(new Uint8Array(500), undefined, done));
-      rig.ask((done) => writer.close(done));
-    }
-    const hasRecords = (stream: string): boolean =>
-      rig.run(ports.store.read(stream)).all.some(({ truncation }) => truncation !== "truncated");
+    createWithRecord(kept, ["audit", "audit/events", "s/events"]);
     const binding = new TextEncoder().encode("1\nBKDL\n{}");
     rig.ask((done) => ports.metadata.set("/ns/audit", binding, -1, done));
     sweepOf(kept, true);
     rig.pass(2 * span);
-    expect(["audit", "audit/events", "s/events"].filter(hasRecords)).to.deep.equal(["audit/events"]);
+    expect(withRecords(kept, ["audit", "audit/events", "s/events"])).to.deep.equal(["audit/events"]);
   });
 
   it("expires other streams if one cannot be listed", () => {
