@@ -28,7 +28,7 @@ const clockBehindAt: Micros = 20 * second;
 const clockAheadAt: Micros = 30 * second;
 /** Longer than the run. A time that is behind, but later than the previous snapshot's, looks correct after a restart. */
 const clockError: Micros = 60 * second;
-/** A process that starts with a clock that is ahead cannot tell that from having been down. */
+/** A process that starts with a clock that is ahead cannot distinguish that from downtime. */
 const uptimeBeforeJumpMin: Micros = 5 * second;
 const appendEveryMax: Micros = 60 * millisecond;
 const bodyBytesMax = 2 * kibibyte;
