@@ -221,13 +221,19 @@ export function onPreVote(s: RaftState, from: NodeId, m: PreVote): void {
   if (veto && s.role === "follower") leaderLost(s);
   // The candidate has timed out. One of release 0.3 or earlier then ignores our vote, and can never win.
   if (isVoting && m.term > s.term) candidateLost(s, from);
-  if (granted && yieldsTo(s, from, m)) becomeFollower(s, s.term, "", "rival");
+  if (granted && yieldsTo(s, from, m)) withdraw(s);
 }
 
 /** Two nodes whose pre-votes cross would split the vote. The shorter log withdraws, or else the higher id. */
 function yieldsTo(s: RaftState, rival: NodeId, m: PreVote): boolean {
-  if (s.role !== "pre-candidate" || !areElectionsSlow(s) || m.lowPriority === true) return false;
+  if (!areElectionsSlow(s) || m.lowPriority === true) return false;
   return rival < s.self || !isUpToDate(s.log, m);
+}
+
+function withdraw(s: RaftState): void {
+  // After a stall, the rival's request can be handled before a timer that is about to start our own pre-vote.
+  if (s.now >= s.electionDeadline) electionTimeout(s);
+  if (s.role === "pre-candidate") becomeFollower(s, s.term, "", "rival");
 }
 
 export function onPreVoteResult(s: RaftState, from: NodeId, m: PreVoteResult): void {

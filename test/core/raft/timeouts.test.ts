@@ -139,6 +139,21 @@ describe("adaptive timeouts", () => {
     expect(machine.raft.view.role).to.equal("follower");
   });
 
+  it("withdraw likewise if the rival's request is handled before a timer that is due", () => {
+    const machine = new Machine();
+    for (let n = 0; n < 2; n++) {
+      machine.becomeCandidate();
+      machine.saved();
+    }
+    machine.now += timeLeft(machine) + heartbeat;
+    machine.receive(1, { ...preVote(3), lastIndex: 0, lastTerm: 1 });
+    machine.tick();
+    machine.receive(1, { type: "pre-vote-result", term: 3, granted: true });
+    expect(machine.raft.view).to.include({ role: "follower", term: 2 });
+    machine.tick(timeLeft(machine));
+    expect(machine.raft.view.role, "if the rival does not win").to.equal("pre-candidate");
+  });
+
   it("do not retransmit to a follower that is as slow as usual", () => {
     const machine = new Machine();
     machine.becomeLeader();
