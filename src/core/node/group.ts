@@ -155,6 +155,7 @@ export class Group implements LinkGroup {
           replayed,
           health: this.health,
           links: this.links,
+          others: () => this.others,
           announce: () => this.links().announce(this),
           linksChanged: () => this.addresses.updateIfChanged(this.ports.clock, this.nodesChanged),
         });

@@ -6,8 +6,10 @@ import { kibibyte } from "../base/units.ts";
 import type { CommitLog } from "../commitlog/commit-log.ts";
 import type { LogHistory } from "../commitlog/log-history.ts";
 import { readSnapshot } from "../commitlog/log-snapshot.ts";
+import { isMissing } from "../io/disk.ts";
 import type { ReadResult } from "../storage/log-reader.ts";
 import type { OpenedGroup } from "./open-group.ts";
+import type { SnapshotTransfer } from "./snapshot/snapshot-transfer.ts";
 
 /** Applying this much takes a few milliseconds. */
 const readBytesMax = 256 * kibibyte;
@@ -15,6 +17,7 @@ const readBytesMax = 256 * kibibyte;
 export function logHistory(replica: {
   readonly opened: OpenedGroup;
   readonly commitLog: CommitLog;
+  readonly snapshotTransfer: Pick<SnapshotTransfer, "discard">;
 }): LogHistory {
   const { store } = replica.opened;
   const { commitLog } = replica;
@@ -30,7 +33,13 @@ export function logHistory(replica: {
       const snapshot = store.snapshots.all.find(({ end }) => end.index === index);
       if (snapshot === undefined)
         throw new LogError("unavailable", `the snapshot at entry ${index} has been removed`);
-      return readSnapshot(yield* store.snapshots.read(snapshot)).program.state;
+      try {
+        return readSnapshot(yield* store.snapshots.read(snapshot)).program.state;
+      } catch (error) {
+        if (isMissing(error) || (error instanceof LogError && error.code === "damaged"))
+          replica.snapshotTransfer.discard(snapshot);
+        throw error;
+      }
     },
     *read(first, last) {
       const limit = { last: Math.min(last, commitLog.appliedIndex), bytesMax: pageBytes(readBytesMax) };

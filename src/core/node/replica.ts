@@ -43,6 +43,8 @@ export interface ReplicaOptions {
   readonly health: Health;
   /** The process's peer links. */
   links(): Pick<PeerLinks, "send" | "reached">;
+  /** The other members. */
+  others(): readonly NodeId[];
   /** Our hello changed, and must be sent to the peers. */
   announce(): void;
   /** The set of peers may have changed. */
@@ -124,7 +126,7 @@ export class Replica {
         },
         membersChanged: () => this.membersChanged(),
         diverged: (index) => health.diverged(index),
-        behind: (peer) => this.snapshotTransfer.provide(peer, this.opened.store.start.index),
+        behind: (peer) => this.snapshotTransfer.catchUp(peer),
         loaded: (peer) => health.readSucceeded(peer),
         loadFailed: (peer, index, error) => health.readFailed(index, error, peer),
       },
@@ -187,6 +189,7 @@ export class Replica {
           this.leadership.applied();
           this.compactor.applied();
           this.checkpoints.applied();
+          this.snapshotTransfer.applied();
           this.reads.applied(this.commitLog.appliedIndex);
           if (this.commitLog.members !== undefined) this.identities.onConfigurationCommitted();
         },
@@ -303,6 +306,9 @@ export class Replica {
       base: () => this.compactor.offered,
       takeSnapshot: (index) => this.compactor.takeSnapshot(index),
       appliedIndex: () => this.commitLog.appliedIndex,
+      startIndex: () => this.commitLog.start.index,
+      others: this.options.others,
+      term: () => this.opened.raft.view.term,
       send: (to, frame) => void links().send(to, group, "bulk", frame),
       failed: (error) => {
         const fault = this.checkSnapshotError(error);
@@ -339,6 +345,7 @@ export class Replica {
     this.runner.step({ type: "restored", now: this.now, end, ...(members !== undefined && { members }) });
     this.ignoreCorruptionUpTo(end);
     this.compactor.applied();
+    this.snapshotTransfer.applied();
     this.reads.applied(this.commitLog.appliedIndex);
     this.applier.retry();
   }

@@ -171,6 +171,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "entries",
     sentence: "A snapshot is complete and synced before it is used, and is not ahead of the synced log.",
   },
+  "retained-entries": {
+    subject: "entries",
+    sentence: "A follower that catches up from a snapshot receives every entry that the group retains.",
+  },
   "valid-bootstrap": {
     subject: "votes",
     sentence: "A directory becomes active only after every voter has the cluster id.",

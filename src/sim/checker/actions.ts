@@ -4,6 +4,7 @@ import type { World } from "../world/world.ts";
 import type { Report } from "./checker.ts";
 import { DurableLog } from "./files/durable-log.ts";
 import { GroupFiles } from "./files/group-files.ts";
+import { RetainedEntries } from "./files/retained-entries.ts";
 import type { ClusterModel, Member } from "./model/cluster-model.ts";
 import { brokenPrecondition } from "./precondition.ts";
 import { KeepsReplicating } from "./wire/keeps-replicating.ts";
@@ -50,4 +51,5 @@ export function checkActions(
   world.network.peerObserver = wire;
   world.trace.add(wire);
   world.trace.add(new GroupFiles(report, model, logs));
+  world.trace.add(new RetainedEntries(report, model, logs));
 }

@@ -1,8 +1,9 @@
 import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
 import type { LogError } from "#core/base/errors";
+import { runTask } from "#core/base/task";
 import type { Group } from "#core/node/group";
-import { TrimmedGroup } from "./trimmed-group.ts";
+import { group, TrimmedGroup } from "./trimmed-group.ts";
 
 const keeping = { bytesMax: 100_000, snapshotBytes: 20_000, interval: 100_000 };
 
@@ -58,6 +59,83 @@ describe("a group that keeps only the latest part of its log", () => {
     trimmed.run(5);
     expect(trimmed.registersOf(other).state).to.deep.equal(trimmed.registersOf(one).state);
     expect(trimmed.append(20)).to.equal(20);
+  });
+
+  describe("whose leader has corrupt snapshots", () => {
+    function wipeFollowerAfter(corrupted: (leader: NodeId, other: NodeId) => NodeId[], corrupt = flipBit) {
+      const trimmed = new TrimmedGroup(7, 3, () => keeping);
+      const { cluster } = trimmed;
+      trimmed.append(600);
+      const leader = trimmed.groupOf(cluster.nodes[0]).leader as NodeId;
+      const [wiped, other] = cluster.nodes.filter((node) => node !== leader);
+      for (const node of corrupted(leader, other)) {
+        const directory = cluster.diskOf(node).tree.directory(group);
+        for (const name of trimmed.filesOf(node)) if (name.startsWith("snapshot-")) corrupt(directory, name);
+      }
+      cluster.crash(wiped, "power");
+      cluster.diskOf(wiped).tree.wipe();
+      cluster.start(wiped);
+      trimmed.run(10);
+      expect(trimmed.registersOf(wiped).state).to.deep.equal(trimmed.registersOf(other).state);
+      return { trimmed, wiped, first: trimmed.groupOf(leader).history.firstIndex };
+    }
+
+    function flipBit({ entries }, name: string): void {
+      entries.get(name).flip(8 * (entries.get(name).length - 1));
+    }
+
+    function remove({ entries, durable }, name: string): void {
+      entries.delete(name);
+      durable.delete(name);
+    }
+
+    for (const corrupt of [flipBit, remove])
+      it(`still gives a wiped follower every retained entry (${corrupt.name})`, () => {
+        const { trimmed, wiped, first } = wipeFollowerAfter((leader) => [leader], corrupt);
+        expect(first).to.be.above(0);
+        expect(trimmed.groupOf(wiped).history.startingPoints[0]).to.equal(first - 1);
+      });
+
+    it("makes a lagging follower wait for a member that is about to return with an intact one", () => {
+      const trimmed = new TrimmedGroup(7, 3, () => keeping);
+      const { cluster } = trimmed;
+      const leader = trimmed.groupOf(cluster.nodes[0]).leader as NodeId;
+      const [lagging, other] = cluster.nodes.filter((node) => node !== leader);
+      cluster.crash(lagging, "kill");
+      trimmed.append(300);
+      const directory = cluster.diskOf(leader).tree.directory(group);
+      for (const name of trimmed.filesOf(leader)) if (name.startsWith("snapshot-")) remove(directory, name);
+      cluster.crash(other, "kill");
+      cluster.start(lagging);
+      trimmed.run(2);
+      cluster.start(other);
+      trimmed.run(5);
+      const { firstIndex, startingPoints } = trimmed.groupOf(lagging).history;
+      expect(firstIndex).to.be.above(0);
+      expect(startingPoints[0]).to.equal(firstIndex - 1);
+    });
+
+    it("catches the follower up from a later snapshot if no member has an intact one", () => {
+      const { trimmed, wiped, first } = wipeFollowerAfter((leader, other) => [leader, other]);
+      expect(trimmed.groupOf(wiped).history.startingPoints[0]).to.be.at.least(first);
+    });
+  });
+
+  it("replaces the snapshot that a replay of the retained entries finds corrupt", () => {
+    const trimmed = new TrimmedGroup(7, 3, () => keeping);
+    trimmed.append(600);
+    const [node] = trimmed.cluster.nodes;
+    const { history } = trimmed.groupOf(node);
+    const base = history.firstIndex - 1;
+    const { entries } = trimmed.cluster.diskOf(node).tree.directory(group);
+    const file = entries.get(`snapshot-${String(base).padStart(16, "0")}`);
+    file.flip(8 * (file.length - 1));
+    const outcomes: string[] = [];
+    for (let attempt = 0; attempt < 2; attempt++) {
+      runTask(history.snapshotAt(base), (error) => outcomes.push(error?.code ?? "read"));
+      trimmed.run(2);
+    }
+    expect(outcomes).to.deep.equal(["damaged", "read"]);
   });
 
   it("lets an operator trim a log that keeps everything, as far as a snapshot allows", () => {

@@ -43,6 +43,16 @@ export function encodeOfferRequest(group: GroupId, index: number): Uint8Array {
   return encodeChunkRequest(group, { index, offset: offerRequestOffset });
 }
 
+/**
+ * A chunk request with this offset asks for the offer of the latest snapshot at or before the index. Release 0.3
+ * and earlier ignore it.
+ */
+export const baseRequestOffset: number = offerRequestOffset - 1;
+
+export function encodeBaseRequest(group: GroupId, index: number): Uint8Array {
+  return encodeChunkRequest(group, { index, offset: baseRequestOffset });
+}
+
 export function decodeChunkRequest(reader: ByteReader): ChunkRequest {
   const request = { index: reader.index(), offset: reader.u64() };
   reader.done();

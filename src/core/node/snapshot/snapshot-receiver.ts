@@ -20,6 +20,8 @@ export interface SnapshotReceiverOptions {
   failed(error: Error): void;
   /** The entries up to `end` are obsolete. */
   ignoreCorruptionUpTo(end: LogEnd): void;
+  /** Whether to fetch and keep a snapshot although the state is later. */
+  needsAsBase(offer: SnapshotFile): boolean;
   restorer(): LogRestorer;
   /** The complete snapshot is on disk under its final name, and `restorer` is ready to install it. */
   arrived(snapshot: SnapshotFile, restorer: Restorer): void;
@@ -54,21 +56,26 @@ export class SnapshotReceiver {
     this.options = options;
   }
 
+  /** Whether a download is making progress. */
+  get isActive(): boolean {
+    const { busy, download, progressAt } = this;
+    return busy || (download !== undefined && this.options.clock.monotonic() < progressAt + stallTimeout);
+  }
+
   offered(from: NodeId, offer: SnapshotFile): void {
-    const { store, appliedIndex } = this.options;
+    const { store, appliedIndex, needsAsBase } = this.options;
     if (this.busy || this.stopped) return;
+    const isBase = needsAsBase(offer);
     // We already have this state, so the offer must answer a repair request for records that are now
     // obsolete.
-    if (offer.end.index <= appliedIndex()) return this.options.ignoreCorruptionUpTo(offer.end);
+    if (offer.end.index <= appliedIndex() && !isBase) return this.options.ignoreCorruptionUpTo(offer.end);
     // There would be a gap between this snapshot and our log. The peer has a later one, or soon will.
     if (offer.end.index < store.start.index) return;
     const { download } = this;
     if (download !== undefined && download.from === from && isSame(download.offer, offer))
       return this.requestChunk(download);
-    // A corrupt node asks its peers in turn. If each offer restarted the download, it might never complete.
-    const isActive = this.options.clock.monotonic() < this.progressAt + stallTimeout;
-    if (download !== undefined && download.from !== from && isActive && store.corruptRange() !== undefined)
-      return;
+    // A repair asks several peers. If each offer restarted the download, it might never complete.
+    if (this.isActive && (isBase || (download?.from !== from && store.corruptRange() !== undefined))) return;
     download?.part.close();
     const part = store.snapshots.receive(offer);
     this.run(part.begin(), () => {

@@ -6,7 +6,13 @@ import { rethrowBug } from "../../io/faults.ts";
 import type { TaskPorts } from "../../io/periodic-task.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
-import { type ChunkRequest, encodeChunk, encodeOffer, offerRequestOffset } from "./snapshot-frame.ts";
+import {
+  baseRequestOffset,
+  type ChunkRequest,
+  encodeChunk,
+  encodeOffer,
+  offerRequestOffset,
+} from "./snapshot-frame.ts";
 import { SnapshotVerifier } from "./snapshot-verifier.ts";
 
 export interface SnapshotSenderOptions extends TaskPorts {
@@ -17,6 +23,8 @@ export interface SnapshotSenderOptions extends TaskPorts {
   base(): SnapshotFile | undefined;
   /** Writes a snapshot of the applied state, if that includes the entry at `index`. */
   takeSnapshot(index: number): void;
+  /** A snapshot is corrupt or missing. */
+  discard(snapshot: SnapshotFile): void;
   send(to: NodeId, frame: Uint8Array): void;
 }
 
@@ -66,6 +74,12 @@ export class SnapshotSender {
     else this.options.send(peer, encodeOffer(group, later));
   }
 
+  private offerBase(peer: NodeId, startIndex: number): void {
+    const { group, store, send } = this.options;
+    const base = store.snapshots.all.findLast(({ end }) => end.index <= startIndex);
+    if (base !== undefined) send(peer, encodeOffer(group, base));
+  }
+
   private pinSnapshot(snapshot: SnapshotFile): void {
     this.pin = { snapshot, until: this.options.clock.monotonic() + pinTimeout };
   }
@@ -73,6 +87,7 @@ export class SnapshotSender {
   /** Serves a chunk. The peer repeats a request that gets no response. */
   onChunkRequest(from: NodeId, { index, offset }: ChunkRequest): void {
     if (offset === offerRequestOffset) return this.provide(from, index);
+    if (offset === baseRequestOffset) return this.offerBase(from, index);
     const { group, store, chunkBytesMax } = this.options;
     const snapshot = store.snapshots.all.find(({ end }) => end.index === index);
     if (snapshot === undefined || offset >= snapshot.bytes || this.reading.has(from)) return;
@@ -97,7 +112,7 @@ export class SnapshotSender {
 
   /** Stops offering a snapshot that is corrupt or missing. The next request is served from another. */
   private discard(snapshot: SnapshotFile): void {
-    this.options.store.snapshots.markCorrupt(snapshot);
+    this.options.discard(snapshot);
     if (this.pin?.snapshot === snapshot) this.pin = undefined;
   }
 }

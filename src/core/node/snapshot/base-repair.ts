@@ -1,0 +1,84 @@
+import type { GroupId, NodeId } from "../../base/brand.ts";
+import { type Micros, millisecond, second } from "../../base/units.ts";
+import type { Clock, Timer } from "../../io/clock.ts";
+import type { LogStore } from "../../storage/log-store.ts";
+import type { SnapshotFile } from "../../storage/snapshot-files.ts";
+import { encodeBaseRequest } from "./snapshot-frame.ts";
+
+export interface BaseRepairOptions {
+  readonly group: GroupId;
+  readonly clock: Clock;
+  readonly store: LogStore;
+  /** The index before the group's first entry, as far as this node has applied the log. */
+  startIndex(): number;
+  /** The other members. */
+  others(): readonly NodeId[];
+  term(): number;
+  send(to: NodeId, frame: Uint8Array): void;
+}
+
+const requestInterval: Micros = 500 * millisecond;
+/** How long a follower waits for a peer of the leader to offer a base. */
+const deferralMax: Micros = 3 * second;
+
+/**
+ * Replaces a corrupt or missing base, the snapshot at or before the log's start, with a peer's copy. A later
+ * snapshot is no substitute: a follower that starts from it never receives the retained entries before it, and a
+ * program cannot replay them.
+ */
+export class BaseRepair {
+  private readonly options: BaseRepairOptions;
+  private timer: Timer | undefined;
+  private stopped = false;
+  /** By follower: until when it is offered no later snapshot. */
+  private readonly deferrals = new Map<NodeId, { readonly term: number; readonly until: Micros }>();
+
+  constructor(options: BaseRepairOptions) {
+    this.options = options;
+  }
+
+  private get isMissing(): boolean {
+    const { store, startIndex } = this.options;
+    const [oldest] = store.snapshots.all;
+    return store.start.index >= 0 && (oldest === undefined || oldest.end.index > startIndex());
+  }
+
+  /** Whether this snapshot, together with the local entries, would represent the whole log again. */
+  needs({ end }: SnapshotFile): boolean {
+    const { store, startIndex } = this.options;
+    return this.isMissing && store.start.index <= end.index && end.index <= startIndex();
+  }
+
+  /** Asks the peers for a base until this node has one. Call it whenever that may have changed. */
+  check(): void {
+    const { group, clock, store, startIndex, others, send } = this.options;
+    if (!this.isMissing) return this.deferrals.clear();
+    // A node that lacks retained entries has no use for a base.
+    if (this.timer !== undefined || this.stopped || store.start.index > startIndex()) return;
+    this.timer = clock.at(clock.monotonic() + requestInterval, () => {
+      this.timer = undefined;
+      this.check();
+    });
+    for (const peer of others()) send(peer, encodeBaseRequest(group, startIndex()));
+  }
+
+  /**
+   * Whether a follower that needs a snapshot should wait for the repair. The wait is limited, because no peer may
+   * have a base, and the group may need that follower to commit.
+   */
+  defers(follower: NodeId, isDownloading: boolean): boolean {
+    if (!this.isMissing) return false;
+    const [now, term] = [this.options.clock.monotonic(), this.options.term()];
+    let deferral = this.deferrals.get(follower);
+    if (deferral?.term !== term) {
+      deferral = { term, until: now + deferralMax };
+      this.deferrals.set(follower, deferral);
+    }
+    return isDownloading || now < deferral.until;
+  }
+
+  stop(): void {
+    this.stopped = true;
+    this.timer?.cancel();
+  }
+}
