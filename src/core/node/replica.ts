@@ -126,7 +126,7 @@ export class Replica {
         },
         membersChanged: () => this.membersChanged(),
         diverged: (index) => health.diverged(index),
-        behind: (peer) => this.snapshotTransfer.catchUp(peer),
+        behind: (peer) => this.snapshotTransfer.provide(peer),
         loaded: (peer) => health.readSucceeded(peer),
         loadFailed: (peer, index, error) => health.readFailed(index, error, peer),
       },
@@ -189,7 +189,7 @@ export class Replica {
           this.leadership.applied();
           this.compactor.applied();
           this.checkpoints.applied();
-          this.snapshotTransfer.applied();
+          this.snapshotTransfer.checkBase();
           this.reads.applied(this.commitLog.appliedIndex);
           if (this.commitLog.members !== undefined) this.identities.onConfigurationCommitted();
         },
@@ -345,7 +345,7 @@ export class Replica {
     this.runner.step({ type: "restored", now: this.now, end, ...(members !== undefined && { members }) });
     this.ignoreCorruptionUpTo(end);
     this.compactor.applied();
-    this.snapshotTransfer.applied();
+    this.snapshotTransfer.checkBase();
     this.reads.applied(this.commitLog.appliedIndex);
     this.applier.retry();
   }

@@ -66,7 +66,8 @@ export class TrimmedGroup {
         };
         const node = new Node(
           { self, processId: 0, listen: address, groups: [config], readOnly: false, limits: simulatedLimits },
-          ports,
+          // As in production, recovery applies the committed entries before the node starts.
+          { ...ports, trace: { detailed: false, emit: (event) => ports.trace.emit(event) } },
         );
         this.nodes.set(self, { node, registers });
         return node;

@@ -121,6 +121,22 @@ describe("a group that keeps only the latest part of its log", () => {
     });
   });
 
+  it("replaces a missing snapshot at startup, also if the group is idle", () => {
+    const trimmed = new TrimmedGroup(7, 3, () => keeping);
+    const { cluster } = trimmed;
+    trimmed.append(300);
+    const follower = cluster.nodes.find((node) => trimmed.groupOf(node).leader !== node);
+    const [base] = trimmed.filesOf(follower).filter((name) => name.startsWith("snapshot-"));
+    cluster.shutDown(follower, () => undefined);
+    trimmed.run(2);
+    const { entries, durable } = cluster.diskOf(follower).tree.directory(group);
+    entries.delete(base);
+    durable.delete(base);
+    cluster.start(follower);
+    trimmed.run(2);
+    expect(trimmed.filesOf(follower)).to.include(base);
+  });
+
   it("replaces the snapshot that a replay of the retained entries finds corrupt", () => {
     const trimmed = new TrimmedGroup(7, 3, () => keeping);
     trimmed.append(600);

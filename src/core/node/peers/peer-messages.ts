@@ -43,8 +43,7 @@ export class PeerMessages {
     const { group, config, send } = this.options;
     const range = decodeFetch(reader);
     // Our log no longer has those records. After a restart, the applied start may not show that yet.
-    if (range.first <= opened.store.start.index)
-      return snapshotTransfer.provide(from, opened.store.start.index);
+    if (range.first <= opened.store.start.index) return snapshotTransfer.provide(from);
     // Those records are obsolete: offer the snapshot that covers them.
     if (range.first <= commitLog.start.index && snapshotTransfer.offer(from, range.first)) return;
     // Half of the peer's limit, because it adds the response to a partial chunk that it already holds.

@@ -18,7 +18,7 @@ export interface BaseRepairOptions {
 }
 
 const requestInterval: Micros = 500 * millisecond;
-/** How long a follower waits for a peer of the leader to offer a base. */
+/** How long a peer that needs a snapshot waits for another to offer a base. */
 const deferralMax: Micros = 3 * second;
 
 /**
@@ -30,7 +30,7 @@ export class BaseRepair {
   private readonly options: BaseRepairOptions;
   private timer: Timer | undefined;
   private stopped = false;
-  /** By follower: until when it is offered no later snapshot. */
+  /** By peer: until when it is offered no later snapshot. */
   private readonly deferrals = new Map<NodeId, { readonly term: number; readonly until: Micros }>();
 
   constructor(options: BaseRepairOptions) {
@@ -63,16 +63,16 @@ export class BaseRepair {
   }
 
   /**
-   * Whether a follower that needs a snapshot should wait for the repair. The wait is limited, because no peer may
-   * have a base, and the group may need that follower to commit.
+   * Whether a peer that needs a snapshot should wait for the repair. The wait is limited, because no member may
+   * have a base, and the group may need that peer to commit.
    */
-  defers(follower: NodeId, isDownloading: boolean): boolean {
+  defers(peer: NodeId, isDownloading: boolean): boolean {
     if (!this.isMissing) return false;
     const [now, term] = [this.options.clock.monotonic(), this.options.term()];
-    let deferral = this.deferrals.get(follower);
+    let deferral = this.deferrals.get(peer);
     if (deferral?.term !== term) {
       deferral = { term, until: now + deferralMax };
-      this.deferrals.set(follower, deferral);
+      this.deferrals.set(peer, deferral);
     }
     return isDownloading || now < deferral.until;
   }

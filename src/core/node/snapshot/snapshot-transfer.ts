@@ -1,6 +1,6 @@
 import type { NodeId } from "../../base/brand.ts";
 import type { ByteReader } from "../../base/bytes.ts";
-import type { LogStore } from "../../storage/log-store.ts";
+import { LogError } from "../../base/errors.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
 import { BaseRepair, type BaseRepairOptions } from "./base-repair.ts";
 import { decodeChunk, decodeChunkRequest, decodeOffer } from "./snapshot-frame.ts";
@@ -17,10 +17,10 @@ export class SnapshotTransfer {
   private readonly sender: SnapshotSender;
   private readonly receiver: SnapshotReceiver;
   private readonly baseRepair: BaseRepair;
-  private readonly store: LogStore;
+  private readonly options: SnapshotTransferOptions;
 
   constructor(options: SnapshotTransferOptions) {
-    this.store = options.store;
+    this.options = options;
     this.baseRepair = new BaseRepair(options);
     this.sender = new SnapshotSender({ ...options, discard: (snapshot) => this.discard(snapshot) });
     this.receiver = new SnapshotReceiver({
@@ -39,25 +39,25 @@ export class SnapshotTransfer {
     return this.sender.offer(peer, first);
   }
 
-  /** Like `offer`, but takes a snapshot if none covers them. */
-  provide(peer: NodeId, first: number): void {
-    this.sender.provide(peer, first);
+  /** The peer needs entries from before this node's log starts. Takes a snapshot if none covers them. */
+  provide(peer: NodeId): void {
+    if (this.baseRepair.defers(peer, this.receiver.isActive)) return;
+    this.sender.provide(peer, this.options.store.start.index);
   }
 
-  /** Like `provide`, for a follower whose log ends before this leader's starts. */
-  catchUp(follower: NodeId): void {
-    if (this.baseRepair.defers(follower, this.receiver.isActive)) return;
-    this.provide(follower, this.store.start.index);
-  }
-
-  /** Entries were applied, so the log's start may have moved. */
-  applied(): void {
+  /** Call it at startup, and whenever the log's start may have moved. */
+  checkBase(): void {
     this.baseRepair.check();
   }
 
   /** Stops using a snapshot that is corrupt or missing, and replaces it if it was the base. */
   discard(snapshot: SnapshotFile): void {
-    this.store.snapshots.markCorrupt(snapshot);
+    const { store, tasks } = this.options;
+    const path = store.snapshots.path(snapshot);
+    // Retention may have removed it during the read.
+    if (store.snapshots.all.includes(snapshot))
+      tasks?.count("snapshot", new LogError("damaged", `${path} is corrupt or missing`));
+    store.snapshots.markCorrupt(snapshot);
     this.baseRepair.check();
   }
 
