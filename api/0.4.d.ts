@@ -722,7 +722,7 @@ interface FaultControls {
   damage(node: NodeId, kind: CorruptionKind, value: number): boolean;
   hide(node: NodeId, kind: CorruptionKind, value: number, lasting: Micros): boolean;
   hasSnapshot(node: NodeId): boolean;
-  corruptSnapshots(node: NodeId, where: "on-node" | "on-others", value: number): boolean;
+  corruptSnapshots(node: NodeId, where: "on-node" | "on-others" | "older", value: number): boolean;
   addressTakers(node: NodeId): readonly AddressTaker[];
   reassignAddress(node: NodeId, taker: AddressTaker, lasting: Micros): void;
   addressOf(node: NodeId): Address;

@@ -50,6 +50,15 @@ export class SnapshotCorruption {
     return true;
   }
 
+  /** Corrupts a node's snapshots before its latest intact one, from which it still recovers. @returns whether it did. */
+  corruptOlderOn(node: NodeId, value: number): boolean {
+    const group = this.pickGroup(value);
+    const latest = this.latestIntact(node, group);
+    const files = this.filesOf(node, group).filter(({ index }) => index >= 0 && index < latest);
+    if (files.length > 0) this.inject(node, group, files, value);
+    return files.length > 0;
+  }
+
   /**
    * Corrupts all files of one group on every node except `survivor`. The others must be down, and the
    * survivor must have a snapshot from which their logs continue. @returns whether it did.

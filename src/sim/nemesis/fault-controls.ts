@@ -149,10 +149,11 @@ export interface FaultControls {
   hasSnapshot(node: NodeId): boolean;
   /**
    * Corrupts or deletes one group's snapshots and checkpoints: on the node, or on all other voters, which must
-   * be down. `value` selects the files and positions.
+   * be down. `older` affects the node's snapshots before its latest intact one. `value` selects the files and
+   * positions.
    * @returns whether there were any, and the group can recover without them.
    */
-  corruptSnapshots(node: NodeId, where: "on-node" | "on-others", value: number): boolean;
+  corruptSnapshots(node: NodeId, where: "on-node" | "on-others" | "older", value: number): boolean;
   /** Who could get the address of this machine. Empty unless it is a running server. */
   addressTakers(node: NodeId): readonly AddressTaker[];
   /** For this long, new connections to the machine's address reach `taker`. They break afterwards. */

@@ -9,7 +9,7 @@ const name = "final-outage";
  * Keeps a follower down for the last seconds of the faults, while the log's start moves past its log:
  * - In a group of three, an operator tries to remove the other follower, which the leader must refuse.
  * - The leader's snapshots are corrupted last, so that retention does not replace them before the follower
- *   needs one.
+ *   needs one. In half of the runs, no other node can replace the oldest either.
  */
 export function finalOutage(world: FaultControls): void {
   const [group] = world.groups;
@@ -33,6 +33,9 @@ export function finalOutage(world: FaultControls): void {
   });
   beforeEnd(10 * millisecond, () => {
     const leader = decide("corrupt", () => world.leader());
-    if (leader !== undefined) world.corruptSnapshots(leader, "on-node", world.draw(name, 1));
+    if (leader === undefined) return;
+    const value = world.draw(name, 1);
+    if (!world.corruptSnapshots(leader, "on-node", value) || world.draw(name, 2) % 2 === 0) return;
+    for (const node of followers()) if (world.hasStarted(node)) world.corruptSnapshots(node, "older", value);
   });
 }

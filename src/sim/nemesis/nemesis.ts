@@ -354,9 +354,10 @@ export class Nemesis implements FaultControls {
     return this.cluster.decayOf(node)?.snapshots.hasSnapshot(node) === true;
   }
 
-  corruptSnapshots(node: NodeId, where: "on-node" | "on-others", value: number): boolean {
+  corruptSnapshots(node: NodeId, where: "on-node" | "on-others" | "older", value: number): boolean {
     const snapshots = this.cluster.decayOf(node)?.snapshots;
     if (this.ended || snapshots === undefined) return false;
+    if (where === "older") return snapshots.corruptOlderOn(node, value);
     return where === "on-node" ? snapshots.corruptOn(node, value) : snapshots.corruptOnAllBut(node, value);
   }
 

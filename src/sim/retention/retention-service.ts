@@ -36,6 +36,8 @@ const tailPauseMax: Micros = 800 * millisecond;
 /** Longer than any retention keeps an entry. */
 const longTailPauseMax: Micros = 12 * second;
 const trimEveryMax: Micros = 5 * second;
+/** Entries by which the last trim exceeds the log's end, so that it can use the snapshot that it takes. */
+const lastTrimMargin = 20;
 const timeout: Micros = 8 * second;
 /** A node may skip the snapshots that fall due while it writes one, and the start moves only to a snapshot. */
 const slackBytes = 8 * snapshotBytes;
@@ -55,6 +57,7 @@ class RetentionService implements SimService {
   private readonly client: Client;
   private draws = 0;
   private isFinished = false;
+  private isLastTrimDone = false;
 
   constructor(world: ServiceWorld) {
     this.world = world;
@@ -221,9 +224,18 @@ class RetentionService implements SimService {
 
   finish(): void {
     this.isFinished = true;
+    // The nodes that have just restarted are fetching a snapshot, so its sender must delete some entries later.
+    this.world.at(this.world.now() + second, () => {
+      const before = this.model.next + lastTrimMargin;
+      this.model.trimmedBefore = Math.max(this.model.trimmedBefore, before);
+      this.client.trim(before, { timeout }, () => {
+        this.isLastTrimDone = true;
+      });
+    });
   }
 
   waitingFor(): string | undefined {
+    if (!this.isLastTrimDone) return "the last trim has not returned";
     const { ageMax = Number.POSITIVE_INFINITY, bytesMax = Number.POSITIVE_INFINITY } = this.retention;
     const { first } = this.model;
     const [bytes, age] = [this.model.bytesFrom(first), this.model.ageOf(first, this.world.now())];
