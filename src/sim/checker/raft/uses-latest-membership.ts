@@ -26,7 +26,8 @@ export class UsesLatestMembership implements Checker {
       if (event.fault === "crash") forgetNode(this.reported, event.node);
     } else if (event.kind === "recovered" || event.kind === "standing") {
       if (event.standing === "damaged") this.corrupt.add(this.model.of(event));
-      else this.corrupt.delete(this.model.of(event));
+      // A corrupt node whose disk then fails has not been repaired.
+      else if (event.standing !== "failed") this.corrupt.delete(this.model.of(event));
     } else if (event.kind === "members") this.reported.set(this.model.of(event), event.index);
     else if (event.kind === "role" || event.kind === "commit") this.check(this.model.of(event));
   }

@@ -23,4 +23,16 @@ describe("uses-latest-membership", () => {
     expect(obeying(-1).role(1, 1, "follower").verdict).to.equal("uses-latest-membership");
     expect(obeying(1).truncate(1, 1).role(1, 1, "follower").verdict).to.equal("uses-latest-membership");
   });
+
+  it("exempts a corrupt node until it is repaired, also if its disk fails first", () => {
+    const verdictAfter = (...standings: string[]) => {
+      const trace = obeying(-1).fault(1, "damage", "g0 1..1 header").fault(1, "io-failed");
+      trace.emit({ kind: "disk", node: nodeOf(1), group, code: "io", operation: "write snapshot" });
+      for (const standing of standings) trace.standing(1, standing);
+      return trace.role(1, 1, "follower").verdict;
+    };
+    expect(verdictAfter("damaged", "failed")).to.equal("none");
+    expect(verdictAfter("damaged", "member")).to.equal("uses-latest-membership");
+    expect(verdictAfter("failed")).to.equal("uses-latest-membership");
+  });
 });
