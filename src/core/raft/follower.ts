@@ -25,10 +25,11 @@ export function onAppendEntries(s: RaftState, from: NodeId, m: AppendEntries): v
     return;
   }
   // If `prevIndex` is in a corrupt range, we know only bounds of its term, so a match proves nothing. Reject,
-  // and hint the last index that we have checked: the leader resends from there.
+  // and hint the last index that we have checked: the leader resends from there. A committed entry needs no
+  // check, and the leader may have trimmed those before it.
   const known = s.log.verifiableIndex(m.prevIndex);
   const seen = Math.max(s.verifiedIndex, s.seenIndex);
-  if (known < m.prevIndex && seen < m.prevIndex) {
+  if (known < m.prevIndex && seen < m.prevIndex && s.commitIndex < m.prevIndex) {
     rejectWithHint(s, from, m, Math.max(known, seen));
     return;
   }
