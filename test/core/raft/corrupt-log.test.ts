@@ -151,10 +151,10 @@ describe("a follower whose log has a corrupt range", () => {
   });
 
   /** A started node in term 9 that knows only bounds for the terms of entries 2 and 3. */
-  const guessing = (log: ReturnType<typeof makeLog>): Raft => {
+  const guessing = (log: ReturnType<typeof makeLog>, commitIndex = -1): Raft => {
     const raft = new Raft(
       raftConfig(node(0), nodes(3)),
-      { hardState: { term: 9, votedFor: "" }, end: endOfLog(log), terms: runsAround(log, 2, 4) },
+      { hardState: { term: 9, votedFor: "" }, end: endOfLog(log), terms: runsAround(log, 2, 4), commitIndex },
       () => 0,
       new TraceLog(),
       group,
@@ -184,6 +184,17 @@ describe("a follower whose log has a corrupt range", () => {
     ]);
     raft.step({ type: "receive", now: 2, from: node(1), message: appendFrom(9, log, 0, -1, 10) }, []);
     expect(taken()).to.deep.equal([[2], [2, 3, 4, 6], [2, 3, 4, 6], [6], [8]]);
+  });
+
+  it("accepts entries after a committed one of unknown term, because the leader may have no earlier ones", () => {
+    const log = makeLog([2, 2, 4, 6, 6, 8]);
+    const accepts = (prevIndex: number): boolean => {
+      const out: Parameters<Raft["step"]>[1] = [];
+      const message = appendFrom(9, log, prevIndex, -1, 10);
+      guessing(log, 2).step({ type: "receive", now: 2, from: node(1), message }, out);
+      return out.some((effect) => effect.type === "send" && effect.message.accepted);
+    };
+    expect([accepts(2), accepts(3)]).to.deep.equal([true, false]);
   });
 
   it("acknowledges entries that matched within the bounds only once a later entry also matches the leader's", () => {
