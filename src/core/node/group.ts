@@ -184,7 +184,7 @@ export class Group implements LinkGroup {
     else derived.close(fail);
   }
 
-  private begin({ opened, runner, identities, compactor, snapshotTransfer }: Replica): void {
+  private begin({ opened, runner, identities, compactor }: Replica): void {
     const { recovered } = opened;
     const { readFrom, restored, start } = recovered;
     this.health.begin(recovered, opened.raft.view.members !== undefined);
@@ -212,7 +212,6 @@ export class Group implements LinkGroup {
     this.health.recheck();
     identities.advance();
     compactor.start();
-    snapshotTransfer.checkBase();
   }
 
   /** Files were removed from the node's directory externally, possibly before the log was open. */

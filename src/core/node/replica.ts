@@ -189,7 +189,6 @@ export class Replica {
           this.leadership.applied();
           this.compactor.applied();
           this.checkpoints.applied();
-          this.snapshotTransfer.checkBase();
           this.reads.applied(this.commitLog.appliedIndex);
           if (this.commitLog.members !== undefined) this.identities.onConfigurationCommitted();
         },
@@ -247,7 +246,10 @@ export class Replica {
         ports.trace.emit({ kind: "snapshot", ...this.at, change, index });
         if (change === "written") ports.tasks?.record("snapshot", undefined, this);
       },
-      startMoved: ({ index }) => ports.trace.emit({ kind: "start", ...this.at, first: index + 1 }),
+      startMoved: ({ index }) => {
+        ports.trace.emit({ kind: "start", ...this.at, first: index + 1 });
+        this.snapshotTransfer.checkBase();
+      },
       format: () => identities.format,
       allSupport: (version) => identities.allSupport(version),
       saveFormat: (version, refused) => identities.saveFormat(version, refused),
@@ -345,7 +347,6 @@ export class Replica {
     this.runner.step({ type: "restored", now: this.now, end, ...(members !== undefined && { members }) });
     this.ignoreCorruptionUpTo(end);
     this.compactor.applied();
-    this.snapshotTransfer.checkBase();
     this.reads.applied(this.commitLog.appliedIndex);
     this.applier.retry();
   }

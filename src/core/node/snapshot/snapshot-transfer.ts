@@ -45,7 +45,7 @@ export class SnapshotTransfer {
     this.sender.provide(peer, this.options.store.start.index);
   }
 
-  /** Call it at startup, and whenever the log's start may have moved. */
+  /** Call it when the log's start has moved, or has been recovered at startup. */
   checkBase(): void {
     this.baseRepair.check();
   }
