@@ -11,6 +11,11 @@ import { LogMap } from "./log-map.ts";
 /** The fault in the trace. Its detail is the group and the latest affected snapshot: `g0 up to 17`. */
 export const snapshotFault = "corrupt-snapshot";
 
+export function parseSnapshotFault(detail: string): { readonly group: string; readonly index: number } {
+  const [group = "", index] = detail.split(" up to ");
+  return { group, index: Number(index) };
+}
+
 /** A durable snapshot or checkpoint. */
 interface StateFile {
   readonly directory: SimDirectory;

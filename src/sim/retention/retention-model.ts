@@ -3,7 +3,7 @@ import type { Micros } from "../../core/base/units.ts";
 import type { RoleEvent, SnapshotEvent, TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { Retention } from "../../core/node/snapshot/retention.ts";
 import type { Checker, Report } from "../checker/checker.ts";
-import { snapshotFault } from "../log/snapshot-corruption.ts";
+import { parseSnapshotFault, snapshotFault } from "../log/snapshot-corruption.ts";
 
 /** Clocks drift, so a leader's age may be slightly more than the true one. */
 const ageTolerance = 0.95;
@@ -102,10 +102,10 @@ export class RetentionModel implements Checker {
 
   /** The fault names only the latest snapshot that it affects, so the node's earlier ones count as lost too. */
   private corrupted(node: string, detail: string): void {
-    const [group, , , last] = detail.split(" ");
+    const { group, index: last } = parseSnapshotFault(detail);
     if (group !== this.group) return;
     for (const snapshot of this.snapshots)
-      if (snapshot.node === node && snapshot.index <= Number(last)) snapshot.state = "lost";
+      if (snapshot.node === node && snapshot.index <= last) snapshot.state = "lost";
   }
 
   private started(first: number, at: Micros): void {

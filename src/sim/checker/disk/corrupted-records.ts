@@ -8,7 +8,7 @@ import type {
   TraceEvent,
   TraceKind,
 } from "../../../core/io/trace.ts";
-import { snapshotFault } from "../../log/snapshot-corruption.ts";
+import { parseSnapshotFault, snapshotFault } from "../../log/snapshot-corruption.ts";
 import type { Checker } from "../checker.ts";
 
 /** `g0 12..15 sector`: the group, and the records that were corrupted. */
@@ -146,8 +146,8 @@ export class CorruptedRecords implements Checker {
     else if (fault === "stale-read") this.hadStaleRead.add(node);
     else if (fault === "restart") this.restarted(node);
     else if (fault === snapshotFault) {
-      const [group, index] = detail.split(" up to ");
-      if (Number(index) >= 0) this.lostSnapshots.set(`${node}/${group}`, Number(index));
+      const { group, index } = parseSnapshotFault(detail);
+      if (index >= 0) this.lostSnapshots.set(`${node}/${group}`, index);
     }
     if (fault !== "damage") return;
     const match = corruptionPattern.exec(detail);

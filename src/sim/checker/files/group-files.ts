@@ -8,7 +8,7 @@ import type { AppendEvent, DamageEvent, TraceEvent, TraceKind } from "../../../c
 import { decodeIdentity } from "../../../core/storage/format/identity.ts";
 import { stateHeaderBytes, takeChunks } from "../../../core/storage/state-file.ts";
 import { duplicateProcessFaults } from "../../log/duplicate-processes.ts";
-import { snapshotFault } from "../../log/snapshot-corruption.ts";
+import { parseSnapshotFault, snapshotFault } from "../../log/snapshot-corruption.ts";
 import type { SimFile } from "../../world/sim-file.ts";
 import type { Checker, Report } from "../checker.ts";
 import type { ClusterModel, GroupModel, Member } from "../model/cluster-model.ts";
@@ -70,9 +70,9 @@ export class GroupFiles implements Checker {
     if (event.fault === "restart")
       for (const [{ node }, files] of this.members) if (node === event.node) files.restarting();
     if (event.fault !== snapshotFault) return;
-    const [group, , , index] = event.detail.split(" ");
+    const { group, index } = parseSnapshotFault(event.detail);
     for (const [member, files] of this.members)
-      if (member.node === event.node && member.group.group === group) files.lostSnapshot = Number(index);
+      if (member.node === event.node && member.group.group === group) files.lostSnapshot = index;
   }
 }
 

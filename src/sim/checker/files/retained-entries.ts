@@ -1,6 +1,6 @@
 import type { Micros } from "../../../core/base/units.ts";
 import type { RestoredEvent, TraceEvent, TraceKind } from "../../../core/io/trace.ts";
-import { snapshotFault } from "../../log/snapshot-corruption.ts";
+import { parseSnapshotFault, snapshotFault } from "../../log/snapshot-corruption.ts";
 import type { Checker, Report } from "../checker.ts";
 import type { ClusterModel, GroupModel, Member } from "../model/cluster-model.ts";
 import { brokenPrecondition } from "../precondition.ts";
@@ -65,11 +65,11 @@ export class RetainedEntries implements Checker {
   }
 
   private onCorruption(detail: string, at: Micros): void {
-    const [name, , , index] = detail.split(" ");
+    const { group: name, index } = parseSnapshotFault(detail);
     for (const [{ group }, facts] of this.groups) {
       if (group !== name) continue;
       facts.soundFrom = Math.max(facts.soundFrom, (facts.lastCorruption?.index ?? -1) + 1);
-      facts.lastCorruption = { at, index: Number(index) };
+      facts.lastCorruption = { at, index };
     }
   }
 
