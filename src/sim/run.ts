@@ -328,7 +328,13 @@ export class SimRun {
     const settled = this.settled.isSettled();
     if (!settled && !due) return;
     if (!settled && !this.settled.anyMemberUnavailable()) {
-      this.stalled("the members did not converge while no entries were appended");
+      // Appends that the clients queued before their pause can keep a slow group busy past the deadline.
+      const lastAppends = this.workload.histories.map(
+        ({ group }) => this.checkers.applied.of(group).lastDataAt,
+      );
+      this.deadline = Math.max(0, ...lastAppends) + quietWithin;
+      if (this.now >= this.deadline)
+        this.stalled("the members did not converge while no entries were appended");
       return;
     }
     this.workload.pause?.(false);

@@ -1,5 +1,6 @@
 import type { GroupId } from "../../../core/base/brand.ts";
 import { bodyOf, type Entry } from "../../../core/base/entry.ts";
+import type { Micros } from "../../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import { internalKey } from "../../history/history.ts";
 import { decodePayload } from "../../history/payload.ts";
@@ -11,6 +12,8 @@ export interface Applied {
   readonly keys: number[];
   /** By index: the first node that applied it. */
   readonly firstNodes: string[];
+  /** When the last data entry was first applied. */
+  lastDataAt: Micros;
 }
 
 /** The reference copy of the applied log. It checks nothing itself; state-machine-safety reads it. */
@@ -21,7 +24,7 @@ export class AppliedLog implements Checker {
 
   constructor(topology: Topology) {
     for (const group of groupsOf(topology))
-      this.groups.set(group, { chainCrcs: [], keys: [], firstNodes: [] });
+      this.groups.set(group, { chainCrcs: [], keys: [], firstNodes: [], lastDataAt: 0 });
   }
 
   of(group: GroupId): Applied {
@@ -31,14 +34,16 @@ export class AppliedLog implements Checker {
     return applied;
   }
 
-  onEvent(event: TraceEvent): void {
+  onEvent(event: TraceEvent, at: Micros): void {
     if (event.kind !== "apply") return;
-    const { chainCrcs, keys, firstNodes } = this.of(event.group);
+    const applied = this.of(event.group);
+    const { chainCrcs, keys, firstNodes } = applied;
     for (const entry of event.entries) {
       if (entry.index !== chainCrcs.length) continue;
       chainCrcs.push(entry.chainCrc);
       keys.push(keyOf(entry));
       firstNodes.push(event.node);
+      if (entry.kind === "data") applied.lastDataAt = at;
     }
   }
 }
