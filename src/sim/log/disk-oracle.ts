@@ -30,7 +30,12 @@ export class DiskOracle implements SyncedRecords {
     };
   }
 
-  clientSpace(node: NodeId, group: GroupId, pos: number): number | undefined {
+  clientSpace(
+    node: NodeId,
+    group: GroupId,
+    pos: number,
+    syncedIndex: number = Number.POSITIVE_INFINITY,
+  ): number | undefined {
     const { refused, tree } = this.cluster.diskOf(node);
     if (refused.isEmpty) return undefined;
     const map = LogMap.of(tree, group, lastSegments);
@@ -40,8 +45,11 @@ export class DiskOracle implements SyncedRecords {
     if (!refused.isKnown(`${group}/${unfinishedName(map.segments.length)}`)) return undefined;
     let space = -(last.offset + batchBytes(last.header)) - simulatedLimits.reserveBytes;
     for (const file of map.segments.slice(last.segment)) space += file?.length ?? 0;
-    // Queued records will use some of it. The node does not count the framing of the write in flight.
-    const queued = pos - last.header.previous.pos - last.header.payloadBytes;
+    // Queued records will use some of it. The node does not count the framing of the write in flight, which may
+    // have reached the file already.
+    const { previous, count, payloadBytes, paddingBytes } = last.header;
+    if (previous.index + count > syncedIndex) space += batchHeaderBytes + paddingBytes;
+    const queued = pos - previous.pos - payloadBytes;
     return Math.max(0, space - Math.max(0, queued - batchHeaderBytes - frameAlignmentBytes));
   }
 

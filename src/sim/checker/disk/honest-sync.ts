@@ -32,8 +32,9 @@ export interface DiskSpaceView {
    * Bytes of a log's files that client entries may still use. Undefined if the files can still grow, or the
    * node cannot know that they cannot.
    * @param pos the log position of the next entry. The entries before it may still be queued.
+   * @param syncedIndex the last entry that the node has reported as synced.
    */
-  clientSpace(node: NodeId, group: GroupId, pos: number): number | undefined;
+  clientSpace(node: NodeId, group: GroupId, pos: number, syncedIndex: number): number | undefined;
 }
 
 /** The actual disk contents, independent of what nodes report. */

@@ -74,7 +74,7 @@ export class Reserve implements Checker {
   private actualSpace(member: Member, pos: number): number | undefined {
     return this.truncating.has(member)
       ? undefined
-      : this.disks?.clientSpace(member.node, member.group.group, pos);
+      : this.disks?.clientSpace(member.node, member.group.group, pos, member.syncedIndex);
   }
 
   private onAppend(event: AppendEvent): void {
