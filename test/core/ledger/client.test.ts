@@ -402,6 +402,10 @@ describe("ledger client with unavailable or newer metadata", () => {
     const { metadata } = client.ports;
     metadata.get = (path, done) => done(new MetadataFault("session-expired", path));
     expect(read).to.throw().with.property("code", "metadata-unavailable");
+    metadata.get = (path, done) => done(new MetadataFault("closed", path));
+    expect(read).to.throw().with.property("code", "client-closed");
+    metadata.get = (path, done) => done(new MetadataFault("no-node", path));
+    expect(read).to.throw().with.property("code", "no-such-entry");
   });
 
   it("does not report an entry as missing because a lagging metadata server names its former bookies", () => {

@@ -91,7 +91,7 @@ export class LedgerReader {
         if (this.current.version > current.version) return this.read(entryId, done);
         // Only current metadata proves that the right bookies were asked.
         const cause = failure === undefined ? undefined : ledgerFaultOf(this.ledgerId, failure);
-        const isUnproven = isFinal && cause?.code === "metadata-unavailable";
+        const isUnproven = isFinal && cause !== undefined && cause.code !== "no-such-ledger";
         done(isUnproven ? cause : error, entry);
       });
     });
