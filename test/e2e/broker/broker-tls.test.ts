@@ -7,6 +7,8 @@ import { GuideShell } from "../support/guide-shell.ts";
 
 /** Not a loopback address. */
 const host = "10.9.8.7";
+/** On Node.js 26, `@grpc/grpc-js` cannot use TLS with an IP address. */
+const proxyName = "proxy.test";
 
 describe("e2e: brokers on a non-loopback address", function () {
   this.timeout(300_000);
@@ -47,7 +49,11 @@ describe("e2e: brokers on a non-loopback address", function () {
   it("use TLS on all ports and require client certificates", async function () {
     if (!fs.existsSync(path.join(projectRoot, "node_modules/rocketmq-client-nodejs")))
       skipLoudly(this, "rocketmq-client-nodejs is not installed");
-    await type(`sh bin/quorumlog certs --out certs --peers 'n0-${host}:40911' --client admin=admin`);
+    await write("hosts", ["127.0.0.1 localhost", `${host} ${proxyName}`]);
+    await type("mount --bind hosts /etc/hosts");
+    await type(
+      `sh bin/quorumlog certs --out certs --peers 'n0-${host}:40911' --host ${proxyName} --client admin=admin`,
+    );
     const tls = ["tlsCert=certs/n0.pem", "tlsKey=certs/n0-key.pem", "tlsCa=certs/ca.pem"];
     await write("names.conf", [`bindAddress=${host}`, ...tls]);
     await write("proxy.conf", [`bindAddress=${host}`, "tlsClientAuth=false", ...tls]);
@@ -70,7 +76,7 @@ describe("e2e: brokers on a non-loopback address", function () {
     );
     const program = path.join(projectRoot, "test/e2e/broker/spread.mjs");
     const client = `HOME=$PWD GRPC_DEFAULT_SSL_ROOTS_FILE_PATH=certs/ca.pem node ${program}`;
-    const output = await type(`${client} 3 Secret ${host}:8081 tls 2> complained.txt | tail -n 1`);
+    const output = await type(`${client} 3 Secret ${proxyName}:8081 tls 2> complained.txt | tail -n 1`);
     expect(JSON.parse(output)).to.deep.equal({ sent: ["message 0", "message 1", "message 2"], faults: [] });
     expect(await type(`${admin} consumeMessage -t Secret ${names}`)).to.contain("BODY: message 2");
   });
