@@ -30,6 +30,8 @@ export class ApacheDriver {
     const log = fs.openSync(this.log, "w");
     const options = [
       ...["-Xmx768m", "-XX:MaxDirectMemorySize=512m", ...shortLivedJvm],
+      // Standard output is for answers, so the JVM's own warnings go to the log.
+      ...["-Xlog:disable", "-Xlog:all=warning:stderr"],
       ...opened.flatMap((name) => ["--add-opens", `${name}=ALL-UNNAMED`]),
       ...[
         "-Dfile.encoding=UTF-8",

@@ -7,7 +7,11 @@ import { isInstalled } from "./processes.ts";
 import { cacheDirectory, projectRoot } from "./project.ts";
 
 /** For a JVM that runs for seconds: the optimizing compiler and a parallel collector cost more than they save. */
-export const shortLivedJvm: readonly string[] = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
+export const shortLivedJvm: readonly string[] = [
+  ...["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"],
+  // JVMs that start together can lock each other's performance data, and warn about it on standard output.
+  "-XX:-UsePerfData",
+];
 
 /** Why Java programs cannot run on this machine; undefined if they can. */
 export function missingJava(): string | undefined {
