@@ -11,6 +11,7 @@ import {
 } from "@grpc/grpc-js";
 import type { ProxyLink, ProxyLinkEvents, ProxyWrite } from "../../core/stream/proxy-protocol.ts";
 import type { Turns } from "../base/turn.ts";
+import { abortableChannel } from "../grpc/abortable-channel.ts";
 import { type PeerChain, watchTrust } from "../tls/distrust.ts";
 import type { TlsContext } from "../tls/tls-context.ts";
 import {
@@ -24,7 +25,7 @@ import {
 } from "./proxy-messages.ts";
 
 const pingMsMax = 10_000;
-const options: ChannelOptions = {
+const commonOptions: ChannelOptions = {
   "grpc.max_receive_message_length": 4 * messageBytesMax,
   "grpc.max_send_message_length": 4 * messageBytesMax,
   "grpc.keepalive_time_ms": 3_000,
@@ -47,9 +48,12 @@ const StreamsClient = makeGenericClientConstructor(streamsService, "Streams");
 function clientOf(
   address: string,
   tls: TlsContext | undefined,
+  signal: AbortSignal,
   onCertificate: (chain: PeerChain) => void,
 ): InstanceType<typeof StreamsClient> {
-  if (tls === undefined) return new StreamsClient(address, credentials.createInsecure(), options);
+  const channel = abortableChannel(address, signal);
+  const options = { ...commonOptions, ...channel.options };
+  if (tls === undefined) return new StreamsClient(channel.target, credentials.createInsecure(), options);
   const host = /^\[?(.*?)\]?:\d+$/.exec(address)?.[1] ?? address;
   const verified = credentials.createFromSecureContext(tls.current, {
     checkServerIdentity: (_name, certificate) => {
@@ -59,7 +63,7 @@ function clientOf(
   });
   // SNI does not allow IP addresses (RFC 6066), so send a placeholder. The certificate must still name the address.
   const placeholder = isIP(host) !== 0 && { "grpc.ssl_target_name_override": "write-proxy" };
-  return new StreamsClient(address, verified, { ...options, ...placeholder });
+  return new StreamsClient(channel.target, verified, { ...options, ...placeholder });
 }
 
 /** A connection to one write proxy. Records that are sent together share a message. */
@@ -70,7 +74,8 @@ export function dialProxy(
   namespaceId?: string,
 ): ProxyLink {
   let peer: PeerChain = null;
-  const client = clientOf(address, tls, (chain) => {
+  const sockets = new AbortController();
+  const client = clientOf(address, tls, sockets.signal, (chain) => {
     peer = chain;
   });
   const unwatch =
@@ -88,6 +93,7 @@ export function dialProxy(
     unwatch?.();
     call.cancel();
     client.close();
+    sockets.abort();
   };
   const lost = (reason: string, isRefused = false): void => {
     if (isClosed) return;

@@ -1,3 +1,5 @@
+import { once } from "node:events";
+import * as net from "node:net";
 import { promisify } from "node:util";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { expect } from "chai";
@@ -5,6 +7,8 @@ import { Turns } from "#prod/base/turn";
 import { dialProxy } from "#prod/stream/grpc-proxy-link";
 import { streamsMethods, type WriteCall } from "#prod/stream/proxy-calls";
 import { streamsService } from "#prod/stream/proxy-messages";
+import { contextOf } from "#prod/tls/tls-context";
+import { Authority } from "../support/authority.ts";
 
 describe("a connection to a write proxy", () => {
   const redirect = (call: WriteCall) =>
@@ -67,4 +71,24 @@ describe("a connection to a write proxy", () => {
       ),
     ).to.deep.equal([{ refused: "it serves another namespace" }]);
   });
+
+  for (const host of ["127.0.0.1", "localhost"])
+    it(`closes its socket if the proxy at ${host} never completes the TLS handshake`, async () => {
+      const server = net.createServer().listen(0, "127.0.0.1");
+      await once(server, "listening");
+      const link = dialProxy(
+        `${host}:${server.address().port}`,
+        { lost: expect.fail },
+        { turns: new Turns(), tls: contextOf(new Authority().material()) },
+      );
+      const [socket] = await once(server, "connection");
+      try {
+        await once(socket, "data");
+        link.close();
+        await once(socket, "close", { signal: AbortSignal.timeout(5_000) });
+      } finally {
+        socket.destroy();
+        server.close();
+      }
+    });
 });

@@ -1,0 +1,53 @@
+import { type ChannelOptions, experimental } from "@grpc/grpc-js";
+
+const scheme = "quorumlog-abortable";
+const signalOption = "quorumlog.signal";
+
+/** Resolves names as the default resolver does, and adds the signal to each address. */
+class AbortableResolver implements experimental.Resolver {
+  private readonly dns: experimental.Resolver;
+
+  constructor(
+    target: experimental.GrpcUri,
+    listener: experimental.ResolverListener,
+    options: ChannelOptions,
+  ) {
+    const signal: AbortSignal = options[signalOption];
+    // The library passes an address to `net.connect` as its options.
+    const withSignal = ({ addresses }: experimental.Endpoint): experimental.Endpoint => ({
+      addresses: addresses.map((address) => ({ ...address, signal })),
+    });
+    this.dns = experimental.createResolver(
+      { ...target, scheme: "dns" },
+      (result, ...rest) =>
+        listener(result.ok ? { ok: true, value: result.value.map(withSignal) } : result, ...rest),
+      // The query for a service configuration, a TXT record, cannot be aborted.
+      { ...options, "grpc.service_config_disable_resolution": 1 },
+    );
+  }
+
+  static getDefaultAuthority(target: experimental.GrpcUri): string {
+    return target.path;
+  }
+
+  updateResolution(): void {
+    this.dns.updateResolution();
+  }
+
+  destroy(): void {
+    this.dns.destroy();
+  }
+}
+
+experimental.registerResolver(scheme, AbortableResolver);
+
+/**
+ * The target and options of a gRPC channel whose sockets are destroyed when the signal is aborted. Closing a
+ * channel does not close a socket that is still in its TCP or TLS handshake, which would keep the process alive.
+ */
+export function abortableChannel(
+  address: string,
+  signal: AbortSignal,
+): { readonly target: string; readonly options: ChannelOptions } {
+  return { target: `${scheme}:${address}`, options: { [signalOption]: signal } };
+}
