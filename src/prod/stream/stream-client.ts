@@ -93,12 +93,11 @@ export class StreamClient {
       { clock, random: new HostRandom() },
       new GrpcProxies(turns, access.tls && contextOf(access.tls)),
     );
-    this.calls = new Calls(
-      clock,
-      turns,
-      ({ code, message, cause, isUncertain }) =>
-        new StreamFault(isUncertain ? "outcome-unknown" : code, message, cause),
-    );
+    this.calls = new Calls(clock, turns, ({ code, message, cause, isUncertain }) => {
+      const refusal = code === "timeout" ? this.cluster.metadata.refusal : undefined;
+      const explained = refusal === undefined ? message : `${message}: ${refusal.why}`;
+      return new StreamFault(isUncertain ? "outcome-unknown" : code, explained, cause);
+    });
     this.cluster.metadata.retryWindow = () => this.calls.retryWindow();
   }
 

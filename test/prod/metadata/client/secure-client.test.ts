@@ -5,6 +5,7 @@ import { promised } from "#prod/base/promised";
 import { protectTree } from "#prod/metadata/client/protect-tree";
 import { serversOf } from "#prod/metadata/client/server-dialler";
 import type { ZookeeperMetadata } from "#prod/metadata/client/zookeeper-metadata";
+import { StreamClient } from "#prod/stream/stream-client";
 import { skipLoudly } from "../../../support/skip.ts";
 import { Authority } from "../../support/authority.ts";
 import { SecureCluster } from "../../support/secure-cluster.ts";
@@ -58,6 +59,17 @@ describe("the metadata client with TLS and a login", () => {
       await promised((done) => metadata.sync("/", done));
       expect(await outcome(create("/new")(metadata))).to.match(/^not-authorised/);
     });
+  });
+
+  it("names the missing certificate when an append to a stream times out", async () => {
+    await using client = new StreamClient({
+      namespace: `distributedlog://${cluster.secure}/streams`,
+      tls: { ca: cluster.tls("client-append").ca },
+      clusterTls: "all",
+    });
+    const append = () => outcome(client.append("orders", "one", { timeoutMs: 200 }));
+    const explained = async () => expect(await append()).to.match(/^timeout: timed out.*has a certificate/);
+    await retry("the timeout has no reason", explained, 5_000);
   });
 
   it("reports a wrong password, a foreign CA and a certificate for another host", async () => {
