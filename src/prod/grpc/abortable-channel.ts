@@ -19,7 +19,9 @@ class AbortableResolver implements experimental.Resolver {
     });
     this.dns = experimental.createResolver(
       { ...target, scheme: "dns" },
+      // The result for an IP address arrives even after `destroy`, and would make the closed channel connect.
       (result, ...rest) =>
+        signal.aborted ||
         listener(result.ok ? { ok: true, value: result.value.map(withSignal) } : result, ...rest),
       // The query for a service configuration, a TXT record, cannot be aborted.
       { ...options, "grpc.service_config_disable_resolution": 1 },
@@ -42,12 +44,13 @@ class AbortableResolver implements experimental.Resolver {
 experimental.registerResolver(scheme, AbortableResolver);
 
 /**
- * The target and options of a gRPC channel whose sockets are destroyed when the signal is aborted. Closing a
+ * The target and options of a direct gRPC channel whose sockets are destroyed when the signal is aborted. Closing a
  * channel does not close a socket that is still in its TCP or TLS handshake, which would keep the process alive.
  */
 export function abortableChannel(
   address: string,
   signal: AbortSignal,
 ): { readonly target: string; readonly options: ChannelOptions } {
-  return { target: `${scheme}:${address}`, options: { [signalOption]: signal } };
+  // With `https_proxy` or a similar variable, the library would replace the target, and thus the resolver.
+  return { target: `${scheme}:${address}`, options: { [signalOption]: signal, "grpc.enable_http_proxy": 0 } };
 }

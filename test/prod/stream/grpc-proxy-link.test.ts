@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import * as net from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { expect } from "chai";
@@ -8,6 +9,7 @@ import { dialProxy } from "#prod/stream/grpc-proxy-link";
 import { streamsMethods, type WriteCall } from "#prod/stream/proxy-calls";
 import { streamsService } from "#prod/stream/proxy-messages";
 import { contextOf } from "#prod/tls/tls-context";
+import { freePort } from "../../support/free-ports.ts";
 import { Authority } from "../support/authority.ts";
 
 describe("a connection to a write proxy", () => {
@@ -70,6 +72,29 @@ describe("a connection to a write proxy", () => {
         streamsMethods(() => "theirs", redirect),
       ),
     ).to.deep.equal([{ refused: "it serves another namespace" }]);
+  });
+
+  it("ignores an HTTP proxy in the environment", async () => {
+    const saved = process.env;
+    process.env = { grpc_proxy: `http://127.0.0.1:${await freePort()}` };
+    try {
+      const seen = await converse({ Write: streamsService.Write }, { Write: redirect });
+      expect(seen.at(-1)).to.deep.equal({ owner: "other" });
+    } finally {
+      process.env = saved;
+    }
+  });
+
+  it("does not connect after it is closed", async () => {
+    const accepted: net.Socket[] = [];
+    const server = net.createServer((socket) => accepted.push(socket)).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const address = `127.0.0.1:${server.address().port}`;
+    dialProxy(address, { lost: expect.fail }, { turns: new Turns(), tls: undefined }).close();
+    await pause(300);
+    for (const socket of accepted) socket.destroy();
+    server.close();
+    expect(accepted).to.have.lengthOf(0);
   });
 
   for (const host of ["127.0.0.1", "localhost"])
