@@ -1,5 +1,7 @@
 // Causes events in the cluster of deploy/compose.yaml, whose counters have no series until then.
 import assert from "node:assert";
+import net from "node:net";
+import { text } from "node:stream/consumers";
 import { requests } from "../../../dist/core/broker/protocol/codes.js";
 import { queryRoutes } from "../../../dist/prod/broker/name-servers.js";
 import { RemotingClient } from "../../../dist/prod/broker/remoting-client.js";
@@ -11,6 +13,9 @@ for (const node of ["n0", "n1"]) await log.transfer(node);
 await log.trim((await log.append("entry")).index);
 await assert.rejects(new LogClient({ peers: "metadata1:2888", group: "metadata" }).append("refused"));
 await assert.rejects(new BrokerSender("broker-proxy:8081", "no such topic").send());
+const metadata = net.connect(2181, "metadata1");
+metadata.write("dump");
+assert.match(await text(metadata), /not in the whitelist/);
 
 const remoting = new RemotingClient();
 const [{ leader }] = await queryRoutes(remoting, "name-server:9876", "greetings", 30_000);
