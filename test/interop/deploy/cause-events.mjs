@@ -1,11 +1,10 @@
 // Causes events in the cluster of deploy/compose.yaml, whose counters have no series until then.
 import assert from "node:assert";
-import net from "node:net";
-import { text } from "node:stream/consumers";
 import { requests } from "../../../dist/core/broker/protocol/codes.js";
 import { queryRoutes } from "../../../dist/prod/broker/name-servers.js";
 import { RemotingClient } from "../../../dist/prod/broker/remoting-client.js";
 import { LogClient } from "../../../dist/prod/index.js";
+import { sendWord } from "../../../dist/prod/report/exchange.js";
 import { BrokerSender } from "../../../dist/soak/nodes/broker-sender.js";
 
 const log = new LogClient({ peers: "log0:40911" });
@@ -13,9 +12,8 @@ for (const node of ["n0", "n1"]) await log.transfer(node);
 await log.trim((await log.append("entry")).index);
 await assert.rejects(new LogClient({ peers: "metadata1:2888", group: "metadata" }).append("refused"));
 await assert.rejects(new BrokerSender("broker-proxy:8081", "no such topic").send());
-const metadata = net.connect(2181, "metadata1");
-metadata.write("dump");
-assert.match(await text(metadata), /not in the whitelist/);
+const refusal = await sendWord({ address: "metadata1:2181", timeoutMs: 30_000 }, "dump");
+assert.match(String(refusal), /not in the whitelist/);
 
 const remoting = new RemotingClient();
 const [{ leader }] = await queryRoutes(remoting, "name-server:9876", "greetings", 30_000);
