@@ -121,6 +121,13 @@ async function run({ values, progress, onStop }: SoakContext): Promise<SoakResul
             /formatVersion=(\d)/.exec(fs.readFileSync(`${data}/quorumlog/log/identity`, "utf8"))?.[1],
         )
         .join(" ");
+    const waitForFormats = (what: string, isExpected: (format: number) => boolean): Promise<void> => {
+      const check = async (): Promise<void> => {
+        if (!formats().split(" ").map(Number).every(isExpected))
+          throw new Error(`the formats are ${formats()}`);
+      };
+      return retry(`waiting for ${what}`, check, waitMsMax);
+    };
     const step = async (name: string, messages: number): Promise<void> => {
       progress.begin(name, 1);
       await traffic.send(messages);
@@ -132,6 +139,8 @@ async function run({ values, progress, onStop }: SoakContext): Promise<SoakResul
       broker.build = build;
       await brokers.restart(broker);
     };
+    // Version 0.2 starts in format 1, and switches at its leader's first retention check, after 10 s.
+    await waitForFormats("the older build's format", (format) => format > 1);
     await step("all old", firstMessages);
     const [a, b, c] = brokers.brokers as [Server, Server, Server];
     const oldFormats = formats();
@@ -149,18 +158,7 @@ async function run({ values, progress, onStop }: SoakContext): Promise<SoakResul
     }
     if (formats() !== oldFormats) problems.push("the format changed while a broker ran the older build");
     await replace(c);
-    await retry(
-      "waiting for the new format",
-      async () => {
-        if (
-          formats()
-            .split(" ")
-            .some((format) => Number(format) !== formatVersionHighest)
-        )
-          throw new Error(`the formats are ${formats()}`);
-      },
-      waitMsMax,
-    );
+    await waitForFormats("the new format", (format) => format === formatVersionHighest);
     await step("all new", laterMessages);
     await replace(await brokers.leader());
     await step("leader killed", laterMessages);
