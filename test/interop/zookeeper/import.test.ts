@@ -64,6 +64,8 @@ describe("the import of Apache ZooKeeper's files @slow", function () {
       for (let round = 0; round < 2; round++) {
         await running?.stop();
         running = await startSystem(apache, path.join(root, "apache"), servers, config);
+        // Apache's server can lose ACLs when it restarts from a fuzzy snapshot (ZOOKEEPER-3306 and 4846).
+        workload.variesAcls = round > 0;
         for (let session = 0; session < 4; session++) await workload.run(running.port, 300);
       }
       const { port, dataDir } = running as RunningSystem;

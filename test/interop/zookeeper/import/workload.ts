@@ -13,6 +13,8 @@ interface Request {
 
 /** Sends random writes of every kind, many of which fail, from sessions that come and go. */
 export class Workload {
+  /** While this is false, every znode has the open ACL. */
+  variesAcls = false;
   private readonly random: () => number;
 
   constructor(seed: string) {
@@ -95,12 +97,13 @@ export class Workload {
       id: { scheme, id },
     });
     const user = `user${this.below(50)}`;
-    return this.pick([
+    const acl = this.pick([
       openAcl,
       openAcl,
       [entry("digest", `${user}:hash`), entry("ip", "10.0.0.0/8")],
       [entry("sasl", user)],
       [entry("x509", `CN=${user}`)],
     ]);
+    return this.variesAcls ? acl : openAcl;
   }
 }
