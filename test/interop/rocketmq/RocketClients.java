@@ -26,6 +26,7 @@ import org.apache.rocketmq.client.producer.LocalTransactionState;
 import org.apache.rocketmq.client.producer.SendStatus;
 import org.apache.rocketmq.client.producer.TransactionListener;
 import org.apache.rocketmq.client.producer.TransactionMQProducer;
+import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 
@@ -105,6 +106,7 @@ public class RocketClients {
     });
     Map<String, Integer> pushed = receiver("remoting push");
     DefaultMQPushConsumer push = new DefaultMQPushConsumer("push-readers");
+    push.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
     push.setNamesrvAddr(nameService);
     push.setPollNameServerInterval(500);
     push.setHeartbeatBrokerInterval(1_000);
@@ -117,6 +119,7 @@ public class RocketClients {
     open.add(push::shutdown);
     Map<String, Integer> pulled = receiver("remoting pull");
     DefaultLitePullConsumer pull = new DefaultLitePullConsumer("pull-readers");
+    pull.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
     pull.setNamesrvAddr(nameService);
     pull.setPollNameServerInterval(500);
     pull.setHeartbeatBrokerInterval(1_000);
@@ -201,6 +204,7 @@ public class RocketClients {
     open.add(producer::shutdown);
     List<String> seen = Collections.synchronizedList(new ArrayList<>());
     DefaultMQPushConsumer push = new DefaultMQPushConsumer("work-readers");
+    push.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
     push.setNamesrvAddr(nameService);
     push.setPollNameServerInterval(500);
     push.setMaxReconsumeTimes(1);

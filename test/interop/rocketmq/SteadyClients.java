@@ -28,6 +28,11 @@ public class SteadyClients {
       return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
     });
     consumer.start();
+    // By default, the consumer starts at the end of a queue that it finds empty, and asks for that end in a
+    // second request. It would skip a message that is sent between the two, also on Apache's broker.
+    var queues = consumer.fetchSubscribeMessageQueues(args[1]);
+    var assigned = consumer.getDefaultMQPushConsumerImpl().getRebalanceImpl().getProcessQueueTable();
+    while (!assigned.keySet().containsAll(queues)) Thread.sleep(50);
     DefaultMQProducer producer = new DefaultMQProducer("steady-writers");
     producer.setNamesrvAddr(args[0]);
     producer.start();

@@ -77,6 +77,9 @@ func (b *inbox) wait(n, seconds int) {
 
 type handler func(*primitive.MessageExt) consumer.ConsumeResult
 
+// For a consumer that starts while messages are sent: by default, it can skip the first ones.
+var fromFirst = consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset)
+
 func listen(group, topic string, selector consumer.MessageSelector, handle handler, more ...consumer.Option) *inbox {
 	options := []consumer.Option{consumer.WithNsResolver(resolver()), consumer.WithGroupName(group), consumer.WithInstance("c-" + group), consumer.WithCredentials(keys)}
 	b := &inbox{c: Get(rmq.NewPushConsumer(append(options, more...)...))}
@@ -201,7 +204,7 @@ var checks = map[string]func(){
 	},
 	"retry-and-dead-letter": func() {
 		t := topic("retry")
-		b := listen(t, t, every, func(*primitive.MessageExt) consumer.ConsumeResult { return consumer.ConsumeRetryLater }, consumer.WithMaxReconsumeTimes(1))
+		b := listen(t, t, every, func(*primitive.MessageExt) consumer.ConsumeResult { return consumer.ConsumeRetryLater }, consumer.WithMaxReconsumeTimes(1), fromFirst)
 		send(sender(t), text(t, 1))
 		b.wait(2, 90)
 		Expect(b.all[1].ReconsumeTimes == 1 && b.all[1].Topic == t, b.all[1])
@@ -216,7 +219,7 @@ var checks = map[string]func(){
 				return consumer.ConsumeRetryLater
 			}
 			return consumer.ConsumeSuccess
-		})
+		}, fromFirst)
 		send(sender(t), text(t, body))
 		b.wait(2, 90)
 		Expect(string(b.all[1].Body) == body, "the length is ", len(b.all[1].Body))
@@ -225,7 +228,7 @@ var checks = map[string]func(){
 		t := topic("tx")
 		p := Get(rmq.NewTransactionProducer(decider{}, producerOptions(t)...))
 		Must(p.Start())
-		b := listen(t, t, every, nil)
+		b := listen(t, t, every, nil, fromFirst)
 		for _, body := range []string{"commit", "rollback", "later-commit", "later-rollback"} {
 			Get(p.SendMessageInTransaction(ctx, text(t, body)))
 		}
@@ -303,7 +306,7 @@ var checks = map[string]func(){
 		t := topic("trace")
 		config := &primitive.TraceConfig{Access: primitive.Local, Resolver: resolver(), Credentials: keys, GroupName: "trace"}
 		id := send(sender(t, producer.WithTrace(config)), text(t, 1)).MsgID
-		b := listen("read"+t, "RMQ_SYS_TRACE_TOPIC", every, nil)
+		b := listen("read"+t, "RMQ_SYS_TRACE_TOPIC", every, nil, fromFirst)
 		for i := 0; i < 40; i++ {
 			time.Sleep(time.Second)
 			b.Lock()
