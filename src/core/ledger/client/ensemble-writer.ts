@@ -41,6 +41,11 @@ export interface EnsembleWriterOptions {
    * @returns false if that is unknown. @throws LedgerFault if the ledger was deleted.
    */
   readonly confirmExists?: () => Task<boolean>;
+  /**
+   * Called before a force relies on the entries that a restarted bookie lists. One recovery may have written them
+   * back after another found them missing. @throws LedgerFault if the ledger may end before `lastEntryId`.
+   */
+  readonly confirmNotTruncated?: (lastEntryId: number) => Task<void>;
   /** Called when a bookie has stored an entry that readers are waiting for. */
   readonly onTailed?: (bookie: BookieId, entryId: number) => void;
   /** Called when the number of pending entries drops, and when the writer ends. */
@@ -429,13 +434,17 @@ export class EnsembleWriter {
    * failed. @throws LedgerFault if no ack quorum remains.
    */
   private *dropIfRestarted(slot: Slot, upTo: number): Task<void> {
-    const { ledgerId, quorums } = this.options;
+    const { ledgerId, quorums, confirmNotTruncated } = this.options;
     const last = Math.min(upTo, slot.unsynced.lastAtRisk(this.ports.bookies.connectionTo(slot.bookie)));
     const index = this.slots.indexOf(slot);
     const atRisk: number[] = [];
     for (let entryId = this.lastForced + 1; entryId <= last; entryId++)
       if (positionInWriteSet(quorums, entryId, index) >= 0) atRisk.push(entryId);
-    if (atRisk.length === 0 || (yield* hasEntries(this.ports, ledgerId, slot.bookie, atRisk))) return;
+    if (atRisk.length === 0) return;
+    if (yield* hasEntries(this.ports, ledgerId, slot.bookie, atRisk)) {
+      if (confirmNotTruncated !== undefined) yield* confirmNotTruncated(upTo);
+      return;
+    }
     this.dropSlot(index, slot);
     this.startChange();
     if (this.failure !== undefined) throw this.failure;

@@ -75,6 +75,7 @@ export class LedgerWriter {
       deferredSync: options.deferredSync,
       publish: (fragment) => this.publishEnsemble(fragment),
       confirmExists: () => this.confirmExists(),
+      confirmNotTruncated: (lastEntryId) => this.confirmNotTruncated(lastEntryId),
       onTailed: (bookie, entryId) => this.announcer.awaited(bookie, entryId),
       onCapacity: () => {
         if (this.entries.fault !== undefined) context.writers.delete(this);
@@ -223,6 +224,20 @@ export class LedgerWriter {
       if (asFault(error).code === "no-node") throw ledgerFaultOf(this.ledgerId, error);
       return false;
     }
+  }
+
+  /** A recovery marks the metadata before it reads an entry, so none has begun while the ledger is open. */
+  private *confirmNotTruncated(lastEntryId: number): Task<void> {
+    const { store } = this.context;
+    let metadata: LedgerMetadata;
+    try {
+      yield* store.sync();
+      ({ metadata } = yield* store.read(this.ledgerId));
+    } catch (error) {
+      throw ledgerFaultOf(this.ledgerId, error);
+    }
+    const isKept = metadata.state === "CLOSED" && metadata.lastEntryId >= lastEntryId;
+    if (metadata.state !== "OPEN" && !isKept) throw this.fenced();
   }
 
   /** Keeps the newer version: an ensemble change may still be in flight when the ledger is closed. */
