@@ -33,6 +33,21 @@ describe("a bookie", () => {
     expect(rig.read(5n, 0)).to.equal("5/0");
   });
 
+  it("closes although its journal fails while a checkpoint waits for it", () => {
+    const rig = new BookieRig();
+    rig.onFailure = () => undefined;
+    rig.add(5n, 0);
+    rig.disk.failNext = "write";
+    rig.send({ type: "add", ledgerId: 5n, entryId: 1, masterKey: key, body: entryOf(5n, 1, 0) });
+    rig.store.checkpoint();
+    let isClosed = false;
+    rig.store.close(() => {
+      isClosed = true;
+    });
+    rig.pass(1_000_000);
+    expect({ hasFailed: rig.store.hasFailed, isClosed }).to.deep.equal({ hasFailed: true, isClosed: true });
+  });
+
   it("lists a ledger's entries, in memory and in entry logs", () => {
     const rig = new BookieRig();
     const ids = Array.from({ length: 300 }, (_, at) => at).filter((id) => id % 3 !== 1);

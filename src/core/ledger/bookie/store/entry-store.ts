@@ -65,6 +65,8 @@ export class EntryStore {
   /** The last checkpoint ran out of disk space. */
   isFull = false;
   private readonly onIdle: (() => void)[] = [];
+  /** Set while a checkpoint waits for the journal to sync. */
+  private waitingCheckpoint: Done<void> | undefined;
 
   private constructor(
     ports: TaskPorts,
@@ -356,7 +358,10 @@ export class EntryStore {
 
   private *save({ frozen, number, mark, position, bytes, change }: PendingCheckpoint): Task<void> {
     // The checkpoint must not cover journal records that a crash could still lose.
-    yield* wait<void>((done) => this.journal.whenDurable(mark, () => done(undefined, undefined)));
+    yield* wait<void>((done) => {
+      this.waitingCheckpoint = done;
+      this.journal.whenDurable(mark, () => this.resumeCheckpoint(undefined));
+    });
     const added = number === undefined ? undefined : yield* this.logs.add(number, frozen);
     try {
       yield* this.checkpointFile.write(bytes);
@@ -371,6 +376,12 @@ export class EntryStore {
     yield* this.logs.applyChange(change, added);
     if (!this.isFull && this.space.pressureOf(this.options.ledgerDirectory) !== "full")
       yield* this.checkpointFile.reserve(Math.floor(this.space.logBytesMax / 64));
+  }
+
+  private resumeCheckpoint(error: Error | undefined): void {
+    const done = this.waitingCheckpoint;
+    this.waitingCheckpoint = undefined;
+    done?.(error, undefined);
   }
 
   private unfreeze(frozen: Memtable): void {
@@ -389,6 +400,8 @@ export class EntryStore {
     if (this.failure !== undefined) return;
     this.failure = error;
     this.events.failed(error);
+    // A journal that has failed never syncs, and `close` may be waiting for the checkpoint.
+    this.resumeCheckpoint(error);
   }
 
   /** Needs no flush: every acknowledged write is in the journal. */
