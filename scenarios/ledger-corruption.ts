@@ -2,7 +2,10 @@ import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/scenario";
 import { ledgerScenario } from "./support/ledger-scenario.ts";
 
-/** Entry logs are corrupted while bookies serve, compact and restart. Every entry keeps an intact copy. */
+/**
+ * Entry logs are corrupted while bookies serve, compact and restart. Every entry keeps an intact copy. Some journals
+ * also fail during a shutdown.
+ */
 export const ledgerCorruption: Scenario = ledgerScenario(
   {
     name: "ledger-corruption",
@@ -17,5 +20,5 @@ export const ledgerCorruption: Scenario = ledgerScenario(
       slowDisk: { min: 8 * second, max: 25 * second },
     },
   },
-  { corruptsEntries: true, hasDiskAccidents: false },
+  { corruptsEntries: true, hasDiskAccidents: false, failsShutdowns: true },
 );

@@ -4,7 +4,7 @@ import { ledgerScenario } from "./support/ledger-scenario.ts";
 
 /**
  * Bookies connect to metadata that is empty, belongs to another cluster, or is an old backup. They must
- * delete nothing, even across restarts.
+ * delete nothing, even across restarts. Some ledgers are also recovered while their writers force them.
  */
 export const ledgerRestore: Scenario = ledgerScenario(
   {
@@ -17,5 +17,5 @@ export const ledgerRestore: Scenario = ledgerScenario(
       crashNode: { first: 2 * second, min: 2 * second, max: 8 * second },
     },
   },
-  { hasWrongMetadata: true },
+  { hasWrongMetadata: true, recoversDuringForces: true },
 );

@@ -16,6 +16,7 @@ import { DiskAccidents } from "./faults/disk-accidents.ts";
 import { EntryCorruption } from "./faults/entry-corruption.ts";
 import { FailedCopies } from "./faults/failed-copies.ts";
 import { FailedRecoveries } from "./faults/failed-recoveries.ts";
+import { FailedShutdowns } from "./faults/failed-shutdowns.ts";
 import { JournalCrashes } from "./faults/journal-crashes.ts";
 import { LateAcknowledgements } from "./faults/late-acknowledgements.ts";
 import { LostRegistrations } from "./faults/lost-registrations.ts";
@@ -64,6 +65,10 @@ export interface LedgerFaults {
   readonly hasBusyBookies?: boolean;
   /** Some long polls reach their bookies so late that the reader no longer waits for the response. */
   readonly hasLatePolls?: boolean;
+  /** Some ledgers are recovered while their writers force entries on restarted bookies. */
+  readonly recoversDuringForces?: boolean;
+  /** The journals of some bookies fail while they shut down. */
+  readonly failsShutdowns?: boolean;
   /** Records and indexes of entry logs are corrupted permanently. */
   readonly corruptsEntries?: boolean;
   /** Files are destroyed and bookies are salvaged. Requires `losesDisks`. */
@@ -128,6 +133,7 @@ class LedgerService implements SimService {
       entryBytesMax,
       losesDisks,
       hasLatePolls: faults.hasLatePolls === true,
+      recoversDuringForces: faults.recoversDuringForces === true,
       spareBookies: faults.decommissions === true ? 1 : 0,
       models: [],
       corrupted: corruption.affected,
@@ -166,6 +172,7 @@ class LedgerService implements SimService {
       new FailedCopies(this.workload),
       ...(faults.failsRecoveries ? [new FailedRecoveries(this.workload)] : []),
       ...(faults.hasBusyBookies ? [new BusyBookies(this.workload)] : []),
+      ...(faults.failsShutdowns ? [new FailedShutdowns(cluster)] : []),
       new LateAcknowledgements(this.workload),
       this.finalState,
       this.replacements,

@@ -40,6 +40,8 @@ export interface Workload {
   readonly losesDisks: boolean;
   /** Whether some long polls reach their bookies late. */
   readonly hasLatePolls: boolean;
+  /** Whether some ledgers are recovered during a force. */
+  readonly recoversDuringForces: boolean;
   /** How many bookies every ensemble leaves unused. */
   readonly spareBookies: number;
   /** In the order of their creation. */

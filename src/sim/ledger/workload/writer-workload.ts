@@ -53,6 +53,8 @@ export class WriterWorkload {
     const { client, dice } = this;
     // In the background, so that it takes no time from the other ledgers.
     if (this.model.options.deferredSync && dice.oneIn(4)) return client.spawn(this.forceAfterLoss());
+    if (this.model.options.deferredSync && client.workload.recoversDuringForces && dice.oneIn(2))
+      return client.spawn(this.forceDuringRecovery());
     const isAbandoned = dice.oneIn(3);
     this.model.isLeftOpen = isAbandoned && dice.oneIn(2);
     yield* this.appendBursts(dice.below(client.workload.cluster.world.hasLargeState ? 60 : 10));
@@ -305,17 +307,24 @@ export class WriterWorkload {
     client.spawn(this.force());
   }
 
-  /** So many bookies restart that an entry has no ack quorum without them. An append then precedes the force. */
   private *appendAfterCrash(): Task<void> {
+    if (yield* this.restartWriteSet()) this.client.spawn(this.force());
+  }
+
+  /**
+   * So many bookies restart that the last entry has no ack quorum without them. Appends then reconnect to them.
+   * @returns false if the ledger can no longer be written.
+   */
+  private *restartWriteSet(): Task<boolean> {
     const { client, dice, model } = this;
     yield* this.drain();
     const { metadata } = model;
-    if (metadata === undefined || this.hasFailed) return;
+    if (metadata === undefined || this.hasFailed) return false;
     const writeSet = bookiesOf(metadata, Math.max(0, model.acknowledged));
     for (const bookie of writeSet.slice(metadata.ackQuorumSize - 1)) client.workload.crashes.crash(bookie);
     yield* client.pause(thinkTimeMax + dice.below(thinkTimeMax));
     yield* this.appendAndDrain(metadata.ensembleSize);
-    client.spawn(this.force());
+    return true;
   }
 
   /**
@@ -339,6 +348,18 @@ export class WriterWorkload {
     if (client.isActive) yield* this.close();
   }
 
+  /** The force relies on the entries that restarted bookies list, and starts just after a recovery has begun. */
+  private *forceDuringRecovery(): Task<void> {
+    const { client, model } = this;
+    yield* this.appendAndDrain(model.options.ensembleSize);
+    yield* client.pause(syncedWithin);
+    if (!(yield* this.restartWriteSet())) return;
+    for (const recover of client.workload.recoverers.values()) recover(model);
+    const until = client.now + thinkTimeMax;
+    while (model.metadata?.state === "OPEN" && client.now < until) yield* client.pause(millisecond);
+    if (client.isActive) yield* this.force();
+  }
+
   private *appendAndDrain(count: number): Task<void> {
     for (let left = count; left > 0 && this.client.isActive; left--) {
       const entryId = this.nextId++;
@@ -354,6 +375,7 @@ export class WriterWorkload {
       allowed: ["ledger-closed"],
     });
     client.emit("has forced", model, { upTo });
+    client.forces.check(model.ledgerId);
     if (upTo < before || upTo > model.acknowledged)
       client.fail(
         "ledger-metadata",
