@@ -12,6 +12,8 @@ import type { StreamProcess } from "./stream-process.ts";
 
 /** How long an undisturbed owner may take for a write. */
 const writeWithin: Micros = 4 * second;
+/** Each roll that a write waits for adds this many. The streams of a proxy may have to roll in turn. */
+const roundTripsPerRoll = 20;
 /** A session reports a lost connection only after the calls that it fails. */
 const verdictDelay: Micros = 50 * millisecond;
 /** The results with which a proxy keeps a stream. */
@@ -24,6 +26,8 @@ interface PendingWrite {
   readonly model: StreamModel;
   readonly text: string;
   readonly since: Micros;
+  /** How many segments the proxy had started by then. */
+  readonly segmentsBefore: number;
   /** Its client and stream, and its sequence number if it has one. */
   readonly writer: string;
   readonly sequence: number;
@@ -85,6 +89,7 @@ export class ProxyMonitor {
         model,
         text: decodeText(payload),
         since: world.now(),
+        segmentsBefore: process.segmentsStarted,
         writer: `${context?.origin?.writer} ${stream}`,
         sequence: context?.origin?.sequence ?? Number.NaN,
       };
@@ -172,7 +177,10 @@ export class ProxyMonitor {
     const { clock, run, host, name } = this.process;
     const elapsed = run.world.now() - one.since;
     const isServed = servedResults.includes(result);
-    if ((isServed && elapsed <= writeWithin) || ackedAt < 0 || one.model.lastWriter !== name) return;
+    const rolls = this.process.segmentsStarted - one.segmentsBefore;
+    const roundTrip = 2 * run.world.world.settings["network.latencyMax"];
+    const allowed = writeWithin + rolls * roundTripsPerRoll * roundTrip;
+    if ((isServed && elapsed <= allowed) || ackedAt < 0 || one.model.lastWriter !== name) return;
     clock.at(clock.monotonic() + verdictDelay, () => {
       if (
         !this.isStopping &&

@@ -59,6 +59,8 @@ export class StreamProcess implements StreamPorts {
   readonly foreignEntries: WeakMap<Uint8Array, readonly Slot[]> = new WeakMap();
   /** The ledgers that it writes, and has neither failed to write nor started to close. */
   readonly openLedgers: Set<bigint> = new Set();
+  /** How many segments of all streams it has written to. */
+  segmentsStarted = 0;
   onTakeover: (model: StreamModel) => void = () => undefined;
   onRelease: (stream: string, isIdle: boolean) => void = () => undefined;
   private draws = 0;
@@ -180,7 +182,10 @@ export class StreamProcess implements StreamPorts {
       const foreign = this.foreignEntries.get(entry);
       const records = foreign === undefined ? withoutTrailer(entry) : entry;
       const slots = foreign ?? parseEntry(records);
-      if (startedAt === undefined) this.openLedgers.add(ledgerId);
+      if (startedAt === undefined) {
+        this.openLedgers.add(ledgerId);
+        this.segmentsStarted += 1;
+      }
       const early = this.closedEarly.get(model);
       if (early?.takeovers === this.takeovers && early.sequence === segment.node.sequence - 1)
         model.fail("stream-limits", "its writer rolls it before it is full or old", early.sequence);
