@@ -84,7 +84,7 @@ export class SimRun {
   private phase: Phase = "faults";
   private quiet = false;
   private deadline: Micros;
-  private hasPromptedAppend = false;
+  private isPastHalfway = false;
   /** When the phase is polled next. It does not depend on how the run is sliced. */
   private pollAt: Micros;
   private finished = false;
@@ -284,6 +284,7 @@ export class SimRun {
   private enter(phase: Phase, within: Micros): void {
     this.phase = phase;
     this.deadline = this.now + within;
+    this.isPastHalfway = false;
   }
 
   private heal(): void {
@@ -305,6 +306,8 @@ export class SimRun {
 
   private pollMajority(due: boolean): void {
     const { histories } = this.workload;
+    if (this.reachesHalfway(majorityWithin) && this.checkers.majority.lacksAppendCall(histories))
+      this.workload.appendNow?.();
     if (due) this.checkers.majority.overdue(this.now, histories);
     else if (!this.checkers.majority.isOver(this.now, histories)) return;
     if (this.over) return;
@@ -350,11 +353,14 @@ export class SimRun {
     } else if (due) {
       this.checkers.liveness.overdue(this.now, histories);
       if (!this.over) this.stalled(this.workload.waitingFor());
-    } else if (!this.hasPromptedAppend && this.now >= this.deadline - progressWithin / 2) {
-      // A light load may otherwise make no append before the deadline.
-      this.hasPromptedAppend = true;
-      this.workload.appendNow?.();
-    }
+    } else if (this.reachesHalfway(progressWithin)) this.workload.appendNow?.();
+  }
+
+  /** True once per phase: the time to prompt an append, which a light load may not make before the deadline. */
+  private reachesHalfway(phaseLength: Micros): boolean {
+    if (this.isPastHalfway || this.now < this.deadline - phaseLength / 2) return false;
+    this.isPastHalfway = true;
+    return true;
   }
 
   private finish(): void {

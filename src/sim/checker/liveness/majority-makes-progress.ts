@@ -72,6 +72,13 @@ export class MajorityMakesProgress implements Checker {
     return at - this.since >= this.lasts && this.waiting(at, histories) === undefined;
   }
 
+  /** Whether a group must accept an append, but no client has called for one. */
+  lacksAppendCall(histories: readonly History[]): boolean {
+    const hasCall = (history: History): boolean =>
+      [...operationsSince(history, this.since)].some(({ kind }) => kind === "append");
+    return this.requiredCalls.includes("append") && !histories.every(hasCall);
+  }
+
   /** The deadline has passed. Reports the first client that has waited too long. */
   overdue(at: Micros, histories: readonly History[]): void {
     const found = this.waiting(at - respondsWithin, histories);
