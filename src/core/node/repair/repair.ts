@@ -73,9 +73,10 @@ export class Repair {
   private readonly options: RepairOptions;
   private readonly events: RepairEvents;
   private job: RepairJob | undefined;
-  private peerCursor = -1;
-  /** Matching copies have arrived since the last timer tick. */
-  private gotResponse = false;
+  /** Valid before the first request too: a peer may still respond to one of the previous process. */
+  private peerCursor = 0;
+  /** The next timer tick asks the same peer: it is the first, or matching copies have arrived since the last. */
+  private keepsPeer = true;
   private writing = false;
 
   constructor(options: RepairOptions, events: RepairEvents) {
@@ -93,8 +94,8 @@ export class Repair {
    * periodically.
    */
   requestCopies(): void {
-    if (!this.gotResponse) this.peerCursor += 1;
-    this.gotResponse = false;
+    if (!this.keepsPeer) this.peerCursor += 1;
+    this.keepsPeer = false;
     this.requestMore();
   }
 
@@ -145,7 +146,7 @@ export class Repair {
     if (last === undefined) return;
     if (before.chainCrc !== job.end.chainCrc) return this.restart(job);
     job.end = endOf(last);
-    this.gotResponse = true;
+    this.keepsPeer = true;
     if (job.chunkEnds.length === 0 || job.verified) for (const copy of copies) job.copies.push(copy);
     if (job.end.index === index) this.complete(job);
     else {
@@ -159,7 +160,7 @@ export class Repair {
    * written.
    */
   private restart(job: RepairJob): void {
-    this.gotResponse = false;
+    this.keepsPeer = false;
     if (!job.verified) return this.begin(job.range);
     job.end = job.from;
     job.copies = [];
@@ -190,7 +191,7 @@ export class Repair {
     this.options.repair(copies, upTo, (error, written) => {
       this.writing = false;
       if (error !== undefined) return this.events.failed(error);
-      if (!written) this.gotResponse = false;
+      if (!written) this.keepsPeer = false;
       if (!written || job.chunkEnds.length === 0) this.job = undefined;
       if (written) this.written(job, copies);
     });

@@ -95,6 +95,15 @@ describe("repair", () => {
     expect(log.asked.filter(({ first }) => first === 10)).to.have.length(1);
   });
 
+  it("continues from copies that its previous process requested", () => {
+    const log = new HurtLog(whole, 10, 19, 100_000);
+    log.repair.received(log.before, whole.slice(10, 13));
+    log.repair.requestCopies();
+    expect(log.asked.at(-1)).to.deep.equal({ to: "n1", first: 13, last: 19 });
+    log.answer(whole, 7);
+    expect(log.told).to.deep.equal([{ first: 10, last: 19 }]);
+  });
+
   it("never exceeds its buffer limit, however large the range is", () => {
     for (const count of [1, 3, 7]) {
       const log = new HurtLog(whole, 1, 398, 4_000);
