@@ -2,6 +2,7 @@ import { kibibyte, millisecond, second } from "#core/base/units";
 import { regimeNames } from "#sim/regimes";
 import type { Scenario } from "#sim/scenario";
 import { churningLoad } from "#sim/workload/loads";
+import { crashDuringFetch } from "./support/crash-during-fetch.ts";
 
 /**
  * Nodes write checkpoints constantly and start from them, so they participate before they have read their
@@ -40,6 +41,7 @@ export const checkpoint: Scenario = {
     "crash-in-snapshot",
   ],
   regimes: regimeNames,
+  nemesis: crashDuringFetch,
   disturbances: {
     interleave: { about: 3 * second },
     crashNode: { first: 2 * second, min: 1 * second, max: 5 * second },
