@@ -147,7 +147,8 @@ export class BrokerMonitor implements ServerModel {
       clients: () => this.clients,
       applied: () => this.replica.applied,
       hasIndexGap: () => this.indexModel.hasHadGap,
-      logStart: () => history.base + (options.group()?.history?.firstIndex ?? 0),
+      // A stopping group has no history, but the broker's work in flight still relies on the start that it read.
+      logStart: () => history.base + (options.group()?.history?.firstIndex ?? this.log.reportedFirstIndex),
       isServing: () => this.isServing(),
       isHandingOver: () => this.service.broker.isHandingOver,
       isStopped: () => this.isStopped,

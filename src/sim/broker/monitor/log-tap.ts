@@ -75,6 +75,8 @@ export class LogTap {
   readonly immediate: Write[] = [];
   /** Appends that follow a read. */
   readonly deferred: Set<Write> = new Set();
+  /** The log's first index when the broker last asked for it. */
+  reportedFirstIndex = 0;
   private readonly history: History;
   private readonly fail: Fail;
   private readonly observer: LogObserver;
@@ -137,6 +139,11 @@ export class LogTap {
 
   wrap(group: BrokerGroup): BrokerGroup {
     const { base } = this.history;
+    const reportHistory = (): BrokerGroup["history"] => {
+      const { history } = group;
+      this.reportedFirstIndex = history?.firstIndex ?? this.reportedFirstIndex;
+      return history;
+    };
     return {
       get cluster() {
         return group.cluster;
@@ -148,7 +155,7 @@ export class LogTap {
         return group.leader;
       },
       get history() {
-        return group.history;
+        return reportHistory();
       },
       requireFormat: (version) => this.observer.mayUpgrade(version) && group.requireFormat(version),
       get term() {
