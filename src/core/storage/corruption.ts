@@ -160,6 +160,8 @@ export class CorruptRanges {
       if (known.after.index <= merged.before.index || merged.after.index <= known.before.index)
         disjoint.push(known);
       else if (!covers(merged, known)) merged = merge(known, merged);
+      // A read that began before the next append does not see the space that is reserved after the known range.
+      else if (merged.after.index === known.after.index) merged = merge(known, merged);
     }
     this.list = [...disjoint, merged].sort((a, b) => a.before.index - b.before.index);
     return true;
@@ -209,24 +211,23 @@ export class CorruptRanges {
 
 /**
  * Merges two overlapping ranges, which transient read errors can produce. Otherwise the repair of the second,
- * which writes to the records' old positions, would overwrite the repair of the first. Neither contains the
- * other, so the later one does not end inside a batch.
+ * which writes to the records' old positions, would overwrite the repair of the first. The later one does
+ * not end before the earlier one, so it does not end inside a batch.
  */
 function merge(a: CorruptRange, b: CorruptRange): CorruptRange {
   const [early, late] = a.before.index < b.before.index ? [a, b] : [b, a];
   const [head] = early.extents;
   const within = head?.lastIndex === undefined ? [] : [head];
-  const fresh: Extent[] = [];
+  const fresh = new Map<number, Extent>();
   for (const extent of [...early.extents.slice(within.length), ...late.extents]) {
     const { segment, from, open } = extent;
     // Both ranges may start in the same batch.
     if (within.some((good) => good.segment === segment && from < good.to)) continue;
     const to = alignUp(extent.to);
-    const known = fresh[fresh.length - 1];
-    if (known?.segment !== segment) fresh.push({ segment, from, to, lastIndex: undefined, open });
-    else fresh[fresh.length - 1] = { ...known, to: Math.max(known.to, to), open: known.open || open };
+    const known = fresh.get(segment) ?? { segment, from, to, lastIndex: undefined, open };
+    fresh.set(segment, { ...known, to: Math.max(known.to, to), open: known.open || open });
   }
-  return { before: early.before, after: late.after, extents: [...within, ...fresh], batch: early.batch };
+  return { ...early, after: late.after, extents: [...within, ...fresh.values()] };
 }
 
 function clipRange(range: CorruptRange, end: LogEnd, filePosition: FilePosition): CorruptRange {

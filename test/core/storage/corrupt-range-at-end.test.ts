@@ -97,6 +97,35 @@ describe("a corrupt range at a log's end that may need the rest of its segment",
       }
   });
 
+  for (const [where, filler] of Object.entries({ inside: 10, "at the end of": 3_000 }))
+    it(`keeps that space ${where} a segment when a read finds earlier corruption during the next append`, () => {
+      const { disk, all } = logOf([[[1, [filler]]], [[1, [40, 60, 0, 0]]], [[4, [filler]]]]);
+      const [before, kept] = all.map(({ size }) => size) as [number, number];
+      const keptAt = segmentHeaderBytes + frameBytes(before) + batchHeaderBytes;
+      disk.flip(first, keptAt + kept + 5);
+      const shared = all.slice(0, 2);
+      const leaders = [...shared, ...makeEntries(endOfAll(shared, emptyLogEnd), 2, [700, 700], 4)];
+      const behind = makeEntries(endOfAll(leaders, emptyLogEnd), 9, [30], 5);
+      for (let [steps, isIdle] = [0, false]; !isIdle; steps++) {
+        const log = reopened(disk);
+        expect(log.store.corruptIndexes()).to.deep.equal([{ first: 2, last: 4 }]);
+        log.store.truncate(4, endOfAll(leaders, emptyLogEnd));
+        log.store.append(behind);
+        for (let step = 0; step < steps; step++) isIdle = !log.disk.step();
+        log.disk.flip(first, keptAt + 5);
+        const held = log.disk.waiting;
+        log.store.read(1, { last: 1, bytesMax: 1, scrub: true }, () => undefined);
+        // The read overtakes the writer's calls.
+        while (log.disk.waiting > held) log.disk.stepAt(held);
+        log.disk.run();
+        expect(log.store.corruptIndexes()).to.deep.equal([{ first: 1, last: 3 }]);
+        expect(log.repair(leaders), `a read after ${steps} disk operations`).to.equal(true);
+        expect(reopened(log.disk).readAll().map(recordOf)).to.deep.equal(
+          [...leaders, ...behind].map(recordOf),
+        );
+      }
+    });
+
   it("keeps that space when the log is closed while the next entry waits on a full disk", () => {
     const disk = headless();
     disk.erase(second as string);
