@@ -71,6 +71,13 @@ export function drawCorruption(map: LogMap, kind: CorruptionKind, value: number)
   }
 }
 
+/** Corrupts the header of the batch that holds a record. @returns undefined if that batch is unreadable already. */
+export function corruptBatchOf(map: LogMap, index: number, value: number): Corruption | undefined {
+  const holds = ({ header: { previous, count } }: FrameOnDisk): boolean =>
+    previous.index < index && index <= previous.index + count;
+  return corruptHeaders(map, map.frames.filter(holds), new RandomStream(value | 0, 0x51, 0x52, 0x53));
+}
+
 function chooseFrame(frames: readonly FrameOnDisk[], kind: CorruptionKind, random: RandomStream): number {
   if (frames.length === 0) return -1;
   const where = random.draw(1) % 4;

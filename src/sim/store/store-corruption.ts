@@ -1,7 +1,13 @@
 import { type Task, wait } from "../../core/base/task.ts";
 import { type Disk, type DiskFile, isMissing } from "../../core/io/disk.ts";
 import { pageBytes, tableNumber } from "../../core/storage/format/offset-table.ts";
-import { type Corruption, type CorruptionKind, corruptRange, drawCorruption } from "../log/corruption.ts";
+import {
+  type Corruption,
+  type CorruptionKind,
+  corruptBatchOf,
+  corruptRange,
+  drawCorruption,
+} from "../log/corruption.ts";
 import { LogMap } from "../log/log-map.ts";
 import { sectorBytes } from "../world/corrupt-bytes.ts";
 import type { DirectoryTree } from "../world/sim-directory.ts";
@@ -32,6 +38,16 @@ export function corruptBody(run: StoreRun, tree: DirectoryTree): number | undefi
   if (corruption === undefined || corruption.first <= run.model.trimmedIndex) return undefined;
   inject(run, corruption);
   return corruption.first;
+}
+
+/** Extends the corrupt records backwards, to the start of the batch that holds `index`. */
+export function extendCorruption(run: StoreRun, tree: DirectoryTree, index: number): void {
+  const { corrupted } = run.model;
+  const map = LogMap.of(tree, storeGroup);
+  const corruption = map && corruptBatchOf(map, index, run.between(0, 0x7fff_ffff));
+  if (corruption === undefined || corrupted === undefined) return;
+  const first = Math.min(corruption.first, corrupted.first);
+  inject(run, { ...corruption, first, last: Math.max(corruption.last, corrupted.last) });
 }
 
 /** Overwrites a byte of an offset table, or deletes the table. The log is open, and must be unaffected. */

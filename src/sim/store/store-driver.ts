@@ -14,7 +14,7 @@ import { type Opened, openStore } from "../../core/storage/recovery/open-store.t
 import { isSnapshotName } from "../../core/storage/snapshot-files.ts";
 import { type DirectoryTree, SimDirectory } from "../world/sim-directory.ts";
 import type { ModelLog } from "./log-model.ts";
-import { corruptBody, corruptClosedLog, corruptOffsetTable } from "./store-corruption.ts";
+import { corruptBody, corruptClosedLog, corruptOffsetTable, extendCorruption } from "./store-corruption.ts";
 import { repairFromPeers, repairWithRaft } from "./store-repair.ts";
 import { bodySizes, type StoreRun, sleep, storeGroup } from "./store-run.ts";
 
@@ -117,6 +117,7 @@ export class StoreDriver {
     if (run.between(0, 1) === 0) yield* repairWithRaft(run, store, recovered);
     else {
       this.truncateInCorruption(store);
+      if (run.between(0, 1) === 0) yield* this.findEarlierCorruption(store);
       yield* this.drain(store);
       yield* repairFromPeers(run, store, () => undefined);
     }
@@ -208,6 +209,22 @@ export class StoreDriver {
     log.extend(++run.model.term, bodySizes(run, from - 1 - log.end.index));
     this.truncate(store, log);
     this.append(store);
+  }
+
+  /** A scrub finds that the only corrupt range has grown, while the append after its truncation is in flight. */
+  private *findEarlierCorruption(store: LogStore): Task<void> {
+    const { run } = this;
+    const [range, other] = store.corruptIndexes();
+    const index = (range?.first ?? 0) - 1;
+    if (other !== undefined || index <= run.model.trimmedIndex) return;
+    const scrub = (): Task<void> =>
+      wait((done) =>
+        store.read(index, { last: index, bytesMax: 1, scrub: true }, () => done(undefined, undefined)),
+      );
+    // The first one waits for the truncation.
+    yield* scrub();
+    extendCorruption(run, this.machine.tree, index);
+    yield* scrub();
   }
 
   /** Stores a snapshot, and replaces the log unless that leads to it. Recovery must complete this after a crash. */
