@@ -473,6 +473,8 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
         this.isRetrying = true;
         this.node.stop(() => {
           this.isRetrying = false;
+          // The new node recovers from the disk, also if the old one failed while it closed its journal.
+          this.hasFailed = false;
           this.node = this.create();
           clock.at(clock.monotonic() + 100 * millisecond, () => this.startNode(done));
         });
