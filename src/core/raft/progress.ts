@@ -31,8 +31,9 @@ export class Progress {
    * The index in the follower's latest acknowledgement. Below matchIndex if it restarted or found corruption.
    */
   lastAckedIndex = -1;
-  /** When the follower last responded in this term. */
+  /** When the follower last responded in this term; until it does, when the leader began to track it. */
   heardAt: Micros;
+  hasResponded = false;
   /** The latest heartbeat round that it acknowledged. */
   roundAcked = 0;
   /** The highest commitIndex that was sent to it. */

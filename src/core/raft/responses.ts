@@ -25,9 +25,11 @@ function progressOfResponder(s: RaftState, from: NodeId, term: number): Progress
   stepDownIfStale(s, term);
   if (s.role !== "leader" || term !== s.term) return undefined;
   const progress = s.progress.get(from);
+  if (progress === undefined) return undefined;
   // An outage says nothing about the speed of its disk.
-  if (progress !== undefined && !isActive(s, progress)) progress.ackTime.stopwatch.cancel();
-  if (progress !== undefined) progress.heardAt = s.now;
+  if (!isActive(s, progress)) progress.ackTime.stopwatch.cancel();
+  progress.heardAt = s.now;
+  progress.hasResponded = true;
   return progress;
 }
 

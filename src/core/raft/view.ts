@@ -16,8 +16,10 @@ export interface ProgressView {
   /** Its latest acknowledgement. Below matchIndex if it restarted or found corruption. */
   readonly lastAckedIndex: number;
   readonly nextIndex: number;
-  /** Whether the follower responded within the election timeout. */
+  /** Whether the follower responded to this leader within the election timeout. */
   readonly active: boolean;
+  /** Whether it has yet to respond to this leader, and still has time to. */
+  readonly isAwaited: boolean;
   readonly intake: Intake;
   /** `load`: waiting for entries to be read from disk. */
   readonly state: ProgressState | "load";
@@ -185,7 +187,8 @@ export class RaftView {
       matchIndex: progress.matchIndex,
       lastAckedIndex: Math.min(progress.matchIndex, progress.lastAckedIndex),
       nextIndex: progress.nextIndex,
-      active: isActive(this.state, progress),
+      active: progress.hasResponded && isActive(this.state, progress),
+      isAwaited: !progress.hasResponded && isActive(this.state, progress),
       intake: progress.intake,
       state: progress.loadFirst === -1 ? progress.state : "load",
     };

@@ -257,8 +257,8 @@ export class MembershipChanger {
       try {
         next = changedMembers(membersView, change);
       } catch (error) {
-        if (error instanceof LogError) return done(error, []);
-        throw error;
+        if (!(error instanceof LogError)) throw error;
+        return error.code === "no-quorum" && this.awaitsFirstResponse() ? retryLater() : done(error, []);
       }
       if (next === membersView.members)
         return this.options.view.isChanging ? retryLater() : done(undefined, this.status());
@@ -268,6 +268,11 @@ export class MembershipChanger {
     };
     const retryLater = (): void => void clock.at(clock.monotonic() + checkInterval / 5, check);
     check();
+  }
+
+  /** A new leader does not know yet which members are reachable. */
+  private awaitsFirstResponse(): boolean {
+    return this.members().some(({ node }) => this.options.view.progress(node)?.isAwaited === true);
   }
 
   /** A leader does not remove itself: it transfers leadership, and the new leader removes it. */

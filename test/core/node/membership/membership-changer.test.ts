@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
 import { MembershipChanger, type MembershipChangerOptions } from "#core/node/membership/membership-changer";
+import { electionMax, Machine } from "../../../support/raft-machine.ts";
 
 const nodes = ["n0", "n1", "n2"] as NodeId[];
 
@@ -63,5 +64,54 @@ describe("a group with a node of an older build", () => {
       rosterUnder("n2").reportsStatus,
     ]).to.deep.equal([true, false, true]);
     expect(rosterUnder("n2", false).reportsStatus, "one without a vote knows too little").to.equal(false);
+  });
+});
+
+describe("a leader that is asked to remove n1 before n2 has responded to it", () => {
+  function requested() {
+    const machine = new Machine();
+    machine.becomeLeader();
+    machine.synced();
+    machine.accept(1, 0);
+    const timers: (() => void)[] = [];
+    const results: string[] = [];
+    const changer = new MembershipChanger({
+      self: nodes[0],
+      configured: nodes.map((node) => ({ node, address: `${node}:1` })),
+      observers: [],
+      clock: { monotonic: () => machine.now, at: (_at: number, run: () => void) => timers.push(run) },
+      view: machine.raft.view,
+      identities: {
+        incarnation: "n0",
+        format: 2,
+        latestHello: (node: NodeId) => ({ incarnation: node, stage: "active", voters: nodes }),
+        pinned: (node: NodeId) => node,
+        duplicates: { duplicateOf: () => undefined, refusalBy: () => undefined },
+      },
+      lagMax: 0,
+      groupFormat: () => 2,
+      isLeader: () => true,
+      propose: () => results.push("proposed"),
+    } as unknown as MembershipChangerOptions);
+    changer.change({ kind: "remove", node: nodes[1] as NodeId }, (error) =>
+      results.push(`${error?.message}`),
+    );
+    expect(results, "it waits").to.deep.equal([]);
+    return { machine, results, checkAgain: () => timers.shift()?.() };
+  }
+
+  it("does so once n2 responds", () => {
+    const { machine, results, checkAgain } = requested();
+    machine.accept(2, 0);
+    checkAgain();
+    expect(results).to.deep.equal(["proposed"]);
+  });
+
+  it("refuses if n2 stays silent", () => {
+    const { machine, results, checkAgain } = requested();
+    machine.now += electionMax;
+    machine.accept(1, 0);
+    checkAgain();
+    expect(results).to.deep.equal(["without n1, no majority of the voters would be reachable"]);
   });
 });
