@@ -115,7 +115,7 @@ export const properties: { readonly [checker: string]: Property } = {
   "valid-membership-change": {
     subject: "votes",
     sentence:
-      "A leader changes the membership by one vote at a time, and commits each change before the next.",
+      "A leader changes the membership by one vote at a time, commits each change before the next, and keeps a running majority.",
   },
   "uses-latest-membership": {
     subject: "votes",

@@ -7,7 +7,8 @@ const name = "final-outage";
 
 /**
  * Keeps a follower down for the last seconds of the faults, while the log's start moves past its log:
- * - In a group of three, an operator tries to remove the other follower, which the leader must refuse.
+ * - In a group of three, an operator tries to remove the other follower, which the leader must refuse. In half
+ *   of the runs, that leader has just been elected.
  * - The leader's snapshots are corrupted last, so that retention does not replace them before the follower
  *   needs one. In half of the runs, no other node can replace the oldest either.
  */
@@ -20,6 +21,8 @@ export function finalOutage(world: FaultControls): void {
   const followers = (): NodeId[] => world.nodes.filter((node) => node !== world.leader());
   const decide = (step: string, draw: () => string | undefined): NodeId | undefined =>
     nodeNamed(world, world.decide({ kind: name, key: `${name}.${step}` }, draw));
+  const remove = (node: NodeId): void =>
+    world.changeMembers(group, { kind: "remove", node }, () => undefined);
   beforeEnd(10 * second, () => {
     const running = followers().filter((node) => world.isUp(node));
     const down = decide("crash", () => pick(world, { stream: name, key: 0 }, running));
@@ -28,7 +31,14 @@ export function finalOutage(world: FaultControls): void {
     beforeEnd(3 * second, () => {
       if (world.nodes.length !== 3 || world.isUp(down) || world.leader() === undefined) return;
       const node = decide("remove", () => followers().find((one) => one !== down));
-      if (node !== undefined) world.changeMembers(group, { kind: "remove", node }, () => undefined);
+      const leader = world.leader();
+      if (node === undefined || leader === undefined) return;
+      if (world.draw(name, 3) % 2 === 0) return remove(node);
+      world.watch(["role"], (event) => {
+        if (event.kind === "role" && event.role === "leader" && event.node === node && !world.isUp(down))
+          world.after(0, () => remove(leader));
+      });
+      world.transferLeadership(group, node);
     });
   });
   beforeEnd(10 * millisecond, () => {

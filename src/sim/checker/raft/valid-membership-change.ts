@@ -67,7 +67,10 @@ export class ValidMembershipChange implements Checker {
 
   private isKnownDown({ node }: Member, leader: Member, at: Micros): boolean {
     const { faults } = this;
-    if (!faults.isDown(node) || at - (this.crashedAt.get(node) ?? at) < noticedWithin) return false;
+    const crashedAt = this.crashedAt.get(node) ?? at;
+    if (!faults.isDown(node) || at - crashedAt < noticedWithin) return false;
+    // It has never responded to this leader.
+    if (crashedAt < leader.roleSince) return true;
     const undisturbed = [faults.undisturbedSince([leader.node]), faults.quietBetween(leader.node, node)];
     return at - Math.max(leader.roleSince, ...undisturbed) >= undisturbedFor;
   }
