@@ -76,6 +76,23 @@ describe("e2e: membership changes", function () {
     await expectAll(client);
   });
 
+  it("a leader that was just elected does not remove a voter while another is down", async () => {
+    await append();
+    await votes(["n0", "n1", "n2"]);
+    // The first change would wait for a format upgrade.
+    await members("add", `n3=${(await cluster.join("n3")).address}`);
+    await members("remove", "n3");
+    const leader = await cluster.leader(client);
+    const [down, successor] = cluster.nodes.filter((node) => node !== leader) as [Server, Server];
+    await down.kill();
+    await append();
+    await client.transfer(successor.id);
+    const refusal = await client.removeMember(leader.id).catch((error: unknown) => error);
+    expect(refusal).to.have.property("code", "no-quorum");
+    await append();
+    await expectAll(client);
+  });
+
   it("reports why an added node of another group remains a learner, and removes it again", async () => {
     const other = await OneNode.start();
     try {
