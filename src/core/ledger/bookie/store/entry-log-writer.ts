@@ -124,6 +124,8 @@ export class EntryLogWriter {
     const tableOffset = this.position;
     const tableBytes = table.finish();
     this.put(tableBytes);
+    // A salvage keeps a log whose footer is valid, so a torn write must not leave one behind incomplete records.
+    yield* this.flush();
     this.put(footerOf(tableOffset, parts.size, crc32c(tableBytes)));
     yield* this.flush();
     return { file: this.file, parts, bytes: this.position };
