@@ -10,6 +10,10 @@ export interface Region {
   readonly entryIds: readonly number[];
 }
 
+export function endsWithFooter(bytes: Uint8Array): boolean {
+  return bytes.length >= 24 && viewOf(bytes).getUint32(bytes.length - 8) === 0x51_4c_45_32;
+}
+
 /**
  * Parses an entry log independently of the bookie.
  * @returns its regions; the footer, which includes the table, comes last. None if the file is not complete.
@@ -17,10 +21,11 @@ export interface Region {
 export function regionsOf(file: SimFile): readonly Region[] {
   const { length } = file;
   if (length < 24 || !file.isDurable || file.isBusy || file.corruptPositions().length > 0) return [];
-  const view = viewOf(file.read(0, length));
+  const bytes = file.read(0, length);
+  const view = viewOf(bytes);
   const u64 = (at: number): number => Number(view.getBigUint64(at));
   const [table, ledgers] = [u64(length - 24), view.getUint32(length - 16)];
-  if (table + 44 * ledgers + 24 !== length || view.getUint32(length - 8) !== 0x51_4c_45_32) return [];
+  if (table + 44 * ledgers + 24 !== length || !endsWithFooter(bytes)) return [];
   const regions: Region[] = [];
   for (let row = table; row < length - 24; row += 44) {
     const [ledgerId, index, count] = [view.getBigInt64(row), u64(row + 8), view.getUint32(row + 16)];

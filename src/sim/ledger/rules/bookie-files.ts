@@ -1,7 +1,7 @@
 import { getU32, sameBytes, viewOf } from "../../../core/base/bytes.ts";
 import { crc32c } from "../../../core/base/crc32c.ts";
 import { type Checkpoint, decodeCheckpoint } from "../../../core/ledger/bookie/store/checkpoint.ts";
-import { entryLogName } from "../../../core/ledger/bookie/store/entry-log.ts";
+import { entryLogName, footerBytes } from "../../../core/ledger/bookie/store/entry-log.ts";
 import type { Report } from "../../checker/checker.ts";
 import { DurableLog, numberInName, unlessCorrupt } from "../../checker/files/durable-log.ts";
 import {
@@ -17,7 +17,7 @@ import type { Mismatch } from "../../checker/precondition.ts";
 import type { DiskWorld } from "../../world/disk.ts";
 import type { SimDirectory } from "../../world/sim-directory.ts";
 import { SimFile } from "../../world/sim-file.ts";
-import { regionsOf } from "../faults/entry-log-layout.ts";
+import { endsWithFooter, regionsOf } from "../faults/entry-log-layout.ts";
 import type { BookieMonitor } from "../monitor/bookie-monitor.ts";
 import { entryFact, type Fact, fenceFact, JournalRecords } from "./journal-records.ts";
 
@@ -68,6 +68,7 @@ export class BookieFiles {
   private ledgerRules(): readonly FileRule[] {
     return [
       rule("rename", /^checkpoint\.new$/, "valid-checkpoint", ({ file }) => this.checkCheckpoint(file)),
+      rule("write", /^entries-/, "valid-checkpoint", (change) => checkEntryLogWrite(change)),
       rule("remove", /^entries-/, obsolete, (_, name) => this.checkUnlisted(numberInName(name))),
       rule("rename", /^entries-/, obsolete, (_, name) => this.checkUnlisted(numberInName(name))),
       rule("rename", /^checkpoint$/, obsolete, () => this.checkMarker("salvaging")),
@@ -222,6 +223,16 @@ export class BookieFiles {
 
 function fencesIn({ ledgers }: Checkpoint): readonly Fact[] {
   return ledgers.filter(({ fenced }) => fenced).map(({ id }) => fenceFact(id));
+}
+
+/** An entry log only grows. Its footer comes last, because a salvage lists every log that has one. */
+function checkEntryLogWrite({ file, offset, parts }: Change<"write">): Mismatch | undefined {
+  if (offset < file.end) return { expected: "a write at its end", actual: `it has ${file.end} bytes` };
+  const last = parts.at(-1);
+  if (last === undefined || !endsWithFooter(last)) return undefined;
+  const footerAt = parts.reduce((end, part) => end + part.length, offset) - footerBytes;
+  if (offset === footerAt && file.isSynced(0, footerAt)) return undefined;
+  return { expected: "a synced entry log before its footer", actual: "a power loss can tear its records" };
 }
 
 /** Only an operator's decision lowers the zxid, and that replaces the file. */
