@@ -124,7 +124,7 @@ export class EntryLogWriter {
     const tableOffset = this.position;
     const tableBytes = table.finish();
     this.put(tableBytes);
-    // A salvage keeps a log whose footer is valid, so a torn write must not leave one behind incomplete records.
+    // A salvage keeps every log that has a valid footer, so the records must be synced first.
     yield* this.flush();
     this.put(footerOf(tableOffset, parts.size, crc32c(tableBytes)));
     yield* this.flush();
