@@ -50,7 +50,7 @@ const usedBytes = 256;
 
 /** Picks a detectable corruption of this kind. @returns undefined if there is no suitable target. */
 export function drawCorruption(map: LogMap, kind: CorruptionKind, value: number): Corruption | undefined {
-  const random = new RandomStream(value | 0, 0x51, 0x52, 0x53);
+  const random = streamOf(value);
   if (kind === "slot") return corruptSlot(map, random);
   if (kind === "idle") return corruptUnused(map, random);
   if (kind === "tail") return corruptTail(map, random);
@@ -75,7 +75,11 @@ export function drawCorruption(map: LogMap, kind: CorruptionKind, value: number)
 export function corruptBatchOf(map: LogMap, index: number, value: number): Corruption | undefined {
   const holds = ({ header: { previous, count } }: FrameOnDisk): boolean =>
     previous.index < index && index <= previous.index + count;
-  return corruptHeaders(map, map.frames.filter(holds), new RandomStream(value | 0, 0x51, 0x52, 0x53));
+  return corruptHeaders(map, map.frames.filter(holds), streamOf(value));
+}
+
+function streamOf(value: number): RandomStream {
+  return new RandomStream(value | 0, 0x51, 0x52, 0x53);
 }
 
 function chooseFrame(frames: readonly FrameOnDisk[], kind: CorruptionKind, random: RandomStream): number {

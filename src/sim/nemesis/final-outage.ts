@@ -29,10 +29,10 @@ export function finalOutage(world: FaultControls): void {
     if (down === undefined) return;
     world.crash(down, { how: "kill" });
     beforeEnd(3 * second, () => {
-      if (world.nodes.length !== 3 || world.isUp(down) || world.leader() === undefined) return;
-      const node = decide("remove", () => followers().find((one) => one !== down));
       const leader = world.leader();
-      if (node === undefined || leader === undefined) return;
+      if (world.nodes.length !== 3 || world.isUp(down) || leader === undefined) return;
+      const node = decide("remove", () => followers().find((one) => one !== down));
+      if (node === undefined) return;
       if (world.draw(name, 3) % 2 === 0) return remove(node);
       world.watch(["role"], (event) => {
         if (event.kind === "role" && event.role === "leader" && event.node === node && !world.isUp(down))

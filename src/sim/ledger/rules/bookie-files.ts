@@ -226,11 +226,11 @@ function fencesIn({ ledgers }: Checkpoint): readonly Fact[] {
 }
 
 /** An entry log only grows. Its footer comes last, because a salvage lists every log that has one. */
-function checkEntryLogWrite({ file, offset, parts }: Change<"write">): Mismatch | undefined {
+function checkEntryLogWrite({ file, offset, length, parts }: Change<"write">): Mismatch | undefined {
   if (offset < file.end) return { expected: "a write at its end", actual: `it has ${file.end} bytes` };
   const last = parts.at(-1);
   if (last === undefined || !endsWithFooter(last)) return undefined;
-  const footerAt = parts.reduce((end, part) => end + part.length, offset) - footerBytes;
+  const footerAt = offset + length - footerBytes;
   if (offset === footerAt && file.isSynced(0, footerAt)) return undefined;
   return { expected: "a synced entry log before its footer", actual: "a power loss can tear its records" };
 }
