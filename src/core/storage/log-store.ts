@@ -138,7 +138,7 @@ export class LogStore {
     const { files } = this.writer;
     assert(identity.directoryId === files.identity.directoryId, "a directory keeps its id");
     assert(this.identitySaves === 0, "one identity is saved at a time");
-    if (this.state !== "open") return;
+    if (this.state !== "open" || this.closing) return;
     this.identitySaves += 1;
     runTask(writeIdentity(files.disk, files.directory, identity), (error) => {
       this.identitySaves -= 1;
@@ -304,6 +304,8 @@ export class LogStore {
     if (this.current !== undefined || this.batching) return;
     const operation = this.queue[0];
     if (operation === undefined) return;
+    // A save that outlasted the close could replace the identity of the directory's next user.
+    if (operation.kind === "close" && this.identitySaves > 0) return;
     this.current = operation;
     if (operation.kind === "close") return this.beginClose(operation.done);
     if (operation.kind !== "append" && operation.kind !== "mark")

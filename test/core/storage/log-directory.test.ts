@@ -125,6 +125,22 @@ describe("a log's directory", () => {
     expect(runs).to.be.greaterThan(5);
   });
 
+  it("is not written to once it is closed, although an identity was being saved", () => {
+    for (let calls = 0; calls < 12; calls++) {
+      const log = new TestLog(new MemoryDisk());
+      log.disk.run();
+      const save = (): void => log.store.saveIdentity({ ...identity, cluster: "c1", stage: "adopted" }, save);
+      let inFlight: number | undefined;
+      save();
+      for (let n = 0; n < calls; n++) log.disk.step();
+      log.store.close(() => {
+        inFlight = log.disk.waiting;
+      });
+      while (inFlight === undefined && log.disk.waiting > 0) log.disk.step();
+      expect(inFlight, `disk calls in flight, closed after ${calls}`).to.equal(0);
+    }
+  });
+
   it("keeps its identity while the disk is full, and saves the new one once there is space", () => {
     const disk = new MemoryDisk();
     const log = new TestLog(disk);

@@ -75,6 +75,8 @@ export class PeerIdentities {
   /** Peers whose votes count. A pin must be durable first. */
   private readonly counted = new Set<NodeId>();
   private saving = 0;
+  /** Saves that wait for the one in flight. An idle group applies no entry that would request them again. */
+  private readonly postponed = new Map<"format" | "stage", () => void>();
   /** Which directories have responded recently. */
   readonly duplicates: DuplicateNodeDetector;
   private conflictReported = false;
@@ -163,21 +165,13 @@ export class PeerIdentities {
   }
 
   /**
-   * Saves the format version that a committed entry set. If it cannot be saved now, the caller retries with
-   * the next entry.
+   * Saves the format version that a committed entry set.
    * @param refused is called if the disk is full.
    */
   saveFormat(formatVersion: number, refused: () => void): void {
-    if (this.saving > 0 || formatVersion <= this.format) return;
-    this.saving += 1;
-    const identity = { ...this.identity, formatVersion };
-    this.options.store.saveIdentity(identity, (error) => {
-      this.saving -= 1;
-      if (isFull(error)) return refused();
-      if (error !== undefined) return this.events.failed(error);
-      this.identity = identity;
-      this.events.announce();
-    });
+    if (formatVersion <= this.format) return;
+    if (this.saving > 0) this.postponed.set("format", () => this.saveFormat(formatVersion, refused));
+    else this.store({ ...this.identity, formatVersion }, () => this.events.announce(), refused);
   }
 
   hello(): Hello {
@@ -299,7 +293,8 @@ export class PeerIdentities {
    */
   onConfigurationCommitted(): void {
     const { stage, voters } = this.identity;
-    if (this.saving > 0 || (stage === "active" && voters.length === 0)) return;
+    if (stage === "active" && voters.length === 0) return;
+    if (this.saving > 0) return void this.postponed.set("stage", () => this.onConfigurationCommitted());
     const next = this.options.log.listed ? "active" : stage;
     if (next !== stage || voters.length > 0)
       this.store({ ...this.identity, stage: next, voters: [] }, () => this.events.announce());
@@ -334,6 +329,7 @@ export class PeerIdentities {
       // Peers that made contact during this write need a write of their own.
       for (const hello of this.heardFrom.values())
         if (!this.counted.has(hello.from)) this.updatePeerTrust(hello);
+      this.resumePostponed();
     });
   }
 
@@ -394,16 +390,25 @@ export class PeerIdentities {
     if (node !== this.options.self && !this.pins.has(node)) this.pins.set(node, incarnation);
   }
 
-  private store(identity: Identity, stored: () => void): void {
+  /** @param refused is called if the disk is full. The next hello or entry then repeats the decision. */
+  private store(identity: Identity, stored: () => void, refused?: () => void): void {
     this.saving += 1;
     this.options.store.saveIdentity(identity, (error) => {
       this.saving -= 1;
-      // The next hello triggers the same decision again, and there may be space by then.
-      if (isFull(error)) return;
-      if (error !== undefined) return this.events.failed(error);
-      this.identity = identity;
-      stored();
+      if (isFull(error)) refused?.();
+      else if (error !== undefined) return this.events.failed(error);
+      else {
+        this.identity = identity;
+        stored();
+      }
+      this.resumePostponed();
     });
+  }
+
+  private resumePostponed(): void {
+    const saves = [...this.postponed.values()];
+    this.postponed.clear();
+    for (const save of saves) save();
   }
 
   private save(identity: Identity, reason: string): void {
