@@ -24,6 +24,8 @@ export class IndexModel {
   private probes = 0;
   private isProbing = false;
   private audited: "no" | "running" | "yes" = "no";
+  /** An interrupted audit continues with the other queues, because expiries may never pause for a whole one. */
+  private readonly auditedQueues = new WeakSet<Queue>();
 
   constructor(context: MonitorContext, service: () => BrokerService) {
     this.context = context;
@@ -131,12 +133,14 @@ export class IndexModel {
     const model = this.context.state();
     const { expiries } = model;
     for (const queue of [...model.queues.values()]) {
+      if (this.auditedQueues.has(queue)) continue;
       if (isDeleted(model, queue)) return false;
       const problem = yield* this.compare(queue);
       if (this.context.state() !== model || model.expiries !== expiries) return false;
       if (problem !== undefined && isDeleted(model, queue)) return false;
       if (problem !== undefined)
         this.context.fail("broker-index", [aboutQueue(queue.topic, queue.id)], problem);
+      this.auditedQueues.add(queue);
     }
     return true;
   }
