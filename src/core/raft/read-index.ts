@@ -1,6 +1,7 @@
 import type { NodeId } from "../base/brand.ts";
 import type { FaultCode } from "../base/errors.ts";
 import { quorumValue } from "../base/quorum.ts";
+import { type Micros, second } from "../base/units.ts";
 import type { ReadIndexResult } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { beginRound } from "./replication.ts";
@@ -9,6 +10,8 @@ import { silenceMax } from "./timeouts.ts";
 
 /** The spacing between the randomly chosen initial ids of forwarded reads. */
 const forwardIdSpacing = 2 ** 20;
+/** All of a follower's reads wait for a lost request, and a partition extends the timeouts by up to 3 s. */
+const resendExtensionMax: Micros = second;
 
 /** Linearizable reads without a log entry. Source: Raft §8; dissertation §6.4. */
 
@@ -110,7 +113,7 @@ function forward(s: RaftState): void {
   if (s.readsToForward.length === 0 || s.leader === "") return;
   s.lastForward = s.lastForward === 0 ? firstForwardId(s) : s.lastForward + 1;
   const deadline = s.now + silenceMax(s);
-  const resendAt = s.now + s.config.heartbeatInterval + s.timeoutExtension;
+  const resendAt = s.now + s.config.heartbeatInterval + Math.min(s.timeoutExtension, resendExtensionMax);
   s.forwarded = { id: s.lastForward, requests: s.readsToForward, deadline, resendAt };
   s.readsToForward = [];
   send(s, s.leader, { type: "read-index", term: s.term, request: s.lastForward });

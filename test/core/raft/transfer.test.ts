@@ -77,6 +77,20 @@ describe("a read index request", () => {
     expect(m.effects("read-failed")).to.deep.equal([{ type: "read-failed", request: 1, code: "not-leader" }]);
   });
 
+  it("is resent after about a second at most, although long delays have extended the timeouts", () => {
+    const m = new Machine({ term: 3, log: [1, 3] });
+    for (let delays = 0; delays < 3; delays++) {
+      m.now += 1_000_000;
+      m.step({ type: "round-trip", now: m.now, peer: node(1), span: 1_000_000 });
+    }
+    m.receive(1, heartbeatOf(3));
+    m.step({ type: "read", now: m.now, request: 1 });
+    const lost = m.sent("read-index");
+    expect(lost).to.have.length(1);
+    expect(m.sent("read-index", m.tick(900_000)), "the response may be in flight").to.deep.equal([]);
+    expect(m.sent("read-index", m.tick(200_000))).to.deep.equal(lost);
+  });
+
   it("has a different id after a restart, even though the clock starts over", () => {
     const asked = (drawn: number): number => {
       const m = new Machine({ term: 3, log: [1, 3], draw: () => drawn });
