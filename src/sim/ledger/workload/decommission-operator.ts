@@ -1,4 +1,4 @@
-import { runTask, type Task } from "../../../core/base/task.ts";
+import { runTask, type Task, wait } from "../../../core/base/task.ts";
 import { type Micros, second } from "../../../core/base/units.ts";
 import type { ObjectEvent } from "../../../core/io/events.ts";
 import { MetadataFault } from "../../../core/io/metadata.ts";
@@ -119,7 +119,8 @@ export class DecommissionOperator implements BookieObserver {
     const { world } = cluster;
     const { id } = current;
     const monitor = cluster.watch(id);
-    // The response to the last step of an earlier attempt may have been lost.
+    // The response to the last step of an earlier attempt may have been lost. A stale read can miss the cookie too.
+    yield* wait<void>((done) => context.store.port.sync(cluster.root, done));
     if ((yield* enrolledBookies(context.store)).includes(id)) {
       if (cancels && monitor.isLeaving) {
         yield* setSwitch(context.store.port, cluster.root, decommissioningPath(id), false);
