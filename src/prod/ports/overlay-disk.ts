@@ -122,17 +122,23 @@ function exists(at: string): boolean {
   return fs.statSync(at, { throwIfNoEntry: false }) !== undefined;
 }
 
+/** @throws DiskFault in place of the host's error. */
+function withDiskFaults<T>(operation: string, act: () => T): T {
+  try {
+    return act();
+  } catch (error) {
+    throw error instanceof DiskFault ? error : diskFaultOf(error as Error, operation);
+  }
+}
+
 /** Completes asynchronously, never inside the call. */
 function later<T>(operation: string, done: Done<T>, act: () => T): void {
   setImmediate(() => {
     let value: T;
     try {
-      value = act();
+      value = withDiskFaults(operation, act);
     } catch (error) {
-      return done(
-        error instanceof DiskFault ? error : diskFaultOf(error as Error, operation),
-        undefined as T,
-      );
+      return done(error as DiskFault, undefined as T);
     }
     done(undefined, value);
   });
@@ -156,16 +162,18 @@ export class OverlayDisk implements Disk {
 
   /** Freezes a directory's listing, and returns it. */
   freezeList(name: string): readonly string[] {
-    const names = fs.readdirSync(path.join(this.root, name));
+    const names = withDiskFaults("list", () => fs.readdirSync(path.join(this.root, name)));
     this.lists.set(name, names);
     return names;
   }
 
   /** Freezes a file's contents in memory, although another process may keep appending to it. */
   freezeFile(name: string): void {
-    const contents = new OverlayFile(path.join(this.root, name));
-    contents.freeze();
-    this.files.set(name, contents);
+    withDiskFaults("read", () => {
+      const contents = new OverlayFile(path.join(this.root, name));
+      contents.freeze();
+      this.files.set(name, contents);
+    });
   }
 
   makeDirectory(name: string, done: Done<void>): void {

@@ -10,6 +10,8 @@ import { loadBrokerSettings } from "#prod/broker/broker-config";
 import { BrokerServer } from "#prod/broker/broker-server";
 import { LogClient } from "#prod/client/log-client";
 import { makeBackup } from "#prod/copy/backup";
+import { findLog } from "#prod/copy/find-log";
+import { lockDirectory } from "#prod/ports/lock";
 import { makeLogger } from "#prod/service/logging";
 import { freePort } from "../../support/free-ports.ts";
 import { writeOldMaster } from "../../support/old-master-files.ts";
@@ -80,6 +82,16 @@ describe("the backup of a log @slow", function () {
     expect(await failureOf(backUpLog(at("data"), at("backup"), interrupt))).to.equal("interrupted");
     await verify("backup");
     expect((await backUpLog(at("data"), at("backup"), proceed)).copiedBytes).to.be.within(50, 500);
+  });
+
+  it("is refused with a clear error while a running node is still creating its log", async () => {
+    await makeBackup(at("data"), at("starting"));
+    const { root: held, name } = findLog(at("starting"));
+    fs.rmSync(path.join(held, name, "meta"));
+    const lock = await lockDirectory(held);
+    const failure = await failureOf(makeBackup(at("starting"), at("too-early")));
+    await lock.release();
+    expect(failure).to.equal("bad-configuration");
   });
 
   it("is not replaced by an older log, and not written among other files", async () => {
