@@ -180,7 +180,9 @@ export class Health {
     if (error instanceof LogError && error.code === "damaged") {
       // A running repair covers all corrupt ranges, so do not report this one again.
       if (this.current === "damaged") this.arm();
-      else this.corruptionFound({ first: index, last: index });
+      // The store lists no corruption in obsolete records. A client may still read one, and then asks another node.
+      else if (reader !== "" || this.options.corruptIndexes().length > 0)
+        this.corruptionFound({ first: index, last: index });
       return;
     }
     const { clock } = this.options.ports;

@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { emptyLogEnd, endOf, type LogEnd } from "#core/base/entry";
+import { LogError } from "#core/base/errors";
 import { Health } from "#core/node/health";
 import type { NodePorts } from "#core/node/ports";
 import type { HoleEnds } from "#core/storage/log-store";
@@ -14,7 +15,7 @@ class Patient {
   readonly health: Health;
   /** The indexes and terms that it reported to Raft. */
   readonly learned: [number, number][] = [];
-  private holes: HoleEnds[] = [
+  holes: HoleEnds[] = [
     { before: endAt(0), after: endAt(2) },
     { before: endAt(3), after: endAt(4) },
   ];
@@ -63,6 +64,14 @@ class Patient {
 }
 
 describe("the health of a node", () => {
+  it("is not affected by a client's read of a corrupt record that the group has trimmed", () => {
+    const patient = new Patient();
+    patient.holes = [];
+    patient.tick();
+    patient.health.readFailed(2, new LogError("damaged", "records 1 to 2 cannot be read"), "");
+    expect(patient.health.standing).to.equal("member");
+  });
+
   it("reports the exact terms of repaired records, previously only bounded, while other records are still corrupt", () => {
     const patient = new Patient();
     patient.tick();
