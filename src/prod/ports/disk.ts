@@ -25,6 +25,7 @@ const codes: { readonly [errno: string]: DiskFaultCode } = {
 
 /** Converts a file system error to the fault that core sees. Errors without a specific code become `io`. */
 export function diskFaultOf(error: NodeJS.ErrnoException, operation: string): DiskFault {
+  if (error instanceof DiskFault) return error;
   const code = isOutOfSpace(error) ? "full" : (codes[error.code ?? ""] ?? "io");
   return new DiskFault(code, `${operation}: ${hostMessage(error)}`, error);
 }
@@ -259,7 +260,7 @@ export class FileDisk implements Disk {
       if (this.abandoned) return;
       this.turns.enter();
       if (error === undefined) done(undefined, value);
-      else done(error instanceof DiskFault ? error : diskFaultOf(error, operation), value);
+      else done(diskFaultOf(error, operation), value);
     };
   };
 

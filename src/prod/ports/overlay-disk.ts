@@ -127,7 +127,7 @@ function withDiskFaults<T>(operation: string, act: () => T): T {
   try {
     return act();
   } catch (error) {
-    throw error instanceof DiskFault ? error : diskFaultOf(error as Error, operation);
+    throw diskFaultOf(error as Error, operation);
   }
 }
 
