@@ -265,6 +265,8 @@ export class SimRun {
     const due = this.now >= this.deadline;
     const unanswered = this.answeredCalls.overdue(this.now);
     if (unanswered !== undefined) return this.end("liveness", unanswered);
+    // A membership change can complete after the faults have ended.
+    if (this.phase !== "faults") this.avoid(this.phase === "majority" ? this.missing.missing : []);
     if (this.phase === "faults") {
       if (due) this.heal();
     } else if (this.phase === "majority") this.pollMajority(due);

@@ -19,7 +19,7 @@ export const busyFor: Micros = 400 * millisecond;
 export class AnsweredCalls {
   private readonly workload: WorkloadPort;
   private readonly groups: readonly GroupId[];
-  private readonly settled: Pick<Settled, "members" | "outsiders">;
+  private readonly settled: Pick<Settled, "members">;
   private readonly isSlowNetwork: boolean;
   private readonly floors = new Map<GroupId, number>();
   /** When the burst began. */
@@ -32,7 +32,7 @@ export class AnsweredCalls {
   constructor(
     workload: WorkloadPort,
     groups: readonly GroupId[],
-    settled: Pick<Settled, "members" | "outsiders">,
+    settled: Pick<Settled, "members">,
     latencyMax: Micros = 0,
   ) {
     this.isSlowNetwork = latencyMax > checkedLatencyMax;
@@ -46,8 +46,6 @@ export class AnsweredCalls {
     if (this.isSlowNetwork || this.since <= now || !this.groups.every((group) => this.isHealthy(group)))
       return false;
     this.since = now;
-    // The last membership change may have removed a node after the faults ended.
-    this.workload.avoid?.(this.settled.outsiders);
     this.workload.burst?.("reads");
     return true;
   }

@@ -43,7 +43,6 @@ function calls(trace: Trace): { readonly answers: AnsweredCalls; readonly bursts
   return {
     answers: new AnsweredCalls(workload, [group], {
       members: () => trace.checkers.model.group(group).members,
-      outsiders: [],
     }),
     bursts: () => bursts,
   };
