@@ -228,9 +228,12 @@ export class LoadClient {
 
   private append(batchSlot: number, bytesSlot: number): void {
     const count = between(this.draw(batchSlot), 1, Math.min(this.options.batchMax, 60));
-    this.appendAll(
-      Array.from({ length: count }, (_, i) => payloadBytes(this.options, this.draw(bytesSlot + i))),
+    const sizes = Array.from({ length: count }, (_, i) =>
+      payloadBytes(this.options, this.draw(bytesSlot + i)),
     );
+    // Two large payloads together can exceed what a leader accepts.
+    while (sizes.length > 1 && recordBytesOf(sizes) > simulatedLimits.uncommittedBytesMax) sizes.pop();
+    this.appendAll(sizes);
   }
 
   private appendAll(sizes: readonly number[]): void {
@@ -454,4 +457,8 @@ function payloadBytes({ payloadBytesMin, payloadBytesMax }: WorkloadOptions, dra
   if (draw % largeOneIn === 0) return between(draw, payloadBytesMax, largeBytesMax);
   if (draw % mediumOneIn === 0) return between(draw, payloadBytesMax, mediumBytesMax);
   return between(draw, payloadBytesMin, payloadBytesMax);
+}
+
+function recordBytesOf(payloadSizes: readonly number[]): number {
+  return payloadSizes.reduce((sum, size) => sum + size + recordOverheadBytes, 0);
 }
