@@ -19,7 +19,11 @@ describe("the real commands and clients", () => {
     for (const { text = "" } of runs[0].timeline) expect(text).to.not.contain("connect to 127.0.0.1");
   });
 
-  for (const limit of ["--uncommitted-bytes-max=65536", "--uncommitted-entries-max=100"]) {
+  for (const limit of [
+    "--uncommitted-bytes-max=65536",
+    "--uncommitted-entries-max=100",
+    "--pending-append-bytes-max=65536",
+  ]) {
     it(`accept many small appends with ${limit}`, async () => {
       const { entry, args } = (await scenario("log")).hosts.n0;
       await simulate({

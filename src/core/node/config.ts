@@ -220,11 +220,12 @@ export function sortedVoters(peers: readonly PeerAddress[]): NodeId[] {
 export function commitLogLimits(limits: NodeLimits, program = false): CommitLogLimits {
   const { sessionsMax, sessionInFlightMax, uncommittedEntriesMax, uncommittedBytesMax } = limits;
   const entriesMax = program ? commandsMax : defaultCommitLogLimits.appendEntriesMax;
-  // Clients fill their requests up to this limit, and would retry forever one that the leader never accepts.
+  // Clients fill their requests up to these limits, and would retry forever one that the leader never accepts.
   const appendEntriesMax = Math.min(entriesMax, sessionInFlightMax, uncommittedEntriesMax);
   return {
     ...defaultCommitLogLimits,
     appendEntriesMax,
+    appendBytesMax: Math.min(defaultCommitLogLimits.appendBytesMax, limits.pendingAppendBytesMax),
     appendRecordBytesMax: uncommittedBytesMax,
     sessionsMax,
     inFlightMax: sessionInFlightMax,

@@ -106,7 +106,8 @@ export class Proposals {
     let bytes = 0;
     for (const body of batch?.bodies ?? []) bytes += body.length;
     const recordBytes = recordBytesOf({ batch, bytes });
-    const refusal = this.proposer.refusal(this.unproposedBytes + recordBytes) ?? this.queueFullError(bytes);
+    const refusal =
+      this.proposer.refusal(this.unproposedBytes + recordBytes) ?? this.queueError(batch, bytes);
     if (refusal !== undefined) return fail(done, refusal);
     this.count += 1;
     this.bytes += bytes;
@@ -117,12 +118,15 @@ export class Proposals {
     if (this.unproposed.length === 1) this.proposer.flushSoon();
   }
 
-  private queueFullError(bytes: number): LogError | undefined {
-    if (
-      this.count < this.limits.pendingAppendsMax &&
-      this.bytes + bytes <= this.limits.pendingAppendBytesMax
-    ) {
-      return undefined;
+  private queueError(batch: AppendBatch | undefined, bytes: number): LogError | undefined {
+    const { pendingAppendsMax, pendingAppendBytesMax } = this.limits;
+    if (this.count < pendingAppendsMax && this.bytes + bytes <= pendingAppendBytesMax) return undefined;
+    // After `pending-full`, the client would retry until its timeout, and delay its later appends.
+    if (bytes > pendingAppendBytesMax) {
+      return new LogError(
+        batch?.bodies.length === 1 ? "entry-too-large" : "batch-too-large",
+        `${bytes} bytes exceed the leader's pendingAppendBytesMax of ${pendingAppendBytesMax}`,
+      );
     }
     return new LogError("pending-full", `${this.count} appends with ${this.bytes} bytes are already pending`);
   }

@@ -281,7 +281,7 @@ const limitKeys: readonly ConfigKey[] = [
     "pendingAppendBytesMax",
     "Bytes",
     [65_536, 1_024 * mebi],
-    "Bytes of appends accepted and not yet acknowledged.",
+    "Bytes of appends accepted and not yet acknowledged. Also limits one append.",
   ),
   limit("tailsMax", "", [1, 1_048_576], "Concurrent tails (reads that follow the log)."),
   limit(

@@ -32,6 +32,17 @@ describe("pending appends", () => {
     expect(answers).to.have.lengthOf(3);
   });
 
+  it("are rejected permanently if they could never fit into the queue, and temporarily otherwise", () => {
+    const answers: string[] = [];
+    const proposals = new Proposals({ pendingAppendsMax: 10, pendingAppendBytesMax: 100 }, leaderWith(1_000));
+    for (const sizes of [[101], [50, 51], [100], [1], [101]]) {
+      const bodies = sizes.map((size) => new Uint8Array(size));
+      proposals.submit({ session: 0, firstSequence: 0, bodies }, (error) => answers.push(error.code));
+    }
+    expect(answers).to.deep.equal(["entry-too-large", "batch-too-large", "pending-full", "entry-too-large"]);
+    expect(proposals.inFlight).to.equal(1);
+  });
+
   it("that wait for their leader are rejected if its disk has filled up meanwhile", () => {
     const answers: string[] = [];
     let room = 1_000;
