@@ -148,11 +148,10 @@ export class BrokerGroups implements SimService {
     for (const [node, { model }] of nameServers)
       if (model.leaderOf(groupName) !== leader)
         return `${node} reports ${model.leaderOf(groupName) ?? "no leader"}, but the leader is ${leader}`;
-    for (const { node } of this.members) {
-      const waiting = brokers.get(node)?.indexModel.audit();
-      if (waiting !== undefined) return `${node} ${waiting}`;
-    }
-    return undefined;
+    // The audits run concurrently. On slow disks, they would not finish in time one after another.
+    const audits = this.members.map(({ node }) => ({ node, waiting: brokers.get(node)?.indexModel.audit() }));
+    const unfinished = audits.find(({ waiting }) => waiting !== undefined);
+    return unfinished && `${unfinished.node} ${unfinished.waiting}`;
   }
 
   checkEnd(): void {

@@ -128,16 +128,16 @@ export class IndexModel {
     return "reads its index";
   }
 
-  /** @returns false if messages expired or were deleted in the meantime. */
+  /** @returns false if it must be repeated, because an expiry or a deletion may explain a difference. */
   private *compareAll(): Task<boolean> {
     const model = this.context.state();
-    const { expiries } = model;
     for (const queue of [...model.queues.values()]) {
       if (this.auditedQueues.has(queue)) continue;
       if (isDeleted(model, queue)) return false;
+      const { expiries } = model;
       const problem = yield* this.compare(queue);
-      if (this.context.state() !== model || model.expiries !== expiries) return false;
-      if (problem !== undefined && isDeleted(model, queue)) return false;
+      if (this.context.state() !== model) return false;
+      if (problem !== undefined && (model.expiries !== expiries || isDeleted(model, queue))) return false;
       if (problem !== undefined)
         this.context.fail("broker-index", [aboutQueue(queue.topic, queue.id)], problem);
       this.auditedQueues.add(queue);
