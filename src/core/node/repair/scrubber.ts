@@ -41,10 +41,14 @@ export class Scrubber {
     this.timer = this.clock.at(this.clock.monotonic() + time, () => this.read());
   }
 
+  private get firstRetained(): number {
+    return Math.max(this.store.start.index, this.store.writer.corruptRanges.obsoleteUpTo.index) + 1;
+  }
+
   private read(): void {
     const { health, store } = this;
     // Skip trimmed entries, and known corruption, which `Repair` handles.
-    this.next = Math.max(this.next, store.start.index + 1, store.writer.corruptRanges.obsoleteUpTo.index + 1);
+    this.next = Math.max(this.next, this.firstRetained);
     for (const { first, last } of store.corruptIndexes())
       if (first <= this.next && this.next <= last) this.next = last + 1;
     if (this.next > this.last) return;
@@ -52,7 +56,8 @@ export class Scrubber {
     store.read(next, { last: this.last, bytesMax: chunkBytes, scrub: true }, (error, value) => {
       if (this.stopped) return;
       if (error !== undefined) {
-        health.readFailed(next, error, scrubberReader);
+        // A record that was trimmed during the read needs no repair.
+        if (next >= this.firstRetained) health.readFailed(next, error, scrubberReader);
         return this.schedule(error instanceof LogError ? pause : retryDelay);
       }
       health.readSucceeded(scrubberReader);
