@@ -252,14 +252,18 @@ export class StreamReader {
         );
       // The last record is found through the last add confirmed.
       if (begin === "last" && !this.closed) yield* probe.awaitEntry(entryId);
+      return;
     } catch (error) {
       if (!(error instanceof LedgerFault && error.code === "no-such-ledger")) throw error;
-      // The segment was empty, and a new writer has deleted it.
-      this.segments = this.segments.slice(0, -1);
     } finally {
       this.probe?.close();
       this.probe = undefined;
     }
+    const current = (yield* this.listSegments()).find((segment) => segment.ledgerId === ledgerId);
+    // Retention may have deleted the segment and all before it, so the list is outdated.
+    if (current === undefined || current.completed !== undefined) return yield* this.findBound(begin);
+    // The segment was empty, and a new writer is deleting it.
+    this.segments = this.segments.slice(0, -1);
   }
 
   /** A position in a deleted stream would skip records of its successor. */

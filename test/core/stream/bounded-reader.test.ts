@@ -56,6 +56,23 @@ describe("a stream reader without follow", () => {
     expect(append(writer, 1).segment).to.be.above(2);
   });
 
+  it("lists the segments again if the one in progress was completed and deleted in the meantime", () => {
+    for (const size of [1, 2, 3]) {
+      const writer = writerOf();
+      append(writer, size);
+      rig.ask((done) => writer.close(done));
+    }
+    const ports = rig.ports();
+    const { all, segments } = rig.run(ports.store.read("s"));
+    const outdated = { segments, all: [all[0], { ...all[1], completed: undefined, ledgerId: 999n }] };
+    ports.store.read = () => {
+      delete ports.store.read;
+      return wait((done) => ports.clock.soon(() => done(undefined, outdated)));
+    };
+    const [last] = rig.run(new StreamReader(ports, "s", "last", { follow: false }).next());
+    expect(last.payload).to.have.lengthOf(3);
+  });
+
   it("leaves no watch behind, so that polling a stream does not accumulate them", () => {
     append(writerOf(), 1);
     const ports = rig.ports();
