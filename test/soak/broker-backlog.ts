@@ -81,6 +81,12 @@ class Backlog {
     const startedAt = performance.now();
     await this.group.restart(leader);
     const restartMs = Math.round(performance.now() - startedAt);
+    // A restart leaves a segment without its offset table, which a search of the next stage must rebuild,
+    // whichever broker leads then.
+    for (const broker of this.group.brokers.filter((one) => one !== leader)) {
+      await broker.kill();
+      await this.group.restart(broker);
+    }
     return { messages, sentPerSecond, readPerSecond, memoryMiB, restartMs, searchMs };
   }
 

@@ -1,11 +1,18 @@
 import type { Entry, LogEnd } from "../base/entry.ts";
 import type { Task } from "../base/task.ts";
+import { kibibyte } from "../base/units.ts";
 import type { CorruptRanges } from "./corruption.ts";
 import type { FilePosition } from "./format/format.ts";
 import { OffsetTable, pageOf, type SegmentBounds } from "./format/offset-table.ts";
 import type { LogFiles } from "./log-files.ts";
 import { type LogView, walkFrom } from "./log-reader.ts";
 import { TableFiles } from "./table-files.ts";
+
+/**
+ * The size of a rebuild's disk reads. The records of one read are verified in one turn of the event loop, and a
+ * request that needs many reads of its own waits for such a turn after each.
+ */
+const rebuildReadBytesMax = 64 * kibibyte;
 
 /** What the tables need from the log's writer. */
 export interface TabledLog {
@@ -159,7 +166,9 @@ export class OffsetTables {
     const table = new OffsetTable(segment, begin);
     // The active segment may grow during a pass.
     for (let last = this.lastOf(segment); table.lastIndex < last; last = this.lastOf(segment)) {
-      yield* walkFrom(this.log.view(), table.lastIndex + 1, (entry, _, { batch, offset }) => {
+      const view = this.log.view();
+      const readBytesMax = Math.min(view.readBytesMax, rebuildReadBytesMax);
+      yield* walkFrom({ ...view, readBytesMax }, table.lastIndex + 1, (entry, _, { batch, offset }) => {
         if (entry.index === table.lastIndex + 1 && batch.filePosition.segment === segment)
           table.add(entry, offset);
         return entry.index < last && !isCancelled();

@@ -139,6 +139,18 @@ describe("offset tables", () => {
     expect(cost(log.disk, () => readMany(log, [8_100])).bytes, "in the active segment").to.equal(100);
   });
 
+  it("are rebuilt in short steps, because each step delays the other requests", () => {
+    const { disk } = written();
+    const [missing = ""] = tablesOf(disk);
+    disk.erase(missing);
+    const log = new TestLog(disk.killed(), large);
+    const from = log.disk.done.length;
+    expect(records(readMany(log, [7]))).to.deep.equal(records(entries.slice(7, 8)));
+    expect(tablesOf(log.disk)).to.include(missing);
+    const reads = log.disk.done.slice(from).filter(({ kind }) => kind === "read");
+    expect(Math.max(...reads.map(({ bytes }) => bytes))).to.be.at.most(65_536);
+  });
+
   it("do not hide a corrupt record, and are used again once it is repaired", () => {
     const log = written();
     log.disk.flip("g0/segment-0000000000", 4_096 + 64 + 100 * 7 + 60);
