@@ -36,6 +36,8 @@ export class Checkpoint {
   private busy = false;
   /** The log has changed since the checkpoint being written was started. */
   private outdated = false;
+  /** The sync of a removal failed. A restart may find the file, even if a later sync succeeds. */
+  private syncFailure: unknown;
   private waiting: Done<void>[] = [];
 
   constructor(files: LogFiles) {
@@ -177,6 +179,7 @@ export class Checkpoint {
   }
 
   private *removeFile(): Task<void> {
+    if (this.syncFailure !== undefined) throw this.syncFailure;
     if (!this.exists) return;
     try {
       yield* wait<void>((done) => this.files.disk.remove(this.path(checkpointName), done));
@@ -184,7 +187,12 @@ export class Checkpoint {
       if (!isMissing(error)) throw error;
     }
     this.exists = false;
-    yield* this.files.syncDirectory();
+    try {
+      yield* this.files.syncDirectory();
+    } catch (error) {
+      this.syncFailure = error;
+      throw error;
+    }
   }
 }
 

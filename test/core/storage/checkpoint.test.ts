@@ -155,6 +155,20 @@ describe("a checkpoint", () => {
     expect(reported.done).to.equal(true);
   });
 
+  it("does not count as removed for a waiting repair if the removal could not be synced", () => {
+    const { log, entries } = written(7);
+    checkpoint(log, entries);
+    log.disk.run();
+    const fault = new DiskFault("io", "sync failed");
+    const faults = [fault];
+    log.disk.fault = ({ kind }) => (kind === "sync-directory" ? faults.shift() : undefined);
+    const errors: (Error | undefined)[] = [];
+    for (let caller = 0; caller < 2; caller++)
+      runTask(log.store.writer.checkpoint.remove(), (error) => errors.push(error));
+    log.disk.run();
+    expect(errors).to.deep.equal([fault, fault]);
+  });
+
   it("leaves an intact log wherever the power fails while it replaces another one @slow", () => {
     const { log, entries } = written(10);
     checkpoint(log, entries.slice(0, 20));
