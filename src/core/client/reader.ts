@@ -12,8 +12,10 @@ import type { Router } from "./router.ts";
 /** When calls are retried, and at which node. */
 interface RetryState {
   readonly backoff: Backoff;
-  /** Failures since the last success. Each one moves to the next node. */
+  /** Failures since the last success. */
   attempt: number;
+  /** Where the latest failure occurred. A success does not clear it: a node may serve one read and not another. */
+  failedAt?: NodeLink;
   notBefore: Micros;
   /** After a failure one call probes, and the others wait for its result. */
   probing: boolean;
@@ -100,7 +102,7 @@ export class Reader {
     if (this.queued.size === 0) return;
     for (const pendingCall of this.queued) {
       if (!maySend(pendingCall, turn.now)) continue;
-      const link = this.router.readLink(pendingCall.target, pendingCall.pace.attempt, turn);
+      const link = this.router.readLink(pendingCall.target, pendingCall.pace.failedAt, turn);
       if (link === undefined) this.failFast(pendingCall, turn);
       else {
         pendingCall.pace.probing = pendingCall.pace.attempt > 0;
@@ -170,7 +172,7 @@ export class Reader {
           link,
           turn,
         ),
-      lost: (_link, turn) => this.requeue(endAttempt(true), turn.now),
+      lost: (link, turn) => this.requeue(endAttempt(true), link, turn.now),
     };
   }
 
@@ -188,7 +190,7 @@ export class Reader {
     }
     const answer = callResponseOf(first.request, response);
     if (answer === undefined) {
-      this.requeue(calls, turn.now);
+      this.requeue(calls, link, turn.now);
       this.router.drop(
         link,
         turn,
@@ -225,7 +227,8 @@ export class Reader {
     else this.router.learn(fault);
     // Concurrent calls fail together, which counts as one failure for the backoff.
     const failing = pace.notBefore > turn.now;
-    this.requeue(calls, redirected ? turn.now : failing ? pace.notBefore : turn.now + pace.backoff.next());
+    const notBefore = redirected ? turn.now : failing ? pace.notBefore : turn.now + pace.backoff.next();
+    this.requeue(calls, link, notBefore);
   }
 
   private onSuccess(pace: RetryState): void {
@@ -234,10 +237,11 @@ export class Reader {
     pace.notBefore = 0;
   }
 
-  private requeue(calls: readonly PendingCall[], notBefore: Micros): void {
+  private requeue(calls: readonly PendingCall[], link: NodeLink, notBefore: Micros): void {
     const [first] = calls;
     if (first === undefined) return;
     first.pace.attempt += 1;
+    first.pace.failedAt = link;
     first.pace.notBefore = notBefore;
     for (const pendingCall of calls) this.queued.add(pendingCall);
   }

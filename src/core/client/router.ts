@@ -55,7 +55,7 @@ export class Router {
   leaderLink(turn: Turn): NodeLink | undefined {
     const known = this.leader;
     const link =
-      known !== undefined && usable(known, turn.now) ? known : this.firstUsable(this.probe, turn.now);
+      known !== undefined && usable(known, turn.now) ? known : this.usableFrom(this.probe, turn.now)[0];
     if (link === undefined) return undefined;
     if (link !== known) this.probe = this.links.indexOf(link);
     link.ensureConnected(turn);
@@ -64,9 +64,9 @@ export class Router {
 
   /**
    * A ready link for a read; undefined while none is ready.
-   * @param attempt the call's failures so far. Each one moves to the next node.
+   * @param failedAt the link on which the latest attempt failed. The search starts after it.
    */
-  readLink(target: Target, attempt: number, turn: Turn): NodeLink | undefined {
+  readLink(target: Target, failedAt: NodeLink | undefined, turn: Turn): NodeLink | undefined {
     if (target === "leader") return this.leaderLink(turn);
     if (typeof target === "object") {
       const named = this.linkOf(target.node);
@@ -77,20 +77,23 @@ export class Router {
     }
     const skip = target === "follower" && this.links.length > 1 ? this.leader : undefined;
     const ready = this.links.find((link) => link.state === "ready" && link !== skip);
-    if (attempt === 0 && ready !== undefined) return ready;
-    const link = this.firstUsable(this.probe + attempt, turn.now, skip) ?? this.firstUsable(0, turn.now);
-    link?.ensureConnected(turn);
-    if (link?.state === "ready") return link;
-    // A node that has already failed may be paused, and every attempt to connect would take the whole timeout.
-    return link?.lastError === undefined ? undefined : ready;
-  }
-
-  private firstUsable(start: number, now: Micros, skip?: NodeLink): NodeLink | undefined {
-    for (let i = 0; i < this.links.length; i++) {
-      const link = this.links[(start + i) % this.links.length] as NodeLink;
-      if (link !== skip && usable(link, now)) return link;
+    if (failedAt === undefined && ready !== undefined) return ready;
+    const start = failedAt === undefined ? this.probe : this.links.indexOf(failedAt) + 1;
+    const all = this.usableFrom(start, turn.now);
+    const candidates = all.length > 1 ? all.filter((link) => link !== skip) : all;
+    for (const link of candidates) {
+      link.ensureConnected(turn);
+      if (link.state === "ready") return link;
+      // A node that has already failed may be paused, and every attempt to connect would take the whole timeout.
+      // The read does not wait for it, nor for those after it.
+      if (link.lastError === undefined) return link === candidates[0] ? undefined : ready;
     }
     return undefined;
+  }
+
+  /** The links that are connected or may connect, in turn from an index. */
+  private usableFrom(start: number, now: Micros): readonly NodeLink[] {
+    return [...this.links.slice(start), ...this.links.slice(0, start)].filter((link) => usable(link, now));
   }
 
   /** The presumed leader responded that it is not the leader, or cannot serve as one now. */

@@ -19,11 +19,8 @@ interface TailState extends Waiter {
   readonly backoff: Backoff;
   /** The first index not yet delivered. After any failure, the tail resumes here. */
   next: number;
-  /**
-   * Counts failures and is never reset, so the tail stays with a working node and does not return to a failed
-   * one.
-   */
-  attempt: number;
+  /** Where the latest failure occurred. It is never cleared, so that the tail does not return to that node. */
+  failedAt: NodeLink | undefined;
   notBefore: Micros;
   /** The size of the next request, at most the plan's. */
   bytesMax: number;
@@ -78,7 +75,7 @@ export class Tailer {
       plan,
       backoff: new Backoff(delays, this.random),
       next: plan.from,
-      attempt: 0,
+      failedAt: undefined,
       notBefore: 0,
       bytesMax: plan.bytesMax,
       link: undefined,
@@ -87,9 +84,9 @@ export class Tailer {
       paused: false,
       buffered: undefined,
       onResponse: (response, link, turn) => this.onResponse(tail, response, link, turn),
-      lost: (_link, turn) => {
+      lost: (link, turn) => {
         tail.bytesMax = Math.min(plan.bytesMax, cautiousBytes);
-        scheduleRetry(tail, turn.now);
+        scheduleRetry(tail, link, turn.now);
       },
     };
     this.tails.set(call, tail);
@@ -110,7 +107,7 @@ export class Tailer {
       if (!wantsEntries(tail) || turn.now < tail.notBefore) continue;
       const { target, entriesMax, wait } = tail.plan;
       const stays = target === "any" && tail.link?.state === "ready";
-      const link = stays ? tail.link : this.router.readLink(target, tail.attempt, turn);
+      const link = stays ? tail.link : this.router.readLink(target, tail.failedAt, turn);
       if (link === undefined) continue;
       tail.inFlight = true;
       const request = {
@@ -145,11 +142,11 @@ export class Tailer {
       this.router.noteRefusal(error);
       if (tail.plan.target === "leader") this.router.notLeader(link, response);
       else this.router.learn(response);
-      scheduleRetry(tail, turn.now + tail.backoff.next());
+      scheduleRetry(tail, link, turn.now + tail.backoff.next());
       return;
     }
     if (response.type !== "entries" || !follows(tail.next, response)) {
-      scheduleRetry(tail, turn.now + tail.backoff.next());
+      scheduleRetry(tail, link, turn.now + tail.backoff.next());
       this.router.drop(
         link,
         turn,
@@ -194,9 +191,9 @@ function wantsEntries(tail: TailState): boolean {
   return !tail.inFlight && !tail.paused && tail.buffered === undefined;
 }
 
-function scheduleRetry(tail: TailState, notBefore: Micros): void {
+function scheduleRetry(tail: TailState, link: NodeLink, notBefore: Micros): void {
   tail.inFlight = false;
-  tail.attempt += 1;
+  tail.failedAt = link;
   tail.link = undefined;
   tail.notBefore = notBefore;
 }

@@ -106,6 +106,33 @@ describe("client reads", () => {
     expect(codeOf(entry)).to.equal("ok");
   });
 
+  it("leaves a node that refuses a read, although that node answers the other reads meanwhile", () => {
+    const stalled = (): Script => {
+      const answer = soleLeader();
+      return (request, ...rest) =>
+        request.type === "read-index" ? fault(request, "unavailable") : answer(request, ...rest);
+    };
+    const h = new Harness([stalled(), stalled(), soleLeader()]);
+    for (const { id } of h.nodes) get(h, 4, { node: id });
+    h.run(second);
+    const index = h.call<number>((done) => h.client.readIndex({ timeout }, done));
+    for (let n = 0; n < 200; n++) {
+      get(h, 4);
+      h.run(5 * millisecond);
+    }
+    const asked = h.nodes.map(({ requests }) => requests.filter(({ type }) => type === "read-index").length);
+    expect([codeOf(index), asked]).to.deep.equal(["ok", [1, 1, 1]]);
+  });
+
+  it("passes over a paused node on its way from a refusing node to a working one", () => {
+    for (const h of withEachFirstNode(() => [refuse("unavailable"), soleLeader(), soleLeader()])) {
+      h.node(1).greets = false;
+      const entry = get(h, 4);
+      h.run(timeout);
+      expect(codeOf(entry)).to.equal("ok");
+    }
+  });
+
   it("reads from the requested target: the leader, a follower or a named node", () => {
     const h = new Harness([soleLeader(), soleLeader(), soleLeader()]);
     for (const node of h.nodes) node.hint = hintTo("n1");
