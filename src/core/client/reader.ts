@@ -14,8 +14,6 @@ interface RetryState {
   readonly backoff: Backoff;
   /** Failures since the last success. */
   attempt: number;
-  /** Where the latest failure occurred. A success does not clear it: a node may serve one read and not another. */
-  failedAt?: NodeLink;
   notBefore: Micros;
   /** After a failure one call probes, and the others wait for its result. */
   probing: boolean;
@@ -61,6 +59,11 @@ export class Reader {
   private readonly paces = new Map<string, { readonly pace: RetryState; calls: number }>();
   /** A lower bound of the earliest deadline of a call. */
   private earliest: Micros = Number.POSITIVE_INFINITY;
+  /**
+   * Where a call that may use another node last failed. A success does not clear it, because a node may serve one
+   * read and not another.
+   */
+  private failedAt: NodeLink | undefined;
 
   constructor(config: ClientConfig, router: Router, random: () => number) {
     this.config = config;
@@ -102,14 +105,19 @@ export class Reader {
     if (this.queued.size === 0) return;
     for (const pendingCall of this.queued) {
       if (!maySend(pendingCall, turn.now)) continue;
-      const link = this.router.readLink(pendingCall.target, pendingCall.pace.failedAt, turn);
+      const link = this.router.readLink(pendingCall.target, this.failedAt, turn);
       if (link === undefined) this.failFast(pendingCall, turn);
       else {
         pendingCall.pace.probing = pendingCall.pace.attempt > 0;
         pendingCall.attempts.isOpen = true;
         // A trim waits for a snapshot, which may take minutes. Pings still detect a dead node.
         const extra = pendingCall.request.kind === "trim" ? Math.max(pendingCall.deadline - turn.now, 0) : 0;
-        link.request(wireRequestOf(pendingCall.request), this.waiterOf(this.take(pendingCall)), turn, extra);
+        link.request(
+          wireRequestOf(pendingCall.request),
+          this.waiterOf(pendingCall, this.take(pendingCall)),
+          turn,
+          extra,
+        );
       }
     }
     if (this.queued.size === 0) this.queued = new Set();
@@ -155,7 +163,8 @@ export class Reader {
     }
   }
 
-  private waiterOf(sent: readonly PendingCall[]): Waiter {
+  /** The result updates the retry state even if the calls have timed out, as the oldest one that probes often has. */
+  private waiterOf(first: PendingCall, sent: readonly PendingCall[]): Waiter {
     const endAttempt = (isUncertain: boolean): PendingCall[] => {
       for (const { pace, attempts } of sent) {
         pace.probing = false;
@@ -167,30 +176,30 @@ export class Reader {
     return {
       onResponse: (response, link, turn) =>
         this.onResponse(
+          first,
           endAttempt(response.type !== "fault" || response.retry === "unknown"),
           response,
           link,
           turn,
         ),
-      lost: (link, turn) => this.requeue(endAttempt(true), link, turn.now),
+      lost: (link, turn) => this.requeue(first, endAttempt(true), link, turn.now),
     };
   }
 
   private onResponse(
+    first: PendingCall,
     calls: readonly PendingCall[],
     response: ClientResponse,
     link: NodeLink,
     turn: Turn,
   ): void {
-    const [first] = calls;
-    if (first === undefined) return;
     if (response.type === "fault") {
       this.faulted(first, calls, response, link, turn);
       return;
     }
     const answer = callResponseOf(first.request, response);
     if (answer === undefined) {
-      this.requeue(calls, link, turn.now);
+      this.requeue(first, calls, link, turn.now);
       this.router.drop(
         link,
         turn,
@@ -228,7 +237,7 @@ export class Reader {
     // Concurrent calls fail together, which counts as one failure for the backoff.
     const failing = pace.notBefore > turn.now;
     const notBefore = redirected ? turn.now : failing ? pace.notBefore : turn.now + pace.backoff.next();
-    this.requeue(calls, link, notBefore);
+    this.requeue(first, calls, link, notBefore);
   }
 
   private onSuccess(pace: RetryState): void {
@@ -237,12 +246,15 @@ export class Reader {
     pace.notBefore = 0;
   }
 
-  private requeue(calls: readonly PendingCall[], link: NodeLink, notBefore: Micros): void {
-    const [first] = calls;
-    if (first === undefined) return;
-    first.pace.attempt += 1;
-    first.pace.failedAt = link;
-    first.pace.notBefore = notBefore;
+  private requeue(
+    { pace, target }: PendingCall,
+    calls: readonly PendingCall[],
+    link: NodeLink,
+    notBefore: Micros,
+  ): void {
+    pace.attempt += 1;
+    pace.notBefore = notBefore;
+    if (target === "any" || target === "follower") this.failedAt = link;
     for (const pendingCall of calls) this.queued.add(pendingCall);
   }
 

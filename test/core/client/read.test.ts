@@ -124,6 +124,35 @@ describe("client reads", () => {
     expect([codeOf(index), asked]).to.deep.equal(["ok", [1, 1, 1]]);
   });
 
+  it("leaves a node whose refusals arrive after the calls have timed out", () => {
+    const late: Script = (request, link, node) =>
+      void h.clock.at(h.clock.monotonic() + 2 * second, () => node.send(link, fault(request, "unavailable")));
+    const h = new Harness([late, soleLeader(), soleLeader()]);
+    for (const { id } of h.nodes) get(h, 4, { node: id });
+    h.run(2 * timeout);
+    const codes = Array.from({ length: 3 }, () => {
+      const index = h.call<number>((done) => h.client.readIndex({ timeout: second }, done));
+      h.run(3 * second);
+      return codeOf(index);
+    });
+    expect(codes).to.deep.equal(["timeout", "ok", "ok"]);
+  });
+
+  it("resumes after an outage, although each probe is a call that times out before its response", () => {
+    const h = new Harness([refuse("no-quorum")]);
+    h.network.delay = 10 * millisecond;
+    const load = (calls: number): Outcome<LogEntry>[] =>
+      Array.from({ length: calls }, () => {
+        h.run(5 * millisecond);
+        return h.call<LogEntry>((done) => h.client.get(4, { timeout: second }, done));
+      });
+    load(400);
+    h.node(0).script = soleLeader();
+    const outcomes = load(600);
+    h.run(second);
+    expect([...new Set(outcomes.slice(300).map(codeOf))]).to.deep.equal(["ok"]);
+  });
+
   it("passes over a paused node on its way from a refusing node to a working one", () => {
     for (const h of withEachFirstNode(() => [refuse("unavailable"), soleLeader(), soleLeader()])) {
       h.node(1).greets = false;
