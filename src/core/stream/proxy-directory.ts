@@ -2,7 +2,7 @@ import { crc32 } from "../base/crc32.ts";
 import { type Micros, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
 
-/** An unreachable proxy is not dialled for this long. */
+/** An unreachable proxy is not dialled for this long. Refusals are forgotten this long after the last one. */
 const redialTime: Micros = 2 * second;
 /** Other proxies are preferred to a failed one for this long. */
 const demotionTime: Micros = 30 * second;
@@ -12,13 +12,16 @@ export class ProxyDirectory {
   addresses: readonly string[] = [];
   private readonly clock: Clock;
   private readonly failures = new Map<string, { readonly at: Micros; readonly isUnreachable: boolean }>();
+  private refusedAt: Micros = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {
     this.clock = clock;
   }
 
   recordFailure(address: string, isUnreachable: boolean): void {
-    this.failures.set(address, { at: this.clock.monotonic(), isUnreachable });
+    const at = this.clock.monotonic();
+    this.failures.set(address, { at, isUnreachable });
+    if (!isUnreachable) this.refusedAt = at;
   }
 
   isUnreachable(address: string): boolean {
@@ -32,12 +35,13 @@ export class ProxyDirectory {
 
   /**
    * Uses rendezvous hashing, so that all clients try the same proxy first. Failed proxies come last and take turns,
-   * or two whose connections time out would hide a third.
+   * or two that refuse or time out would hide a third.
    */
   pick(stream: string, isSuitable: (address: string) => boolean): string | undefined {
     const now = this.clock.monotonic();
     for (const [address, { at, isUnreachable }] of this.failures)
-      if (now - at >= (isUnreachable ? demotionTime : redialTime)) this.failures.delete(address);
+      if (now - at >= demotionTime || (!isUnreachable && now - this.refusedAt >= redialTime))
+        this.failures.delete(address);
     const failedAt = (address: string): Micros => this.failures.get(address)?.at ?? now - demotionTime;
     return this.addresses
       .filter((address) => isSuitable(address) && !this.isUnreachable(address))

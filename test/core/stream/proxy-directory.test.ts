@@ -12,4 +12,20 @@ describe("a client's choice of a write proxy", () => {
           expect(owners.filter((owner) => owner === address).length, address).to.be.within(330, 470);
       }
   });
+
+  it("takes turns among refusing proxies at its longest pause, and then returns to the preferred one", () => {
+    let now = 0;
+    const directory = new ProxyDirectory({ monotonic: () => now });
+    directory.addresses = ["a:1", "b:1", "c:1", "d:1"];
+    const tried = directory.addresses.map(() => {
+      const address = directory.pick("s", () => true);
+      directory.recordFailure(address, false);
+      now += 1_000_000;
+      return address;
+    });
+    expect(tried).to.have.members(directory.addresses);
+    directory.recordFailure(tried[0], false);
+    now += 2_000_000;
+    expect(directory.pick("s", () => true)).to.equal(tried[0]);
+  });
 });
