@@ -1,5 +1,5 @@
 import { type Task, wait } from "../base/task.ts";
-import type { Disk, DiskFile } from "./disk.ts";
+import { type Disk, DiskFault, type DiskFile, isFull } from "./disk.ts";
 
 /** Creates a file, in place of any that an interrupted attempt left under that name. */
 export function* createEmpty(disk: Disk, directory: string, name: string): Task<DiskFile> {
@@ -15,7 +15,10 @@ interface ReplaceOptions {
   readonly beforeRename?: Task<void>;
 }
 
-/** Replaces a file atomically and durably: a crash leaves either the old or the new content. */
+/**
+ * Replaces a file atomically and durably: a crash leaves either the old or the new content.
+ * @throws DiskFault, whose code is "full" only if the old content is still in place.
+ */
 export function* replaceFile(
   disk: Disk,
   directory: string,
@@ -35,5 +38,9 @@ export function* replaceFile(
   yield* wait<void>((done) => file.close(done));
   if (beforeRename !== undefined) yield* beforeRename;
   yield* wait<void>((done) => disk.rename(`${directory}/${temporary}`, `${directory}/${name}`, done));
-  yield* wait<void>((done) => disk.syncDirectory(directory, done));
+  try {
+    yield* wait<void>((done) => disk.syncDirectory(directory, done));
+  } catch (error) {
+    throw isFull(error) ? new DiskFault("io", `${error.message}, after replacing ${name}`, error) : error;
+  }
 }

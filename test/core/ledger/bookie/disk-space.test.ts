@@ -1,4 +1,5 @@
 import { expect } from "chai";
+import { DiskFault } from "#core/io/disk";
 import { BookieRig, entryOf } from "./bookie-rig.ts";
 
 const second = 1_000_000;
@@ -124,5 +125,23 @@ describe("a bookie's disk space", () => {
     expect(rig.store).to.include({ isFull: false });
     expect(rig.store.memoryBytes).to.be.below(24 * kibibyte);
     expectWhole(rig, 30);
+  });
+
+  it("keeps an entry log whose checkpoint was renamed before the directory's sync found the disk full", () => {
+    const rig = new BookieRig(1, 1_024 * kibibyte);
+    const failures: Error[] = [];
+    rig.onFailure = (error) => void failures.push(error);
+    rig.add(1n, 0);
+    const { disk } = rig.store.checkpointFile;
+    const rename = disk.rename.bind(disk);
+    disk.rename = (from, to, done) => {
+      if (to === "ledgers/checkpoint")
+        disk.syncDirectory = (_, synced) => rig.clock.soon(() => synced(new DiskFault("full", "no space")));
+      rename(from, to, done);
+    };
+    rig.flush();
+    rig.restart("kill");
+    expect(rig.read(1n, 0)).to.equal("1/0");
+    expect(failures).to.have.length(1);
   });
 });
