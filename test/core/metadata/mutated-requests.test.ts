@@ -104,10 +104,10 @@ class Server {
     return client;
   }
 
-  expectToServe(): void {
+  expectToServe(parent = ""): void {
     const client = this.client();
-    client.create("/afterwards");
-    client.exists("/afterwards");
+    client.create(`${parent}/afterwards`);
+    client.exists(`${parent}/afterwards`);
     this.clock.settle();
     expect([client.reply().err, client.reply().err]).to.deep.equal([0, 0]);
   }
@@ -118,16 +118,18 @@ describe("ZooKeeper requests with wrong fields", () => {
     const property = fc.property(arbitrary, ({ operation, bytes }) => {
       const server = new Server();
       const line = server.line();
+      // A mutation can be a valid request that makes the root read-only.
+      const parent = operation === "connect" ? "" : "/untouched";
       if (operation !== "connect") {
         const client = server.client(line);
-        for (const node of ["/a", "/a/b"]) client.create(node);
+        for (const node of ["/a", "/a/b", parent]) client.create(node);
         server.clock.settle();
       }
       const before = line.frames.length;
       line.send(bytes);
       server.clock.pass(2 * second);
       expect(line.isOver || line.frames.length > before).to.equal(true);
-      server.expectToServe();
+      server.expectToServe(parent);
       const { state } = server.running;
       const restored = new MetadataState();
       restored.restore({ [Symbol.iterator]: () => state.snapshot() });
