@@ -119,10 +119,10 @@ describe("ZooKeeper requests with wrong fields", () => {
       const server = new Server();
       const line = server.line();
       // A mutation can be a valid request that makes the root read-only.
-      const parent = operation === "connect" ? "" : "/untouched";
+      const parent = operation === "setACL" ? "/untouched" : "";
       if (operation !== "connect") {
         const client = server.client(line);
-        for (const node of ["/a", "/a/b", parent]) client.create(node);
+        for (const node of ["/a", "/a/b", "/untouched"]) client.create(node);
         server.clock.settle();
       }
       const before = line.frames.length;
