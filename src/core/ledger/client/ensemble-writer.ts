@@ -67,7 +67,6 @@ interface Slot {
   readonly bookie: BookieId;
   readonly joinedAt: Micros;
   failed: boolean;
-  failedAt: Micros;
   readonly unsynced: UnsyncedEntries;
 }
 
@@ -99,6 +98,8 @@ export class EnsembleWriter {
   private readonly ports: EnsembleWriterPorts;
   private readonly options: EnsembleWriterOptions;
   private slots: Slot[];
+  /** When each bookie last failed this writer, including those that were replaced since. */
+  private readonly failedAt = new Map<BookieId, Micros>();
   /** Entries that are unacknowledged or still have a request in flight. */
   private readonly entries = new NumberMap<PendingEntry>();
   private last: number;
@@ -245,7 +246,7 @@ export class EnsembleWriter {
   /** Marks the bookie as failed, and stops waiting for its responses. */
   private dropSlot(index: number, slot: Slot): void {
     slot.failed = true;
-    slot.failedAt = this.ports.clock.monotonic();
+    this.failedAt.set(slot.bookie, this.ports.clock.monotonic());
     for (const entry of this.entries.values()) {
       const position = positionInWriteSet(this.options.quorums, entry.entryId, index);
       if (position < 0) continue;
@@ -356,15 +357,16 @@ export class EnsembleWriter {
     const { bookies, clock } = this.ports;
     const found = new Map<number, BookieId>();
     const healthy = this.slots.filter((slot) => !slot.failed).map(({ bookie }) => bookie);
-    // A bookie that has just failed cannot replace itself. After a short delay it can, because it may have
-    // restarted.
+    // A bookie that has just failed is no replacement, or two such bookies would replace each other without a
+    // pause. After a short delay it is, because it may have restarted.
     const since = clock.monotonic() - urgentDelay;
+    const justFailed = [...this.failedAt].flatMap(([bookie, at]) => (at > since ? [bookie] : []));
     for (const index of failed) {
       const taken = [...healthy, ...found.values()];
       // A failed bookie may rejoin only at its own index. At two indexes it would count twice towards the ack
       // quorum.
-      const excluded = this.slots.filter(({ failedAt }, position) => position !== index || failedAt > since);
-      const without = [...excluded.map(({ bookie }) => bookie), ...found.values()];
+      const excluded = this.slots.filter((_, position) => position !== index);
+      const without = [...excluded.map(({ bookie }) => bookie), ...justFailed, ...found.values()];
       try {
         const [bookie] = yield* bookies.pick(1, new Set(without), taken);
         if (bookie !== undefined) found.set(index, bookie);
@@ -379,7 +381,7 @@ export class EnsembleWriter {
 
   /**
    * Without a replacement, the writer continues as long as every entry can reach an ack quorum. Otherwise it
-   * waits up to `addTimeout`, then fails.
+   * fails after `addTimeout` without a replacement. A failed bookie that is still registered counts as one.
    */
   private continueDegraded(): void {
     const { deferredSync, ledgerId } = this.options;
@@ -470,7 +472,7 @@ export class EnsembleWriter {
 }
 
 function slotOf(bookie: BookieId, joinedAt: Micros): Slot {
-  return { bookie, joinedAt, failed: false, failedAt: 0, unsynced: new UnsyncedEntries() };
+  return { bookie, joinedAt, failed: false, unsynced: new UnsyncedEntries() };
 }
 
 function countBits(mask: number): number {
