@@ -243,7 +243,7 @@ export class ProxyClient {
 
   private linkFor(route: Route): Link | undefined {
     const { proxies, links } = this;
-    const { stream, owner } = route;
+    const { stream, owner, refusals } = route;
     if (owner !== undefined) {
       if (!this.isUnreachable(owner)) return this.linkTo(owner);
       route.unreachable = owner;
@@ -252,10 +252,10 @@ export class ProxyClient {
     // Older proxies neither deduplicate nor take a stream over early.
     const isRecovering = route.unreachable !== undefined || route.inDoubt > 0;
     const isOlder = (link: Link | undefined): boolean => link?.isOpen === true && !link.deduplicates;
-    const preferred = isRecovering
-      ? proxies.pick(stream, (address) => address !== route.unreachable && !isOlder(links.get(address)))
-      : undefined;
-    const best = preferred ?? proxies.pick(stream, () => true);
+    const canRecover = (address: string): boolean =>
+      address !== route.unreachable && !isOlder(links.get(address));
+    const preferred = isRecovering ? proxies.pick(stream, canRecover, refusals) : undefined;
+    const best = preferred ?? proxies.pick(stream, () => true, refusals);
     return best === undefined ? undefined : this.linkTo(best);
   }
 
@@ -326,6 +326,8 @@ export class ProxyClient {
     route.reason = `: ${outcome.fault.message}`;
     if (outcome.fault.code === "pending-full") return;
     route.owner = undefined;
+    route.refusals ??= new Map();
+    route.refusals.set(address, this.clock.monotonic());
     this.proxies.recordFailure(address, false);
   }
 
@@ -368,6 +370,7 @@ export class ProxyClient {
     const { route } = write;
     if (route.rejected.length === 0) {
       route.owner = address;
+      route.refusals = undefined;
       route.pause = 0;
       route.reason = "";
     }

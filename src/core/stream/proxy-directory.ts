@@ -36,13 +36,25 @@ export class ProxyDirectory {
   /**
    * Uses rendezvous hashing, so that all clients try the same proxy first. Failed proxies come last and take turns,
    * or two that refuse or time out would hide a third.
+   * @param refusals when proxies last refused this stream. Later refusals of other streams do not change its turns.
    */
-  pick(stream: string, isSuitable: (address: string) => boolean): string | undefined {
+  pick(
+    stream: string,
+    isSuitable: (address: string) => boolean,
+    refusals?: ReadonlyMap<string, Micros>,
+  ): string | undefined {
     const now = this.clock.monotonic();
     for (const [address, { at, isUnreachable }] of this.failures)
       if (now - at >= demotionTime || (!isUnreachable && now - this.refusedAt >= redialTime))
         this.failures.delete(address);
-    const failedAt = (address: string): Micros => this.failures.get(address)?.at ?? now - demotionTime;
+    const beforeRefusals = Math.min(...(refusals?.values() ?? [])) - 1;
+    const failedAt = (address: string): Micros => {
+      const failure = this.failures.get(address);
+      if (failure === undefined) return Number.MIN_SAFE_INTEGER;
+      return failure.isUnreachable
+        ? failure.at
+        : (refusals?.get(address) ?? Math.min(failure.at, beforeRefusals));
+    };
     return this.addresses
       .filter((address) => isSuitable(address) && !this.isUnreachable(address))
       .sort((a, b) => failedAt(a) - failedAt(b) || weight(stream, b) - weight(stream, a))[0];

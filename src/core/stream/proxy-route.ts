@@ -58,6 +58,8 @@ export class Route {
   owner: string | undefined;
   /** The presumed owner, if the client has failed to reach it. */
   unreachable: string | undefined;
+  /** When each proxy last refused the stream, since the last acknowledgement. */
+  refusals: Map<string, Micros> | undefined;
   session = "";
   /** The session for the next attempt. */
   nextSession: string | undefined;

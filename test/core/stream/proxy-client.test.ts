@@ -1,5 +1,6 @@
 import { expect } from "chai";
 import { compareDlsn, type Dlsn, firstDlsn } from "#core/stream/dlsn";
+import { StreamFault } from "#core/stream/fault";
 import { ProxyClient } from "#core/stream/proxy-client";
 import { announce, encodeMember, ProxyMembers } from "#core/stream/proxy-members";
 import type { ProxyLinkEvents, ProxyNetwork } from "#core/stream/proxy-protocol";
@@ -232,6 +233,38 @@ describe("a client of write proxies", function () {
     rig.pass(5 * second);
     expect(results).to.deep.equal([undefined]);
   });
+
+  for (const count of [2, 4])
+    it(`finds the one of ${count} proxies that accepts a stream, while all refuse another stream`, () => {
+      const addresses = Array.from({ length: count }, (_, n) => `proxy-${n}:1`);
+      for (const accepting of addresses) {
+        const rig = new StreamRig();
+        const { clock, process } = rig.ports();
+        let hasRecovered = false;
+        const dial = (address, events) => {
+          clock.soon(() => events.opened(false));
+          const respond = ({ id, stream }) =>
+            hasRecovered && address === accepting && stream === "s"
+              ? events.answered(id, { dlsn: firstDlsn })
+              : events.answered(id, { fault: new StreamFault("unavailable", "refused") });
+          return {
+            send: (write) => clock.at(clock.monotonic() + 1_000, () => respond(write)),
+            ping: (onResponse) => clock.soon(onResponse),
+            close: () => undefined,
+          };
+        };
+        const client = new ProxyClient({ clock, random: rig.world.randomPort(process) }, { dial });
+        client.setProxies(addresses);
+        const results: unknown[] = [];
+        client.write("refused", bytes("a"), undefined, () => undefined);
+        rig.pass(second / 10);
+        client.write("s", bytes("a"), undefined, (error) => results.push(error));
+        rig.pass(8 * second);
+        hasRecovered = true;
+        rig.pass((count + 1) * second);
+        expect(results, accepting).to.deep.equal([undefined]);
+      }
+    });
 
   it("gives up on a record that no proxy accepts", () => {
     const rig = new StreamRig();

@@ -28,4 +28,12 @@ describe("a client's choice of a write proxy", () => {
     now += 2_000_000;
     expect(directory.pick("s", () => true)).to.equal(tried[0]);
   });
+
+  it("sends a new stream past a proxy that is refusing others", () => {
+    const directory = new ProxyDirectory({ monotonic: () => 0 });
+    directory.addresses = ["a:1", "b:1"];
+    const preferred = directory.pick("s", () => true);
+    directory.recordFailure(preferred, false);
+    expect(directory.pick("s", () => true)).not.to.equal(preferred);
+  });
 });
