@@ -113,7 +113,7 @@ export class EntryCorruption implements BookieObserver {
     if (draw("how", 4) === 0) file.corrupt(from, new Uint8Array(bytes));
     // Headers are a small part of a record, so aim at them.
     else file.flip(8 * from + draw("bit", 8 * (draw("header", 2) === 0 ? Math.min(bytes, 24) : bytes)));
-    bookie.monitor.corrupted(ledgerId, entryIds);
+    bookie.monitor.corrupted(ledgerId, [...entryIds, ...this.entriesHiddenBy(bookie.id, region)]);
     this.affected.add(bookie.id);
     this.hidden.push({ bookie, path, file, region });
     world.world.count(`${kind}.${part}`);
@@ -121,10 +121,15 @@ export class EntryCorruption implements BookieObserver {
   }
 
   /** A corrupt index hides every entry between its first and its last, including copies in older logs. */
-  private isSurvivable(victim: BookieId, { ledgerId, entryIds }: Region): boolean {
-    const { cluster, registry } = this;
+  private entriesHiddenBy(victim: BookieId, { ledgerId, entryIds }: Region): readonly number[] {
     const [first = 0, last = 0] = [entryIds[0], entryIds.at(-1)];
-    const stored = [...(cluster.watch(victim).model.ledgers.get(ledgerId)?.entries.keys() ?? [])];
+    const stored = this.cluster.watch(victim).model.ledgers.get(ledgerId)?.entries.keys() ?? [];
+    return [...stored].filter((entryId) => entryId >= first && entryId <= last);
+  }
+
+  private isSurvivable(victim: BookieId, region: Region): boolean {
+    const { cluster, registry } = this;
+    const { ledgerId } = region;
     const hasOtherCopy = (entryId: number): boolean =>
       cluster.bookieIds.some(
         (id) =>
@@ -132,8 +137,6 @@ export class EntryCorruption implements BookieObserver {
           registry.isPlacedOn(id, { ledgerId, entryId }) &&
           cluster.watch(id).holdsIntact(ledgerId, entryId),
       );
-    return (
-      registry.of(ledgerId) !== undefined && stored.every((id) => id < first || id > last || hasOtherCopy(id))
-    );
+    return registry.of(ledgerId) !== undefined && this.entriesHiddenBy(victim, region).every(hasOtherCopy);
   }
 }
