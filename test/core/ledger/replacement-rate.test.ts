@@ -1,11 +1,10 @@
 import { expect } from "chai";
 import { runTask, wait } from "#core/base/task";
+import { millisecond } from "#core/base/units";
 import { EnsembleWriter } from "#core/ledger/client/ensemble-writer";
 import { defaultLedgerClientLimits } from "#core/ledger/client/limits";
 import { LedgerFault } from "#core/ledger/fault";
 import { FakeClock } from "../metadata/support/fake-clock.ts";
-
-const millisecond = 1_000;
 
 describe("a writer whose registered bookies refuse its connections", () => {
   /** Adds one entry to the ensemble a, x. The first of `spares` that is not excluded replaces a failed bookie. */
