@@ -119,8 +119,10 @@ export class GuideShell {
     if (otherServer === undefined)
       return await this.run(`${service}/bin/dlog-daemon.sh start zookeeper ${conf}`);
     await this.run(`{ ${otherServer} ${conf} > zookeeper.log 2>&1 & }`);
-    const answers = "{ echo srvr >&3 && grep -q Mode: <&3; } 3<>/dev/tcp/127.0.0.1/2181";
-    const wait = `timeout 90 bash -c 'until ${answers}; do sleep 0.1; done' 2>/dev/null`;
+    // A server that is still starting may accept a connection and never close it.
+    const answers = "{ echo srvr >&3 && timeout 2 grep -q Mode: <&3; } 3<>/dev/tcp/127.0.0.1/2181";
+    // Give up before `type` does, so that the error includes the server's log.
+    const wait = `timeout ${commandMsMax / 1_000 - 5} bash -c 'until ${answers}; do sleep 0.1; done' 2>/dev/null`;
     await this.run(`${wait} || { tail -n 30 zookeeper.log; false; }`);
   }
 

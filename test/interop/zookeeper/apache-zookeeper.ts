@@ -67,6 +67,8 @@ export class ApacheServer {
   private answers(port: number): Promise<boolean> {
     return new Promise((resolve) => {
       const socket = net.connect(port, "127.0.0.1", () => socket.write("srvr"));
+      // A server that is still starting may accept a connection and never close it.
+      socket.setTimeout(2_000, () => socket.destroy());
       socket.on("data", (bytes) => resolve(bytes.includes("Mode: ")));
       socket.on("error", () => resolve(false));
       socket.on("close", () => resolve(false));
