@@ -40,7 +40,10 @@ describe("the documents", () => {
 
   it("name only source files that exist", () => {
     const files = ["api", "src", "test", "bench", "examples", "scenarios"].flatMap((folder) =>
-      sourcesUnder(folder, (name) => name.endsWith(".ts")).map((source) => `/${source.path}`),
+      fs
+        .readdirSync(path.join(projectRoot, folder), { recursive: true, encoding: "utf8" })
+        .filter((file) => file.endsWith(".ts"))
+        .map((file) => `/${folder}/${file.split(path.sep).join("/")}`),
     );
     const missing = documents.flatMap((document) =>
       [...withoutCode(read(document)).matchAll(/`([\w/.-]+\.ts)`/g)]

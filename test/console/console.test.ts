@@ -92,7 +92,8 @@ describe("the console's pages", () => {
   it("show any bytes as bounded text without control characters", () => {
     const bytes = fc.oneof(
       fc.uint8Array({ maxLength: 40 }),
-      fc.string({ unit: "binary" }).map((text) => Buffer.from(text)),
+      // `fc.string({ unit: "binary" })` takes seconds to construct.
+      fc.array(fc.nat(0x10ffff)).map((points) => Buffer.from(String.fromCodePoint(...points))),
     );
     fc.assert(
       fc.property(bytes, (data) => void expect(dataCell(data).text).to.match(/^[^\p{Cc}\u202e]{0,6200}$/u)),
