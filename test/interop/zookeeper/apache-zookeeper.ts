@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
-import * as net from "node:net";
 import * as os from "node:os";
 import * as path from "node:path";
+import { word } from "#bench/servers/stream-cluster";
 import { shortLivedJvm } from "#bench/support/java";
 import { freePort } from "../../support/free-ports.ts";
 
@@ -64,15 +64,9 @@ export class ApacheServer {
   }
 
   /** Uses `srvr`, because the server answers `ruok` before it accepts sessions. */
-  private answers(port: number): Promise<boolean> {
-    return new Promise((resolve) => {
-      const socket = net.connect(port, "127.0.0.1", () => socket.write("srvr"));
-      // A server that is still starting may accept a connection and never close it.
-      socket.setTimeout(2_000, () => socket.destroy());
-      socket.on("data", (bytes) => resolve(bytes.includes("Mode: ")));
-      socket.on("error", () => resolve(false));
-      socket.on("close", () => resolve(false));
-    });
+  private async answers(port: number): Promise<boolean> {
+    // A server that is still starting may accept a connection and never close it.
+    return (await word(port, "srvr", 2_000)).includes("Mode: ");
   }
 
   async stop(): Promise<void> {
