@@ -251,6 +251,11 @@ export class LedgerCluster {
     return watch;
   }
 
+  /** The timeout of new sessions, with either kind of ensemble. */
+  get grantedSessionTimeout(): Micros {
+    return this.servers?.sessionTimeout ?? this.sessionTimeout;
+  }
+
   /** Creates a session for this process. */
   metadata(ports: ClusterPorts): Metadata {
     const metadata = this.connect(ports);

@@ -1,3 +1,4 @@
+import type { Micros } from "../../core/base/units.ts";
 import type { Application, Command } from "../../core/commitlog/application.ts";
 import { isMetadataFault, type Metadata, type MetadataOperation } from "../../core/io/metadata.ts";
 import type { Address } from "../../core/io/network.ts";
@@ -21,6 +22,8 @@ export class ReplicatedEnsemble implements EnsembleView {
     createNode: (spec, ports) => metadataServer(spec, ports, (state) => this.observed(state)),
     groups: [metadataGroup],
   };
+  /** The shortest timeout that the servers grant. */
+  readonly sessionTimeout: Micros = defaultMetadataLimits.sessionTimeoutMin;
   private readonly servers: readonly Address[];
   private readonly committed = new MetadataState();
   private readonly observers: ((path: string) => void)[] = [];
@@ -52,9 +55,8 @@ export class ReplicatedEnsemble implements EnsembleView {
     this.observers.push(changed);
   }
 
-  /** Opens a session with the shortest timeout that the servers grant. */
   connect(host: SessionHost): Metadata {
-    return new WireMetadata(host, this.servers, defaultMetadataLimits.sessionTimeoutMin);
+    return new WireMetadata(host, this.servers, this.sessionTimeout);
   }
 
   /** Creates the persistent znodes of `source` in one transaction, which is repeated until it has committed. */

@@ -15,15 +15,10 @@ import { brokenPrecondition } from "../../checker/precondition.ts";
 import type { ServiceWorld } from "../../service.ts";
 import type { FileChange } from "../../world/file-change.ts";
 import { type BookieObserver, type BookieProcess, repair } from "../bookies.ts";
-import { type LedgerCluster, sessionTimeout } from "../ledger-cluster.ts";
+import type { LedgerCluster } from "../ledger-cluster.ts";
 import { never } from "../model/bookie-state.ts";
 import type { EntryRef, LedgerRegistry } from "../model/ledger-registry.ts";
 
-/**
- * A bookie that is partitioned from the metadata notices it within its session timeout, by a clock that may
- * drift.
- */
-const noticedWithin: Micros = 1.25 * sessionTimeout;
 /** An auditor may be paused between its decision and its write. */
 const decisionAgeMax: Micros = 10 * second;
 
@@ -108,6 +103,14 @@ export class RepairMonitor implements BookieObserver {
 
   private get now(): Micros {
     return this.world.world.scheduler.now;
+  }
+
+  /**
+   * A bookie that is partitioned from the metadata notices it within its session timeout, by a clock that may
+   * drift.
+   */
+  private get noticedWithin(): Micros {
+    return 1.25 * this.cluster.grantedSessionTimeout;
   }
 
   /** A bookie that was replaced owes no copy. If it rejoins the ensemble, it is sent the entry like any other. */
@@ -286,7 +289,7 @@ export class RepairMonitor implements BookieObserver {
     this.checkAllRegistered(bookie);
     for (const [other, { visibleAt = this.now }] of this.losses) {
       const missing =
-        other === bookie || this.now - visibleAt > noticedWithin ? this.missingOn(other) : undefined;
+        other === bookie || this.now - visibleAt > this.noticedWithin ? this.missingOn(other) : undefined;
       if (missing !== undefined)
         this.fail(
           "replication-status",
@@ -299,7 +302,7 @@ export class RepairMonitor implements BookieObserver {
   /** Each change of the registrations invalidates the count until all ledgers have been audited. */
   private checkAudited(reporter: BookieId): void {
     const { now, register, cluster } = this;
-    const isNoticed = (at: Micros): boolean => now - at > noticedWithin;
+    const isNoticed = (at: Micros): boolean => now - at > this.noticedWithin;
     const changedAt = this.unaudited.findLast(isNoticed);
     if (changedAt === undefined || cluster.hadWrongMetadata) return;
     this.unaudited = this.unaudited.filter((at) => !isNoticed(at));
@@ -320,7 +323,7 @@ export class RepairMonitor implements BookieObserver {
   private checkAllRegistered(reporter: BookieId): void {
     const { now, register } = this;
     for (const { bookie, from, until } of this.absences) {
-      if (until !== undefined || now - from <= noticedWithin || this.cluster.hadWrongMetadata) continue;
+      if (until !== undefined || now - from <= this.noticedWithin || this.cluster.hadWrongMetadata) continue;
       const isOn = (id: bigint): boolean =>
         register.of(id)?.fragments.some(({ bookies }) => bookies.includes(bookie)) === true;
       const ledgerId = register.ids.find((id) => register.changedAt(id) < from && isOn(id));
