@@ -1,7 +1,7 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
-import { brokersWithBacklog } from "#sim/broker/brokers";
-import { interfereWithSteps } from "#sim/nemesis/interleave";
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
+import { interfereWithSteps } from "#sim/faults/machine/interleave";
+import { brokersWithBacklog } from "#sim/models/broker/brokers";
 import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /** The waiting messages alone exceed the size limit, so their copies expire as soon as they are written. */

@@ -1,6 +1,6 @@
 import { kibibyte } from "#core/base/units";
-import { relocatedBrokers } from "#sim/relocation/brokers";
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
+import { relocatedBrokers } from "#sim/models/system/relocation/brokers";
 import { growAndMove } from "./grow-and-move.ts";
 
 export const brokerRelocation: Scenario = {

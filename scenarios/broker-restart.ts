@@ -1,6 +1,6 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
-import { brokerGroups } from "#sim/broker/brokers";
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
+import { brokerGroups } from "#sim/models/broker/brokers";
 import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /** Brokers with slow disks are stopped and killed in quick succession, often before the last hand-over has ended. */

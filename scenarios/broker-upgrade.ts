@@ -1,6 +1,6 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
-import { upgradedBrokerGroups } from "#sim/broker/brokers";
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
+import { upgradedBrokerGroups } from "#sim/models/broker/brokers";
 import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /** The formats are held with `compatibleWith`, and released by rolling restarts. Disks are lost after that. */

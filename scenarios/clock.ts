@@ -1,7 +1,7 @@
 import { millisecond, second } from "#core/base/units";
-import { regimeNames } from "#sim/regimes";
-import type { Scenario } from "#sim/scenario";
-import { churningLoad } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { regimeNames } from "#sim/faults/regimes";
+import { churningLoad } from "#sim/models/log/workload/loads";
 
 /**
  * No two clocks agree. Wall clocks are hours apart and jump. Monotonic clocks run fast or slow, so one node's

@@ -1,9 +1,9 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
-import { finalOutage } from "#sim/nemesis/final-outage";
-import { swapDisks } from "#sim/nemesis/swap-disks";
-import { regimeNames } from "#sim/regimes";
-import type { Scenario } from "#sim/scenario";
-import { churningLoad } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { regimeNames } from "#sim/faults/regimes";
+import { finalOutage } from "#sim/models/log/faults/final-outage";
+import { swapDisks } from "#sim/models/log/faults/swap-disks";
+import { churningLoad } from "#sim/models/log/workload/loads";
 
 /**
  * Snapshots and checkpoints are corrupted or deleted, on one node or on all but one. The group must recover

@@ -1,7 +1,7 @@
 import { millisecond, second } from "#core/base/units";
-import { regimeNames } from "#sim/regimes";
-import type { Scenario } from "#sim/scenario";
-import { churningLoad } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { regimeNames } from "#sim/faults/regimes";
+import { churningLoad } from "#sim/models/log/workload/loads";
 
 /**
  * Disks return EIO for syncs, writes and reads, sometimes during a campaign, an append or a truncation. The

@@ -1,7 +1,7 @@
 import { millisecond, second } from "#core/base/units";
-import { regimeNames } from "#sim/regimes";
-import type { Scenario } from "#sim/scenario";
-import { churningLoad, standardLoad } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { regimeNames } from "#sim/faults/regimes";
+import { churningLoad, standardLoad } from "#sim/models/log/workload/loads";
 
 /**
  * One disk, a majority or all fill up and are freed again. A full leader transfers leadership. With a

@@ -1,6 +1,6 @@
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
-import type { Scenario } from "#sim/scenario";
-import { churningLoad } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { churningLoad } from "#sim/models/log/workload/loads";
 
 /**
  * The leader crashes repeatedly, sometimes during an election or its first append, on a network that loses,

@@ -1,5 +1,5 @@
-import { relocatedLog } from "#sim/relocation/log-nodes";
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
+import { relocatedLog } from "#sim/models/system/relocation/log-nodes";
 import { growAndMove } from "./grow-and-move.ts";
 
 export const growAndMoveLog: Scenario = {

@@ -1,6 +1,6 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
-import { relocatedEnsemble } from "#sim/relocation/metadata-servers";
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
+import { relocatedEnsemble } from "#sim/models/system/relocation/metadata-servers";
 import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 export const growAndMove: Scenario = serviceScenario({

@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
-import type { Scenario } from "#sim/scenario";
-import { standardLoad } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { standardLoad } from "#sim/models/log/workload/loads";
 
 /**
  * The load is light and stops for seconds at a time. The group must keep its leader, transfer leadership and

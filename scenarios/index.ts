@@ -1,4 +1,4 @@
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
 import { bitRot } from "./bit-rot.ts";
 import { brokerBacklog } from "./broker-backlog.ts";
 import { brokerDrain } from "./broker-drain.ts";

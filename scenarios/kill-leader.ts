@@ -1,6 +1,6 @@
 import { second } from "#core/base/units";
-import type { Scenario } from "#sim/scenario";
-import { standardLoad } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { standardLoad } from "#sim/models/log/workload/loads";
 
 /**
  * The smallest scenario: while clients append and read, the leader is killed once and later restarts. The

@@ -1,7 +1,7 @@
 import { millisecond, second } from "#core/base/units";
-import { measuredServices } from "#sim/latency/latency-service";
-import type { Scenario } from "#sim/scenario";
-import { noWorkload } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { noWorkload } from "#sim/models/log/workload/loads";
+import { measuredServices } from "#sim/models/system/latency/latency-service";
 
 /**
  * No faults. The seed picks one latency for all links and one for all syncs, over several orders of magnitude,

@@ -1,5 +1,5 @@
 import { millisecond, second } from "#core/base/units";
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
 import { ledgerScenario } from "./support/ledger-scenario.ts";
 
 /**

@@ -1,6 +1,6 @@
 import { second } from "#core/base/units";
-import type { FaultControls } from "#sim/nemesis/fault-controls";
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
+import type { FaultControls } from "#sim/faults/fault-controls";
 import { ledgerScenario } from "./support/ledger-scenario.ts";
 
 /** Begins when there are ledgers to repair, and lasts until repair has had time to act. */

@@ -1,8 +1,8 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
-import { faultDuringMembershipChange, lostDisk } from "#sim/nemesis/lost-disk";
-import { regimeNames } from "#sim/regimes";
-import type { Scenario } from "#sim/scenario";
-import { churningLoad } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { regimeNames } from "#sim/faults/regimes";
+import { faultDuringMembershipChange, lostDisk } from "#sim/models/log/faults/lost-disk";
+import { churningLoad } from "#sim/models/log/workload/loads";
 import { membershipFaults } from "./support/changing-members.ts";
 
 /**

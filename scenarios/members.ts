@@ -1,10 +1,10 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
-import { changeMembers } from "#sim/nemesis/change-members";
-import { faultDuringMembershipChange } from "#sim/nemesis/lost-disk";
-import { strandOwnEntries } from "#sim/nemesis/strand-entry";
-import { regimeNames } from "#sim/regimes";
-import type { Scenario } from "#sim/scenario";
-import { churningLoad } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { regimeNames } from "#sim/faults/regimes";
+import { changeMembers } from "#sim/models/log/faults/change-members";
+import { faultDuringMembershipChange } from "#sim/models/log/faults/lost-disk";
+import { strandOwnEntries } from "#sim/models/log/faults/strand-entry";
+import { churningLoad } from "#sim/models/log/workload/loads";
 import { membershipFaults } from "./support/changing-members.ts";
 
 const first = 3;

@@ -1,4 +1,4 @@
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
 import { metadata } from "./metadata.ts";
 
 /** Observers serve clients like any other server, but must not vote. Even numbers of voters are allowed too. */

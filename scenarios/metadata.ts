@@ -1,6 +1,6 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
-import { metadataClients } from "#sim/metadata/participants";
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
+import { metadataClients } from "#sim/models/metadata/participants";
 import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /** Metadata servers fail and restart while clients use the whole ZooKeeper API. */

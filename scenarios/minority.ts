@@ -1,6 +1,6 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
-import type { Scenario } from "#sim/scenario";
-import { standardLoad } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { standardLoad } from "#sim/models/log/workload/loads";
 
 /**
  * One node at a time fails for a long time, in ways that are hard to detect. The majority stays healthy, so

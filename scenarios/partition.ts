@@ -1,7 +1,7 @@
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
-import { regimeNames } from "#sim/regimes";
-import type { Scenario } from "#sim/scenario";
-import { churningLoad } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { regimeNames } from "#sim/faults/regimes";
+import { churningLoad } from "#sim/models/log/workload/loads";
 
 /**
  * The network partitions and heals: in halves, in one direction, with the old leader in a minority, in a

@@ -1,9 +1,9 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
-import { Documents, drawCommand } from "#sim/program/documents";
-import { DocumentsModel } from "#sim/program/documents-model";
-import { simulateProgram } from "#sim/program/simulate-program";
-import { regimeNames } from "#sim/regimes";
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
+import { regimeNames } from "#sim/faults/regimes";
+import { Documents, drawCommand } from "#sim/models/log/program/documents";
+import { DocumentsModel } from "#sim/models/log/program/documents-model";
+import { simulateProgram } from "#sim/models/log/program/simulate-program";
 
 const base = simulateProgram(
   {

@@ -1,6 +1,6 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
-import type { Scenario } from "#sim/scenario";
-import { standardLoad } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { standardLoad } from "#sim/models/log/workload/loads";
 
 /**
  * Two leaders take turns appending unreplicated entries, so the first has a suffix of several terms that

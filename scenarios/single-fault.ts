@@ -1,7 +1,7 @@
 import { millisecond, second } from "#core/base/units";
-import { withSingleFaults } from "#sim/availability/single-faults";
-import type { Scenario } from "#sim/scenario";
-import { noWorkload } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { noWorkload } from "#sim/models/log/workload/loads";
+import { withSingleFaults } from "#sim/models/system/availability/single-faults";
 
 /** Every role has a spare, so no client may see an error, or wait longer than the fault explains. */
 export const singleFault: Scenario = {

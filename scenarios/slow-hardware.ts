@@ -1,7 +1,7 @@
 import { second } from "#core/base/units";
-import { onSlowHardware } from "#sim/availability/slow-hardware";
-import type { Scenario } from "#sim/scenario";
-import { noWorkload } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { noWorkload } from "#sim/models/log/workload/loads";
+import { onSlowHardware } from "#sim/models/system/availability/slow-hardware";
 
 /** Consecutive seeds have syncs of 2 s, round trips of 300 ms, starved CPUs, a host that freezes, and syncs of 400 ms. */
 export const slowHardware: Scenario = {

@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
-import { backups } from "#sim/backup/backups";
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
+import { backups } from "#sim/models/system/backup/backups";
 import { bookieScenario, mildFaults } from "./support/service-scenario.ts";
 
 /** Backups race with writers, retention and repair. The last one is restored into a cluster that fails too. */

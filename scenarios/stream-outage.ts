@@ -1,7 +1,7 @@
 import { millisecond, second } from "#core/base/units";
-import type { FaultControls } from "#sim/nemesis/fault-controls";
-import type { Scenario } from "#sim/scenario";
-import { streamsWithPatientClients } from "#sim/stream/streams";
+import type { Scenario } from "#sim/engine/scenario";
+import type { FaultControls } from "#sim/faults/fault-controls";
+import { streamsWithPatientClients } from "#sim/models/stream/streams";
 import { bookieScenario } from "./support/service-scenario.ts";
 
 /**

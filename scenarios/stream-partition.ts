@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
-import type { Scenario } from "#sim/scenario";
-import { streams } from "#sim/stream/streams";
+import type { Scenario } from "#sim/engine/scenario";
+import { streams } from "#sim/models/stream/streams";
 import { bookieScenario } from "./support/service-scenario.ts";
 
 /**

@@ -1,8 +1,8 @@
 import type { NodeId } from "#core/base/brand";
 import { millisecond, second } from "#core/base/units";
-import type { FaultControls } from "#sim/nemesis/fault-controls";
-import type { Scenario } from "#sim/scenario";
-import { massTakeovers } from "#sim/stream/takeovers";
+import type { Scenario } from "#sim/engine/scenario";
+import type { FaultControls } from "#sim/faults/fault-controls";
+import { massTakeovers } from "#sim/models/stream/takeovers";
 import { streamTakeover } from "./stream-takeover.ts";
 
 /** Pauses the proxies in turn, so that the later ones have contested locks. A bookie often pauses with them. */

@@ -1,7 +1,7 @@
 import { millisecond, second } from "#core/base/units";
-import type { Scenario } from "#sim/scenario";
-import { streamResends } from "#sim/stream/resends";
-import { noWorkload } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { noWorkload } from "#sim/models/log/workload/loads";
+import { streamResends } from "#sim/models/stream/resends";
 
 /** Clients lose responses or have requests delayed, and resend after the stream has changed in some way. */
 export const streamResend: Scenario = {

@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
-import type { Scenario } from "#sim/scenario";
-import { expiringStreams } from "#sim/stream/streams";
+import type { Scenario } from "#sim/engine/scenario";
+import { expiringStreams } from "#sim/models/stream/streams";
 import { bookieScenario, mildFaults } from "./support/service-scenario.ts";
 
 /** Proxies delete segments by age and by size. Once the writers have stopped, every ledger must expire. */

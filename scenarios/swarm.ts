@@ -1,9 +1,9 @@
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
-import { situationNames } from "#sim/log/situations";
-import type { Sometimes } from "#sim/nemesis/plan";
-import { regimeNames } from "#sim/regimes";
-import type { Scenario } from "#sim/scenario";
-import { churningLoad } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import type { Sometimes } from "#sim/faults/plan";
+import { regimeNames } from "#sim/faults/regimes";
+import { situationNames } from "#sim/models/log/situations";
+import { churningLoad } from "#sim/models/log/workload/loads";
 import { brokerFailover } from "./broker-failover.ts";
 import { brokerPartition } from "./broker-partition.ts";
 import { ledger } from "./ledger.ts";

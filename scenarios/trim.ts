@@ -1,7 +1,7 @@
 import { millisecond, second } from "#core/base/units";
-import { strandOwnEntries } from "#sim/nemesis/strand-entry";
-import { retainedLog } from "#sim/retention/retention-service";
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
+import { strandOwnEntries } from "#sim/models/log/faults/strand-entry";
+import { retainedLog } from "#sim/models/log/retention/retention-service";
 import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /** Entries are deleted by size, by age and on request. Nodes stay down until they need a snapshot of many chunks. */

@@ -1,7 +1,7 @@
 import { millisecond, second } from "#core/base/units";
-import { withUnequalMembers } from "#sim/availability/unequal-members";
-import type { Scenario } from "#sim/scenario";
-import { noWorkload } from "#sim/workload/loads";
+import type { Scenario } from "#sim/engine/scenario";
+import { noWorkload } from "#sim/models/log/workload/loads";
+import { withUnequalMembers } from "#sim/models/system/availability/unequal-members";
 
 /** Session leases must not depend on election timeouts, and one slow disk must neither lead nor prevent an election. */
 export const unequalMembers: Scenario = {

@@ -26,6 +26,7 @@ const fileClockMs = 20;
 const outputs = {
   "src/": "",
   "scenarios/": "scenarios/",
+  "tools/": "tools/",
   "bench/": "bench/",
   "examples/": "examples/",
   "test/soak/": "soak/",

@@ -81,18 +81,18 @@ const rules: readonly Rule[] = [
     ],
   },
   {
-    sentence: "no other folder loads src/guest, except for its launch flags",
+    sentence: "no other folder loads src/simulate/guest, except for its launch flags",
     check: guestViolations,
     planted: [
       {
         path: "src/cli/a.ts",
-        bad: 'import { b } from "../guest/b.ts";',
-        good: 'import type { B } from "../guest/b.ts";',
+        bad: 'import { b } from "../simulate/guest/b.ts";',
+        good: 'import type { B } from "../simulate/guest/b.ts";',
       },
       {
         path: "src/cli/a.ts",
-        bad: 'await import("../guest/run/run.ts");',
-        good: 'import "../guest/launch.ts";',
+        bad: 'await import("../simulate/guest/run/run.ts");',
+        good: 'import "../simulate/guest/launch.ts";',
       },
     ],
   },
@@ -144,7 +144,7 @@ describe("architecture", function () {
   // The first rule parses every source, which is slow on a busy machine.
   this.timeout(120_000);
   const typescript = (name: string): boolean => name.endsWith(".ts");
-  const sources = [...sourcesUnder("src", typescript), ...sourcesUnder("scenarios", typescript)];
+  const sources = ["src", "scenarios", "tools"].flatMap((root) => sourcesUnder(root, typescript));
 
   let found: ReadonlyMap<Rule, readonly string[]> | undefined;
 

@@ -29,6 +29,7 @@ describe("a command in a working copy", () => {
     for (const folder of [
       "src/core",
       "scenarios",
+      "tools",
       "bench",
       "test/soak",
       "examples",

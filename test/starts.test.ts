@@ -49,8 +49,8 @@ const parts = {
   gRPC: /^package:@grpc\//,
   protobuf: /^package:protobufjs/,
   "ZooKeeper client": /^package:node-zookeeper-client/,
-  simulator: /^(src\/(sim|simulate|guest|explain|mutants|cli\/sim)|scenarios)\//,
-  console: /^src\/(console|inspect|page)\//,
+  simulator: /^(src\/(sim|simulate|explain|cli\/sim)|scenarios|tools)\//,
+  console: /^src\/operate\//,
   "all of prom-client": /^package:prom-client$/,
   // See src/prod/base/http-server.ts.
   "an import of node:http": /^package:node:http$/,
@@ -58,7 +58,11 @@ const parts = {
 type Part = keyof typeof parts;
 
 describe("the start of a command", () => {
-  const sources = new Map(sourcesUnder("src", (name) => name.endsWith(".ts")).map((one) => [one.path, one]));
+  const sources = new Map(
+    ["src", "tools"]
+      .flatMap((root) => sourcesUnder(root, (name) => name.endsWith(".ts")))
+      .map((one) => [one.path, one]),
+  );
   const imports = new Map<string, readonly string[]>();
 
   /** The entries, and all that they import statically. */

@@ -2,8 +2,8 @@ import { LogError } from "#core/base/errors";
 import { second } from "#core/base/units";
 import { Client } from "#core/client/client";
 import { clientConfig } from "#core/client/client-config";
-import { simulatedLimits } from "#sim/log/core-node";
-import type { WorkloadPort, WorkloadWorld } from "#sim/scenario";
+import type { WorkloadPort, WorkloadWorld } from "#sim/engine/scenario";
+import { simulatedLimits } from "#sim/models/log/core-node";
 
 const inFlightMax = 16;
 const callTimeout = 60 * second;

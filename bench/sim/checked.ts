@@ -1,4 +1,4 @@
-import type { RunOptions, Scenario } from "#sim/scenario";
+import type { RunOptions, Scenario } from "#sim/engine/scenario";
 import { atLeast, type Measurement, type Row, shareOf } from "./measurement.ts";
 import { Seeds } from "./seeds.ts";
 

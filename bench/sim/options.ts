@@ -2,7 +2,7 @@ import * as path from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { scenarios } from "#scenarios/index";
-import type { Scenario } from "#sim/scenario";
+import type { Scenario } from "#sim/engine/scenario";
 import { type Letter, letters } from "./measurement.ts";
 
 export const usage = `Usage: npm run bench -- sim [options]

@@ -1,7 +1,7 @@
 import { ByteWriter } from "#core/base/bytes";
 import { millisecond } from "#core/base/units";
 import type { Connection, ConnectionEvents } from "#core/io/network";
-import { calmSettings, type FaultSettings } from "#sim/settings";
+import { calmSettings, type FaultSettings } from "#sim/faults/settings";
 import type { SimProcess } from "#sim/world/process";
 import { World } from "#sim/world/world";
 import { atLeast, BestTime, type Measurement, type Row, shareOf, timed } from "./measurement.ts";

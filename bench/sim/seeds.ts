@@ -1,5 +1,5 @@
+import type { RunOptions, Scenario } from "#sim/engine/scenario";
 import { runSeed } from "#sim/run-seed";
-import type { RunOptions, Scenario } from "#sim/scenario";
 import { clockMs } from "./measurement.ts";
 
 /** Runs the same seeds in every round, and keeps each seed's shortest time. */

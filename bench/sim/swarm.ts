@@ -1,5 +1,5 @@
 import { swarm } from "#scenarios/swarm";
-import type { RunOptions } from "#sim/scenario";
+import type { RunOptions } from "#sim/engine/scenario";
 import { quantile } from "../support/figures.ts";
 import { type Measurement, type Row, shareOf } from "./measurement.ts";
 import { Seeds } from "./seeds.ts";

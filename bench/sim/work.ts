@@ -1,5 +1,5 @@
 import { second } from "#core/base/units";
-import type { RunOptions } from "#sim/scenario";
+import type { RunOptions } from "#sim/engine/scenario";
 import { BareLoop } from "./bare-loop.ts";
 import { Checked, Heavy } from "./checked.ts";
 import { Idle } from "./idle.ts";

@@ -1,5 +1,5 @@
 import { millisecond, second } from "#core/base/units";
-import type { FaultRanges } from "#sim/settings";
+import type { FaultRanges } from "#sim/faults/settings";
 
 /** Mild network and disk faults, and crash settings, for groups whose membership changes. */
 export const membershipFaults: FaultRanges = {

@@ -1,6 +1,6 @@
 import { millisecond } from "#core/base/units";
-import type { FaultControls } from "#sim/nemesis/fault-controls";
-import { dueOf, nodeNamed, within } from "#sim/nemesis/helpers";
+import type { FaultControls } from "#sim/faults/fault-controls";
+import { dueOf, nodeNamed, within } from "#sim/faults/helpers";
 
 /** By then the node has sent its first request for copies. */
 const requestedWithin = 30 * millisecond;

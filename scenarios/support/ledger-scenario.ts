@@ -1,7 +1,7 @@
 import { kibibyte, second } from "#core/base/units";
-import { type LedgerFaults, ledgers } from "#sim/ledger/ledgers";
-import type { Scenario } from "#sim/scenario";
-import type { FaultRanges } from "#sim/settings";
+import type { Scenario } from "#sim/engine/scenario";
+import type { FaultRanges } from "#sim/faults/settings";
+import { type LedgerFaults, ledgers } from "#sim/models/ledger/ledgers";
 import { bookieScenario, mildFaults } from "./service-scenario.ts";
 
 type Specifics = Pick<Scenario, "name" | "summary" | "faults" | "disturbances"> & Partial<Scenario>;

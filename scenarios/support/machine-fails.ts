@@ -1,5 +1,5 @@
 import { millisecond, second } from "#core/base/units";
-import type { FaultControls } from "#sim/nemesis/fault-controls";
+import type { FaultControls } from "#sim/faults/fault-controls";
 
 /**
  * Repeatedly crashes or pauses one machine of a kind under load. By the time it returns, others may have

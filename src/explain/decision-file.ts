@@ -1,7 +1,7 @@
 import type { Micros } from "../core/base/units.ts";
-import { withStandardKeys } from "../sim/released-names.ts";
-import type { MachineCounts, RunResult } from "../sim/scenario.ts";
-import { calmSettings, type FaultSettings, knobPaths } from "../sim/settings.ts";
+import type { MachineCounts, RunResult } from "../sim/engine/scenario.ts";
+import { withStandardKeys } from "../sim/faults/released-names.ts";
+import { calmSettings, type FaultSettings, knobPaths } from "../sim/faults/settings.ts";
 import type { Decision } from "../sim/world/decisions.ts";
 
 const decisionFormat = 1;

@@ -21,21 +21,11 @@ export type {
 export type { Random } from "../core/io/random.ts";
 export type { Trace, TraceEvent } from "../core/io/trace.ts";
 export type { NodePorts } from "../core/node/ports.ts";
-export type { Violation } from "./checker/checker.ts";
-export type { KeyValueCall, RegisterCall } from "./checker/models.ts";
-export { keyValueModel, registerModel } from "./checker/models.ts";
-export type { Linearizability, SequentialModel, TimedCall } from "./checker/wgl.ts";
-export { linearizable } from "./checker/wgl.ts";
-export type { NemesisFault } from "./nemesis/catalogue.ts";
-export type { Cut, FaultControls } from "./nemesis/fault-controls.ts";
-export type { NemesisPlan, Pace } from "./nemesis/plan.ts";
-export { SettingError } from "./overrides.ts";
-export type { ProgramPlan } from "./program/simulate-program.ts";
-export { simulateProgram, simulateProgram as rehearseProgram } from "./program/simulate-program.ts";
-export type { Regime } from "./regimes.ts";
-export { checkerName, type Disturbance } from "./released-names.ts";
-export { SimRun } from "./run.ts";
-export { runSeed } from "./run-seed.ts";
+export type { Violation } from "./engine/checker.ts";
+export type { KeyValueCall, RegisterCall } from "./engine/linearizability/models.ts";
+export { keyValueModel, registerModel } from "./engine/linearizability/models.ts";
+export type { Linearizability, SequentialModel, TimedCall } from "./engine/linearizability/wgl.ts";
+export { linearizable } from "./engine/linearizability/wgl.ts";
 export type {
   ClientHost,
   CreateNode,
@@ -55,7 +45,7 @@ export type {
   WorkloadOptions,
   WorkloadPort,
   WorkloadWorld,
-} from "./scenario.ts";
+} from "./engine/scenario.ts";
 export type {
   Competitor,
   CreateService,
@@ -64,10 +54,23 @@ export type {
   Role,
   ServiceWorld,
   SimService,
-} from "./service.ts";
-export type { FaultRanges, FaultSettings, KnobPath } from "./settings.ts";
-export { knobs } from "./settings.ts";
-export { noWorkload, noWorkload as nothingAsked } from "./workload/loads.ts";
+} from "./engine/service.ts";
+export type { NemesisFault } from "./faults/catalogue.ts";
+export type { Cut, FaultControls } from "./faults/fault-controls.ts";
+export { SettingError } from "./faults/overrides.ts";
+export type { NemesisPlan, Pace } from "./faults/plan.ts";
+export type { Regime } from "./faults/regimes.ts";
+export { checkerName, type Disturbance } from "./faults/released-names.ts";
+export type { FaultRanges, FaultSettings, KnobPath } from "./faults/settings.ts";
+export { knobs } from "./faults/settings.ts";
+export type { ProgramPlan } from "./models/log/program/simulate-program.ts";
+export {
+  simulateProgram,
+  simulateProgram as rehearseProgram,
+} from "./models/log/program/simulate-program.ts";
+export { noWorkload, noWorkload as nothingAsked } from "./models/log/workload/loads.ts";
+export { SimRun } from "./run.ts";
+export { runSeed } from "./run-seed.ts";
 export type { Decision } from "./world/decisions.ts";
 export type { CallSite, Step } from "./world/steps.ts";
 export type { TimedTraceEvent } from "./world/trace-sink.ts";

@@ -1,5 +1,5 @@
+import type { RunOptions, RunResult, Scenario } from "./engine/scenario.ts";
 import { SimRun } from "./run.ts";
-import type { RunOptions, RunResult, Scenario } from "./scenario.ts";
 
 /**
  * Simulates one scenario with one seed, from start to verdict. Pure: the same arguments give the same result,

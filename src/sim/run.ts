@@ -2,36 +2,43 @@ import { AssertionError, assertions } from "../core/base/assert.ts";
 import { type GroupId, groupId, type NodeId } from "../core/base/brand.ts";
 import { pageSizes } from "../core/base/page-size.ts";
 import { type Micros, millisecond, second } from "../core/base/units.ts";
-import { checkActions } from "./checker/actions.ts";
-import { allCheckers, type Checkers } from "./checker/all.ts";
-import type { Report, Violation } from "./checker/checker.ts";
-import { progressWithin } from "./checker/liveness/liveness.ts";
-import { majorityWithin } from "./checker/liveness/majority-makes-progress.ts";
-import { tailsWithin } from "./checker/liveness/tails-catch-up.ts";
-import { Cluster } from "./cluster.ts";
-import { loadOf, scenarioOf, settingsOf } from "./effective.ts";
-import { FaultBudget } from "./fault-budget.ts";
-import type { History } from "./history/history.ts";
-import { AnsweredCalls, busyFor, followWithin } from "./log/answered-calls.ts";
-import { coreNode } from "./log/core-node.ts";
-import { DiskOracle } from "./log/disk-oracle.ts";
-import { FaultyMinority } from "./log/faulty-minority.ts";
-import { failLastReads } from "./log/last-errors.ts";
-import { planQuiet } from "./log/quiet.ts";
-import { Settled } from "./log/settled.ts";
-import { Situations } from "./log/situations.ts";
-import { UnhealedMinority } from "./log/unhealed-minority.ts";
-import type { NemesisFault } from "./nemesis/catalogue.ts";
-import { Nemesis } from "./nemesis/nemesis.ts";
-import { startFaults } from "./nemesis/plan.ts";
-import { parseOverrides } from "./overrides.ts";
-import { addAliasKeys, checkerAliases, withStandardKeys } from "./released-names.ts";
-import type { RunOptions, RunResult, RunViolation, Scenario, Verdict, WorkloadPort } from "./scenario.ts";
-import { ServiceRun } from "./service-run.ts";
-import { drawSettings, type FaultSettings, healSettings } from "./settings.ts";
-import { drawGroups, drawNodes } from "./topology.ts";
-import { createWorkload } from "./workload/workload.ts";
-import { workloadWorld } from "./workload/world.ts";
+import type { Report, Violation } from "./engine/checker.ts";
+import { loadOf, scenarioOf, settingsOf } from "./engine/effective.ts";
+import { FaultBudget } from "./engine/fault-budget.ts";
+import type { History } from "./engine/history.ts";
+import { Nemesis } from "./engine/nemesis.ts";
+import type {
+  RunOptions,
+  RunResult,
+  RunViolation,
+  Scenario,
+  Verdict,
+  WorkloadPort,
+} from "./engine/scenario.ts";
+import { ServiceRun } from "./engine/service-run.ts";
+import { drawGroups, drawNodes } from "./engine/topology.ts";
+import { workloadWorld } from "./engine/workload-world.ts";
+import type { NemesisFault } from "./faults/catalogue.ts";
+import { parseOverrides } from "./faults/overrides.ts";
+import { startFaults } from "./faults/plan.ts";
+import { addAliasKeys, checkerAliases, withStandardKeys } from "./faults/released-names.ts";
+import { drawSettings, type FaultSettings, healSettings } from "./faults/settings.ts";
+import { AnsweredCalls, busyFor, followWithin } from "./models/log/answered-calls.ts";
+import { checkActions } from "./models/log/checker/actions.ts";
+import { allCheckers, type Checkers } from "./models/log/checker/all.ts";
+import { progressWithin } from "./models/log/checker/liveness/liveness.ts";
+import { majorityWithin } from "./models/log/checker/liveness/majority-makes-progress.ts";
+import { tailsWithin } from "./models/log/checker/liveness/tails-catch-up.ts";
+import { Cluster } from "./models/log/cluster.ts";
+import { coreNode } from "./models/log/core-node.ts";
+import { DiskOracle } from "./models/log/disk-oracle.ts";
+import { FaultyMinority } from "./models/log/faulty-minority.ts";
+import { failLastReads } from "./models/log/last-errors.ts";
+import { planQuiet } from "./models/log/quiet.ts";
+import { Settled } from "./models/log/settled.ts";
+import { Situations } from "./models/log/situations.ts";
+import { UnhealedMinority } from "./models/log/unhealed-minority.ts";
+import { createWorkload } from "./models/log/workload/workload.ts";
 import { SeededRandom } from "./world/random.ts";
 import { World } from "./world/world.ts";
 

@@ -2,10 +2,10 @@ import { randomUUID } from "node:crypto";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
-import { nodeEnvironment, nodeFlags, removeCompilerOutput } from "../guest/launch.ts";
-import type { ChildHang, ChildMessage, ChildPosition, ChildRequest, Query } from "../guest/protocol.ts";
 import { root } from "../prod/base/invocation.ts";
 import { WorkerExit, WorkerProcess } from "../prod/base/worker-pool.ts";
+import { nodeEnvironment, nodeFlags, removeCompilerOutput } from "./guest/launch.ts";
+import type { ChildHang, ChildMessage, ChildPosition, ChildRequest, Query } from "./guest/protocol.ts";
 
 const stderrCharsMax = 16_000;
 
@@ -26,7 +26,7 @@ export class Child {
   /** Whether it has passed its self-test. */
   isTested = false;
   private readonly worker: WorkerProcess<ChildRequest | Query, ChildMessage>;
-  /** See `src/guest/child/status.ts`. */
+  /** See `src/simulate/guest/child/status.ts`. */
   private readonly status: number;
   private stderr = "";
   private lastStatus: string | undefined;
@@ -38,7 +38,7 @@ export class Child {
     fs.unlinkSync(statusPath);
     // The runner's loaders, coverage and debugger must not reach the child.
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("NODE_"));
-    this.worker = new WorkerProcess(path.join(root, "dist/guest/child/main.js"), {
+    this.worker = new WorkerProcess(path.join(root, "dist/simulate/guest/child/main.js"), {
       execArgv: [...nodeFlags, ...flags],
       env: { ...Object.fromEntries(inherited), ...nodeEnvironment },
       cwd: root,

@@ -1,9 +1,9 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import { heapFlags } from "../guest/launch.ts";
-import type { Plan, Queries } from "../guest/protocol.ts";
 import { seedsMax } from "./environment.ts";
 import { parseFaults } from "./faults.ts";
+import { heapFlags } from "./guest/launch.ts";
+import type { Plan, Queries } from "./guest/protocol.ts";
 import { isDirectory, mountsFor, packageRoot } from "./mounts.ts";
 import type { Run, SimulateOptions } from "./options.ts";
 import type { Launch } from "./pool.ts";

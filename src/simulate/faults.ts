@@ -1,8 +1,8 @@
 import { millisecond, second } from "../core/base/units.ts";
-import type { DatabaseFault, HostPlan, Plan } from "../guest/protocol.ts";
-import type { NemesisFault } from "../sim/nemesis/catalogue.ts";
-import type { NemesisPlan } from "../sim/nemesis/plan.ts";
-import { type FaultRanges, type KnobPath, knobPaths, knobs, parseKnob } from "../sim/settings.ts";
+import type { NemesisFault } from "../sim/faults/catalogue.ts";
+import type { NemesisPlan } from "../sim/faults/plan.ts";
+import { type FaultRanges, type KnobPath, knobPaths, knobs, parseKnob } from "../sim/faults/settings.ts";
+import type { DatabaseFault, HostPlan, Plan } from "./guest/protocol.ts";
 import { type Fields, fieldsOf, invalid, listOf, OptionError } from "./values.ts";
 
 /** Simulated time, such as `"250ms"` or `"3s"`. */

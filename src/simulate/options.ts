@@ -1,7 +1,8 @@
 /** The public types of `simulate`. */
-import type { Queries, Simulation, TimelineEvent } from "../guest/protocol.ts";
+
 import type { DatabaseHost } from "./databases/hosts.ts";
 import type { Faults } from "./faults.ts";
+import type { Queries, Simulation, TimelineEvent } from "./guest/protocol.ts";
 
 export interface ProgramOptions {
   readonly args?: readonly string[];

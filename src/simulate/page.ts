@@ -3,7 +3,7 @@ import { commandField, htmlDocument, searchField, settingsRows } from "../explai
 import { escaped, seconds } from "../explain/page/text.ts";
 import { count } from "../explain/story/lines.ts";
 import { RunTimeline } from "../explain/story/run-timeline.ts";
-import type { Plan, RunOutcome, TimelineEvent } from "../guest/protocol.ts";
+import type { Plan, RunOutcome, TimelineEvent } from "./guest/protocol.ts";
 import { type Step, traceEventOf } from "./steps.ts";
 import { printable } from "./text.ts";
 

@@ -2,9 +2,9 @@
 
 import * as os from "node:os";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
-import type { ChildRequest, Query } from "../guest/protocol.ts";
 import { WorkerPool } from "../prod/base/worker-pool.ts";
 import { Child, type Reply } from "./child.ts";
+import type { ChildRequest, Query } from "./guest/protocol.ts";
 import { selfTestFailure, untestedVersion } from "./node-version.ts";
 import { remedyFor } from "./remedies.ts";
 import { OptionError } from "./values.ts";

@@ -2,10 +2,10 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { types } from "node:util";
-import type { ClientPlan, HostPlan, ProgramPlan } from "../guest/protocol.ts";
 import { posixPath } from "../prod/base/platform.ts";
 import { isDatabaseHost, parseDatabaseHost } from "./databases/hosts.ts";
 import { functionModule } from "./function-source.ts";
+import type { ClientPlan, HostPlan, ProgramPlan } from "./guest/protocol.ts";
 import {
   checkedString,
   cloneable,

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { Plan, RunOutcome } from "../guest/protocol.ts";
 import { posixPath } from "../prod/base/platform.ts";
+import type { Plan, RunOutcome } from "./guest/protocol.ts";
 import { printable } from "./text.ts";
 
 /** Explains the absence of a project's file, such as `.env`, from a working directory. */

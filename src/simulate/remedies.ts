@@ -1,4 +1,4 @@
-import { installCommand } from "../guest/launch.ts";
+import { installCommand } from "./guest/launch.ts";
 
 /** What to do about each feature that is not simulated. The first pattern that matches its name applies. */
 const remedies: readonly (readonly [feature: RegExp, remedy: string])[] = [

@@ -1,10 +1,10 @@
 import { type Micros, millisecond } from "../core/base/units.ts";
-import type { RunOutcome } from "../guest/protocol.ts";
 import { driveShrink } from "../sim/shrink/driver.ts";
 import { type Attempt, isNemesisFault } from "../sim/shrink/shrink.ts";
 import type { Decision } from "../sim/world/decisions.ts";
 import type { Config } from "./config.ts";
 import { faultGroups } from "./fault-groups.ts";
+import type { RunOutcome } from "./guest/protocol.ts";
 import { userFrames } from "./text.ts";
 import { type FailedTrial, isFailed, type Parameters, type Problem, runTrial } from "./trial.ts";
 

@@ -1,23 +1,23 @@
 /** `quorumlog/simulate`: deterministic simulation of ordinary Node.js services. */
 
-import type { TimelineEvent } from "../guest/protocol.ts";
 import { nameCall, originOf, requestedReplay, requestedSeed } from "./call.ts";
 import { parseOptions } from "./config.ts";
 import { isInspected } from "./debugging.ts";
 import { withEnvironment } from "./environment.ts";
 import { execute, type Result } from "./execute.ts";
+import type { TimelineEvent } from "./guest/protocol.ts";
 import { inTestContext } from "./jest.ts";
 import type { SimulateOptions, Summary } from "./options.ts";
 import { currentTest, joinTestRunner } from "./test-runner.ts";
 import { userFrames } from "./text.ts";
 import type { FailureKind } from "./trial.ts";
 
-export type { History, HistoryOptions, Model, Operation } from "../guest/history/types.ts";
-export type { HttpExchange, Simulation, Statement, TimelineEvent } from "../guest/protocol.ts";
 export type { DatabaseHost } from "./databases/hosts.ts";
 export { type PostgresOptions, postgres } from "./databases/postgres.ts";
 export { type RedisOptions, redis } from "./databases/redis.ts";
 export type { Duration, Faults } from "./faults.ts";
+export type { History, HistoryOptions, Model, Operation } from "./guest/history/types.ts";
+export type { HttpExchange, Simulation, Statement, TimelineEvent } from "./guest/protocol.ts";
 export type {
   Client,
   ClientOptions,

@@ -6,8 +6,8 @@ import { isReported } from "../explain/story/fault-text.ts";
 import { count, took } from "../explain/story/lines.ts";
 import { sentencesOf } from "../explain/story/sentences.ts";
 import { isSmall } from "../explain/story/small-faults.ts";
-import type { HttpExchange, Statement, TimelineEvent } from "../guest/protocol.ts";
 import { splitSegment } from "./fault-groups.ts";
+import type { HttpExchange, Statement, TimelineEvent } from "./guest/protocol.ts";
 import { printable, truncated } from "./text.ts";
 
 export interface Step {

@@ -5,7 +5,7 @@ import { root } from "../prod/base/invocation.ts";
 
 /** The folders of the simulator and of `simulate`. With source maps, frames name `src`. */
 const ownFolders = ["dist", "src"].flatMap((tree) =>
-  ["guest/", "sim/", "cli/sim/", "explain/", "simulate/"].map((folder) => path.join(root, tree, folder)),
+  ["sim/", "cli/sim/", "explain/", "simulate/"].map((folder) => path.join(root, tree, folder)),
 );
 /** A frame has a path or a URL, which differ on Windows and if there is a space. Vitest has forward slashes. */
 const ownPrefixes = ownFolders.flatMap((folder) => [

@@ -1,11 +1,11 @@
 /** One run, and the verdict on it. */
 import { inspect } from "node:util";
 import type { Micros } from "../core/base/units.ts";
-import type { Failure, Queries, RunOutcome, RunRequest, TimelineEvent } from "../guest/protocol.ts";
 import type { Death, Reply } from "./child.ts";
 import type { Config } from "./config.ts";
 import { withQueries } from "./databases/check-query.ts";
 import { closureHint } from "./function-source.ts";
+import type { Failure, Queries, RunOutcome, RunRequest, TimelineEvent } from "./guest/protocol.ts";
 import { inTestContext } from "./jest.ts";
 import type { Run } from "./options.ts";
 import { type Ask, runInChild } from "./pool.ts";

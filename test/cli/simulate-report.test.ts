@@ -1,7 +1,7 @@
 import { expect } from "chai";
-import type { TimelineEvent } from "#guest/protocol";
 import { excerpt } from "#simulate/excerpt";
 import { faultGroups } from "#simulate/fault-groups";
+import type { TimelineEvent } from "#simulate/guest/protocol";
 import { signatureOf } from "#simulate/shrinking";
 import { stepsOf } from "#simulate/steps";
 

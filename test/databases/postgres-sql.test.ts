@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { rewrite } from "#guest/databases/postgres/sql/rewrite";
+import { rewrite } from "#simulate/guest/databases/postgres/sql/rewrite";
 
 describe("rewriting SQL for a simulated PostgreSQL", () => {
   it("leaves data, names, comments and incomplete text alone", () => {

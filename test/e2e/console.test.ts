@@ -10,7 +10,7 @@ import { freePortRange } from "#bench/support/free-ports";
 import { stopOwned } from "#bench/support/processes";
 import { portCount } from "#cli/dev/ports";
 import { requests } from "#core/broker/protocol/codes";
-import { MetadataSession } from "#inspect/collect/metadata-session";
+import { MetadataSession } from "#operate/inspect/collect/metadata-session";
 import { promised } from "#prod/base/promised";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { plainAccess } from "#prod/client/cluster-access";

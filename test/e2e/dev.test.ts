@@ -6,7 +6,7 @@ import type { Process } from "#bench/servers/process";
 import { Processes } from "#bench/servers/processes";
 import { freePortRange } from "#bench/support/free-ports";
 import { portCount } from "#cli/dev/ports";
-import type { Overview } from "#inspect/diagnose/overview";
+import type { Overview } from "#operate/inspect/diagnose/overview";
 import { hasExited } from "#prod/base/platform";
 import type { Ready } from "./support/dev.ts";
 import { jsonOf, quorumlog, type Run } from "./support/run.ts";

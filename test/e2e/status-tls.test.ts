@@ -8,7 +8,7 @@ import { expect } from "chai";
 import { Processes } from "#bench/servers/processes";
 import { writeConfig } from "#bench/support/config-file";
 import { retry, stopOwned } from "#bench/support/processes";
-import type { Overview } from "#inspect/diagnose/overview";
+import type { Overview } from "#operate/inspect/diagnose/overview";
 import { readLogin } from "#prod/tls/jaas";
 import { freePorts } from "../support/free-ports.ts";
 import { program } from "./support/cluster.ts";

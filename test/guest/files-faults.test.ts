@@ -2,7 +2,7 @@ import * as realFs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import type { RunOutcome } from "#guest/protocol";
+import type { RunOutcome } from "#simulate/guest/protocol";
 import { passed, printed, programs, run } from "./support/run.ts";
 
 const host = (steps, rest = {}) => ({

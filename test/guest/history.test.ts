@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import * as fc from "fast-check";
-import { anyValue, checkAtMostOnce, checkNoLostWrites } from "#guest/history/effects";
-import { checkLinearizable } from "#guest/history/linearizable";
+import { anyValue, checkAtMostOnce, checkNoLostWrites } from "#simulate/guest/history/effects";
+import { checkLinearizable } from "#simulate/guest/history/linearizable";
 
 const moment = (order: number) => ({ order, micros: order * 1_000 });
 const operation = (type, from, to, fields) => ({

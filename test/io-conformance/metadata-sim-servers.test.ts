@@ -1,8 +1,8 @@
 import { second } from "#core/base/units";
 import { failover } from "#scenarios/failover";
-import { ReplicatedEnsemble } from "#sim/metadata/replicated-ensemble";
+import type { ServiceWorld } from "#sim/engine/service";
+import { ReplicatedEnsemble } from "#sim/models/metadata/replicated-ensemble";
 import { SimRun } from "#sim/run";
-import type { ServiceWorld } from "#sim/service";
 import { metadataSuite } from "./metadata.suite.ts";
 import type { MetadataWorld } from "./metadata-world.ts";
 

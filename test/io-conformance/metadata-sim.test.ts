@@ -1,7 +1,7 @@
 import type { Metadata } from "#core/io/metadata";
-import { SimEnsemble } from "#sim/metadata/ensemble";
-import { SimMetadata } from "#sim/metadata/sim-metadata";
-import { drawSettings } from "#sim/settings";
+import { drawSettings } from "#sim/faults/settings";
+import { SimEnsemble } from "#sim/models/metadata/ensemble";
+import { SimMetadata } from "#sim/models/metadata/sim-metadata";
 import type { SimProcess } from "#sim/world/process";
 import { SeededRandom } from "#sim/world/random";
 import { World } from "#sim/world/world";

@@ -1,4 +1,4 @@
-import { calmSettings } from "#sim/settings";
+import { calmSettings } from "#sim/faults/settings";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
 import { World } from "#sim/world/world";
 import { clockSuite } from "./clock.suite.ts";

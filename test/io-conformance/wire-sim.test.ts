@@ -1,4 +1,4 @@
-import { calmSettings } from "#sim/settings";
+import { calmSettings } from "#sim/faults/settings";
 import { SimPipe } from "#sim/world/wire";
 import { World } from "#sim/world/world";
 import { wireSuite } from "./wire.suite.ts";

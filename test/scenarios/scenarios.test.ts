@@ -5,10 +5,10 @@ import { prodScenarios } from "#cli/sim/prod-scenarios";
 import { second } from "#core/base/units";
 import { scenarios } from "#scenarios/index";
 import { ledgerLostDisk } from "#scenarios/ledger-lost-disk";
-import { faultNames } from "#sim/nemesis/catalogue";
+import type { SimService } from "#sim/engine/service";
+import { faultNames } from "#sim/faults/catalogue";
 import { SimRun } from "#sim/run";
 import { runSeed } from "#sim/run-seed";
-import type { SimService } from "#sim/service";
 import { projectRoot } from "../support/sources.ts";
 
 /** One scenario of each service runs in `npm test`. */

@@ -1,9 +1,9 @@
 import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
 import { millisecond } from "#core/base/units";
+import type { Scenario } from "#sim/engine/scenario";
+import { standardLoad } from "#sim/models/log/workload/loads";
 import { SimRun } from "#sim/run";
-import type { Scenario } from "#sim/scenario";
-import { standardLoad } from "#sim/workload/loads";
 import type { TimedTraceEvent } from "#sim/world/trace-sink";
 import { calm, second } from "./support/calm.ts";
 

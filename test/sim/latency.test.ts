@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { expect } from "chai";
 import { millisecond } from "#core/base/units";
-import { budgets } from "#sim/latency/budgets";
-import { LatencyMeter } from "#sim/latency/meter";
-import { calmSettings } from "#sim/settings";
+import { calmSettings } from "#sim/faults/settings";
+import { budgets } from "#sim/models/system/latency/budgets";
+import { LatencyMeter } from "#sim/models/system/latency/meter";
 import { World } from "#sim/world/world";
 
 /** The violations of appends whose budget is 7 ms. */

@@ -1,7 +1,7 @@
 import { expect } from "chai";
+import type { Scenario } from "#sim/engine/scenario";
+import { noWorkload } from "#sim/models/log/workload/loads";
 import { SimRun } from "#sim/run";
-import type { Scenario } from "#sim/scenario";
-import { noWorkload } from "#sim/workload/loads";
 import type { TimedTraceEvent } from "#sim/world/trace-sink";
 import { calm, second } from "./support/calm.ts";
 

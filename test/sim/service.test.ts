@@ -1,10 +1,10 @@
 import { expect } from "chai";
 import { groupId } from "#core/base/brand";
 import { failover } from "#scenarios/failover";
-import { coreNode } from "#sim/log/core-node";
+import type { RunResult, Scenario } from "#sim/engine/scenario";
+import type { CreateService } from "#sim/engine/service";
+import { coreNode } from "#sim/models/log/core-node";
 import { runSeed } from "#sim/run-seed";
-import type { RunResult, Scenario } from "#sim/scenario";
-import type { CreateService } from "#sim/service";
 import type { TimedTraceEvent } from "#sim/world/trace-sink";
 import { keepers } from "./support/keepers.ts";
 import { registry } from "./support/registry.ts";

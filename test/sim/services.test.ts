@@ -1,10 +1,10 @@
 import { expect } from "chai";
 import { killLeader } from "#scenarios/kill-leader";
 import { swarm } from "#scenarios/swarm";
-import { scenarioOf } from "#sim/effective";
+import { scenarioOf } from "#sim/engine/effective";
+import type { CreateNode, Scenario } from "#sim/engine/scenario";
 import { SimRun } from "#sim/run";
 import { runSeed } from "#sim/run-seed";
-import type { CreateNode, Scenario } from "#sim/scenario";
 
 describe("a scenario with services", () => {
   const drawn = (seed: number) => scenarioOf(swarm, seed);

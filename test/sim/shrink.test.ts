@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import { second } from "#core/base/units";
-import { calmSettings } from "#sim/settings";
+import { calmSettings } from "#sim/faults/settings";
 import { type Attempt, type Candidate, type Failure, shrink } from "#sim/shrink/shrink";
 import type { Decision } from "#sim/world/decisions";
 

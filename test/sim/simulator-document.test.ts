@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { expect } from "chai";
-import { formatKnob, knobPaths, knobs } from "#sim/settings";
+import { formatKnob, knobPaths, knobs } from "#sim/faults/settings";
 import { projectRoot } from "../support/sources.ts";
 
 describe("docs/SIMULATOR.md", () => {

@@ -36,7 +36,7 @@ describe("quorumlog status", () => {
       seed: 1,
       shrink: false,
       async client(sim) {
-        const { Collector } = await import("../../dist/inspect/collect/collector.js");
+        const { Collector } = await import("../../dist/operate/inspect/collect/collector.js");
         await sim.sleep(3_000);
         await sim.crash("broker1");
         await sim.sleep(500);

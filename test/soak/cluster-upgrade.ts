@@ -3,7 +3,7 @@ import type { Server } from "#bench/servers/server";
 import { type OtherBuild, otherBuild } from "#bench/support/other-build";
 import { retry } from "#bench/support/processes";
 import { projectRoot } from "#bench/support/project";
-import type { Overview } from "#inspect/diagnose/overview";
+import type { Overview } from "#operate/inspect/diagnose/overview";
 import { fullVersion } from "#prod/base/commit";
 import { exitCodes } from "#prod/base/exit-codes";
 import { UsageError } from "#prod/base/usage-error";

@@ -51,18 +51,7 @@ const cliLayers = [
   "dlog",
   "start",
 ];
-const libraries = [
-  "core",
-  "sim",
-  "prod",
-  "guest",
-  "page",
-  "explain",
-  "simulate",
-  "inspect",
-  "console",
-  "mutants",
-].map((name) => `src/${name}/`);
+const libraries = ["core", "sim", "prod", "explain", "simulate", "operate"].map((name) => `src/${name}/`);
 
 function layered(parent: string, layers: readonly string[], below: readonly string[]) {
   const folders = layers.map((name) => `${parent}${name}/`);
@@ -139,26 +128,37 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/prod/": ["src/prod/", "src/core/", "package:"],
   ...layered("src/prod/", prodLayers, ["src/core/", "package:"]),
-  "src/guest/": ["src/guest/", "src/prod/base/platform", "src/sim/", "src/core/", "package:"],
-  "src/explain/": ["src/explain/", "src/core/", "src/sim/", "src/prod/", "package:"],
-  "src/simulate/": [
-    "src/simulate/",
-    "src/core/",
+  "src/simulate/guest/": [
+    "src/simulate/guest/",
+    "src/prod/base/platform",
     "src/sim/",
-    "src/prod/",
-    "src/guest/",
-    "src/explain/",
+    "src/core/",
     "package:",
   ],
-  "src/inspect/": ["src/inspect/", "src/core/", "src/prod/", "package:"],
-  "src/console/": ["src/console/", "src/core/", "src/prod/", "src/page/", "src/inspect/", "package:"],
-  "src/check/": ["src/", "scenarios/", "package:"],
-  "src/mutants/": ["src/mutants/", "src/core/", "src/sim/", "src/prod/", "package:"],
-  ...layered("src/cli/", cliLayers, [...libraries, "src/cli/run-service.ts", "scenarios/", "package:"]),
+  "src/explain/": ["src/explain/", "src/core/", "src/sim/", "src/prod/", "package:"],
+  "src/simulate/": ["src/simulate/", "src/core/", "src/sim/", "src/prod/", "src/explain/", "package:"],
+  "src/operate/inspect/": ["src/operate/inspect/", "src/core/", "src/prod/", "package:"],
+  "src/operate/console/": [
+    "src/operate/console/",
+    "src/core/",
+    "src/prod/",
+    "src/operate/page/",
+    "src/operate/inspect/",
+    "package:",
+  ],
+  "tools/check/": ["tools/", "src/", "scenarios/", "package:"],
+  "tools/mutants/": ["tools/mutants/", "src/core/", "src/sim/", "src/prod/", "package:"],
+  ...layered("src/cli/", cliLayers, [
+    ...libraries,
+    "src/cli/run-service.ts",
+    "scenarios/",
+    "tools/mutants/",
+    "package:",
+  ]),
   "src/cli/": ["src/", "scenarios/", "package:"],
-  // It runs in a browser.
-  "src/page/": [],
-  "src/page/console/": ["src/page/console/", "package:uplot"],
+  // They run in a browser.
+  "src/explain/browser/": [],
+  "src/operate/page/": ["src/operate/page/", "package:uplot"],
   "scenarios/": ["scenarios/", "src/core/", "src/sim/"],
   // Ordinary Node.js programs, which `quorumlog/simulate` runs.
   "scenarios/prod/": [
@@ -166,7 +166,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/core/",
     "src/prod/",
     "src/simulate/",
-    "src/inspect/",
+    "src/operate/inspect/",
     "src/cli/",
     "package:",
   ],
@@ -241,6 +241,7 @@ function resolveSpecifier(from: string, specifier: string): string {
   const own = /^#([a-z]+)\/(.*)$/.exec(specifier);
   if (own === null) return `package:${specifier}`;
   const [, name = "", rest = ""] = own;
+  if (name === "check" || name === "mutants") return `tools/${name}/${rest}`;
   return name === "scenarios" || name === "bench" ? `${name}/${rest}` : `src/${name}/${rest}`;
 }
 
@@ -302,14 +303,14 @@ export function loadedFirst(source: Source): string[] {
   });
 }
 
-/** Uses of `src/guest` from other folders, which would load Node's private parts into the product. */
+/** Uses of `src/simulate/guest` from other folders, which would load Node's private parts into the product. */
 export function guestViolations(source: Source): string[] {
-  if (under(source, ["src/guest/"])) return [];
+  if (under(source, ["src/simulate/guest/"])) return [];
   return nodesOf(source).flatMap((node) => {
     const specifier = specifierOf(node);
     const isType = node["importKind"] === "type" || node["exportKind"] === "type";
     if (specifier === undefined || isType) return [];
-    const loadsGuest = /^src\/guest\/(?!launch\b)/.test(resolveSpecifier(source.path, specifier));
+    const loadsGuest = /^src\/simulate\/guest\/(?!launch\b)/.test(resolveSpecifier(source.path, specifier));
     return loadsGuest ? [`${at(source, node)}: loads ${specifier}`] : [];
   });
 }

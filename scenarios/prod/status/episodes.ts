@@ -3,10 +3,10 @@
  * two, stops what status calls safe to stop, and repairs everything.
  */
 
-import { Collector } from "#inspect/collect/collector";
-import type { Protocol } from "#inspect/collect/prober";
-import { type Overview, overviewOf } from "#inspect/diagnose/overview";
-import { collectFor, verdictOf } from "#inspect/verdict";
+import { Collector } from "#operate/inspect/collect/collector";
+import type { Protocol } from "#operate/inspect/collect/prober";
+import { type Overview, overviewOf } from "#operate/inspect/diagnose/overview";
+import { collectFor, verdictOf } from "#operate/inspect/verdict";
 import { plainAccess } from "#prod/client/cluster-access";
 import type { Simulation } from "#simulate/simulate";
 import { Writers } from "./writers.ts";

@@ -1,4 +1,4 @@
-import type { Overview } from "#inspect/diagnose/overview";
+import type { Overview } from "#operate/inspect/diagnose/overview";
 import { type Fault, failoverMsMax, type Sim, settleMs, shuffled } from "./episodes.ts";
 
 /** Injects a fault into one host. @returns a function that repairs it. */

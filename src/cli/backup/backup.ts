@@ -1,7 +1,7 @@
 import { Command, Option } from "commander";
 import type { Manifest } from "../../core/backup/manifest.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
-import { bytesText } from "../../inspect/diagnose/wording.ts";
+import { bytesText } from "../../operate/inspect/diagnose/wording.ts";
 import { backUpLedgers } from "../../prod/backup/cluster-source.ts";
 import { withBackup } from "../../prod/backup/directory.ts";
 import { backUpLog } from "../../prod/backup/log-backup.ts";

@@ -1,6 +1,6 @@
 import type { Manifest } from "../../core/backup/manifest.ts";
 import { LogError } from "../../core/base/errors.ts";
-import { bytesText, counted } from "../../inspect/diagnose/wording.ts";
+import { bytesText, counted } from "../../operate/inspect/diagnose/wording.ts";
 import type { BackupProgress } from "../../prod/backup/directory.ts";
 import type { ClientRun } from "../client/run.ts";
 import { ProgressLine } from "../command/progress-line.ts";

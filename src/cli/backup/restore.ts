@@ -3,7 +3,7 @@ import type { BackupReader } from "../../core/backup/backup-reader.ts";
 import type { LedgerContents } from "../../core/backup/manifest.ts";
 import type { NodeId } from "../../core/base/brand.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
-import { listed } from "../../inspect/diagnose/wording.ts";
+import { listed } from "../../operate/inspect/diagnose/wording.ts";
 import { restoreLedgers } from "../../prod/backup/cluster-target.ts";
 import { withBackup } from "../../prod/backup/directory.ts";
 import type { LogItem } from "../../prod/backup/log-backup.ts";

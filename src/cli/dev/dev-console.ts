@@ -1,4 +1,4 @@
-import type { Seed } from "../../inspect/collect/collector.ts";
+import type { Seed } from "../../operate/inspect/collect/collector.ts";
 import { defaultConsolePort } from "../../prod/base/defaults.ts";
 import { plainAccess } from "../../prod/client/cluster-access.ts";
 import type { DevPorts, StackName } from "./ports.ts";
@@ -14,7 +14,7 @@ export async function startConsole(
   stacks: readonly StackName[],
   hasUsualPorts: boolean,
 ): Promise<string> {
-  const { ConsoleServer } = await import("../../console/console-server.ts");
+  const { ConsoleServer } = await import("../../operate/console/console-server.ts");
   const seed = (protocol: Seed["protocol"], port: number): Seed => ({
     address: local(port),
     protocol,

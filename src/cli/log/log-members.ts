@@ -37,7 +37,7 @@ export async function members(
 /** Without a leader, prints the members in the longest log among the nodes that respond. The command still fails. */
 async function printLastKnown({ peers, group, json, tls }: MembersRequest): Promise<void> {
   const [{ Prober }, { plainAccess }] = await Promise.all([
-    import("../../inspect/collect/prober.ts"),
+    import("../../operate/inspect/collect/prober.ts"),
     import("../../prod/client/cluster-access.ts"),
   ]);
   const access = { ...plainAccess, tls: tls && readClientTls(tls) };

@@ -1,8 +1,8 @@
+import type { Request } from "#mutants/runner";
+import { switchboard } from "#mutants/switchboard";
+import type { TrialOutcome, TrialRun } from "#mutants/trial";
 import { scenarios } from "#scenarios/index";
-import { limitRuns } from "../../mutants/cpu-limit.ts";
-import type { Request } from "../../mutants/runner.ts";
-import { switchboard } from "../../mutants/switchboard.ts";
-import type { TrialOutcome, TrialRun } from "../../mutants/trial.ts";
+import { limitRuns } from "../../prod/base/cpu-limit.ts";
 import { tuneGarbageCollection } from "../../prod/service/garbage-collection.ts";
 import { runSeed } from "../../sim/run-seed.ts";
 import { tuneCompiler } from "../sim/engine.ts";

@@ -1,10 +1,10 @@
 import * as fs from "node:fs/promises";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
+import { type Mutant, parseMutant } from "#mutants/mutant";
+import { MutantPool } from "#mutants/pool";
+import { type MutantResult, reportOf } from "#mutants/result";
 import { scenarios } from "#scenarios/index";
-import { type Mutant, parseMutant } from "../../mutants/mutant.ts";
-import { MutantPool } from "../../mutants/pool.ts";
-import { type MutantResult, reportOf } from "../../mutants/result.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import { Interrupt } from "../command/interrupt.ts";

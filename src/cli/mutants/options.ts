@@ -1,7 +1,7 @@
 import * as os from "node:os";
 import * as path from "node:path";
 import { Command, Option } from "commander";
-import { defaultSeeds } from "../../mutants/trial.ts";
+import { defaultSeeds } from "#mutants/trial";
 import { runCommander, wholeNumber } from "../command/commander.ts";
 
 export interface MutantsOptions {

@@ -1,4 +1,4 @@
-import { columns, type MutantsReport, rowOf, shrunkColumns, shrunkMedian } from "../../mutants/result.ts";
+import { columns, type MutantsReport, rowOf, shrunkColumns, shrunkMedian } from "#mutants/result";
 
 /** The report as a Markdown table, which reads well on a terminal too, and a line of counts. */
 export function tableOf(report: MutantsReport): string {

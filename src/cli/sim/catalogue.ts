@@ -1,7 +1,7 @@
 import { scenarios } from "#scenarios/index";
 import { suggestion } from "../../prod/base/suggest.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
-import type { Scenario } from "../../sim/scenario.ts";
+import type { Scenario } from "../../sim/engine/scenario.ts";
 import { prodScenarios } from "./prod-scenarios.ts";
 
 /** @throws UsageError with a suggestion. */

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { Session } from "node:inspector/promises";
 import { fileURLToPath } from "node:url";
-import { type Coverage, coverageOf } from "../../mutants/coverage/file-coverage.ts";
+import { type Coverage, coverageOf } from "./file-coverage.ts";
 
 // The process that runs seeds under V8's coverage. V8 instruments only what it compiles from now on, so the
 // simulator is imported afterwards.

@@ -1,12 +1,12 @@
 import * as fs from "node:fs";
 import { scenarios } from "#scenarios/index";
 import { count } from "../../explain/story/lines.ts";
-import { type Coverage, mergeInto } from "../../mutants/coverage/file-coverage.ts";
-import { byFolder, coverageTable, unexecuted, unexecutedText } from "../../mutants/coverage/report.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
-import type { RunResult } from "../../sim/scenario.ts";
+import type { RunResult } from "../../sim/engine/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { ProgressLine } from "../command/progress-line.ts";
+import { byFolder, coverageTable, unexecuted, unexecutedText } from "./coverage-report.ts";
+import { type Coverage, mergeInto } from "./file-coverage.ts";
 import { runInWorkers } from "./seed-workers.ts";
 import { parseSimArguments, type RawSimOptions, type SimArguments } from "./sim-args.ts";
 import { verdictExitCodes } from "./sim-report.ts";

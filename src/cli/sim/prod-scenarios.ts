@@ -1,4 +1,4 @@
-import type { Scenario } from "../../sim/scenario.ts";
+import type { Scenario } from "../../sim/engine/scenario.ts";
 
 /**
  * The scenarios that run the real commands and clients with `simulate`. `prod-NAME` is the module

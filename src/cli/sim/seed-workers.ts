@@ -1,8 +1,8 @@
-import type { Coverage } from "../../mutants/coverage/file-coverage.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import { inParallel, WorkerExit, WorkerPool, WorkerProcess } from "../../prod/base/worker-pool.ts";
-import type { RunResult } from "../../sim/scenario.ts";
+import type { RunResult } from "../../sim/engine/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
+import type { Coverage } from "./file-coverage.ts";
 import type { SimArguments, SimPlan } from "./sim-args.ts";
 
 export interface SeedRequest {

@@ -1,8 +1,8 @@
 import { second } from "../../core/base/units.ts";
 import { propertyOf } from "../../explain/story/properties.ts";
-import { scenarioOf } from "../../sim/effective.ts";
+import { scenarioOf } from "../../sim/engine/effective.ts";
+import type { RunResult, RunViolation } from "../../sim/engine/scenario.ts";
 import type { SimRun } from "../../sim/run.ts";
-import type { RunResult, RunViolation } from "../../sim/scenario.ts";
 import { driveShrink } from "../../sim/shrink/driver.ts";
 import { type Candidate, laterMax } from "../../sim/shrink/shrink.ts";
 import type { Interrupt } from "../command/interrupt.ts";

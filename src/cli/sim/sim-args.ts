@@ -5,9 +5,9 @@ import type { Micros } from "../../core/base/units.ts";
 import { type DecisionFile, parseDecisionFile } from "../../explain/decision-file.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
-import { parseOverrides, SettingError } from "../../sim/overrides.ts";
-import { nodeCounts, type RunOptions } from "../../sim/scenario.ts";
-import { knobPaths, parseMicros } from "../../sim/settings.ts";
+import { nodeCounts, type RunOptions } from "../../sim/engine/scenario.ts";
+import { parseOverrides, SettingError } from "../../sim/faults/overrides.ts";
+import { knobPaths, parseMicros } from "../../sim/faults/settings.ts";
 import { findSimulation, isModule, moduleOf, type Simulation } from "./simulation.ts";
 
 /** The options of `quorumlog sim` as commander parses them. */

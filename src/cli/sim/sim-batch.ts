@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
 import type { SingleBar } from "cli-progress";
 import { tuneGarbageCollection } from "../../prod/service/garbage-collection.ts";
-import type { RunResult } from "../../sim/scenario.ts";
+import type { RunResult } from "../../sim/engine/scenario.ts";
 import type { Interrupt } from "../command/interrupt.ts";
 import { runInWorkers } from "./seed-workers.ts";
 import { runOptionsOf, type SimArguments } from "./sim-args.ts";

@@ -1,4 +1,4 @@
-import type { Floor, RunResult } from "../../sim/scenario.ts";
+import type { Floor, RunResult } from "../../sim/engine/scenario.ts";
 
 /** Routine network and disk faults are not counted: they would mask a run in which nothing else happened. */
 const routineFaults: ReadonlySet<string> = new Set([

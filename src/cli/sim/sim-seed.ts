@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { DeterminismCheck } from "../../sim/determinism.ts";
+import { DeterminismCheck } from "../../sim/engine/determinism.ts";
+import type { RunOptions, RunResult } from "../../sim/engine/scenario.ts";
 import { SimRun } from "../../sim/run.ts";
-import type { RunOptions, RunResult } from "../../sim/scenario.ts";
 import { verdictExitCodes } from "./sim-report.ts";
 import type { Simulation } from "./simulation.ts";
 

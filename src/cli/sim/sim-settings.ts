@@ -1,6 +1,6 @@
-import { faultNames, isApplicable, type NemesisFault } from "../../sim/nemesis/catalogue.ts";
-import type { RunResult } from "../../sim/scenario.ts";
-import { formatKnob, isNemesisKnob, knobPaths, knobs } from "../../sim/settings.ts";
+import type { RunResult } from "../../sim/engine/scenario.ts";
+import { faultNames, isApplicable, type NemesisFault } from "../../sim/faults/catalogue.ts";
+import { formatKnob, isNemesisKnob, knobPaths, knobs } from "../../sim/faults/settings.ts";
 import { colours } from "./colours.ts";
 
 /** The nemesis faults that were enabled in a run. */

@@ -1,6 +1,6 @@
 import { Command, CommanderError } from "commander";
 import { UsageError } from "../../prod/base/usage-error.ts";
-import { nodeCounts } from "../../sim/scenario.ts";
+import { nodeCounts } from "../../sim/engine/scenario.ts";
 import { Interrupt } from "../command/interrupt.ts";
 import { tuneCompiler } from "./engine.ts";
 import {

@@ -6,7 +6,7 @@ import { count } from "../../explain/story/lines.ts";
 import { simulatorFrom } from "../../prod/base/invocation.ts";
 import { quoted } from "../../prod/base/platform.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
-import type { Verdict } from "../../sim/scenario.ts";
+import type { Verdict } from "../../sim/engine/scenario.ts";
 import { type Config, parseOptions } from "../../simulate/config.ts";
 import { withEnvironment } from "../../simulate/environment.ts";
 import { excerpt } from "../../simulate/excerpt.ts";

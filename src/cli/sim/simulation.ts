@@ -6,11 +6,16 @@ import { root } from "../../prod/base/invocation.ts";
 import { quoted } from "../../prod/base/platform.ts";
 import { suggestion } from "../../prod/base/suggest.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
-import { faultNames } from "../../sim/nemesis/catalogue.ts";
-import { regimeNames } from "../../sim/regimes.ts";
-import { withStandardKeys } from "../../sim/released-names.ts";
-import { type CreateWorkload, nodeCounts, type RunOptions, type Scenario } from "../../sim/scenario.ts";
-import { knobPaths } from "../../sim/settings.ts";
+import {
+  type CreateWorkload,
+  nodeCounts,
+  type RunOptions,
+  type Scenario,
+} from "../../sim/engine/scenario.ts";
+import { faultNames } from "../../sim/faults/catalogue.ts";
+import { regimeNames } from "../../sim/faults/regimes.ts";
+import { withStandardKeys } from "../../sim/faults/released-names.ts";
+import { knobPaths } from "../../sim/faults/settings.ts";
 import { prodScenarios } from "./prod-scenarios.ts";
 
 /** Custom nodes, custom clients, or both. */

@@ -1,7 +1,7 @@
 import { createSecureContext } from "node:tls";
 import { Command } from "commander";
-import { type ConsoleOptions, ConsoleServer } from "../../console/console-server.ts";
 import { LogError } from "../../core/base/errors.ts";
+import { type ConsoleOptions, ConsoleServer } from "../../operate/console/console-server.ts";
 import { isLoopback } from "../../prod/base/address.ts";
 import { commandFaultOf } from "../../prod/base/command-fault.ts";
 import { defaultConsolePort } from "../../prod/base/defaults.ts";

@@ -1,7 +1,7 @@
 import pc from "picocolors";
-import type { Overview, ServerRow } from "../../inspect/diagnose/overview.ts";
-import { bytesText, counted, listed } from "../../inspect/diagnose/wording.ts";
-import type { Verdict } from "../../inspect/verdict.ts";
+import type { Overview, ServerRow } from "../../operate/inspect/diagnose/overview.ts";
+import { bytesText, counted, listed } from "../../operate/inspect/diagnose/wording.ts";
+import type { Verdict } from "../../operate/inspect/verdict.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 
 export type Colours = ReturnType<typeof pc.createColors>;

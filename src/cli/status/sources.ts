@@ -1,8 +1,8 @@
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
-import type { Seed, Sources } from "../../inspect/collect/collector.ts";
-import type { Protocol } from "../../inspect/collect/prober.ts";
-import { canonical } from "../../inspect/snapshot.ts";
+import type { Seed, Sources } from "../../operate/inspect/collect/collector.ts";
+import type { Protocol } from "../../operate/inspect/collect/prober.ts";
+import { canonical } from "../../operate/inspect/snapshot.ts";
 import { defaultNameServer, defaultPeers } from "../../prod/base/defaults.ts";
 import { nodeListAllowed, parseNodes } from "../../prod/base/peer-list.ts";
 import { clientKeys } from "../../prod/broker/access/client-keys.ts";

@@ -1,9 +1,9 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { Command, InvalidArgumentError } from "commander";
-import { Collector, type Sources } from "../../inspect/collect/collector.ts";
-import { overviewOf } from "../../inspect/diagnose/overview.ts";
-import { type Snapshot, serversOf } from "../../inspect/snapshot.ts";
-import { collectFor, verdictOf } from "../../inspect/verdict.ts";
+import { Collector, type Sources } from "../../operate/inspect/collect/collector.ts";
+import { overviewOf } from "../../operate/inspect/diagnose/overview.ts";
+import { type Snapshot, serversOf } from "../../operate/inspect/snapshot.ts";
+import { collectFor, verdictOf } from "../../operate/inspect/verdict.ts";
 import { CommandFault, commandFaultOf } from "../../prod/base/command-fault.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { durationMs, type Finish, runActions } from "../command/commander.ts";

@@ -1,9 +1,9 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { root } from "../../prod/base/invocation.ts";
-import type { History } from "../../sim/history/history.ts";
-import type { RunResult, RunViolation } from "../../sim/scenario.ts";
-import { formatKnob, knobPaths, knobs } from "../../sim/settings.ts";
+import type { History } from "../../sim/engine/history.ts";
+import type { RunResult, RunViolation } from "../../sim/engine/scenario.ts";
+import { formatKnob, knobPaths, knobs } from "../../sim/faults/settings.ts";
 import { happened } from "../story/failure.ts";
 import { focusOf } from "../story/focus.ts";
 import { count } from "../story/lines.ts";
@@ -84,7 +84,7 @@ ${changed === "" ? "" : `<h2>Settings</h2><table>${changed}</table>`}`;
 /** A page with the style and the script that all reports share. */
 export function htmlDocument(title: string, body: string): string {
   const script = fs
-    .readFileSync(path.join(root, "dist/page/page.js"), "utf8")
+    .readFileSync(path.join(root, "dist/explain/browser/page.js"), "utf8")
     .replace(/^\/\/# source.*$/m, "");
   return `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1">

@@ -1,6 +1,6 @@
-import type { History } from "../../sim/history/history.ts";
-import { checkerName } from "../../sim/released-names.ts";
-import type { RunViolation } from "../../sim/scenario.ts";
+import type { History } from "../../sim/engine/history.ts";
+import type { RunViolation } from "../../sim/engine/scenario.ts";
+import { checkerName } from "../../sim/faults/released-names.ts";
 import { spanText } from "./event-text.ts";
 import { type Focus, focusOf, momentsThatMatter, timesPattern } from "./focus.ts";
 import { timeHead, wrapped } from "./lines.ts";

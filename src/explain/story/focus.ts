@@ -1,6 +1,6 @@
 import type { Micros } from "../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
-import type { RunViolation } from "../../sim/scenario.ts";
+import type { RunViolation } from "../../sim/engine/scenario.ts";
 import { concerns, objectsOf } from "./object-events.ts";
 import { propertyOf, type Subject } from "./properties.ts";
 import type { Moment } from "./sentences.ts";

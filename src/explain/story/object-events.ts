@@ -1,5 +1,5 @@
 import type { ServiceEvent } from "../../core/io/trace.ts";
-import type { RunViolation } from "../../sim/scenario.ts";
+import type { RunViolation } from "../../sim/engine/scenario.ts";
 import type { Moment } from "./sentences.ts";
 
 /**

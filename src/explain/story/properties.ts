@@ -1,5 +1,5 @@
-import { checkerName } from "../../sim/released-names.ts";
-import type { RunViolation } from "../../sim/scenario.ts";
+import type { RunViolation } from "../../sim/engine/scenario.ts";
+import { checkerName } from "../../sim/faults/released-names.ts";
 
 /** Which events explain a violation of the property. */
 export type Subject = "votes" | "entries" | "clients" | "service";
@@ -10,7 +10,7 @@ export interface Property {
   readonly subject: Subject;
 }
 
-/** The property of each checker. Source: each checker's doc comment in `src/sim/checker`. */
+/** The property of each checker. Source: each checker's doc comment in `src/sim/models/log/checker`. */
 export const properties: { readonly [checker: string]: Property } = {
   availability: {
     subject: "service",

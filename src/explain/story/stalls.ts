@@ -1,6 +1,6 @@
 import type { GroupId } from "../../core/base/brand.ts";
 import { type Micros, millisecond } from "../../core/base/units.ts";
-import type { AppendOperation, History } from "../../sim/history/history.ts";
+import type { AppendOperation, History } from "../../sim/engine/history.ts";
 
 /** An interval in which clients waited for appends and none was acknowledged. */
 export interface Stall {

@@ -1,7 +1,7 @@
 import { type Micros, millisecond } from "../../core/base/units.ts";
 import type { ServiceEvent, TraceEvent } from "../../core/io/trace.ts";
-import type { History } from "../../sim/history/history.ts";
-import type { RunResult, RunViolation } from "../../sim/scenario.ts";
+import type { History } from "../../sim/engine/history.ts";
+import type { RunResult, RunViolation } from "../../sim/engine/scenario.ts";
 import type { TimedTraceEvent } from "../../sim/world/trace-sink.ts";
 import { causesOf } from "./causes.ts";
 import { failureLines, shortFailureLines } from "./failure.ts";

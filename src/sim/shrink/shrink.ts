@@ -1,6 +1,12 @@
 import { type Micros, millisecond, second } from "../../core/base/units.ts";
-import type { MachineCounts } from "../scenario.ts";
-import { calmSettings, type FaultSettings, isNemesisKnob, type KnobPath, knobPaths } from "../settings.ts";
+import type { MachineCounts } from "../engine/scenario.ts";
+import {
+  calmSettings,
+  type FaultSettings,
+  isNemesisKnob,
+  type KnobPath,
+  knobPaths,
+} from "../faults/settings.ts";
 import type { Decision } from "../world/decisions.ts";
 
 /** A reproducible run: the decisions determine the faults, and the seed determines the rest. */

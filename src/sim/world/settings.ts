@@ -1,5 +1,5 @@
 /**
- * The probabilities and latencies of the simulated clocks, disks and network. `src/sim/settings.ts` describes
+ * The probabilities and latencies of the simulated clocks, disks and network. `src/sim/faults/settings.ts` describes
  * each.
  */
 export type WorldKnob =

@@ -1,4 +1,4 @@
-import type { Queries } from "../../guest/protocol.ts";
+import type { Queries } from "../guest/protocol.ts";
 import { inTestContext } from "../jest.ts";
 import type { Ask } from "../pool.ts";
 

@@ -1,5 +1,5 @@
 /** The values in `hosts` that are built-in database servers. */
-import type { HostPlan } from "../../guest/protocol.ts";
+import type { HostPlan } from "../guest/protocol.ts";
 import type { Project } from "../programs.ts";
 import { type Fields, fieldsOf, flagOf, invalid } from "../values.ts";
 import { postgresKind } from "./postgres.ts";
@@ -27,7 +27,7 @@ export interface DatabaseKind {
   ): { readonly settings: unknown; readonly entry?: string };
 }
 
-/** By the name of their folder in `src/guest/databases`. */
+/** By the name of their folder in `src/simulate/guest/databases`. */
 const kinds: Readonly<Record<string, DatabaseKind>> = { postgres: postgresKind, redis: redisKind };
 
 export function isDatabaseHost(value: unknown): value is DatabaseHost {

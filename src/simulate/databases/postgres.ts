@@ -1,8 +1,8 @@
 import { isUtf8 } from "node:buffer";
 import * as fs from "node:fs";
 import * as path from "node:path";
-import type { PostgresPlan } from "../../guest/databases/postgres/protocol.ts";
 import { hasPosixShell } from "../../prod/base/platform.ts";
+import type { PostgresPlan } from "../guest/databases/postgres/protocol.ts";
 import { isDirectory } from "../mounts.ts";
 import { shortPath } from "../text.ts";
 import { checkedString, fieldsOf, integerOf, invalid, listOf, OptionError, pathOf } from "../values.ts";

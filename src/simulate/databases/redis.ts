@@ -1,4 +1,4 @@
-import type { RedisSettings } from "../../guest/databases/redis/database.ts";
+import type { RedisSettings } from "../guest/databases/redis/database.ts";
 import { checkedString, invalid } from "../values.ts";
 import type { DatabaseHost, DatabaseKind, DatabaseOptions } from "./hosts.ts";
 

@@ -1,4 +1,4 @@
-import type { Statement } from "../../guest/protocol.ts";
+import type { Statement } from "../guest/protocol.ts";
 import type { Step } from "../steps.ts";
 
 type StatementStep = Step & { readonly event: Statement };

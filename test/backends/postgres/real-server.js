@@ -1,7 +1,7 @@
 // Runs an unmodified PostgreSQL until this process is killed. Prints the path of its socket.
 import { once } from "node:events";
-import { Workspace } from "../../../dist/guest/databases/postgres/server/workspace.js";
 import { findPostgres, serverDirectory } from "../../../dist/simulate/databases/postgres-installation.js";
+import { Workspace } from "../../../dist/simulate/guest/databases/postgres/server/workspace.js";
 
 const bin = serverDirectory(process.env.QUORUMLOG_POSTGRES_BIN ?? findPostgres());
 const workspace = new Workspace();

@@ -2,7 +2,7 @@ import { expect } from "chai";
 import { mostSerious, replayCommand, verdictExitCodes } from "#cli/sim/sim-report";
 import { parseDecisionFile } from "#explain/decision-file";
 import { nearest } from "#prod/base/suggest";
-import { calmSettings } from "#sim/settings";
+import { calmSettings } from "#sim/faults/settings";
 
 describe("verdicts", () => {
   it("have the exit codes of the manual", () => {

@@ -2,8 +2,8 @@ import { expect } from "chai";
 import { findScenario } from "#cli/sim/catalogue";
 import { Summary } from "#cli/sim/sim-summary";
 import { second } from "#core/base/units";
-import type { RunResult, Scenario } from "#sim/scenario";
-import { calmSettings } from "#sim/settings";
+import type { RunResult, Scenario } from "#sim/engine/scenario";
+import { calmSettings } from "#sim/faults/settings";
 
 const scenario: Scenario = {
   ...findScenario("kill-leader"),

@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { simulateSeed } from "#cli/sim/sim-seed";
 import { findSimulation } from "#cli/sim/simulation";
 import { quoted } from "#prod/base/platform";
-import type { RunResult } from "#sim/scenario";
+import type { RunResult } from "#sim/engine/scenario";
 import { jsonOf, quorumlog } from "../../e2e/support/run.ts";
 
 const scenario = `export const scenario = {

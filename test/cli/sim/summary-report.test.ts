@@ -4,10 +4,10 @@ import { parseSimArguments, type SimArguments } from "#cli/sim/sim-args";
 import { Summary } from "#cli/sim/sim-summary";
 import { summaryReport } from "#cli/sim/summary-report";
 import { second } from "#core/base/units";
-import { situations } from "#sim/log/situations";
-import { faultDescriptions } from "#sim/nemesis/catalogue";
-import type { RunResult, RunViolation } from "#sim/scenario";
-import { calmSettings } from "#sim/settings";
+import type { RunResult, RunViolation } from "#sim/engine/scenario";
+import { faultDescriptions } from "#sim/faults/catalogue";
+import { calmSettings } from "#sim/faults/settings";
+import { situations } from "#sim/models/log/situations";
 
 function result(seed: number, violation?: RunViolation): RunResult {
   return {

@@ -3,7 +3,7 @@ import { groupId, nodeId } from "#core/base/brand";
 import { clientConfig } from "#core/client/client-config";
 import { runFourLetterWord } from "#core/metadata/four-letter-words";
 import { EnsembleLog } from "#core/metadata/group-log";
-import { calmSettings } from "#sim/settings";
+import { calmSettings } from "#sim/faults/settings";
 import { World } from "#sim/world/world";
 import { InProcessLog, serverOn } from "./support/own-log.ts";
 

@@ -4,7 +4,7 @@ import { LogError } from "#core/base/errors";
 import { second } from "#core/base/units";
 import { clientConfig } from "#core/client/client-config";
 import { EnsembleLog } from "#core/metadata/group-log";
-import { calmSettings } from "#sim/settings";
+import { calmSettings } from "#sim/faults/settings";
 import { World } from "#sim/world/world";
 import { FakeClock, FakeNetwork, fakeRandom } from "../client/fake-world.ts";
 import { addressOf, ScriptedNode, soleLeader } from "../client/scripted-node.ts";

@@ -6,11 +6,11 @@ import { directorySeed, encodeBatchHeader } from "#core/storage/format/batch";
 import { batchHeaderBytes, positionOf } from "#core/storage/format/format";
 import { decodeIdentity } from "#core/storage/format/identity";
 import { encodeSlot, slotBytes } from "#core/storage/format/meta";
-import { Cluster } from "#sim/cluster";
-import { FaultBudget } from "#sim/fault-budget";
-import { coreNode } from "#sim/log/core-node";
-import { LogMap } from "#sim/log/log-map";
-import { drawSettings } from "#sim/settings";
+import { FaultBudget } from "#sim/engine/fault-budget";
+import { drawSettings } from "#sim/faults/settings";
+import { Cluster } from "#sim/models/log/cluster";
+import { coreNode } from "#sim/models/log/core-node";
+import { LogMap } from "#sim/models/log/log-map";
 import { SeededRandom } from "#sim/world/random";
 import { World } from "#sim/world/world";
 

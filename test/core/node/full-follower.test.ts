@@ -2,7 +2,7 @@ import { expect } from "chai";
 import type { GroupId, NodeId } from "#core/base/brand";
 import { LogError } from "#core/base/errors";
 import type { Node } from "#core/node/node";
-import { coreNode } from "#sim/log/core-node";
+import { coreNode } from "#sim/models/log/core-node";
 import { SimRun } from "#sim/run";
 import { calm, second } from "../../sim/support/calm.ts";
 

@@ -9,7 +9,7 @@ import { decodeResponse } from "#core/commitlog/response-codec";
 import { ClientConnection } from "#core/node/client-service";
 import type { NodePorts } from "#core/node/ports";
 import { ReadBudget } from "#core/node/read-throttle";
-import { simulatedLimits } from "#sim/log/core-node";
+import { simulatedLimits } from "#sim/models/log/core-node";
 import { fieldsOf, mutations } from "../../support/field-mutations.ts";
 import { group, TrimmedGroup } from "./trimmed-group.ts";
 

@@ -5,10 +5,10 @@ import { Client } from "#core/client/client";
 import { clientConfig } from "#core/client/client-config";
 import type { Application, Command } from "#core/commitlog/application";
 import type { Node } from "#core/node/node";
-import { Cluster } from "#sim/cluster";
-import { FaultBudget } from "#sim/fault-budget";
-import { coreNode } from "#sim/log/core-node";
-import { drawSettings } from "#sim/settings";
+import { FaultBudget } from "#sim/engine/fault-budget";
+import { drawSettings } from "#sim/faults/settings";
+import { Cluster } from "#sim/models/log/cluster";
+import { coreNode } from "#sim/models/log/core-node";
 import { SeededRandom } from "#sim/world/random";
 import { World } from "#sim/world/world";
 

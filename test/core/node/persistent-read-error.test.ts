@@ -2,9 +2,9 @@ import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
 import { DiskFault } from "#core/io/disk";
 import { ReadRetryBudget } from "#core/node/repair/read-retry-budget";
+import type { Scenario } from "#sim/engine/scenario";
+import { standardLoad } from "#sim/models/log/workload/loads";
 import { SimRun } from "#sim/run";
-import type { Scenario } from "#sim/scenario";
-import { standardLoad } from "#sim/workload/loads";
 
 const second = 1_000_000;
 

@@ -2,10 +2,10 @@ import { expect } from "chai";
 import { groupId, type NodeId } from "#core/base/brand";
 import type { Trace } from "#core/io/trace";
 import type { Node } from "#core/node/node";
-import { Cluster } from "#sim/cluster";
-import { FaultBudget } from "#sim/fault-budget";
-import { coreNode } from "#sim/log/core-node";
-import { drawSettings } from "#sim/settings";
+import { FaultBudget } from "#sim/engine/fault-budget";
+import { drawSettings } from "#sim/faults/settings";
+import { Cluster } from "#sim/models/log/cluster";
+import { coreNode } from "#sim/models/log/core-node";
 import { SeededRandom } from "#sim/world/random";
 import { World } from "#sim/world/world";
 

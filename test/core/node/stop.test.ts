@@ -1,9 +1,9 @@
 import { expect } from "chai";
 import { type NodeId, nodeId } from "#core/base/brand";
 import { LogError } from "#core/base/errors";
-import { coreNode } from "#sim/log/core-node";
+import type { SimNode } from "#sim/engine/scenario";
+import { coreNode } from "#sim/models/log/core-node";
 import { SimRun } from "#sim/run";
-import type { SimNode } from "#sim/scenario";
 import { calm, second } from "../../sim/support/calm.ts";
 
 describe("a node that is asked to stop again during its leadership transfer", () => {

@@ -4,10 +4,10 @@ import { SnapshotMap } from "#core/commitlog/snapshot-map";
 import type { Group } from "#core/node/group";
 import { Node } from "#core/node/node";
 import type { Retention } from "#core/node/snapshot/retention";
-import { Cluster } from "#sim/cluster";
-import { FaultBudget } from "#sim/fault-budget";
-import { simulatedLimits } from "#sim/log/core-node";
-import { drawSettings } from "#sim/settings";
+import { FaultBudget } from "#sim/engine/fault-budget";
+import { drawSettings } from "#sim/faults/settings";
+import { Cluster } from "#sim/models/log/cluster";
+import { simulatedLimits } from "#sim/models/log/core-node";
 import { SeededRandom } from "#sim/world/random";
 import { World } from "#sim/world/world";
 

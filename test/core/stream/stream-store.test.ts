@@ -4,9 +4,9 @@ import { MetadataFault } from "#core/io/metadata";
 import { type Binding, encodeBinding, findBinding } from "#core/stream/binding";
 import type { Segment } from "#core/stream/segment";
 import { StreamStore } from "#core/stream/stream-store";
-import { SimEnsemble } from "#sim/metadata/ensemble";
-import { SimMetadata } from "#sim/metadata/sim-metadata";
-import { calmSettings } from "#sim/settings";
+import { calmSettings } from "#sim/faults/settings";
+import { SimEnsemble } from "#sim/models/metadata/ensemble";
+import { SimMetadata } from "#sim/models/metadata/sim-metadata";
 import { World } from "#sim/world/world";
 
 const second = 1_000_000;

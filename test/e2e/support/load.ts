@@ -1,12 +1,12 @@
 import { groupId } from "#core/base/brand";
 import { LogError } from "#core/base/errors";
 import type { LogClient } from "#prod/client/log-client";
-import { appendOnceFlaw } from "#sim/checker/client/append-once";
-import { linearizableFlaw } from "#sim/checker/client/linearizable-log";
-import { tailFlaw } from "#sim/checker/client/tail-integrity";
-import { internalKey, type KeyedLog, operationsSince } from "#sim/history/history";
-import { decodePayload, encodePayload, payloadKeyOf } from "#sim/history/payload";
-import { Recorder } from "#sim/history/recorder";
+import { internalKey, type KeyedLog, operationsSince } from "#sim/engine/history";
+import { appendOnceFlaw } from "#sim/models/log/checker/client/append-once";
+import { linearizableFlaw } from "#sim/models/log/checker/client/linearizable-log";
+import { tailFlaw } from "#sim/models/log/checker/client/tail-integrity";
+import { decodePayload, encodePayload, payloadKeyOf } from "#sim/models/log/workload/payload";
+import { Recorder } from "#sim/models/log/workload/recorder";
 
 const now = (): number => Math.floor(performance.now() * 1_000);
 

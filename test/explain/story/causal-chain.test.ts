@@ -1,8 +1,8 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
 import { CausalChain } from "#explain/story/causal-chain";
+import { standardLoad } from "#sim/models/log/workload/loads";
 import { SimRun } from "#sim/run";
-import { standardLoad } from "#sim/workload/loads";
 
 const calm = {
   name: "calm",

@@ -4,7 +4,7 @@ import type { TraceEvent } from "#core/io/trace";
 import { failureLines } from "#explain/story/failure";
 import { assertedProperties, properties, propertyOf } from "#explain/story/properties";
 import type { Moment } from "#explain/story/sentences";
-import { allCheckers } from "#sim/checker/all";
+import { allCheckers } from "#sim/models/log/checker/all";
 import { sourcesUnder } from "../../support/sources.ts";
 
 const group = groupId("g0");

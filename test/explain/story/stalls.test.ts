@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { groupId } from "#core/base/brand";
 import { longerThan, stallsOf } from "#explain/story/stalls";
-import type { AppendOperation, Outcome } from "#sim/history/history";
+import type { AppendOperation, Outcome } from "#sim/engine/history";
 
 const group = groupId("g0");
 function append(invokedAt: number, returnedAt: number, outcome: Outcome = "ok"): AppendOperation {

@@ -3,9 +3,9 @@ import { groupId, nodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
 import type { TraceEvent } from "#core/io/trace";
 import { Story } from "#explain/story/story";
-import type { AppendOperation, History } from "#sim/history/history";
-import type { RunResult } from "#sim/scenario";
-import { calmSettings } from "#sim/settings";
+import type { AppendOperation, History } from "#sim/engine/history";
+import type { RunResult } from "#sim/engine/scenario";
+import { calmSettings } from "#sim/faults/settings";
 
 const group = groupId("g0");
 const leads = (node: string, term: number): TraceEvent => ({

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
-import { runPlan } from "../../../dist/guest/run/run.js";
+import { runPlan } from "../../../dist/simulate/guest/run/run.js";
 
 // This realm keeps its `gc`, but guests must not get one.
 setFlagsFromString("--no-expose-gc");

@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
-import { nodeEnvironment, nodeFlags } from "#guest/launch";
+import { nodeEnvironment, nodeFlags } from "#simulate/guest/launch";
 
 export const programs = fileURLToPath(new URL("../programs", import.meta.url));
 

@@ -2,7 +2,7 @@ import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { expect } from "chai";
 import { pino } from "pino";
-import { Prober } from "#inspect/collect/prober";
+import { Prober } from "#operate/inspect/collect/prober";
 import { NameServerProcess } from "#prod/broker/name-server";
 import { plainAccess } from "#prod/client/cluster-access";
 import { membershipDifferences } from "#prod/report/membership-differences";

@@ -1,6 +1,6 @@
+import type { Scenario } from "#sim/engine/scenario";
+import { standardLoad } from "#sim/models/log/workload/loads";
 import { SimRun } from "#sim/run";
-import type { Scenario } from "#sim/scenario";
-import { standardLoad } from "#sim/workload/loads";
 
 export const second = 1_000_000;
 

@@ -1,7 +1,7 @@
 import type { NodeId } from "#core/base/brand";
 import type { Connection, ConnectionEvents } from "#core/io/network";
-import type { CreateNode, MachinePorts, NodeSpec, SimNode } from "#sim/scenario";
-import type { CreateService, Role, ServiceWorld, SimService } from "#sim/service";
+import type { CreateNode, MachinePorts, NodeSpec, SimNode } from "#sim/engine/scenario";
+import type { CreateService, Role, ServiceWorld, SimService } from "#sim/engine/service";
 
 const millisecond = 1_000;
 const numberBytes = 8;

@@ -1,7 +1,7 @@
-import { SimEnsemble } from "#sim/metadata/ensemble";
-import { SimMetadata } from "#sim/metadata/sim-metadata";
-import type { MachineAddress, MachinePorts } from "#sim/scenario";
-import type { CreateService } from "#sim/service";
+import type { MachineAddress, MachinePorts } from "#sim/engine/scenario";
+import type { CreateService } from "#sim/engine/service";
+import { SimEnsemble } from "#sim/models/metadata/ensemble";
+import { SimMetadata } from "#sim/models/metadata/sim-metadata";
 
 const lookEvery = 200_000;
 

@@ -1,8 +1,15 @@
 import { AssertionError } from "#core/base/assert";
 import type { Connection, ConnectionEvents } from "#core/io/network";
 import type { NodePorts } from "#core/node/ports";
-import type { CreateNode, NodeSpec, Scenario, SimNode, WorkloadPort, WorkloadWorld } from "#sim/scenario";
-import { noWorkload } from "#sim/workload/loads";
+import type {
+  CreateNode,
+  NodeSpec,
+  Scenario,
+  SimNode,
+  WorkloadPort,
+  WorkloadWorld,
+} from "#sim/engine/scenario";
+import { noWorkload } from "#sim/models/log/workload/loads";
 
 /** What a toy node does wrong, at its n-th frame. */
 export interface ToyFault {

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import fc from "fast-check";
-import { calmSettings } from "#sim/settings";
+import { calmSettings } from "#sim/faults/settings";
 import { SimClock } from "#sim/world/clock";
 import { callEvent, eventKinds, turnInput } from "#sim/world/scheduler";
 import { World } from "#sim/world/world";

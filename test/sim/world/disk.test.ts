@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import type { Disk, DiskFile } from "#core/io/disk";
-import { calmSettings, type FaultSettings } from "#sim/settings";
+import { calmSettings, type FaultSettings } from "#sim/faults/settings";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
 import type { SimFile } from "#sim/world/sim-file";
 import { World } from "#sim/world/world";

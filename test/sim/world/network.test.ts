@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import type { CloseReason, Connection, Service } from "#core/io/network";
-import { calmSettings, type FaultSettings } from "#sim/settings";
+import { calmSettings, type FaultSettings } from "#sim/faults/settings";
 import { World } from "#sim/world/world";
 
 interface End {

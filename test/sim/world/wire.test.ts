@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { getU32, putU32 } from "#core/base/bytes";
 import type { Address } from "#core/io/network";
 import type { WireProtocol } from "#core/io/wire";
-import { calmSettings, type FaultSettings } from "#sim/settings";
+import { calmSettings, type FaultSettings } from "#sim/faults/settings";
 import { World } from "#sim/world/world";
 import { EchoConnection } from "../../io-conformance/echo-server.ts";
 

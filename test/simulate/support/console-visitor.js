@@ -1,8 +1,8 @@
-import { BrowserClients } from "../../../dist/console/browse/clients.js";
-import { ledgerPage, ledgersPage } from "../../../dist/console/browse/ledgers.js";
-import { streamPage, streamsPage, streamTail } from "../../../dist/console/browse/streams.js";
 import { parseNamespaceUri } from "../../../dist/core/stream/namespace-uri.js";
-import { Collector } from "../../../dist/inspect/collect/collector.js";
+import { BrowserClients } from "../../../dist/operate/console/browse/clients.js";
+import { ledgerPage, ledgersPage } from "../../../dist/operate/console/browse/ledgers.js";
+import { streamPage, streamsPage, streamTail } from "../../../dist/operate/console/browse/streams.js";
+import { Collector } from "../../../dist/operate/inspect/collect/collector.js";
 import { plainAccess } from "../../../dist/prod/client/cluster-access.js";
 import { withMetadata } from "../../../dist/prod/ledger/cluster-tools.js";
 import { ensureFormatted, ensureNamespace } from "../../../dist/prod/stream/provision.js";

@@ -3,7 +3,7 @@ import { addressList, ledgersRoot } from "#bench/servers/roles";
 import { type Server, startMsMax } from "#bench/servers/server";
 import { word } from "#bench/servers/stream-cluster";
 import { retry } from "#bench/support/processes";
-import { MetadataSession } from "#inspect/collect/metadata-session";
+import { MetadataSession } from "#operate/inspect/collect/metadata-session";
 import { promised } from "#prod/base/promised";
 import { plainAccess } from "#prod/client/cluster-access";
 import { LedgerClient, LogClient, StreamClient } from "#prod/index";

@@ -6,7 +6,7 @@ import type { Server } from "#bench/servers/server";
 import { retry } from "#bench/support/processes";
 import { requests } from "#core/broker/protocol/codes";
 import { anyVersion } from "#core/io/metadata";
-import { MetadataSession } from "#inspect/collect/metadata-session";
+import { MetadataSession } from "#operate/inspect/collect/metadata-session";
 import { promised } from "#prod/base/promised";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { plainAccess } from "#prod/client/cluster-access";

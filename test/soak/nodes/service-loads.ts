@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Processes } from "#bench/servers/processes";
 import { ledgersRoot } from "#bench/servers/roles";
-import { MetadataSession } from "#inspect/collect/metadata-session";
+import { MetadataSession } from "#operate/inspect/collect/metadata-session";
 import { promised } from "#prod/base/promised";
 import { plainAccess } from "#prod/client/cluster-access";
 import * as ownClients from "#prod/index";

@@ -7,7 +7,7 @@ import { IndexScrubber } from "#core/broker/index/scrubber";
 import { encodeMessage, joinProperties } from "#core/broker/protocol/message";
 import { BrokerState } from "#core/broker/state/broker-state";
 import { deleteTopicEntry, messageEntry, upgradeEntry } from "#core/broker/state/entries";
-import { calmSettings } from "#sim/settings";
+import { calmSettings } from "#sim/faults/settings";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
 import { World } from "#sim/world/world";
 import "../../../support/seeds.ts";

@@ -7,9 +7,9 @@ import { digestOf } from "#core/ledger/protocol/digest";
 import { encodeEntry } from "#core/ledger/protocol/entry";
 import type { BookieRequest } from "#core/ledger/protocol/request";
 import type { BookieResponse } from "#core/ledger/protocol/response";
-import { measureVolume } from "#sim/ledger/measure-volume";
-import { listedIn } from "#sim/ledger/model/bookie-reads";
-import { calmSettings } from "#sim/settings";
+import { calmSettings } from "#sim/faults/settings";
+import { measureVolume } from "#sim/models/ledger/measure-volume";
+import { listedIn } from "#sim/models/ledger/model/bookie-reads";
 import { DiskWorld, SimDisk } from "#sim/world/disk";
 import { World } from "#sim/world/world";
 

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { EntryLogScrubber } from "#core/ledger/bookie/store/scrubber";
-import { type Region, regionsOf } from "#sim/ledger/faults/entry-log-layout";
+import { type Region, regionsOf } from "#sim/models/ledger/faults/entry-log-layout";
 import { SimDisk } from "#sim/world/disk";
 import { BookieRig } from "./bookie-rig.ts";
 

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
-import { SimEnsemble } from "#sim/metadata/ensemble";
+import { SimEnsemble } from "#sim/models/metadata/ensemble";
 import { root } from "../support/node-cluster.ts";
 import { Cluster, collectInterval, rounds, text } from "../support/switched-cluster.ts";
 

@@ -8,7 +8,7 @@ import { formatCluster } from "#core/ledger/metadata/cluster";
 import type { LedgerMetadata } from "#core/ledger/metadata/ledger-metadata";
 import { decodeLedgerMetadata } from "#core/ledger/metadata/metadata-codec";
 import type { Entry } from "#core/ledger/protocol/entry";
-import type { FaultSettings } from "#sim/settings";
+import type { FaultSettings } from "#sim/faults/settings";
 import { utf8 } from "./golden.ts";
 import { LedgerWorld } from "./ledger-world.ts";
 import { MemoryBookie } from "./memory-bookie.ts";

@@ -1,5 +1,5 @@
 import { runTask, type Task } from "#core/base/task";
-import { calmSettings, type FaultSettings } from "#sim/settings";
+import { calmSettings, type FaultSettings } from "#sim/faults/settings";
 import type { SimProcess } from "#sim/world/process";
 import { World } from "#sim/world/world";
 import { MemoryMetadata, MemoryTree } from "./memory-metadata.ts";

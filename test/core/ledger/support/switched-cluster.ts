@@ -1,8 +1,8 @@
 import { second } from "#core/base/units";
 import { Ledgers } from "#core/ledger/client/ledgers";
 import { RestoreRecords } from "#core/ledger/metadata/restore";
-import type { SimEnsemble } from "#sim/metadata/ensemble";
-import { SimMetadata } from "#sim/metadata/sim-metadata";
+import type { SimEnsemble } from "#sim/models/metadata/ensemble";
+import { SimMetadata } from "#sim/models/metadata/sim-metadata";
 import { type BookieHost, NodeCluster, password, root } from "./node-cluster.ts";
 
 export const collectInterval = 4 * second;

@@ -1,0 +1,72 @@
+import type { Task } from "../../../core/base/task.ts";
+import { isMetadataFault, type Znode, type ZnodeStat } from "../../../core/io/metadata.ts";
+import { CommandFault } from "../../../prod/base/command-fault.ts";
+import { zkTimeoutMs } from "../../../prod/base/defaults.ts";
+import { promised, promisedTask } from "../../../prod/base/promised.ts";
+import { Turns } from "../../../prod/base/turn.ts";
+import type { ClusterAccess } from "../../../prod/client/cluster-access.ts";
+import { waitForMetadata } from "../../../prod/metadata/client/wait-for-metadata.ts";
+import { ZookeeperMetadata } from "../../../prod/metadata/client/zookeeper-metadata.ts";
+import { SystemClock } from "../../../prod/ports/clock.ts";
+
+/** A session that only reads, and whose every request has a time limit. */
+export class MetadataSession {
+  readonly servers: string;
+  readonly port: ZookeeperMetadata;
+  private readonly turns = new Turns();
+  private readonly timeoutMs: number;
+
+  constructor(servers: string, access: ClusterAccess, timeoutMs: number) {
+    const options = { servers, sessionTimeoutMs: zkTimeoutMs, access, distrusted: () => undefined };
+    this.servers = servers;
+    this.timeoutMs = timeoutMs;
+    this.port = new ZookeeperMetadata(options, new SystemClock(this.turns), this.turns);
+  }
+
+  /** Waits until reads reflect every earlier write. */
+  async sync(): Promise<void> {
+    this.turns.enter();
+    await waitForMetadata(this.port, this.servers, this.timeoutMs);
+    await this.limit(() => promised<void>((done) => this.port.sync("/", done)));
+  }
+
+  run<T>(task: Task<T>): Promise<T> {
+    return this.limit(() => promisedTask(task));
+  }
+
+  stat(path: string): Promise<ZnodeStat | undefined> {
+    return this.limit(() => promised((done) => this.port.exists(path, done)));
+  }
+
+  /** @returns undefined if the znode does not exist. */
+  get(path: string): Promise<Znode | undefined> {
+    return this.limit(() => promised<Znode>((done) => this.port.get(path, done))).catch(unlessMissing);
+  }
+
+  /** @returns undefined if the znode does not exist. */
+  children(path: string): Promise<readonly string[] | undefined> {
+    const list = (): Promise<readonly string[]> => promised((done) => this.port.children(path, done));
+    return this.limit(list).catch(unlessMissing);
+  }
+
+  private limit<T>(work: () => Promise<T>): Promise<T> {
+    this.turns.enter();
+    return new Promise((resolve, reject) => {
+      const why = `no metadata server at ${this.servers} responded within ${this.timeoutMs} ms`;
+      const timer = setTimeout(() => reject(new CommandFault("unavailable", why, "later")), this.timeoutMs);
+      work()
+        .then(resolve, reject)
+        .finally(() => clearTimeout(timer));
+    });
+  }
+
+  close(): Promise<void> {
+    this.turns.enter();
+    return new Promise((resolve) => this.port.close(() => resolve()));
+  }
+}
+
+function unlessMissing(error: unknown): undefined {
+  if (!isMetadataFault(error, "no-node")) throw error;
+  return undefined;
+}

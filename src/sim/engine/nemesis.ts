@@ -1,0 +1,443 @@
+import type { GroupId, NodeId } from "../../core/base/brand.ts";
+import type { Micros } from "../../core/base/units.ts";
+import type { Address } from "../../core/io/network.ts";
+import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
+import type { MembersChange } from "../../core/raft/members.ts";
+import type { Burst, Cut, FaultControls, PeerLane } from "../faults/fault-controls.ts";
+import type { FaultSettings } from "../faults/settings.ts";
+import { Administrators } from "../models/log/administrators.ts";
+import type { Cluster } from "../models/log/cluster.ts";
+import type { CorruptionKind } from "../models/log/corruption.ts";
+import type { DiskOperation } from "../world/disk-operation.ts";
+import type { RequestFault } from "../world/process.ts";
+import type { StepWatcher } from "../world/steps.ts";
+import type { TraceReader } from "../world/trace-sink.ts";
+import type { World } from "../world/world.ts";
+import type { DiskBudget } from "./fault-budget.ts";
+import type { CrashKind } from "./machines.ts";
+import type { AddressTaker } from "./reused-addresses.ts";
+import type { WorkloadPort } from "./scenario.ts";
+
+/** Tracks a group's leader from the trace: the leader with the highest term that has not stepped down. */
+class LeaderWatch implements TraceReader {
+  readonly kinds: readonly TraceKind[] = ["role"];
+  private readonly terms = new Map<NodeId, number>();
+  readonly group: GroupId;
+
+  constructor(group: GroupId) {
+    this.group = group;
+  }
+
+  onEvent(event: TraceEvent): void {
+    if (event.kind !== "role" || event.group !== this.group) return;
+    if (event.role === "leader") this.terms.set(event.node, event.term);
+    else this.terms.delete(event.node);
+  }
+
+  forget(node: NodeId): void {
+    this.terms.delete(node);
+  }
+
+  leader(isUp: (node: NodeId) => boolean): NodeId | undefined {
+    let best: NodeId | undefined;
+    let bestTerm = -1;
+    for (const [node, term] of this.terms) {
+      if (term <= bestTerm || !isUp(node)) continue;
+      best = node;
+      bestTerm = term;
+    }
+    return best;
+  }
+}
+
+/** Implements the fault controls, which work until `end` is called. */
+export class Nemesis implements FaultControls {
+  readonly seed: number;
+  readonly competitor: FaultControls["competitor"];
+  readonly duration: Micros;
+  readonly nodes: readonly NodeId[];
+  readonly machines: readonly NodeId[];
+  readonly groups: readonly GroupId[];
+  readonly settings: Readonly<FaultSettings>;
+  private readonly world: World<FaultSettings>;
+  private readonly cluster: Cluster;
+  /** One for each group. */
+  private readonly leaders: readonly LeaderWatch[];
+  private readonly budgetOf: (node: NodeId) => DiskBudget;
+  private readonly crashWithin: Micros | undefined;
+  private ended = false;
+  private readonly administrators: Administrators;
+  /**
+   * When clients resume, or Infinity if the run resumes them itself. It is an object so that the per-fault
+   * views, which use this instance as their prototype, share it.
+   */
+  private readonly clientsPaused: { until: Micros } = { until: 0 };
+  /** Set by the owner of the workload. */
+  clients: Pick<WorkloadPort, "burst" | "crowd" | "pause"> | undefined;
+
+  constructor(
+    world: World<FaultSettings>,
+    cluster: Cluster,
+    options: {
+      readonly duration: Micros;
+      readonly crashWithin?: Micros | undefined;
+      readonly budgetOf: (node: NodeId) => DiskBudget;
+      readonly competitor?: FaultControls["competitor"];
+      /** The Raft groups of a service, and their voters. */
+      readonly serviceVoters?: ReadonlyMap<GroupId, readonly NodeId[]>;
+    },
+  ) {
+    this.world = world;
+    this.cluster = cluster;
+    this.seed = world.seed;
+    this.competitor = options.competitor ?? (() => undefined);
+    this.administrators = new Administrators(cluster);
+    this.duration = options.duration;
+    this.crashWithin = options.crashWithin;
+    this.budgetOf = options.budgetOf;
+    const voters = [...(cluster.nodes.length === 0 ? (options.serviceVoters ?? []) : [])];
+    this.nodes = [...new Set([...cluster.nodes, ...voters.flatMap(([, nodes]) => nodes)])];
+    this.machines = cluster.machines;
+    this.groups = [...cluster.groups, ...voters.map(([group]) => group)];
+    this.settings = world.settings;
+    this.leaders = this.groups.map((group) => new LeaderWatch(group));
+    for (const watch of this.leaders) world.trace.add(watch);
+  }
+
+  /** Ends the faults: nothing repeats, and actions that are still scheduled do nothing. */
+  end(): void {
+    const { until } = this.clientsPaused;
+    if (this.now() < until && until < Number.POSITIVE_INFINITY) this.clients?.pause?.(false);
+    this.ended = true;
+    this.administrators.end();
+    this.world.steps.end();
+  }
+
+  now(): Micros {
+    return this.world.scheduler.now;
+  }
+
+  draw(stream: string, key: number): number {
+    return this.world.random.draw(`schedule(${stream})`, key);
+  }
+
+  repeat(
+    name: string,
+    every: { readonly first?: Micros; readonly min: Micros; readonly max: Micros },
+    act: (n: number) => void,
+  ): void {
+    const stream = this.world.random.stream(`schedule(${name})`);
+    const next = (n: number, from: Micros): void => {
+      const at = from + Math.max(1, stream.between(n, every.min, every.max));
+      if (at >= this.duration) return;
+      this.world.scheduler.call(at, () => {
+        if (this.ended) return;
+        next(n + 1, at);
+        act(n);
+      });
+    };
+    next(0, this.now() + (every.first ?? 0));
+  }
+
+  watch(kinds: readonly TraceKind[], act: (event: TraceEvent) => void): void {
+    this.world.trace.add({
+      kinds,
+      onEvent: (event) => {
+        if (!this.ended) act(event);
+      },
+    });
+  }
+
+  watchSteps(act: StepWatcher): () => void {
+    return this.ended ? () => undefined : this.world.steps.watch(act);
+  }
+
+  watchNewFiles(act: (node: NodeId, path: string) => void): void {
+    this.watchDisks("onNewFile", act);
+  }
+
+  watchOverwrites(act: (node: NodeId, path: string) => void): void {
+    this.watchDisks("onOverwrite", act);
+  }
+
+  watchRemovals(act: (node: NodeId, path: string) => void): void {
+    this.watchDisks("onRemoval", act);
+  }
+
+  watchRenames(act: (node: NodeId, path: string) => void): void {
+    this.watchDisks("onRename", act);
+  }
+
+  private watchDisks(
+    what: "onNewFile" | "onOverwrite" | "onRemoval" | "onRename",
+    act: (node: NodeId, path: string) => void,
+  ): void {
+    for (const node of this.machines) {
+      const disk = this.cluster.diskOf(node);
+      const others = disk[what];
+      disk[what] = (path) => {
+        others?.(path);
+        if (!this.ended) act(node, path);
+      };
+    }
+  }
+
+  after(delay: Micros, act: () => void): void {
+    this.world.scheduler.call(this.now() + delay, act);
+  }
+
+  decide(
+    fault: { readonly kind: string; readonly key: string },
+    draw: () => string | undefined,
+  ): string | undefined {
+    return this.world.decisions.decide({ kind: fault.kind, key: fault.key }, draw);
+  }
+
+  recorded(fault: { readonly kind: string; readonly key: string }): string | undefined {
+    return this.world.decisions.recorded(fault);
+  }
+
+  /** Overridden in `plan.ts`, which counts injections for each fault. */
+  struck(): void {}
+
+  leader(at?: { readonly stream: string; readonly key: number }): NodeId | undefined {
+    const { leaders } = this;
+    const which =
+      at === undefined || leaders.length === 1 ? 0 : this.draw(`${at.stream}.group`, at.key) % leaders.length;
+    return this.running(leaders[which]);
+  }
+
+  leaderOf(group: GroupId): NodeId | undefined {
+    return this.running(this.leaders.find((watch) => watch.group === group));
+  }
+
+  private running(watch: LeaderWatch | undefined): NodeId | undefined {
+    return watch?.leader((node) => this.cluster.isUp(node));
+  }
+
+  isUp(node: NodeId): boolean {
+    return this.cluster.isUp(node);
+  }
+
+  hasStarted(node: NodeId): boolean {
+    return this.cluster.isUp(node) && this.cluster.hasStarted(node);
+  }
+
+  isPaused(node: NodeId): boolean {
+    return this.cluster.isPaused(node);
+  }
+
+  crash(
+    node: NodeId,
+    options: { readonly how: CrashKind; readonly afterTurns?: number; readonly downFor?: Micros },
+  ): void {
+    if (this.ended) return;
+    const { how, afterTurns, downFor } = options;
+    const crashed = (): void => this.restartAfter(node, downFor);
+    if (afterTurns !== undefined && afterTurns > 0)
+      this.cluster.crashAfter(node, { how, turns: afterTurns, within: this.crashWithin, crashed });
+    else if (this.cluster.crash(node, how)) crashed();
+  }
+
+  shutDown(node: NodeId, downFor: Micros): void {
+    if (!this.ended) this.cluster.shutDown(node, () => this.restartAfter(node, this.ended ? 0 : downFor));
+  }
+
+  private restartAfter(node: NodeId, downFor: Micros | undefined): void {
+    if (downFor === undefined) return;
+    this.after(downFor, () => {
+      if (!this.cluster.isUp(node)) this.restart(node);
+    });
+  }
+
+  restart(node: NodeId): void {
+    for (const watch of this.leaders) watch.forget(node);
+    this.cluster.start(node);
+  }
+
+  pause(node: NodeId): void {
+    if (!this.ended) this.cluster.pause(node);
+  }
+
+  resume(node: NodeId): void {
+    // After the end, healing resumes all nodes except the unhealed minority.
+    if (!this.ended) this.cluster.resume(node);
+  }
+
+  cut(from: readonly NodeId[], to: readonly NodeId[]): Cut {
+    return this.ended ? { heal: () => undefined } : this.cluster.cut(from, to);
+  }
+
+  clog(from: NodeId, to: NodeId, until: Micros, lane?: PeerLane): void {
+    if (!this.ended) this.cluster.clog(from, to, until, lane);
+  }
+
+  disturbRequest(from: string, fault: RequestFault): void {
+    if (!this.ended) this.cluster.disturbRequest(from, fault);
+  }
+
+  slowDisk(node: NodeId, factor: number): void {
+    if (!this.ended) this.cluster.slowDisk(node, factor);
+  }
+
+  stallDisk(node: NodeId, span: Micros): void {
+    if (this.ended) return;
+    this.world.count("hung-disk");
+    this.world.trace.fault(node, "hung-disk", `until ${this.now() + span}`);
+    this.cluster.diskOf(node).stallFor(span);
+  }
+
+  fillDisk(node: NodeId, room: number): void {
+    if (!this.ended) this.cluster.fillDisk(node, room);
+  }
+
+  readOnly(node: NodeId, on: boolean): void {
+    if (!this.ended) this.cluster.readOnly(node, on);
+  }
+
+  isReadOnly(node: NodeId): boolean {
+    return this.cluster.isReadOnly(node);
+  }
+
+  isFull(node: NodeId): boolean {
+    return this.cluster.isFull(node);
+  }
+
+  jumpClock(node: NodeId, by: Micros): void {
+    if (!this.ended) this.cluster.jumpClock(node, by);
+  }
+
+  wipe(node: NodeId): boolean {
+    if (this.ended || this.cluster.isUp(node) || !this.budgetOf(node).mayLose(node)) return false;
+    this.cluster.wipe(node);
+    return true;
+  }
+
+  mountFormer(node: NodeId): boolean {
+    if (this.ended || this.cluster.isUp(node) || !this.budgetOf(node).mayLose(node)) return false;
+    return this.cluster.mountFormer(node);
+  }
+
+  startSecond(node: NodeId, disk: "empty" | "former", reachedBy: readonly NodeId[]): boolean {
+    const budget = this.budgetOf(node);
+    // The group still counts on the former disk, so it would be the voter and not a duplicate.
+    if (disk === "former" && budget.hasLostData(node)) return false;
+    // The leader may mistake one process for the other and revoke the node's vote.
+    if (this.ended || !budget.mayLose(node)) return false;
+    return this.cluster.seconds.begin(node, disk, reachedBy);
+  }
+
+  endSecond(node: NodeId, who: "first" | "second"): void {
+    if (!this.ended) this.cluster.seconds.end(node, who);
+  }
+
+  mayHarm(node: NodeId): boolean {
+    return this.budgetOf(node).allows(node);
+  }
+
+  isMember(node: NodeId): boolean {
+    return this.cluster.isMember(node);
+  }
+
+  damage(node: NodeId, kind: CorruptionKind, value: number): boolean {
+    if (this.ended) return false;
+    const corruption = this.cluster.decayOf(node);
+    if (corruption !== undefined) return corruption.harm(node, kind, value);
+    return this.budgetOf(node).mayLose(node) && this.cluster.flipBit(node, value);
+  }
+
+  hide(node: NodeId, kind: CorruptionKind, value: number, lasting: Micros): boolean {
+    return !this.ended && this.cluster.decayOf(node)?.hide(node, kind, value, lasting) === true;
+  }
+
+  hasSnapshot(node: NodeId): boolean {
+    return this.cluster.decayOf(node)?.snapshots.hasSnapshot(node) === true;
+  }
+
+  corruptSnapshots(node: NodeId, where: "on-node" | "on-others" | "older", value: number): boolean {
+    const snapshots = this.cluster.decayOf(node)?.snapshots;
+    if (this.ended || snapshots === undefined) return false;
+    if (where === "older") return snapshots.corruptOlderOn(node, value);
+    return where === "on-node" ? snapshots.corruptOn(node, value) : snapshots.corruptOnAllBut(node, value);
+  }
+
+  addressTakers(node: NodeId): readonly AddressTaker[] {
+    return this.cluster.reusedAddresses.takersOf(node);
+  }
+
+  reassignAddress(node: NodeId, taker: AddressTaker, lasting: Micros): void {
+    if (this.ended) return;
+    this.cluster.reusedAddresses.reassign(node, taker);
+    this.after(lasting, () => this.cluster.reusedAddresses.restore(node));
+  }
+
+  addressOf(node: NodeId): Address {
+    return this.cluster.addresses.find((one) => one.node === node)?.address ?? "";
+  }
+
+  changeMembers(
+    group: GroupId,
+    change: MembersChange,
+    done: (members: readonly NodeId[] | undefined) => void,
+  ): void {
+    if (this.ended) return;
+    this.world.trace.fault("", "members", `${change.kind} ${change.node}`);
+    this.administrators.change(group, change, (members) => !this.ended && done(members));
+  }
+
+  transferLeadership(group: GroupId, to: NodeId): void {
+    if (!this.ended) this.administrators.transfer(group, to);
+  }
+
+  crowd(group: GroupId): void {
+    this.sessionStorm(group);
+  }
+
+  sessionStorm(group: GroupId): void {
+    if (this.ended) return;
+    this.world.count("crowd");
+    this.world.trace.fault("", "crowd", group);
+    this.clients?.crowd?.(group);
+  }
+
+  burst(what: Burst): void {
+    if (!this.ended) this.clients?.burst?.(what);
+  }
+
+  failDisk(node: NodeId, work: DiskOperation): void {
+    if (!this.ended) this.cluster.diskOf(node).failNext = work;
+  }
+
+  failReads(node: NodeId, fail: boolean): void {
+    // Healing has already restored reads.
+    if (this.ended) return;
+    if (fail) this.world.count("read-outage");
+    this.world.trace.fault(node, fail ? "read-outage" : "readable", "");
+    this.cluster.diskOf(node).readsFail = fail;
+  }
+
+  hush(lasting: Micros): void {
+    this.pauseClients(lasting);
+  }
+
+  pauseClients(lasting: Micros): void {
+    if (this.ended) return;
+    const until = this.now() + lasting;
+    this.world.count("lull");
+    this.world.trace.fault("", "lull", `until ${until}`);
+    this.clientsPaused.until = Math.max(this.clientsPaused.until, until);
+    this.clients?.pause?.(true);
+    this.after(lasting, () => {
+      if (!this.ended && this.now() >= this.clientsPaused.until) this.clients?.pause?.(false);
+    });
+  }
+
+  pauseClientsIndefinitely(): void {
+    this.clientsPaused.until = Number.POSITIVE_INFINITY;
+    this.clients?.pause?.(true);
+  }
+
+  failSyncOf(node: NodeId, path: string): void {
+    if (!this.ended) this.cluster.diskOf(node).failSyncOf = path;
+  }
+}

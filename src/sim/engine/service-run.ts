@@ -1,0 +1,201 @@
+import { type GroupId, type NodeId, nodeId } from "../../core/base/brand.ts";
+import type { Micros } from "../../core/base/units.ts";
+import type { FaultControls } from "../faults/fault-controls.ts";
+import type { FaultSettings } from "../faults/settings.ts";
+import type { Cluster } from "../models/log/cluster.ts";
+import type { SeededRandom } from "../world/random.ts";
+import type { World } from "../world/world.ts";
+import { ActiveFaults } from "./active-faults.ts";
+import type { EndOfRun, Report } from "./checker.ts";
+import { type DiskBudget, FaultBudget } from "./fault-budget.ts";
+import type { History } from "./history.ts";
+import type { MachineAddress, MachineCounts, Scenario } from "./scenario.ts";
+import {
+  type Competitor,
+  type FinalChecks,
+  quiesceWithin,
+  type Role,
+  type ServiceWorld,
+  type SimService,
+} from "./service.ts";
+import { drawRoles } from "./topology.ts";
+import { workloadWorld } from "./workload-world.ts";
+
+/** Tracks which machines of one kind have lost data. */
+class RoleBudget implements DiskBudget {
+  private readonly role: Role;
+  private readonly affected = new Set<NodeId>();
+
+  constructor(role: Role) {
+    this.role = role;
+  }
+
+  hasLostData(node: NodeId): boolean {
+    for (const one of this.affected) if (this.role.isWhole?.(one) === true) this.affected.delete(one);
+    return this.affected.has(node);
+  }
+
+  allows(node: NodeId): boolean {
+    return this.hasLostData(node) || this.affected.size < (this.role.harmedMax ?? 0);
+  }
+
+  mayLose(node: NodeId): boolean {
+    if (!this.allows(node)) return false;
+    this.affected.add(node);
+    return true;
+  }
+}
+
+/** The service of a run, with its machines in the cluster. Does nothing if the scenario has no service. */
+export class ServiceRun {
+  /** Raft groups on machines of the service, and their voters. */
+  readonly voters: Map<GroupId, readonly NodeId[]> = new Map();
+  /** The machines that follow those groups without a vote. */
+  readonly observers: Map<GroupId, readonly NodeId[]> = new Map();
+  private readonly service: SimService | undefined;
+  private readonly budgets = new Map<NodeId, DiskBudget>();
+  private readonly parts: readonly FinalChecks[];
+  /** How many machines of each kind there are. */
+  readonly counts: MachineCounts;
+  /** Keeps the clients idle until the final checks. */
+  isQuiet = false;
+  private isFinished = false;
+
+  /** @throws RangeError when the scenario names a kind that the service does not know. */
+  constructor(
+    scenario: Scenario,
+    {
+      world,
+      cluster,
+      random,
+      report,
+      roles,
+    }: {
+      readonly world: World<FaultSettings>;
+      readonly cluster: Cluster;
+      readonly random: SeededRandom;
+      readonly report: Report;
+      readonly roles: MachineCounts | undefined;
+    },
+  ) {
+    const machines: Record<string, readonly MachineAddress[]> = {};
+    const clients = world.settings["load.clients"];
+    for (const [at, [kind, count]] of drawRoles(scenario, random, roles).entries()) {
+      const limit = clients > 0 && scenario.clientRoles?.includes(kind) ? clients : count;
+      machines[kind] = addresses(kind, at + 1, Math.min(count, limit), scenario.machineNames?.[kind]);
+    }
+    const base = workloadWorld(world, cluster, report);
+    const draw: ServiceWorld["draw"] = (stream, key) => world.random.draw(`service(${stream})`, key);
+    const faults = new ActiveFaults();
+    if (scenario.createService !== undefined) world.trace.add(faults);
+    const undisturbedSince = (processes: readonly string[]): Micros => faults.undisturbedSince(processes);
+    const controls: Pick<ServiceWorld, "diskOf" | "restart" | "shutDown"> = {
+      shutDown: (node, exited) =>
+        cluster.shutDown(node, () =>
+          exited(() => {
+            if (!cluster.isUp(node)) cluster.start(node);
+          }),
+        ),
+      diskOf: (node) => cluster.diskOf(node),
+      restart: (node, how = "kill") => {
+        if (cluster.crash(node, how)) cluster.start(node);
+      },
+    };
+    this.service = scenario.createService?.({
+      ...base,
+      ...controls,
+      draw,
+      machines,
+      world,
+      clients,
+      hasLargeState: world.settings["load.largeState"] > 0,
+      isIdle: () => !this.isFinished && (this.isQuiet || world.scheduler.now < faults.idleUntil),
+      undisturbedSince,
+    });
+    this.counts = Object.fromEntries(Object.entries(machines).map(([kind, { length }]) => [kind, length]));
+    for (const [kind, peers] of Object.entries(machines)) {
+      const role = this.service?.roles[kind];
+      if (role === undefined) throw new RangeError(`the scenario's service has no machines called ${kind}`);
+      if (peers.length > 0) this.addKind(cluster, role, peers);
+    }
+    for (const checker of this.service?.checkers ?? []) world.trace.add(checker);
+    const { service } = this;
+    this.parts = service === undefined ? [] : [service, ...Object.values(service.roles)];
+  }
+
+  private addKind(cluster: Cluster, role: Role, machines: readonly MachineAddress[]): void {
+    const { createNode, startForeign, groups = [] } = role;
+    const nodes = machines.map(({ node }) => node);
+    // As for the log: committed data is on a majority, so a minority may lose data.
+    const voting = new FaultBudget("recoverable", nodes.length, (node) => cluster.isWhole(node));
+    const votes = groups.length > 0;
+    cluster.addKind({
+      machines,
+      createNode,
+      startForeign,
+      ...(votes && { voters: { groups, budget: voting } }),
+    });
+    const budget = votes ? voting : new RoleBudget(role);
+    for (const node of nodes) this.budgets.set(node, budget);
+    for (const group of groups) this.voters.set(group, nodes);
+    for (const group of role.observes ?? []) this.observers.set(group, nodes);
+  }
+
+  /** The budget of a service machine. Undefined for other machines. */
+  budgetOf(node: NodeId): DiskBudget | undefined {
+    return this.budgets.get(node);
+  }
+
+  get acked(): number {
+    return this.service?.acked ?? 0;
+  }
+
+  get histories(): readonly History[] {
+    return this.service?.histories ?? [];
+  }
+
+  start(faults: FaultControls): void {
+    this.service?.start();
+    this.service?.injectFaults?.(faults);
+  }
+
+  finish(): void {
+    this.isFinished = true;
+    this.service?.finish();
+  }
+
+  competitor(objects: readonly string[]): Competitor | undefined {
+    return this.service?.competitor?.(objects);
+  }
+
+  get restWithin(): Micros {
+    return this.service?.restWithin ?? quiesceWithin;
+  }
+
+  waitingFor(): string | undefined {
+    for (const part of this.parts) {
+      const waiting = part.waitingFor?.();
+      if (waiting !== undefined) return waiting;
+    }
+    return undefined;
+  }
+
+  checkEnd(end: EndOfRun): void {
+    for (const checker of this.service?.checkers ?? []) checker.atEnd?.(end);
+    for (const part of this.parts) part.checkEnd?.();
+  }
+}
+
+/** A subnet for each kind; the log's nodes have the first. */
+function addresses(
+  kind: string,
+  subnet: number,
+  count: number,
+  names: readonly string[] = [],
+): readonly MachineAddress[] {
+  return Array.from({ length: count }, (_, i) => ({
+    // A DNS name may have hyphens and be longer than the id of a Raft member.
+    node: (names[i] as NodeId | undefined) ?? nodeId(`${kind}${i}`),
+    address: `10.0.${subnet}.${i + 1}:40911`,
+  }));
+}

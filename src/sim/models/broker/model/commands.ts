@@ -1,0 +1,107 @@
+import { getU16 } from "../../../../core/base/bytes.ts";
+import type { Receipt, Take } from "../../../../core/broker/state/deliveries.ts";
+import type {
+  ConsumerOffset,
+  MessageNote,
+  Postponement,
+  Topic,
+  Trim,
+} from "../../../../core/broker/state/entries.ts";
+import type { GroupDeletion, GroupUpdate, OffsetReset } from "../../../../core/broker/state/group-state.ts";
+import type { Abort, Checks } from "../../../../core/broker/state/transaction-table.ts";
+import { type Fields, parse } from "./frames.ts";
+import { hash, type Message, readMessage } from "./messages.ts";
+
+/** An entry of a broker group's log. */
+export type Command =
+  | { readonly kind: "barrier" }
+  | { readonly kind: "message"; readonly note: MessageNote; readonly message: Message }
+  | { readonly kind: "topic"; readonly topic: Topic }
+  | { readonly kind: "offsets"; readonly offsets: readonly ConsumerOffset[] }
+  | { readonly kind: "groups"; readonly update: GroupUpdate }
+  | { readonly kind: "deleteGroup"; readonly group: GroupDeletion }
+  | { readonly kind: "reset"; readonly reset: OffsetReset }
+  | { readonly kind: "take"; readonly take: Take }
+  | { readonly kind: "receipt"; readonly receipt: Receipt & { readonly until?: number } }
+  | ({ readonly kind: "abort" } & Abort)
+  | ({ readonly kind: "checks" } & Checks)
+  | { readonly kind: "deleteTopic"; readonly name: string }
+  | { readonly kind: "upgrade"; readonly format: 2 | 3 }
+  | { readonly kind: "trim"; readonly trim: Trim }
+  | { readonly kind: "postpone"; readonly postponement: Postponement }
+  | { readonly kind: "expire"; readonly before: number };
+
+export function readCommand(body: Uint8Array): Command {
+  const content = body.subarray(1);
+  switch (body[0]) {
+    case 1: {
+      const start = 3 + getU16(body, 1);
+      return {
+        kind: "message",
+        note: parse(body.subarray(3, start)),
+        message: readMessage(body.slice(start)),
+      };
+    }
+    case 2:
+      return { kind: "topic", topic: parse(content) };
+    case 3:
+      return { kind: "offsets", offsets: parse(content) };
+    case 4:
+      return { kind: "take", take: parse(content) };
+    case 5:
+      return { kind: "receipt", receipt: parse(content) };
+    case 6:
+      return { kind: "deleteTopic", name: parse(content) };
+    case 7:
+      return { kind: "expire", before: parse(content) };
+    case 8:
+      return { kind: "upgrade", format: 2 };
+    case 11:
+      return { kind: "upgrade", format: 3 };
+    case 9:
+      return { kind: "trim", trim: parse(content) };
+    case 10:
+      return { kind: "postpone", postponement: parse(content) };
+    case 16:
+      return { kind: "groups", update: parse(content) };
+    case 17:
+      return { kind: "deleteGroup", group: parse(content) };
+    case 18:
+      return { kind: "reset", reset: parse(content) };
+    case 20:
+      return { kind: "abort", ...parse<Abort>(content) };
+    case 21:
+      return { kind: "checks", ...parse<Checks>(content) };
+    default:
+      return { kind: "barrier" };
+  }
+}
+
+/** The entry that stores a message. */
+export function messageCommand(message: Message, note: MessageNote): Command & { readonly kind: "message" } {
+  const [tag, order] = [hash(message.properties["TAGS"]), hash(message.properties["__SHARDINGKEY"])];
+  return {
+    kind: "message",
+    note: { ...(tag !== 0 && { tag }), ...(order !== 0 && { order }), ...note },
+    message: { ...message, queueOffset: 0, commitLogOffset: 0 },
+  };
+}
+
+export const plainTopic = (name: string, queues: number): Topic => ({
+  name,
+  readQueues: queues,
+  writeQueues: queues,
+  permission: 6,
+});
+
+/** The optional parts of a topic after an update. The workload changes only the attribute `message.type`. */
+export function topicExtras(
+  known: Topic | undefined,
+  { order, attributes = "" }: Fields,
+): Pick<Topic, "order" | "attributes"> {
+  const type = attributes === "" ? known?.attributes?.["message.type"] : attributes.split("=")[1];
+  return {
+    ...((order ?? String(known?.order)) === "true" && { order: true }),
+    ...(type !== undefined && { attributes: { "message.type": type } }),
+  };
+}

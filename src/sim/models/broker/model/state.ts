@@ -1,0 +1,480 @@
+import type { Capacity } from "../../../../core/broker/capacity.ts";
+import type { Sweep } from "../../../../core/broker/state/delayed-messages.ts";
+import type { Delivery, Receipt, Scan, Take } from "../../../../core/broker/state/deliveries.ts";
+import type {
+  Carried,
+  ConsumerOffset,
+  MessageNote,
+  Topic,
+  Trim,
+} from "../../../../core/broker/state/entries.ts";
+import type { GroupDeletion, OffsetReset } from "../../../../core/broker/state/group-state.ts";
+import { type Command, plainTopic } from "./commands.ts";
+import { GroupTable } from "./groups.ts";
+import { hash, type Message } from "./messages.ts";
+import { TransactionsModel } from "./transactions.ts";
+
+export interface Queued {
+  /** With both of its offsets. */
+  readonly message: Message;
+  /** Its store time, or its predecessor's if that is later: in format 3, by at most a second. */
+  readonly time: number;
+  readonly tag: number;
+  readonly order: number;
+}
+
+export interface Queue {
+  readonly topic: string;
+  readonly id: number;
+  first: number;
+  /** By queue offset, including expired messages. */
+  readonly all: Queued[];
+}
+
+/** A pop consumer group's progress on a topic. */
+export interface Subscription {
+  readonly group: string;
+  readonly topic: string;
+  readonly next: number[];
+  /** In the order of their first delivery. */
+  open: Delivery[];
+}
+
+/** A queue offset, a rejection, a take's deliveries, or whether a receipt was valid. */
+export type Outcome = number | "no-topic" | "stale" | readonly Delivery[] | boolean | undefined;
+
+export const receiptRange = 1e12;
+
+export const retained = ({ first, all }: Queue): readonly Queued[] => all.slice(first);
+
+function dropBefore(queue: Queue, before: number): void {
+  while ((queue.all[queue.first]?.message.commitLogOffset ?? before) < before) queue.first += 1;
+}
+
+/** The offsets of a queue that a take looks at. */
+interface Window {
+  readonly queue: Queue;
+  readonly from: number;
+  readonly end: number;
+  readonly marks?: readonly number[];
+}
+
+/** One mark for each message of a scan. A negative one skips it. */
+export const marksOf = ({ runs }: Pick<Scan, "runs">): readonly number[] =>
+  runs.flatMap((count, at) => (at % 2 === 0 ? Array<number>(count).fill(runs[at + 1] ?? 0) : []));
+
+const wholeOf = (queue: Queue): Window => ({ queue, from: 0, end: queue.all.length });
+
+/** A scan gives the extent and, for an SQL filter, the skips. The tags and message groups are the model's own. */
+function windowsOf(
+  queues: readonly Queue[],
+  { queue: id, offset, commitLogOffset, runs }: Scan,
+): readonly Window[] {
+  const queue = queues[id];
+  if (
+    queue === undefined ||
+    offset < queue.first ||
+    queue.all[offset]?.message.commitLogOffset !== commitLogOffset
+  )
+    return [];
+  const marks = marksOf({ runs });
+  return [{ queue, from: offset, end: offset + marks.length, marks }];
+}
+
+/** The reference model of a broker group's replicated state. It favors plain lists over speed. */
+export class StateModel {
+  readonly topics: Map<string, Topic> = new Map([["TBW102", { ...plainTopic("TBW102", 8), permission: 7 }]]);
+  readonly queues: Map<string, Queue> = new Map();
+  readonly offsets: Map<string, ConsumerOffset> = new Map();
+  /** The offsets to which pull consumers are being sent, with the keys of `offsets`. */
+  readonly resets: Map<string, ConsumerOffset> = new Map();
+  readonly groups: GroupTable = new GroupTable();
+  readonly subscriptions: Map<string, Subscription> = new Map();
+  /** Due times by commit log offset. */
+  readonly delayed: Map<number, number> = new Map();
+  format: 1 | 2 | 3 = 1;
+  /** In format 2: the entry that set each due time, the number of sweeps, and the count that the entries imply. */
+  readonly scheduledBy: Map<number, number> = new Map();
+  sweeps = 0;
+  /** In format 3: the latest copy of each delayed message, and the latest of them all. */
+  readonly copies: Map<number, number> = new Map();
+  lastCopy = -1;
+  /** In format 3: the commit log offsets at which each topic was deleted. */
+  private readonly deletedAt = new Map<string, readonly number[]>();
+  private scheduledCount = 0;
+  readonly transactions: TransactionsModel = new TransactionsModel();
+  expired = 0;
+  /** The number of entries that may have dropped messages from queues. */
+  expiries = 0;
+  private readonly deletions = new Map<string, number>();
+  private readonly capacity: Capacity;
+
+  constructor(capacity: Capacity) {
+    this.capacity = capacity;
+  }
+
+  queue(topic: string, id: number): Queue {
+    return this.queues.get(`${topic}/${id}`) ?? { topic, id, first: 0, all: [] };
+  }
+
+  readQueues(topic: string): readonly Queue[] {
+    return Array.from({ length: this.topics.get(topic)?.readQueues ?? 0 }, (_, id) => this.queue(topic, id));
+  }
+
+  committed(group: string, topic: string, queue: number): number | undefined {
+    return this.offsets.get(`${group}/${topic}/${queue}`)?.offset;
+  }
+
+  subscription(group: string, topic: string): Subscription | undefined {
+    return this.subscriptions.get(`${group}/${topic}`);
+  }
+
+  /** How often a topic has been deleted. */
+  generation(topic: string): number {
+    return this.deletions.get(topic) ?? 0;
+  }
+
+  isDeletedAfter(topic: string, commitLogOffset: number): boolean {
+    return this.deletedAt.get(topic)?.some((at) => at > commitLogOffset) === true;
+  }
+
+  /** Whether a waiting message belongs to a deleted topic. */
+  isOrphan(id: number, { topic, properties }: Message): boolean {
+    const first = topic.startsWith("%RETRY%") ? properties["RETRY_TOPIC"] : undefined;
+    return [topic, first ?? topic].some((name) => this.isDeletedAfter(name, id));
+  }
+
+  /** What the receipts of a topic add to queue offsets. */
+  receiptBase(topic: string): number {
+    return (this.deletedAt.get(topic)?.length ?? 0) * receiptRange;
+  }
+
+  /** A message that a group can be given, and the entry from which it is read. */
+  poppable({
+    group,
+    topic,
+    queue,
+    offset,
+  }: Omit<Receipt, "attempt">): { readonly message: Message; readonly location: number } | undefined {
+    const { first, all } = this.queue(topic, queue);
+    const copy = this.subscription(group, topic)?.open.find(
+      (open) => open.queue === queue && open.offset === offset,
+    )?.copy;
+    const message = offset < first && copy === undefined ? undefined : all[offset]?.message;
+    return message && { message, location: copy?.at ?? message.commitLogOffset };
+  }
+
+  admitsTopic(name: string): boolean {
+    if (this.topics.has(name)) return true;
+    const tableBytes = [...this.topics.keys()].reduce((sum, { length }) => sum + 90 + 2 * length, 0);
+    return this.topics.size < this.capacity.topicsMax && tableBytes < this.capacity.topicTableBytesMax;
+  }
+
+  get delayedCount(): number {
+    return this.format === 1 ? this.delayed.size : this.scheduledCount;
+  }
+
+  get admitsDelayed(): boolean {
+    return this.format > 1 || this.delayed.size < this.capacity.delayedMax;
+  }
+
+  apply(commitLogOffset: number, command: Command): Outcome {
+    switch (command.kind) {
+      case "message":
+        return this.store({ ...command.message, commitLogOffset }, command.note);
+      case "take":
+        return this.take(command.take);
+      case "receipt":
+        return this.settle(command.receipt, command.receipt.until);
+      case "topic":
+        return void this.topics.set(command.topic.name, command.topic);
+      case "offsets":
+        return void this.commit(command.offsets);
+      case "groups":
+        return void this.groups.update(command.update, this.capacity.groupsMax);
+      case "deleteGroup":
+        return void this.deleteGroup(command.group);
+      case "reset":
+        return void this.reset(command.reset);
+      case "deleteTopic":
+        return void this.deleteTopic(command.name, commitLogOffset);
+      case "expire":
+        return this.format === 1 ? void this.expire(command.before) : undefined;
+      case "trim":
+        return void this.trim(command.trim);
+      case "upgrade": {
+        const inMemory = this.format === 1 ? this.delayed : [];
+        if (command.format > this.format) this.format = command.format;
+        for (const [at, due] of inMemory) this.schedule(at, due, commitLogOffset);
+        return undefined;
+      }
+      case "postpone": {
+        const { message, sweep, due } = command.postponement;
+        if (this.unschedule(message, sweep) && due !== undefined)
+          this.schedule(message, due, commitLogOffset);
+        return undefined;
+      }
+      case "abort":
+        for (const offset of command.offsets) this.transactions.decide(offset, command.decision);
+        return undefined;
+      case "checks":
+        for (const [offset, checks] of command.due) this.transactions.count(offset, checks, command.nextAt);
+        return undefined;
+      case "barrier":
+        return undefined;
+    }
+  }
+
+  commit(offsets: readonly ConsumerOffset[]): void {
+    for (const one of offsets) {
+      const key = `${one.group}/${one.topic}/${one.queue}`;
+      if (!this.topics.has(one.topic)) continue;
+      if (this.resets.get(key)?.offset === one.offset) this.resets.delete(key);
+      if (this.resets.has(key)) continue;
+      this.offsets.set(key, one);
+      const [subscription, queue] = [
+        this.subscription(one.group, one.topic),
+        this.readQueues(one.topic)[one.queue],
+      ];
+      if (this.format === 1 || subscription === undefined || queue === undefined) continue;
+      subscription.open = subscription.open.filter((open) => open.queue !== queue.id);
+      for (let id = 0; id < queue.id; id++) subscription.next[id] ??= 0;
+      subscription.next[queue.id] = Math.min(one.offset, queue.all.length);
+    }
+  }
+
+  /** The topics on which a group has offsets or deliveries. */
+  topicsOf(group: string): readonly string[] {
+    const all = [...this.offsets.values(), ...this.subscriptions.values()];
+    return [...new Set(all.filter((one) => one.group === group).map(({ topic }) => topic))];
+  }
+
+  private reset({ offsets, redirects }: OffsetReset): void {
+    for (const wanted of offsets.filter(({ topic }) => this.topics.has(topic))) {
+      const { group, topic, queue } = wanted;
+      const one = { ...wanted, offset: Math.min(wanted.offset, this.queue(topic, queue).all.length) };
+      this.resets.delete(`${group}/${topic}/${queue}`);
+      this.commit([one]);
+      if (redirects) this.resets.set(`${group}/${topic}/${queue}`, one);
+    }
+  }
+
+  private deleteGroup({ name, cleansOffsets }: GroupDeletion): void {
+    this.groups.delete(name);
+    for (const table of cleansOffsets ? [this.offsets, this.resets, this.subscriptions] : [])
+      for (const [key, { group }] of table) if (group === name) table.delete(key);
+  }
+
+  private deleteTopic(name: string, at: number): void {
+    if (this.topics.delete(name) && this.format === 3)
+      this.deletedAt.set(name, [...(this.deletedAt.get(name) ?? []), at]);
+    this.deletions.set(name, this.generation(name) + 1);
+    for (const [key, position] of this.offsets) {
+      if (position.topic !== name) continue;
+      if (this.format === 3) this.resets.set(key, { ...position, offset: 0 });
+      else this.resets.delete(key);
+    }
+    for (const table of [this.queues, this.offsets, this.subscriptions])
+      for (const [key, { topic }] of table) if (topic === name) table.delete(key);
+  }
+
+  private expire(before: number): void {
+    this.expired = before;
+    this.expiries += 1;
+    for (const queue of this.queues.values()) dropBefore(queue, before);
+    for (const at of this.delayed.keys())
+      if ((this.scheduledBy.get(at) ?? at) < before) this.delayed.delete(at);
+  }
+
+  /** The entry says which queues are trimmed. Where each then starts, the model works out itself. */
+  private trim({ before, queues, lost }: Trim): void {
+    this.expiries += 1;
+    for (const { topic, queue: id, first, oldest } of queues) {
+      const queue = this.queue(topic, id);
+      if (oldest !== undefined || first === queue.all.length) dropBefore(queue, before);
+    }
+    if (lost === undefined || before <= this.expired) return;
+    this.scheduledCount = Math.max(0, this.scheduledCount - lost);
+    for (const name of this.deletedAt.keys()) {
+      if (this.topics.has(name) || this.isDeletedAfter(name, before - 1)) continue;
+      this.deletedAt.delete(name);
+      for (const [key, { topic }] of this.resets) if (topic === name) this.resets.delete(key);
+    }
+    this.expire(before);
+  }
+
+  private schedule(message: number, due: number, entry: number): void {
+    this.delayed.set(message, due);
+    if (this.format === 1) return;
+    this.scheduledBy.set(message, entry);
+    this.scheduledCount += 1;
+  }
+
+  /** A message is released at most once, whatever its entry claims. */
+  private unschedule(message: number, sweep: Sweep | undefined): boolean {
+    if (this.format === 1) return this.delayed.delete(message);
+    if (sweep?.sequence !== this.sweeps || sweep.upTo < this.lastCopy || !this.delayed.delete(message))
+      return false;
+    this.sweeps += 1;
+    this.scheduledCount = Math.max(0, this.scheduledCount - 1);
+    return true;
+  }
+
+  private carry(message: Message, carried: Carried): Outcome {
+    const { id } = carried;
+    const { topic, queue, commitLogOffset: at } = message;
+    if (carried.kind === "popped" ? this.isDeletedAfter(topic, id) : this.isOrphan(id, message))
+      return "no-topic";
+    if (carried.kind === "popped") {
+      const { group, offset, lapsedAt } = carried;
+      const open = this.subscription(group, topic)?.open ?? [];
+      const delivery = open.find((other) => other.queue === queue && other.offset === offset);
+      if (delivery === undefined) return "stale";
+      open[open.indexOf(delivery)] = {
+        ...delivery,
+        copy: { id, at, ...(lapsedAt !== undefined && { lapsedAt }) },
+      };
+    } else if (carried.kind === "half") {
+      const transaction = this.transactions.pending.get(id);
+      if (transaction === undefined) return "stale";
+      transaction.copy = at;
+    } else {
+      if (carried.sweeps !== this.sweeps || this.delayed.get(id) !== carried.due) return "stale";
+      this.copies.set(id, at);
+      this.scheduledBy.set(id, at);
+      this.lastCopy = at;
+    }
+    return 0;
+  }
+
+  private store(
+    message: Message,
+    { queues, due, released, sweep, settles, half, commits, discards, carries }: MessageNote,
+  ): Outcome {
+    if (carries !== undefined) return this.carry(message, carries);
+    const isOrphan = this.isOrphan(released ?? commits ?? message.commitLogOffset, message);
+    const decides = commits ?? discards;
+    const decision =
+      commits !== undefined && this.topics.has(message.topic) && !isOrphan ? "committed" : "discarded";
+    if (decides !== undefined && !this.transactions.decide(decides, decision)) return "stale";
+    if (released !== undefined && !this.unschedule(released, sweep)) return "stale";
+    if (isOrphan) return "no-topic";
+    if (!this.topics.has(message.topic)) {
+      if (queues === undefined) return "no-topic";
+      this.topics.set(message.topic, plainTopic(message.topic, queues));
+    }
+    if (settles !== undefined && !this.settle(settles, undefined)) return "stale";
+    if (half !== undefined) {
+      this.transactions.begin(message.commitLogOffset, { ...half, topic: message.topic, checks: 0 });
+      return 0;
+    }
+    if (due === undefined) return this.enqueue(message);
+    this.schedule(message.commitLogOffset, due, message.commitLogOffset);
+    return 0;
+  }
+
+  /** @returns the message's queue offset. */
+  enqueue(message: Message): number {
+    const queue = this.queue(message.topic, message.queue);
+    this.queues.set(`${queue.topic}/${queue.id}`, queue);
+    const queueOffset = queue.all.length;
+    const previous = queueOffset > queue.first ? queue.all.at(-1) : undefined;
+    const setBackMs = Math.max(0, (previous?.time ?? 0) - message.storedAt);
+    queue.all.push({
+      message: { ...message, queueOffset },
+      time: message.storedAt + (this.format === 3 && setBackMs > 1_000 ? 0 : setBackMs),
+      tag: hash(message.properties["TAGS"]),
+      order: hash(message.properties["__SHARDINGKEY"]),
+    });
+    return queueOffset;
+  }
+
+  /** A group's first pop starts at its committed offsets. */
+  subscribe(group: string, topic: string): Subscription {
+    const subscription = this.subscription(group, topic) ?? {
+      group,
+      topic,
+      next: this.readQueues(topic).map(({ id }) => this.committed(group, topic, id) ?? 0),
+      open: [],
+    };
+    this.subscriptions.set(`${group}/${topic}`, subscription);
+    return subscription;
+  }
+
+  private take(take: Take): readonly Delivery[] {
+    const retryTopic = `%RETRY%${take.group}`;
+    if (!this.topics.has(retryTopic)) this.topics.set(retryTopic, plainTopic(retryTopic, 1));
+    const queues = this.readQueues(take.topic);
+    for (const { id } of queues) this.resets.delete(`${take.group}/${take.topic}/${id}`);
+    const windows =
+      this.format === 1 ? queues.map(wholeOf) : (take.scans ?? []).flatMap((one) => windowsOf(queues, one));
+    return this.deliver(this.subscribe(take.group, take.topic), take, windows);
+  }
+
+  /** Whether pops without a filter would receive more than `count` messages. `only` names a queue, whose new messages alone count. */
+  canDeliverMore(
+    count: number,
+    { group, topic, now, only }: { group: string; topic: string; now: number; only?: number },
+  ): boolean {
+    const { next, open } = this.subscription(group, topic) ?? {
+      next: this.readQueues(topic).map(({ id }) => this.committed(group, topic, id) ?? 0),
+      open: [],
+    };
+    const copy = { group, topic, next: [...next], open: [...open] };
+    const queues = this.readQueues(topic).filter(({ id }) => id === (only ?? id));
+    const take = { group, topic, now: only === undefined ? now : -1, countMax: count + 1, invisibleMs: 0 };
+    return this.deliver(copy, take, queues.map(wholeOf)).length > count;
+  }
+
+  private deliver(
+    subscription: Subscription,
+    { countMax, now, invisibleMs, tags }: Take,
+    windows: readonly Window[],
+  ): readonly Delivery[] {
+    const queues = this.readQueues(subscription.topic);
+    const until = now + invisibleMs;
+    const taken: Delivery[] = [];
+    subscription.open = subscription.open.flatMap((one) => {
+      if (taken.length >= countMax || one.until > now) return [one];
+      const { copy, ...delivery } = { ...one, attempt: one.attempt + 1, until };
+      const hasCopy = copy !== undefined && copy.at >= this.expired;
+      if (one.offset < (queues[one.queue]?.first ?? 0) && !hasCopy) return [];
+      taken.push(delivery);
+      return [{ ...one, ...delivery }];
+    });
+    const { open, next } = subscription;
+    let skipsLeft = this.capacity.skippedMax;
+    for (const { queue, from, end, marks } of windows) {
+      const { id, first, all } = queue;
+      let offset = Math.max(first, next[id] ?? 0);
+      if (offset < from) continue;
+      for (; taken.length < countMax && open.length < this.capacity.inFlightMax && skipsLeft > 0; offset++) {
+        const queued = all[offset];
+        if (queued === undefined || offset >= end) break;
+        const { tag, order } = queued;
+        if (tags === undefined ? marks?.[offset - from] === -1 : !tags.includes(tag)) skipsLeft -= 1;
+        else if (open.some((one) => one.queue === id && one.order === order)) break;
+        else {
+          const delivery = { queue: id, offset, attempt: 1, until, ...(order !== 0 && { order }) };
+          open.push(delivery);
+          taken.push(delivery);
+        }
+      }
+      while (next.length < id) next.push(0);
+      next[id] = offset;
+    }
+    return taken;
+  }
+
+  /** Acknowledges a delivery or, with `until`, changes its deadline. @returns false for a stale receipt. */
+  private settle({ group, topic, queue, offset, attempt }: Receipt, until: number | undefined): boolean {
+    const open = this.subscription(group, topic)?.open ?? [];
+    const at = open.findIndex(
+      (one) => one.queue === queue && one.offset === offset && one.attempt === attempt,
+    );
+    const one = open[at];
+    if (one === undefined) return false;
+    open.splice(at, 1, ...(until === undefined ? [] : [{ ...one, until }]));
+    return true;
+  }
+}

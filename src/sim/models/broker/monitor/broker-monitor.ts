@@ -1,0 +1,541 @@
+import { required } from "../../../../core/base/assert.ts";
+import { millisecond, second } from "../../../../core/base/units.ts";
+import { requests } from "../../../../core/broker/protocol/codes.ts";
+import type { BrokerGroup } from "../../../../core/broker/raft-log.ts";
+import type { BrokerService } from "../../../../core/broker/service.ts";
+import type { Clock } from "../../../../core/io/clock.ts";
+import type { AcceptedEvents, WireConnection, WireNetwork } from "../../../../core/io/wire.ts";
+import { carryingFormatVersion, indexedBrokerFormatVersion } from "../../../../core/storage/format/format.ts";
+import { aboutGroup, groupName } from "../describe.ts";
+import { type Command, plainTopic, topicExtras } from "../model/commands.ts";
+import { difference } from "../model/difference.ts";
+import { type Fields, type Frame, parse } from "../model/frames.ts";
+import { query } from "../model/queries.ts";
+import { type Expected, forbidden, notServing, success } from "../model/responses.ts";
+import { expectDenial, withinOrigins } from "./access.ts";
+import { ClientModel } from "./clients.ts";
+import { ConsumerModel } from "./consumers.ts";
+import { afterWrite, type MonitorContext, receiptResponse } from "./context.ts";
+import { expectFilterCheck } from "./filters.ts";
+import { type ForwardingModel, forwardedRequests } from "./forwarding.ts";
+import { IndexModel } from "./index-model.ts";
+import { type Expectation, MonitoredLink, type RequestObserver, type ServerModel } from "./link.ts";
+import { type AppendResult, LogTap, type Write } from "./log-tap.ts";
+import { PopModel } from "./pops.ts";
+import { expectIndexed, expectPull, expectQueueEntries, expectSearch, expectView } from "./reads.ts";
+import { RegistrationModel } from "./registrations.ts";
+import { ReplicaModel } from "./replica.ts";
+import { ReplyModel } from "./replies.ts";
+import { MessageRetentionModel } from "./retention.ts";
+import { expectSendBack, receiptIn } from "./retries.ts";
+import { SendModel } from "./sends.ts";
+import { TimerModel } from "./timers.ts";
+import { offsetsOf, TransactionMonitor } from "./transactions.ts";
+import type { Fail } from "./violations.ts";
+
+export interface MonitorOptions
+  extends Pick<
+    MonitorContext,
+    "history" | "fail" | "address" | "messaging" | "delayMsMax" | "releaseBytesMax"
+  > {
+  readonly node: string;
+  readonly forwarding: ForwardingModel;
+  readonly followerId: number;
+  /** The process's clock, and the faster one of the broker. */
+  readonly clock: Clock;
+  readonly brokerClock: Clock;
+  readonly speed: number;
+  readonly group: () => BrokerGroup | undefined;
+  /** The commit log offset before which a legacy master's messages have expired. */
+  readonly legacyStart: () => number;
+  readonly mayUpgrade: (directoryFormat: number) => boolean;
+  readonly isOverDiskLimit: () => boolean;
+  readonly isBufferFull: () => boolean;
+  /** Whether to reset a connection with pending requests, in the middle of the broker's work. */
+  readonly isResetting: () => boolean;
+  readonly isReadFailing: (isDelayed: boolean) => boolean;
+}
+
+/** Waiting is measured in ticks of the process's own clock, so that a pause counts as one tick. */
+const tickInterval = 50 * millisecond;
+const slackTicks = 5;
+const followerRequests: readonly number[] = [
+  requests.getBrokerRuntimeInfo,
+  requests.getSystemTopicsOfBroker,
+  requests.heartBeat,
+  requests.checkFilter,
+  requests.unregisterClient,
+  requests.getConsumerListByGroup,
+  requests.getConsumerConnections,
+  requests.getProducerConnections,
+  requests.getAllProducers,
+  requests.getSubscription,
+  requests.getConsumerRunningInfo,
+];
+
+/** Observes one broker process at its ports, and compares everything that it does with the model. */
+export class BrokerMonitor implements ServerModel {
+  readonly checker = "broker-response";
+  readonly fail: Fail;
+  readonly clock: Clock;
+  readonly log: LogTap;
+  readonly isBufferFull: () => boolean;
+  readonly requestsToClients: Map<number, RequestObserver> = new Map();
+  readonly indexModel: IndexModel;
+  private readonly options: MonitorOptions;
+  private readonly context: MonitorContext;
+  private readonly sends: SendModel;
+  private readonly transactions: TransactionMonitor;
+  private readonly replies: ReplyModel;
+  private readonly clients: ClientModel;
+  private readonly consumers: ConsumerModel;
+  private readonly timers: TimerModel;
+  private readonly retention: MessageRetentionModel;
+  private readonly registrations: RegistrationModel;
+  private readonly pops = new Map<string, PopModel>();
+  private readonly links = new Set<MonitoredLink>();
+  private readonly diverted = new WeakSet<Frame>();
+  private attached: { readonly service: BrokerService; readonly replica: ReplicaModel } | undefined;
+  private wasServing = false;
+  private isStopped = false;
+  private refusedCommits = 0;
+  private stepDowns = 0;
+  private barriers = 0;
+  private confirmations = 0;
+  private failedReadIndexes = 0;
+  /** The term of the barrier whose result the broker is handling. */
+  private barrierTerm: number | undefined;
+  private term = 0;
+  private unreadyTicks = 0;
+
+  constructor(options: MonitorOptions) {
+    const { history, fail, brokerClock, isReadFailing } = options;
+    this.options = options;
+    this.fail = fail;
+    this.clock = options.clock;
+    this.isBufferFull = options.isBufferFull;
+    this.log = new LogTap(history, fail, {
+      unannounced: (commands) => this.unannounced(commands),
+      readsIndex: () => {
+        const term = options.group()?.term;
+        const isLeader = this.leads();
+        this.barriers += 1;
+        return (isConfirmed) => {
+          this.barriers -= 1;
+          this.unreadyTicks = 0;
+          if (isConfirmed) this.confirmations += 1;
+          else this.failedReadIndexes += 1;
+          if (isConfirmed && isLeader && term === options.group()?.term) this.barrierTerm = term;
+        };
+      },
+      settled: () => {
+        this.isServing();
+        this.barrierTerm = undefined;
+      },
+      interleave: () => this.resetConnections(),
+      locateHalf: (id) => this.replica.model.transactions.pending.get(id)?.copy,
+      mayUpgrade: options.mayUpgrade,
+      position: () => this.service.state.position,
+      index: () => this.service.broker.index,
+      indexFailed: () => this.indexModel.queryFailed(),
+      isReadFailing: (commitLogOffset) => isReadFailing(this.replica.model.delayed.has(commitLogOffset)),
+    });
+    this.context = {
+      ...options,
+      log: this.log,
+      state: () => this.replica.model,
+      clients: () => this.clients,
+      applied: () => this.replica.applied,
+      hasIndexGap: () => this.indexModel.hasHadGap,
+      // A stopping group has no history, but the broker's work in flight still relies on the start that it read.
+      logStart: () => history.base + (options.group()?.history?.firstIndex ?? this.log.reportedFirstIndex),
+      isServing: () => this.isServing(),
+      isHandingOver: () => this.service.broker.isHandingOver,
+      isStopped: () => this.isStopped,
+      stepDowns: () => {
+        this.isServing();
+        return this.stepDowns;
+      },
+      isConfirming: () => this.barriers > 0,
+      confirmations: () => this.confirmations,
+      failedReadIndexes: () => this.failedReadIndexes,
+      isDiskShort: () => options.isOverDiskLimit() || options.group()?.isDiskFull === true,
+      ticksFor: (interval) => Math.ceil(interval / options.speed / tickInterval) + slackTicks,
+      nowMs: () => Math.floor(brokerClock.wall() / millisecond),
+      monotonic: () => brokerClock.monotonic(),
+    };
+    this.indexModel = new IndexModel(this.context, () => this.service);
+    this.sends = new SendModel(this.context);
+    this.transactions = new TransactionMonitor(this.context);
+    this.requestsToClients.set(requests.checkTransaction, this.transactions.checked);
+    this.replies = new ReplyModel(this.context, this.sends);
+    this.requestsToClients.set(requests.pushReply, this.replies.pushed);
+    this.clients = new ClientModel(this.context);
+    this.requestsToClients.set(requests.notifyConsumerIdsChanged, (link, notice) =>
+      this.clients.notified(link, notice),
+    );
+    this.consumers = new ConsumerModel(this.context, this.requestsToClients);
+    this.timers = new TimerModel(this.context);
+    this.retention = new MessageRetentionModel(this.context);
+    this.registrations = new RegistrationModel(this.context, () => ({
+      id: this.isServing() ? 0 : options.followerId,
+      term: this.term,
+      keepsRoute: this.service.drain.keepsRoute,
+    }));
+  }
+
+  private get service(): BrokerService {
+    return required(this.attached, "a monitor is attached before its broker starts").service;
+  }
+
+  get replica(): ReplicaModel {
+    return required(this.attached, "a monitor is attached before its broker starts").replica;
+  }
+
+  /** @returns the state machine to give to the broker's Raft node. */
+  attach(service: BrokerService): ReplicaModel {
+    const replica = new ReplicaModel(service.state, this.options.history, this.fail, {
+      enqueued: (topic) => this.expectWakeUp(topic),
+      retentionAsked: (starts, needed) => this.retention.asked(starts, needed),
+      roleChanged: () => {
+        if (this.isServing() && !this.leads())
+          this.fail(
+            "broker-leadership",
+            [aboutGroup],
+            "the broker keeps serving after it has lost its leadership",
+          );
+      },
+    });
+    this.attached = { service, replica };
+    return replica;
+  }
+
+  wrap(wires: WireNetwork): WireNetwork {
+    return this.registrations.wrap({
+      connect: (address, protocol, events) => wires.connect(address, protocol, events),
+      listen: (options, accept, done) => wires.listen(options, (wire) => this.link(wire, accept), done),
+    });
+  }
+
+  link(
+    wire: WireConnection,
+    accept: (tapped: WireConnection) => AcceptedEvents | undefined,
+    isForwarded = false,
+  ): AcceptedEvents {
+    const serve = (tapped: WireConnection) => required(accept(tapped), "a broker accepts every connection");
+    const link = new MonitoredLink(this, wire, serve, isForwarded);
+    this.links.add(link);
+    return link.events;
+  }
+
+  start(): void {
+    if (this.isStopped) return;
+    this.tick();
+    this.clock.at(this.clock.monotonic() + tickInterval, () => this.start());
+  }
+
+  stop(): void {
+    this.isStopped = true;
+  }
+
+  /** A reset comes before the turns that the broker schedules next, which the network's timing rarely achieves. */
+  private resetConnections(): void {
+    for (const link of this.links)
+      if (link.hasPendingRequests && !link.isForwarded && this.options.isResetting())
+        this.clock.soon(() => this.isStopped || link.reset());
+  }
+
+  private leads(): boolean {
+    return this.options.group()?.leader === this.options.node;
+  }
+
+  /** Reads the broker's readiness, and follows its changes. */
+  isServing(): boolean {
+    const isServing = this.attached?.service.broker.isLeaderReady === true;
+    if (isServing === this.wasServing) return isServing;
+    this.wasServing = isServing;
+    if (isServing) {
+      if (this.isStopped)
+        this.fail("broker-leadership", [aboutGroup], "the broker starts to serve after it was stopped");
+      if (this.barrierTerm === undefined || !this.leads())
+        this.fail(
+          "broker-leadership",
+          [aboutGroup],
+          "the broker serves before it has committed an entry as the leader",
+        );
+      this.term = this.barrierTerm ?? 0;
+    } else {
+      if (this.leads() && !this.isStopped)
+        this.fail("broker-leadership", [aboutGroup], "the leader stops serving");
+      this.stepDowns += 1;
+      for (const part of [this.consumers, ...this.pops.values()]) part.steppedDown();
+    }
+    return isServing;
+  }
+
+  private tick(): void {
+    const isUnready = !this.isServing() && this.leads() && this.barriers === 0;
+    this.unreadyTicks = isUnready ? this.unreadyTicks + 1 : 0;
+    // A leader whose barrier failed tries again after a second.
+    if (this.unreadyTicks > this.context.ticksFor(second))
+      this.fail("broker-progress", [aboutGroup], "the leader does not start serving");
+    for (const part of [...this.links, ...this.pops.values(), this.consumers, this.registrations])
+      part.tick();
+    this.clients.tick();
+    this.transactions.tick();
+    this.indexModel.tick();
+    // A legacy master's messages expire only once those that wait have been carried forward.
+    this.timers.tick(this.replica.model.expired < this.options.history.base ? 0 : this.retainedFrom());
+    this.timers.checkNextDue(this.service.broker.nextDue);
+    this.retention.tick(this.options.legacyStart(), this.timers.isBusy);
+  }
+
+  private retainedFrom(): number {
+    const { history, legacyStart } = this.options;
+    return Math.max(this.replica.model.expired, legacyStart()) < history.base
+      ? legacyStart()
+      : this.context.logStart();
+  }
+
+  private popsOf({ group, topic }: { readonly group: string; readonly topic: string }): PopModel {
+    const model = this.pops.get(`${group}/${topic}`) ?? new PopModel(this.context, group, topic);
+    this.pops.set(`${group}/${topic}`, model);
+    return model;
+  }
+
+  /** The broker wakes waiting pops in the next turn. The check follows a turn later. */
+  private expectWakeUp(topic: string, group?: string): void {
+    for (const pops of group === undefined ? this.pops.values() : [this.popsOf({ group, topic })]) {
+      const check = pops.expectWakeUp(topic);
+      if (check !== undefined) this.clock.soon(() => this.clock.soon(check));
+    }
+  }
+
+  private unannounced(commands: readonly Command[]): ((result: AppendResult) => void) | string {
+    const [first] = commands;
+    if (first?.kind === "topic" && this.context.messaging.systemTopics.includes(first.topic.name)) {
+      const { name } = first.topic;
+      if (this.context.state().topics.has(name)) return `the system topic ${name} is created again`;
+      return difference("topic", first.topic, plainTopic(name, 1)) ?? (() => undefined);
+    }
+    if (first !== undefined && offsetsOf(first).length > 0) return this.transactions.proposed(commands);
+    switch (first?.kind) {
+      case "barrier":
+        this.barriers += 1;
+        return (result) => {
+          const { entries, base } = this.options.history;
+          this.barriers -= 1;
+          if ("failure" in result) return;
+          this.confirmations += 1;
+          this.barrierTerm = entries.get((result.stored[0]?.commitLogOffset ?? 0) - base)?.term;
+          this.unreadyTicks = 0;
+        };
+      case "expire":
+        this.retention.expires(first.before);
+        return this.timers.expire(first.before, this.retainedFrom());
+      case "trim":
+        this.retention.expires(first.trim.before);
+        return this.timers.trim(first.trim, this.retainedFrom());
+      case "upgrade":
+        return this.options.mayUpgrade(
+          first.format === 3 ? carryingFormatVersion : indexedBrokerFormatVersion,
+        )
+          ? this.timers.busy()
+          : "the group upgrades while a member runs an older version";
+      case "postpone":
+        return this.timers.release(commands);
+      case "offsets":
+        return this.consumers.explain(first.offsets);
+      case "take":
+        return this.popsOf(first.take).proposed(commands);
+      case "receipt":
+        return this.popsOf(first.receipt).proposed(commands);
+      case "message": {
+        if (first.note.carries !== undefined)
+          return (
+            this.retention.problemOfCopies(commands, this.options.legacyStart()) ??
+            this.retention.copying(commands, this.timers.busy())
+          );
+        if (first.note.released !== undefined) return this.timers.release(commands);
+        if (first.note.settles !== undefined) return this.popsOf(first.note.settles).proposed(commands);
+        const expected = [...this.log.deferred]
+          .map((write) => write.commands())
+          .findLast(([one]) => one?.kind === "message");
+        return (expected && difference("entries", commands, expected)) ?? "no request calls for the message";
+      }
+      default:
+        return `no request calls for an entry of the kind ${first?.kind}`;
+    }
+  }
+
+  responded(request: Frame, response: Frame, link: MonitoredLink): void {
+    if (link.isForwarded) {
+      this.options.forwarding.responded(link, request, response);
+      this.links.delete(link);
+    }
+    if (this.diverted.has(request)) return;
+    // One-way commits have no response, so the responses give only a lower bound.
+    if (response.code !== 604 || request.fields["commitOrRollback"] !== "8") return;
+    this.refusedCommits += 1;
+    if (this.service.broker.transactions.refusedCommits < this.refusedCommits)
+      this.fail("broker-state", [aboutGroup], "a refused commit is not counted");
+  }
+
+  refusesAll(code: number): boolean {
+    return (!this.isServing() || this.service.broker.isHandingOver) && !followerRequests.includes(code);
+  }
+
+  diverts(link: MonitoredLink, { code }: Frame): boolean {
+    return !link.isForwarded && forwardedRequests.includes(code) && !this.service.broker.forwarder.isBypassed;
+  }
+
+  refusesSends(): boolean {
+    return this.context.isDiskShort();
+  }
+
+  closed(link: MonitoredLink): void {
+    this.links.delete(link);
+    this.clients.closed(link);
+  }
+
+  handled(about: readonly string[]): void {
+    for (const write of this.log.immediate.splice(0))
+      this.fail("broker-entry", about, `the request's entry (${write.commands()[0]?.kind}) is not appended`);
+  }
+
+  private write(...commands: readonly Command[]): Write {
+    const write = { commands: () => commands };
+    this.log.immediate.push(write);
+    return write;
+  }
+
+  private expectTopics(updates: readonly Fields[]): Expectation {
+    const state = this.context.state();
+    const topics = updates.map(
+      ({ topic = "", readQueueNums = "8", writeQueueNums = "8", perm = "6", ...rest }) => ({
+        name: topic,
+        readQueues: Number(readQueueNums),
+        writeQueues: Number(writeQueueNums),
+        permission: Number(perm),
+        ...topicExtras(state.topics.get(topic), rest),
+      }),
+    );
+    if (state.format === 1 && topics.some((topic) => "order" in topic || "attributes" in topic))
+      return notServing;
+    return topics.every(({ name }) => state.admitsTopic(name))
+      ? afterWrite(this.write(...topics.map((topic) => ({ kind: "topic", topic }) as const)))
+      : forbidden;
+  }
+
+  /** Delivery rates are not modelled: a monitor cannot see the responses that a closed connection drops. */
+  private query(request: Frame): Expected | undefined {
+    return query(
+      this.context.state(),
+      groupName,
+      request,
+      {
+        put: (topic) => this.sends.puts.rate(topic, this.context.monotonic()),
+        get: (group, topics) => this.service.broker.statistics.getRate(group, topics),
+      },
+      this.context.nowMs(),
+    );
+  }
+
+  expect(link: MonitoredLink, request: Frame): Expectation {
+    return withinOrigins(this.context, request, this.expectByNames(link, request));
+  }
+
+  /** The response if the caller may read every message of the topics that it may read. */
+  private expectByNames(link: MonitoredLink, request: Frame): Expectation {
+    const { context, consumers } = this;
+    const { code, fields } = request;
+    const { topic = "", consumerGroup: group = "" } = fields;
+    if (!link.isForwarded && link.addressee.isMisdirected(context, this.options.group()?.cluster, request))
+      return notServing;
+    const { forwarding } = this.options;
+    if (this.diverts(link, request)) {
+      this.diverted.add(request);
+      return expectDenial(context, request, false) ?? forwarding.divert(context, link, request);
+    }
+    if (forwardedRequests.includes(code))
+      forwarding.executes(context, link, request, this.options.group()?.term ?? 0);
+    const isApplied = Number(fields["offset"]) <= context.history.base + context.applied();
+    const isServed = !this.refusesAll(code) || (code === requests.viewMessageById && isApplied);
+    const denial = expectDenial(context, request, isServed);
+    // A denial that follows from a read comes after the checks of the consumer group.
+    if (denial !== undefined) return ("check" in denial && consumers.expect(link, request)) || denial;
+    if (!isServed) return notServing;
+    const ofConsumers = consumers.expect(link, request);
+    if (ofConsumers !== undefined) return ofConsumers;
+    switch (code) {
+      case requests.getBrokerRuntimeInfo:
+        return { code: 0, json: { table: this.sends.statistics } };
+      case requests.getSystemTopicsOfBroker:
+        return { code: 0, json: { topicList: ["TBW102", ...context.messaging.systemTopics] } };
+      case requests.viewStatistics:
+        return this.sends.puts.view(fields["statsKey"] ?? "", context.monotonic());
+      case requests.sendMessage:
+      case requests.sendMessageV2:
+      case requests.sendBatch:
+        return this.sends.expect(link, request);
+      case requests.sendReply:
+      case requests.sendReplyV2:
+        return this.replies.expect(link, request);
+      case requests.sendMessageBack:
+        return expectSendBack(context, fields);
+      case requests.endTransaction:
+        return this.transactions.expectEnd(fields);
+      case requests.pollTransactionChecks:
+        return this.transactions.expectPoll(fields);
+      case requests.pullMessage:
+      case requests.litePullMessage:
+        return expectPull(context, fields, link);
+      case requests.checkFilter:
+        return expectFilterCheck(context, request);
+      case requests.searchOffsetByTime:
+      case requests.getConsumeStats:
+        return expectIndexed(context, this.query(request) ?? { code: 3 });
+      case requests.viewMessageById:
+        return expectView(context, Number(fields["offset"]));
+      case requests.queryConsumeQueue:
+        return expectQueueEntries(context, fields);
+      case requests.queryMessage:
+        return expectSearch(context, fields);
+      case requests.popMessage:
+        return this.popsOf({ group, topic }).expect(fields);
+      case requests.ackMessage: {
+        const write = this.write({ kind: "receipt", receipt: receiptIn(context, fields) });
+        write.settled = (result) => {
+          if ("stored" in result && receiptResponse(result.stored) === success)
+            this.expectWakeUp(topic, group);
+        };
+        return afterWrite(write, receiptResponse);
+      }
+      case requests.changeInvisibleTime: {
+        const receipt = {
+          ...receiptIn(context, fields),
+          until: context.nowMs() + Number(fields["invisibleTime"]),
+        };
+        return afterWrite(this.write({ kind: "receipt", receipt }), receiptResponse);
+      }
+      case requests.createTopic:
+        return this.expectTopics([fields]);
+      case requests.createTopics: {
+        const { topicConfigList } = parse<{ topicConfigList: readonly Fields[] }>(request.body);
+        return this.expectTopics(
+          topicConfigList.map(({ topicName = "", order, ...rest }) => ({
+            ...rest,
+            topic: topicName,
+            order: `${order}`,
+          })),
+        );
+      }
+      case requests.deleteTopicInBroker:
+        return topic === "TBW102"
+          ? { code: 1 }
+          : afterWrite(this.write({ kind: "deleteTopic", name: topic }));
+      default:
+        return this.query(request) ?? { code: 3 };
+    }
+  }
+}

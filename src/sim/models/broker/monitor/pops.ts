@@ -1,0 +1,422 @@
+import { millisecond } from "../../../../core/base/units.ts";
+import { aboutSubscription } from "../../../../core/broker/objects.ts";
+import {
+  countAccepted,
+  type Delivery,
+  type Receipt,
+  type Scan,
+  type Take,
+} from "../../../../core/broker/state/deliveries.ts";
+import { mayRead, rightsByAccount } from "../model/access.ts";
+import type { Command } from "../model/commands.ts";
+import { difference } from "../model/difference.ts";
+import type { Fields, Frame } from "../model/frames.ts";
+import {
+  countThatFits,
+  filterFor,
+  hash,
+  type Message,
+  type MessageFilter,
+  selects,
+} from "../model/messages.ts";
+import {
+  type Expected,
+  forbidden,
+  mismatch,
+  mismatchAll,
+  noTopic,
+  notServing,
+  outcomeUnknown,
+} from "../model/responses.ts";
+import { receiptRange } from "../model/state.ts";
+import type { MonitorContext } from "./context.ts";
+import { invalidFilter, skipsAsFiltered } from "./filters.ts";
+import { settingsOf } from "./groups.ts";
+import type { Expectation } from "./link.ts";
+import type { AppendResult } from "./log-tap.ts";
+import { copyCommand } from "./retries.ts";
+
+interface Pop {
+  readonly countMax: number;
+  readonly invisibleMs: number;
+  readonly filter: MessageFilter;
+  /** Whether its poll time lasts, and its broker has not stepped down. */
+  isPolling(): boolean;
+  /** Whether its account may not read a message. */
+  isDenied(message: Message): boolean;
+  /** The responses to the failed appends that may have been made for it. */
+  readonly failures: Expected[];
+  /** Whether an append may have been made for it. */
+  hasAppended: boolean;
+  /** Counts down once its connection has closed. */
+  ticksLeft?: number;
+  /** Its connection has closed, and any planning that was in progress then is over. Nothing may be taken for it. */
+  isGone?: boolean;
+}
+
+/** A delivery that the log has granted to this broker, and that no consumer has received yet. */
+interface Grant {
+  readonly message: Message | undefined;
+  readonly invisibleMs: number;
+  /** The receipts that were granted together with it. */
+  readonly batch: readonly string[];
+  readonly failures: number;
+  readonly receiptBase: number;
+}
+
+const receiptText = ({ queue, offset, attempt }: Omit<Receipt, "group" | "topic">): string =>
+  `${queue}:${offset}:${attempt}`;
+
+/** The model of one broker's pop requests for one consumer group and topic. */
+export class PopModel {
+  private readonly context: MonitorContext;
+  private readonly group: string;
+  private readonly topic: string;
+  private readonly pops = new Set<Pop>();
+  private readonly grants = new Map<string, Grant>();
+  /** A reset starts the attempts again, so a receipt may be granted again while its first grant is being read. */
+  private readonly earlierGrants = new Map<string, Grant>();
+  /** Grants that did not fit into a response. They must be delivered before anything is taken again. */
+  private readonly surplus = new Set<string>();
+  /** Once a response has overflowed, the broker may take fewer messages than requested. */
+  private hasOverflowed = false;
+  /** For each queue with messages to deliver, how many takes in a row began with another. */
+  private readonly passedOver: number[] = [];
+  private appends = 0;
+  private appendsInFlight = 0;
+  private readonly takesInFlight = new Set<Take>();
+  /** A take in flight that began alone, and has room for all that its scans have found. */
+  private exhaustiveTake: Take | undefined;
+
+  constructor(context: MonitorContext, group: string, topic: string) {
+    this.context = context;
+    this.group = group;
+    this.topic = topic;
+  }
+
+  steppedDown(): void {
+    this.surplus.clear();
+  }
+
+  tick(): void {
+    // A take may still be being planned for a pop whose connection has closed.
+    if (this.context.log.reads > 0) return;
+    for (const pop of this.pops) {
+      if (pop.ticksLeft === undefined || pop.ticksLeft-- !== 0) continue;
+      pop.isGone = true;
+      // The messages of an earlier take may still be read, and be acknowledged if its filter rejects them.
+      if (!pop.hasAppended) this.pops.delete(pop);
+    }
+  }
+
+  /**
+   * Whether the takes in flight leave a message for a pop. A filter may reject all that they leave. A message that has
+   * expired in flight holds back its message group until such a take is applied.
+   */
+  private hasMessageFor({ filter }: Pop): boolean {
+    const { context, group, topic, takesInFlight } = this;
+    if (takesInFlight.size > 0 && (filter !== "all" || this.hasExpiredHolder())) return false;
+    const claimed = [...takesInFlight].reduce((sum, { countMax }) => sum + countMax, 0);
+    return context.state().canDeliverMore(claimed, { group, topic, now: context.nowMs() });
+  }
+
+  private hasExpiredHolder(): boolean {
+    const { context, group, topic } = this;
+    const queues = context.state().readQueues(topic);
+    const open = context.state().subscription(group, topic)?.open ?? [];
+    return open.some(
+      ({ queue, offset, order }) => order !== undefined && offset < (queues[queue]?.first ?? 0),
+    );
+  }
+
+  /** Called when a topic may have a new message to deliver. @returns a check that a waiting pop has tried to take it. */
+  expectWakeUp(changed: string): (() => void) | undefined {
+    const { context, group, topic, appends } = this;
+    const isNeglected = (pop: Pop): boolean =>
+      this.pops.has(pop) &&
+      !pop.hasAppended &&
+      pop.ticksLeft === undefined &&
+      pop.isPolling() &&
+      this.hasMessageFor(pop);
+    const waiting = changed === topic ? [...this.pops].find(isNeglected) : undefined;
+    if (waiting === undefined) return undefined;
+    const { failures } = context.log;
+    return () => {
+      const isReading = context.log.reads > 0 || context.log.hasIndexFailedSince(failures);
+      if (this.appends === appends && !isReading && isNeglected(waiting))
+        context.fail(
+          "broker-progress",
+          [aboutSubscription(group, topic)],
+          "a waiting pop is not woken for a message",
+        );
+    };
+  }
+
+  expect({ maxMsgNums, invisibleTime, pollTime, exp, expType, AccessKey = "" }: Fields): Expectation {
+    const { context, group, topic } = this;
+    const filter = filterFor(exp, expType);
+    if (!context.state().topics.has(topic)) return noTopic;
+    if (filter === undefined) return invalidFilter;
+    if (typeof filter === "function" && context.state().format === 1) return notServing;
+    if (!context.state().admitsTopic(`%RETRY%${group}`)) return forbidden;
+    const countMax = Math.max(1, Math.min(32, Number(maxMsgNums) || 1));
+
+    const deadline = context.monotonic() + Math.min(60_000, Number(pollTime) || 0) * millisecond;
+    const stepDowns = context.stepDowns();
+    const isPolling = (): boolean => context.monotonic() < deadline && context.stepDowns() === stepDowns;
+    const rights = rightsByAccount.get(AccessKey);
+    const pop: Pop = {
+      isDenied: (message) => rights !== undefined && !mayRead(rights, message),
+      countMax,
+      invisibleMs: Number(invisibleTime),
+      filter,
+      isPolling,
+      failures: [],
+      hasAppended: false,
+    };
+    this.pops.add(pop);
+    const { failures } = context.log;
+    const isEmpty = (): boolean => context.log.hasIndexFailedSince(failures) || !this.hasMessageFor(pop);
+    let { appends } = this;
+    return {
+      check: (response, isLate) => {
+        this.pops.delete(pop);
+        if (response.code === 0) return this.checkDelivered(pop, response, isLate);
+        if (response.code !== 19)
+          return mismatchAll(response, [
+            ...pop.failures,
+            ...([...this.grants.values()].some(({ message }) => message && pop.isDenied(message))
+              ? [forbidden]
+              : []),
+            ...(context.stepDowns() > stepDowns ? [notServing] : []),
+          ]);
+        if (context.monotonic() < deadline) return "no message is reported before the poll time has ended";
+        return isLate || isEmpty() ? undefined : "no message is reported, but one is available";
+      },
+      mayWait: () => {
+        const isActive = this.appendsInFlight > 0 || appends !== this.appends || context.log.reads > 0;
+        appends = this.appends;
+        return isActive || (context.isServing() && context.monotonic() < deadline && isEmpty());
+      },
+      abandoned: () => {
+        pop.ticksLeft = 1;
+      },
+    };
+  }
+
+  private get attemptsMax(): number {
+    return settingsOf(this.context, this.group).retryMaxTimes + 1;
+  }
+
+  /** Of two grants of a receipt, makes the one for this pop the current one. */
+  private preferGrant(receipt: string, invisibleMs: number): void {
+    const [current, earlier] = [this.grants.get(receipt), this.earlierGrants.get(receipt)];
+    if (current === undefined || current.invisibleMs === invisibleMs || earlier?.invisibleMs !== invisibleMs)
+      return;
+    this.grants.set(receipt, earlier);
+    this.earlierGrants.set(receipt, current);
+  }
+
+  private endGrant(receipt: string): void {
+    const earlier = this.earlierGrants.get(receipt);
+    this.earlierGrants.delete(receipt);
+    if (earlier === undefined) this.grants.delete(receipt);
+    else this.grants.set(receipt, earlier);
+  }
+
+  private checkDelivered(pop: Pop, response: Frame, isLate: boolean): string | undefined {
+    const { log, history } = this.context;
+    const { receipts: text = "" } = response.fields;
+    const receipts = text
+      .split(" ")
+      .map((receipt) => receipt.replace(/:(\d+):/, (_, offset) => `:${offset % receiptRange}:`));
+    for (const receipt of receipts) this.preferGrant(receipt, pop.invisibleMs);
+    const batch = this.grants.get(receipts[0] ?? "")?.batch ?? [];
+    const base = this.grants.get(receipts[0] ?? "")?.receiptBase ?? 0;
+    const messages: Message[] = [];
+    for (const receipt of receipts) {
+      const { message, invisibleMs } = this.grants.get(receipt) ?? {};
+      this.endGrant(receipt);
+      if (message === undefined || !batch.includes(receipt))
+        return `the receipt ${receipt} was not granted, or was delivered before`;
+      if (invisibleMs !== pop.invisibleMs)
+        return `${receipt} is invisible for ${invisibleMs} ms instead of ${pop.invisibleMs}`;
+      if (pop.isDenied(message)) return `${receipt} came from a topic that the account may not read`;
+      if (!selects(pop.filter, message)) return `${receipt} does not match the filter`;
+      if (
+        Number(receipt.split(":")[2]) > this.attemptsMax &&
+        !isLate &&
+        this.context.state().admitsTopic(`%DLQ%${this.group}`)
+      )
+        return `${receipt} should be a dead letter`;
+      messages.push(message);
+    }
+    if (messages.length > pop.countMax)
+      return `there are ${messages.length} messages, but at most ${pop.countMax} were requested`;
+    if (countThatFits(messages, history.capacity.responseBytesMax) < messages.length)
+      return "the messages exceed the size limit";
+    const withheld = batch.find((receipt) => {
+      const grant = this.grants.get(receipt);
+      return (
+        grant?.batch === batch &&
+        grant.message !== undefined &&
+        !pop.isDenied(grant.message) &&
+        !log.hasFailedSince(grant.failures, grant.message.commitLogOffset)
+      );
+    });
+    if (withheld !== undefined) return `${withheld} was taken, but is neither delivered nor given back`;
+    const inOrder = batch
+      .filter((receipt) => receipts.includes(receipt))
+      .join(" ")
+      .replace(/:(\d+):/g, (_, offset) => `:${base + Number(offset)}:`);
+    return mismatch(response, { code: 0, fields: { receipts: inOrder }, messages });
+  }
+
+  /** As `LogObserver.unannounced`. */
+  proposed(commands: readonly Command[]): ((result: AppendResult) => void) | string {
+    const [first] = commands;
+    if (first?.kind === "take") return this.take(first.take);
+    if (first?.kind === "message" && first.note.settles !== undefined)
+      return this.deadLetter(first, first.note.settles);
+    const receipts = commands.flatMap((one) => (one.kind === "receipt" ? [one.receipt] : []));
+    const [receipt] = receipts;
+    if (receipt === undefined) return "no request calls for the entry";
+    const text = receiptText(receipt);
+    const grant = this.grants.get(text);
+    // A grant from before a reset may remain, if its message could not be read.
+    const isClaim = this.surplus.has(text) && (receipt.until ?? 0) > this.context.nowMs();
+    if (grant === undefined || isClaim) return this.claimSurplus(receipts);
+    this.endGrant(text);
+    const { message, invisibleMs, batch } = grant;
+    if (receipt.until === undefined) {
+      const isUnwanted = [...this.pops].some(
+        (pop) => pop.invisibleMs === invisibleMs && message !== undefined && !selects(pop.filter, message),
+      );
+      return isUnwanted ? () => undefined : `${text} is acknowledged, but no consumer has received it`;
+    }
+    if (batch[0] === text) return `${text} is given back, but the first message always fits`;
+    this.hasOverflowed = true;
+    if (this.context.isServing()) this.surplus.add(text);
+    return (
+      difference(`the deadline of the surplus ${text}`, receipt.until, this.context.nowMs()) ??
+      (() => undefined)
+    );
+  }
+
+  private deadLetter(command: Command, settles: Receipt): (() => void) | string {
+    const text = receiptText(settles);
+    const message = this.grants.get(text)?.message;
+    this.endGrant(text);
+    if (message === undefined || settles.attempt <= this.attemptsMax)
+      return `${text} becomes a dead letter, but is not out of attempts`;
+    const expected = copyCommand(this.context, message, `%DLQ%${this.group}`, { settles });
+    return difference("dead letter", command, expected) ?? (() => undefined);
+  }
+
+  private take(take: Take): ((result: AppendResult) => void) | string {
+    const [waiting] = this.surplus;
+    if (waiting !== undefined)
+      return `a take would count another attempt for ${waiting}, which no consumer has received`;
+    const pops = [...this.pops].filter(
+      ({ countMax, invisibleMs, filter, isGone }) =>
+        !isGone &&
+        take.countMax >= (this.hasOverflowed ? 1 : countMax) &&
+        take.countMax <= countMax &&
+        take.invisibleMs === invisibleMs &&
+        difference("tags", take.tags, Array.isArray(filter) ? filter.map(hash) : undefined) === undefined &&
+        skipsAsFiltered(this.context, this.topic, take.scans ?? [], filter),
+    );
+    if (pops.length === 0 || take.now !== this.context.nowMs())
+      return `no pending pop calls for ${JSON.stringify(take)}`;
+    const starved = take.scans && this.starvedQueue(take.scans);
+    if (starved !== undefined) return `queue ${starved} has a backlog, but no take begins with it`;
+    if (this.isRedundant(take)) return "the take can deliver only what a take in flight delivers";
+    if (this.takesInFlight.size === 0 && take.scans && countAccepted(take.scans) <= take.countMax)
+      this.exhaustiveTake = take;
+    this.takesInFlight.add(take);
+    return this.track(pops, (result) => {
+      this.takesInFlight.delete(take);
+      if (this.exhaustiveTake === take) this.exhaustiveTake = undefined;
+      if (!("stored" in result)) return;
+      if (result.stored[0]?.isReported === true)
+        this.grant(result.stored[0].outcome as readonly Delivery[], take.invisibleMs);
+      else for (const { failures } of pops) failures.push(outcomeUnknown);
+    });
+  }
+
+  /** With many waiting pops, such takes would multiply the entries that each message costs. */
+  private isRedundant({ scans = [], now }: Take): boolean {
+    const covered = this.exhaustiveTake?.scans?.map((scan) => JSON.stringify(scan));
+    const open = this.context.state().subscription(this.group, this.topic)?.open ?? [];
+    return (
+      covered !== undefined &&
+      scans.every((scan) => covered.includes(JSON.stringify(scan))) &&
+      open.every(({ until }) => until > now)
+    );
+  }
+
+  /** Takes that are planned at the same time may begin with the same queue, so the bound is generous. */
+  private starvedQueue([first]: readonly Scan[]): number | undefined {
+    const { context, group, topic, passedOver } = this;
+    const queues = context.state().readQueues(topic);
+    for (const { id } of first === undefined || context.hasIndexGap() ? [] : queues) {
+      const isWaiting =
+        id !== first?.queue && context.state().canDeliverMore(0, { group, topic, now: 0, only: id });
+      passedOver[id] = isWaiting ? (passedOver[id] ?? 0) + 1 : 0;
+      if (passedOver[id] > 3 * queues.length + 6) return id;
+    }
+    return undefined;
+  }
+
+  private claimSurplus(
+    receipts: readonly (Receipt & { readonly until?: number })[],
+  ): ((result: AppendResult) => void) | string {
+    const invisibleMs = (receipts[0]?.until ?? Number.NaN) - this.context.nowMs();
+    const pops = [...this.pops].filter(
+      (pop) => !pop.isGone && pop.invisibleMs === invisibleMs && pop.countMax >= receipts.length,
+    );
+    if (pops.length === 0 || !receipts.every((one) => this.surplus.delete(receiptText(one))))
+      return `no request calls for ${JSON.stringify(receipts[0])}`;
+    return this.track(pops, (result) => {
+      if ("stored" in result)
+        this.grant(
+          receipts.filter((_, at) => result.stored[at]?.isReported && result.stored[at].outcome),
+          invisibleMs,
+        );
+      else if (this.context.isServing()) for (const one of receipts) this.surplus.add(receiptText(one));
+    });
+  }
+
+  private track(
+    pops: readonly Pop[],
+    settled: (result: AppendResult) => void,
+  ): (result: AppendResult) => void {
+    for (const pop of pops) pop.hasAppended = true;
+    this.appends += 1;
+    this.appendsInFlight += 1;
+    return (result) => {
+      this.appends += 1;
+      this.appendsInFlight -= 1;
+      if ("failure" in result) for (const { failures } of pops) failures.push(result.failure);
+      settled(result);
+    };
+  }
+
+  private grant(deliveries: readonly Omit<Delivery, "until">[], invisibleMs: number): void {
+    const { context } = this;
+    const batch = deliveries.map(receiptText);
+    for (const one of deliveries) {
+      const message = context.state().poppable({ ...one, group: this.group, topic: this.topic })?.message;
+      const receiptBase = context.state().receiptBase(this.topic);
+      const earlier = this.grants.get(receiptText(one));
+      if (earlier !== undefined) this.earlierGrants.set(receiptText(one), earlier);
+      this.grants.set(receiptText(one), {
+        message,
+        invisibleMs,
+        batch,
+        receiptBase,
+        failures: context.log.failures,
+      });
+    }
+  }
+}

@@ -1,0 +1,274 @@
+import { mebibyte, millisecond } from "../../../../core/base/units.ts";
+import { codeName } from "../describe.ts";
+import { difference } from "../model/difference.ts";
+import { type Fields, type Frame, parse } from "../model/frames.ts";
+import {
+  countThatFits,
+  forPull,
+  forRemoting,
+  type Message,
+  type MessageFilter,
+  readMessages,
+} from "../model/messages.ts";
+import { firstOffset } from "../model/queries.ts";
+import { type Expected, mismatch, noTopic, notServing } from "../model/responses.ts";
+import { type Queue, retained } from "../model/state.ts";
+import { afterConfirmation, type MonitorContext } from "./context.ts";
+import { pulledUpTo, pullFilter, wouldDiscard } from "./filters.ts";
+import type { Expectation, MonitoredLink, Pending } from "./link.ts";
+import { destinationOf } from "./timers.ts";
+
+const bounded = (text: string | undefined, fallback: number, max: number): number =>
+  Math.max(1, Math.min(max, Number(text) || fallback));
+
+export const offsetFields = ({ first, all }: Queue, next: number): Fields => ({
+  nextBeginOffset: String(next),
+  minOffset: String(first),
+  maxOffset: String(all.length),
+  suggestWhichBrokerId: "0",
+  topicSysFlag: "0",
+  groupSysFlag: "0",
+});
+
+/** A weaker check, for messages that were deleted during the read: each is one that was stored. */
+export function checkGenuine(
+  { history }: MonitorContext,
+  { body }: Frame,
+  asSent: (message: Message) => Message = forRemoting,
+): string | undefined {
+  const received = readMessages(body);
+  const stored = received.map(({ commitLogOffset, queueOffset }) => {
+    const message = history.messages.get(commitLogOffset);
+    return message && asSent({ ...message, queueOffset });
+  });
+  return difference("messages", received, stored);
+}
+
+export function expectPull(context: MonitorContext, fields: Fields, link: MonitoredLink): Expectation {
+  const { topic = "" } = fields;
+  const [flags, id, offset] = [
+    Number(fields["sysFlag"]),
+    Number(fields["queueId"]),
+    Number(fields["queueOffset"]),
+  ];
+  const clients = context.clients();
+  const select = () =>
+    pullFilter(context, fields, clients.subscriptionFor(link, fields["consumerGroup"] ?? "", topic));
+  clients.current();
+  const selected = select();
+  if ("code" in selected) return selected;
+  const asPulled = (message: Message): Message => forPull(message, context.messaging);
+  if (!context.state().topics.has(topic)) return noTopic;
+  const current = (): Queue => context.state().queue(topic, id);
+  const [arrived, end] = [current(), current().all.length];
+  if (offset < arrived.first || offset > end)
+    return afterConfirmation(context, 21, () => {
+      const queue = current();
+      const restarts =
+        offset > queue.all.length && context.state().isDeletedAfter(topic, context.state().expired - 1);
+      return {
+        code: 21,
+        fields: offsetFields(
+          queue,
+          restarts ? queue.first : Math.min(queue.all.length, Math.max(queue.first, offset)),
+        ),
+      };
+    });
+  const waits = offset === end;
+  if (waits && (flags & 2) === 0) return { code: 19, fields: offsetFields(arrived, offset) };
+  const pull = {
+    offset,
+    countMax: bounded(fields["maxMsgNums"], 32, 1_024),
+    bytesMax: bounded(fields["maxMsgBytes"], 262_144, 4 * mebibyte),
+  };
+  const waitMs = Math.max(0, Math.min(60_000, Number(fields["suspendTimeoutMillis"]) || 15_000));
+  const deadline = context.monotonic() + waitMs * millisecond;
+  const [generation, stepDowns, failures] = [
+    context.state().generation(topic),
+    context.stepDowns(),
+    context.log.failures,
+  ];
+  const hasFailed = ({ commitLogOffset }: Message) => context.log.hasFailedSince(failures, commitLogOffset);
+  const checkWith = (filter: MessageFilter, response: Frame, isLate: boolean): string | undefined => {
+    const queue = current();
+    if (context.log.isIndexFailure(failures, response)) return undefined;
+    if (waits && context.stepDowns() > stepDowns && response.code === notServing.code) return undefined;
+    if (context.state().generation(topic) !== generation || (waits && queue.first > offset))
+      return checkGenuine(context, response, asPulled);
+    const { minOffset = "", nextBeginOffset, maxOffset = "" } = response.fields;
+    const fieldsOf = (next: number): Fields => ({
+      ...offsetFields(queue, next),
+      ...(isLate && { minOffset, maxOffset }),
+    });
+    const next = nextBeginOffset === undefined ? offset : Number(nextBeginOffset);
+    const hasArrived = queue.all.length > offset;
+    if (waits && response.code === 19 && context.monotonic() >= deadline && (isLate || !hasArrived))
+      return mismatch(response, { code: 19, fields: fieldsOf(offset) });
+    if (!hasArrived) return `code ${codeName(response.code)} came too early`;
+    if (wouldDiscard(selected.filter, filter))
+      return mismatch(response, { code: 20, fields: fieldsOf(offset) });
+    // The index may have the first messages, and lack later ones.
+    const least = waits || context.hasIndexGap() ? offset + 1 : end;
+    const { skippedMax } = context.history.capacity;
+    const messages = pulledUpTo({ ...pull, filter }, queue, { next, end: least, skippedMax }, hasFailed)?.map(
+      asPulled,
+    );
+    if (messages === undefined) return `the pull stops before ${next}, which is not where it reaches a limit`;
+    if (messages.length > 0) return mismatch(response, { code: 0, fields: fieldsOf(next), messages });
+    return mismatch(response, next > offset ? { code: 20, fields: fieldsOf(next) } : { code: 1 });
+  };
+  /** A pull that waits uses a subscription that was current at some time after a message arrived. */
+  const candidates: ReturnType<typeof select>[] = [];
+  const observe = (): void => {
+    if (waits && current().all.length > offset) candidates.push(select());
+  };
+  clients.observers.add(observe);
+  return {
+    abandoned: () => void clients.observers.delete(observe),
+    check: (response, isLate) => {
+      clients.current();
+      observe();
+      clients.observers.delete(observe);
+      if (candidates.some((candidate) => "code" in candidate && candidate.code === response.code))
+        return undefined;
+      const filters = candidates.flatMap((candidate) => ("filter" in candidate ? [candidate] : []));
+      if (filters.length === 0 && candidates.length > 0 && response.code === 0)
+        return "no subscription applies any more";
+      const problems = (filters.length > 0 ? filters : [selected]).map(({ filter }) =>
+        checkWith(filter, response, isLate),
+      );
+      return problems.includes(undefined) ? undefined : problems[0];
+    },
+    mayWait: () => {
+      const isEmpty = current().all.length === offset && context.state().generation(topic) === generation;
+      return (
+        context.log.reads > 0 ||
+        (waits && isEmpty && context.monotonic() < deadline && context.stepDowns() === stepDowns)
+      );
+    },
+  };
+}
+
+/** A legacy master's delayed message is in its own topic once it has been carried forward. */
+export function asViewed({ history }: MonitorContext, id: number, { body }: Frame): Message | undefined {
+  const message = history.messages.get(id);
+  return message === undefined || readMessages(body)[0]?.topic === message.topic
+    ? message
+    : destinationOf(message, history.base);
+}
+
+export function expectView(context: MonitorContext, commitLogOffset: number): Pending {
+  const { log, history } = context;
+  const [{ failures }, { expiries }] = [log, context.state()];
+  const generation = context.state().generation(history.messages.get(commitLogOffset)?.topic ?? "");
+  const { copies, transactions } = context.state();
+  const copy = copies.get(commitLogOffset) ?? transactions.all.get(commitLogOffset)?.copy;
+  return {
+    check: (response, isLate) => {
+      const message = asViewed(context, commitLogOffset, response);
+      // Retention may delete a copy that has been replaced since.
+      const isReplaced =
+        copy !== (copies.get(commitLogOffset) ?? transactions.all.get(commitLogOffset)?.copy);
+      if (
+        response.code !== 0 &&
+        copy !== undefined &&
+        copy >= context.logStart() &&
+        !isReplaced &&
+        !log.hasFailedSince(failures, copy)
+      )
+        return `the message is not found, but was carried forward to ${copy}`;
+      if (message === undefined || (response.code !== 0 && log.hasFailedSince(failures, commitLogOffset)))
+        return mismatch(response, { code: 1 });
+      const queue = context.state().queue(message.topic, message.queue);
+      const queueOffset = firstOffset(queue, (one) => one.message.commitLogOffset >= commitLogOffset);
+      // The queue may change while the index is read.
+      if (
+        isLate ||
+        context.state().expiries !== expiries ||
+        context.state().generation(message.topic) !== generation
+      )
+        return checkGenuine(context, response);
+      return mismatch(response, { code: 0, messages: [forRemoting({ ...message, queueOffset })] });
+    },
+    mayWait: () => log.reads > 0,
+  };
+}
+
+/** A listing of a queue may end early, at a limit of size. */
+export function expectQueueEntries(
+  context: MonitorContext,
+  { topic = "", queueId, index, count }: Fields,
+): Expectation {
+  const { log } = context;
+  const { failures } = log;
+  if (!context.state().topics.has(topic)) return noTopic;
+  const { first, all } = context.state().queue(topic, Number(queueId));
+  const entries = Number(index) < first ? [] : all.slice(Number(index), Number(index) + Number(count));
+  const offsets = entries.map(({ message }) => message.commitLogOffset);
+  return {
+    check: (response) => {
+      if (log.isIndexFailure(failures, response)) return undefined;
+      if (response.code !== 0) return mismatch(response, { code: 0 });
+      const { queueData } = parse<{ queueData: readonly { physicOffset: number }[] }>(response.body);
+      const listed = queueData.map(({ physicOffset }) => physicOffset);
+      return difference("entries", listed, offsets.slice(0, Math.max(1, listed.length)));
+    },
+    mayWait: () => log.reads > 0,
+  };
+}
+
+/** A search by key returns the newest matches in its time range. */
+export function expectSearch(
+  context: MonitorContext,
+  { topic = "", key = "", maxNum, beginTimestamp, endTimestamp }: Fields,
+): Expectation {
+  const { log, history } = context;
+  const [state, failures] = [context.state(), log.failures];
+  if (!state.topics.has(topic)) return noTopic;
+  const [{ expiries }, generation] = [state, state.generation(topic)];
+  const [from, to] = [Number(beginTimestamp) || 0, Number(endTimestamp) || Number.POSITIVE_INFINITY];
+  const matches = state
+    .readQueues(topic)
+    .flatMap(retained)
+    .filter(
+      ({ time, message: { properties } }) =>
+        time >= from &&
+        time <= to &&
+        (properties["UNIQ_KEY"] === key || (properties["KEYS"] ?? "").split(" ").includes(key)),
+    )
+    .map(({ message }) => message)
+    .sort((a, b) => b.commitLogOffset - a.commitLogOffset);
+  return {
+    check: (response) => {
+      if (log.isIndexFailure(failures, response)) return undefined;
+      if (context.state() !== state || state.expiries !== expiries || state.generation(topic) !== generation)
+        return checkGenuine(context, response);
+      const returned = new Set(readMessages(response.body).map(({ commitLogOffset }) => commitLogOffset));
+      const readable = matches
+        .filter(
+          ({ commitLogOffset }) =>
+            returned.has(commitLogOffset) || !log.hasFailedSince(failures, commitLogOffset),
+        )
+        .slice(0, bounded(maxNum, 32, 64));
+      const messages = readable
+        .slice(0, countThatFits(readable, history.capacity.responseBytesMax))
+        .map(forRemoting);
+      const fields = { indexLastUpdateTimestamp: "0", indexLastUpdatePhyoffset: "0" };
+      return mismatch(response, messages.length === 0 ? { code: 22 } : { code: 0, fields, messages });
+    },
+    mayWait: () => log.reads > 0,
+  };
+}
+
+/** A query that the model answers as of its arrival, and for which the broker may read its index. */
+export function expectIndexed(context: MonitorContext, expected: Expected): Pending {
+  const { log } = context;
+  const [{ failures }, { expiries }] = [log, context.state()];
+  return {
+    check: (response) => {
+      const isExcused = log.hasIndexFailedSince(failures) || context.state().expiries !== expiries;
+      return isExcused && response.code <= 1 ? undefined : mismatch(response, expected);
+    },
+    mayWait: () => log.reads > 0,
+  };
+}

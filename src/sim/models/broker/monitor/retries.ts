@@ -1,0 +1,106 @@
+import type { Receipt } from "../../../../core/broker/state/deliveries.ts";
+import type { MessageNote } from "../../../../core/broker/state/entries.ts";
+import { codeName } from "../describe.ts";
+import { type Command, messageCommand, plainTopic } from "../model/commands.ts";
+import { levelMs } from "../model/delays.ts";
+import type { Fields } from "../model/frames.ts";
+import { type Message, messageIdOf, withProperties } from "../model/messages.ts";
+import { type Expected, forbidden, mismatch, notServing, staleReceipt, success } from "../model/responses.ts";
+import { afterWrite, type MonitorContext, receiptResponse } from "./context.ts";
+import { settingsOf } from "./groups.ts";
+import type { Pending } from "./link.ts";
+import type { Write } from "./log-tap.ts";
+
+export function receiptIn(
+  context: MonitorContext,
+  { consumerGroup: group = "", topic = "", extraInfo = "" }: Fields,
+): Receipt {
+  const [queue = 0, offset = 0, attempt = 0] = extraInfo.split(":").map(Number);
+  return { group, topic, queue, offset: offset - context.state().receiptBase(topic), attempt };
+}
+
+/** The entry that copies a message to a retry or dead-letter topic. */
+export function copyCommand(
+  context: MonitorContext,
+  message: Message,
+  topic: string,
+  note: MessageNote,
+): Command {
+  const { DELAY: _, ...kept } = message.properties;
+  const origin = {
+    RETRY_TOPIC: message.topic,
+    ORIGIN_MESSAGE_ID: messageIdOf(message.storeHost, message.commitLogOffset),
+  };
+  const { readQueues, writeQueues } = context.state().topics.get(topic) ?? plainTopic(topic, 1);
+  const copy = {
+    ...withProperties(message, {
+      ...origin,
+      ...kept,
+      ...(!/^%(RETRY|DLQ)%/.test(message.topic) && { RETRY_TOPIC: message.topic }),
+    }),
+    topic,
+    queue: note.due === undefined ? 0 : message.commitLogOffset % Math.min(readQueues, writeQueues),
+    reconsumed: message.reconsumed + 1,
+  };
+  return messageCommand(
+    { ...copy, storedAt: context.nowMs(), storeHost: context.address },
+    { queues: 1, ...note },
+  );
+}
+
+/** A consumer sends a message back: by its commit log offset or, to the dead-letter queue, by its receipt. */
+export function expectSendBack(context: MonitorContext, fields: Fields): Pending {
+  const { log, history } = context;
+  const receipt = fields["extraInfo"] === undefined ? undefined : receiptIn(context, fields);
+  const commitLogOffset =
+    receipt === undefined
+      ? Number(fields["offset"])
+      : (context.state().poppable(receipt)?.message.commitLogOffset ?? -1);
+  const { failures } = log;
+  const missing = receipt === undefined ? { code: 1 } : staleReceipt;
+  // The limit at the arrival applies, even if it changes while the message is read.
+  const { retryMaxTimes } = settingsOf(context, fields["group"] ?? "");
+  const plan = (): Command | Expected => {
+    const [state, message] = [context.state(), history.messages.get(commitLogOffset)];
+    if (message === undefined) return missing;
+    if (receipt === undefined && (message.sysFlag & 0xc) === 4) return { code: 1 };
+    const level = Number(fields["delayLevel"] ?? 0);
+    const { retryQueueNums } = settingsOf(context, fields["group"] ?? "");
+    const isDead =
+      receipt !== undefined ||
+      level < 0 ||
+      message.reconsumed >= Number(fields["maxReconsumeTimes"] ?? retryMaxTimes);
+    const topic = `${isDead ? "%DLQ%" : "%RETRY%"}${receipt?.group ?? fields["group"]}`;
+    if (!isDead && state.isOrphan(commitLogOffset, message)) return success;
+    if (!isDead && !state.admitsDelayed) return notServing;
+    if (!state.admitsTopic(topic)) return forbidden;
+    const due = context.nowMs() + levelMs(level > 0 ? level : 3 + message.reconsumed, history.delayLevels);
+    return copyCommand(
+      context,
+      message,
+      topic,
+      receipt !== undefined ? { settles: receipt } : isDead ? {} : { due, queues: retryQueueNums || 1 },
+    );
+  };
+  const write: Write = { commands: () => [plan()].filter((one) => "kind" in one) };
+  log.deferred.add(write);
+  const written = afterWrite(write, receiptResponse);
+  return {
+    check: (response, isLate) => {
+      if (write.isProposed === true) return written.check(response, isLate);
+      log.deferred.delete(write);
+      if (log.hasFailedSince(failures, commitLogOffset) && mismatch(response, missing) === undefined)
+        return undefined;
+      if (log.isIndexFailure(failures, response)) return undefined;
+      if (isLate && [notServing.code, forbidden.code].includes(response.code)) return undefined;
+      const planned = plan();
+      return "kind" in planned
+        ? `code ${codeName(response.code)} was sent, but the message was not copied`
+        : mismatch(response, planned);
+    },
+    mayWait: () => (write.isProposed === true ? written.mayWait() : log.reads > 0),
+    abandoned: () => {
+      write.isAbandoned = true;
+    },
+  };
+}

@@ -1,0 +1,76 @@
+import type { Task } from "../../../../core/base/task.ts";
+import { millisecond } from "../../../../core/base/units.ts";
+import { requests } from "../../../../core/broker/protocol/codes.ts";
+import type { Fields } from "../model/frames.ts";
+import type { BrokerClient } from "./client.ts";
+import { anyFilter, bulkTopic, mainTopic, passingTopics, quietTopic } from "./names.ts";
+
+/** A consumer that pops messages, and acknowledges, returns, extends or forgets each one. */
+export class PopConsumer {
+  private readonly client: BrokerClient;
+
+  constructor(client: BrokerClient) {
+    this.client = client;
+  }
+
+  start(): void {
+    const { client } = this;
+    const { dice } = client;
+    client.repeat(200, () => this.consume("pop-a", mainTopic, dice.pick([1, 4, 8, 100, undefined])));
+    client.repeat(400, () => this.consume("a", dice.pick([mainTopic, quietTopic, ...passingTopics]), 3));
+    client.repeat(700, () => this.consume("pop-a", bulkTopic, dice.pick([2, 32])));
+    client.repeat(8_000, () => this.failRepeatedly());
+  }
+
+  private *consume(consumerGroup: string, topic: string, maxMsgNums: number | undefined): Task<void> {
+    const { client } = this;
+    const { dice } = client;
+    if (dice.oneIn(60)) return client.disconnect();
+    const filter = consumerGroup === "a" || dice.oneIn(10) ? anyFilter(dice) : undefined;
+    const fields = {
+      consumerGroup,
+      topic,
+      maxMsgNums,
+      invisibleTime: dice.oneIn(15) ? dice.below(3) : client.spanMs(1_500),
+      pollTime: dice.oneIn(5) ? undefined : client.spanMs(700),
+      exp: filter?.subString,
+      expType: filter?.expressionType,
+    };
+    const response = yield* client.send({ code: requests.popMessage, fields });
+    const receipts = response.fields["receipts"]?.split(" ") ?? [];
+    // Acknowledgements leave a few milliseconds apart: a simulated leader admits only a few appends at a time.
+    for (const [at, extraInfo] of receipts.entries())
+      client.fork(this.process({ consumerGroup, topic, extraInfo }, 8 * at));
+  }
+
+  private *process(receipt: Fields, afterMs: number): Task<void> {
+    const { client } = this;
+    const { dice } = client;
+    yield* client.pause((afterMs + (dice.oneIn(5) ? dice.below(1_000) : 0)) * millisecond);
+    for (let steps = dice.pick([0, 1, 1, 1, 1, 1, 1, 2]); steps > 0; steps--) {
+      const invisibleTime = dice.pick([0, client.spanMs(1_500)]);
+      if (dice.oneIn(5)) {
+        const change = { code: requests.changeInvisibleTime, fields: { ...receipt, invisibleTime } };
+        // A repetition in the same millisecond sets the deadline that the message already has.
+        if (invisibleTime % 2 === 1) client.fork(client.send(change));
+        yield* client.send(change);
+      } else
+        yield* client.send({
+          code: dice.oneIn(12) ? requests.sendMessageBack : requests.ackMessage,
+          fields: receipt,
+        });
+    }
+  }
+
+  /** Never acknowledges, until a message is out of attempts. */
+  private *failRepeatedly(): Task<void> {
+    const fields = {
+      consumerGroup: "failing",
+      topic: mainTopic,
+      maxMsgNums: 1 + this.client.dice.below(2),
+      invisibleTime: 0,
+    };
+    for (let left = 20; left > 0 && !this.client.clients.isFinished; left--)
+      yield* this.client.send({ code: requests.popMessage, fields });
+  }
+}

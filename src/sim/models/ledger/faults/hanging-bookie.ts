@@ -1,0 +1,51 @@
+import { type Micros, millisecond, second } from "../../../../core/base/units.ts";
+import type { Clock } from "../../../../core/io/clock.ts";
+import type { Bookie } from "../../../../core/ledger/bookie/bookie.ts";
+import { scratchIdMin } from "../workload/bookie-probe.ts";
+
+const pollInterval: Micros = 500 * millisecond;
+/** Fences are frequent, and the bookie should serve most of the time. */
+const betweenHangsMin: Micros = 15 * second;
+
+/**
+ * Makes a bookie hang for a while just after it confirms a fence. The recovering client then learns nothing
+ * about this bookie's entries, and must not mistake that for the end of the ledger.
+ * @param hangs picks the duration; 0 for no hang.
+ * @param isHealed whether all faults have ended.
+ * @returns whether it hangs now.
+ */
+export function hangAfterFence(
+  bookie: Bookie,
+  clock: Clock,
+  hangs: () => Micros,
+  isHealed: () => boolean,
+): () => boolean {
+  const handle = bookie.handle.bind(bookie);
+  const held: (() => void)[] = [];
+  let until: Micros = 0;
+  let notBefore: Micros = 0;
+  const poll = (): void => {
+    if (clock.monotonic() < until && !isHealed())
+      return void clock.at(clock.monotonic() + pollInterval, poll);
+    until = 0;
+    for (const run of held.splice(0)) run();
+  };
+  bookie.handle = (request, respond, reads) => {
+    if (until > 0) return void held.push(() => handle(request, respond, reads));
+    const isFence = request.type === "read" && request.flag === "FENCE_LEDGER" && request.entryId < 0;
+    if (!isFence || request.ledgerId >= scratchIdMin) return handle(request, respond, reads);
+    handle(
+      request,
+      (response) => {
+        respond(response);
+        const span = until > 0 || clock.monotonic() < notBefore ? 0 : hangs();
+        if (span === 0) return;
+        until = clock.monotonic() + span;
+        notBefore = until + betweenHangsMin;
+        poll();
+      },
+      reads,
+    );
+  };
+  return () => until > 0;
+}

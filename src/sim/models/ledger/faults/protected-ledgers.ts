@@ -1,0 +1,52 @@
+import { MetadataFault } from "../../../../core/io/metadata.ts";
+import { ledgerPath } from "../../../../core/ledger/metadata/ledger-path.ts";
+import type { BookieObserver, BookieProcess } from "../bookies.ts";
+import type { Workload } from "../workload/ledger-client.ts";
+
+const kind = "protected-ledger";
+
+/**
+ * Denies the garbage collector of some bookies access to the znode of their oldest ledger, also after the other
+ * faults have ended. `FinalState` checks that the deleted ledgers are still collected, and this class that the bookie
+ * has counted the fault.
+ */
+export class ProtectedLedgers implements BookieObserver {
+  private readonly workload: Workload;
+  private readonly denied = new Set<BookieProcess>();
+  private boots = 0;
+
+  constructor(workload: Workload) {
+    this.workload = workload;
+  }
+
+  booted(bookie: BookieProcess): void {
+    const { cluster, registry } = this.workload;
+    const { world, draw } = cluster.world;
+    const { metadata, machine, clock } = bookie;
+    const n = this.boots++;
+    const target = world.decisions.decide({ kind, key: `${kind}#${n}` }, () =>
+      draw(kind, n) % 3 === 0 ? machine : undefined,
+    );
+    if (target === undefined) return;
+    const isProtected = (path: string): boolean => {
+      for (const ledgerId of bookie.node.entries?.ledgers.keys() ?? [])
+        if (registry.of(ledgerId) !== undefined) return path.endsWith(ledgerPath("hierarchical", ledgerId));
+      return false;
+    };
+    const exists = metadata.exists.bind(metadata);
+    metadata.exists = (path, done, watch) => {
+      // A bookie on restored metadata surveys all of its ledgers, and cannot do without any.
+      if (bookie.node.notReady.length > 0 || !isProtected(path)) return exists(path, done, watch);
+      this.denied.add(bookie);
+      world.count(kind);
+      clock.soon(() => done(new MetadataFault("not-authorised", path), undefined));
+    };
+  }
+
+  waitingFor(): string | undefined {
+    for (const { id, isRunning, tasks } of this.denied)
+      if (isRunning && !tasks.faults.get("garbage-collection"))
+        return `bookie ${id} has not counted a fault of its garbage collection`;
+    return undefined;
+  }
+}

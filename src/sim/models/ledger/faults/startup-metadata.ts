@@ -1,0 +1,53 @@
+import { MetadataFault, type Znode } from "../../../../core/io/metadata.ts";
+import { ledgerPath } from "../../../../core/ledger/metadata/ledger-path.ts";
+import type { BookieObserver, BookieProcess } from "../bookies.ts";
+import type { Workload } from "../workload/ledger-client.ts";
+
+const kind = "startup-metadata";
+
+/**
+ * Conditions of the metadata under which a bookie must still start:
+ *
+ * - Its server is a follower that applies the format of the cluster only when it is synced.
+ * - It has lost its disk, and may not read the znode of one closed ledger.
+ */
+export class StartupMetadata implements BookieObserver {
+  private readonly workload: Workload;
+  private boots = 0;
+
+  constructor(workload: Workload) {
+    this.workload = workload;
+  }
+
+  booted({ metadata, machine, monitor, clock }: BookieProcess): void {
+    const { cluster, registry } = this.workload;
+    const { world, draw } = cluster.world;
+    const n = this.boots++;
+    const target = world.decisions.decide({ kind, key: `${kind}#${n}` }, () =>
+      draw(kind, n) % 2 === 0 ? machine : undefined,
+    );
+    if (target === undefined) return;
+    const closed = registry.ids.find((id) => registry.of(id)?.state === "CLOSED");
+    const [get, sync] = [metadata.get.bind(metadata), metadata.sync.bind(metadata)];
+    let isSynced = false;
+    metadata.sync = (path, done) => {
+      isSynced = true;
+      sync(path, done);
+    };
+    metadata.get = (path, done, watch) => {
+      const isProtected =
+        monitor.isLost && closed !== undefined && path.endsWith(ledgerPath("hierarchical", closed));
+      if (!isProtected && (isSynced || !path.endsWith("/INSTANCEID"))) return get(path, done, watch);
+      if (isProtected) monitor.protectedLedger = closed;
+      world.count(kind);
+      const fault = new MetadataFault(isProtected ? "not-authorised" : "no-node", path);
+      clock.soon(() => done(fault, undefined as unknown as Znode));
+    };
+  }
+
+  refused({ monitor }: BookieProcess, error: Error): boolean {
+    if (error instanceof MetadataFault && error.code === "not-authorised")
+      monitor.fail("bookie-refuses-with-cause", `does not start because of one ledger: ${error.message}`);
+    return false;
+  }
+}

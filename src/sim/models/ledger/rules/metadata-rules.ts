@@ -1,0 +1,94 @@
+import type { Done } from "../../../../core/base/task.ts";
+import {
+  isMetadataFault,
+  type Metadata,
+  type MetadataOperation,
+  type ZnodeStat,
+} from "../../../../core/io/metadata.ts";
+import type { Report } from "../../../engine/checker.ts";
+import { brokenPrecondition, type Mismatch } from "../../../engine/precondition.ts";
+
+type Type = MetadataOperation["type"];
+export type Operation<T extends Type> = Extract<MetadataOperation, { readonly type: T }>;
+
+/** A process that uses the metadata, and what it has learned there. */
+export interface MetadataClient {
+  readonly name: string;
+  /** The paths for which a call has had no definite result. */
+  readonly unreachable: Set<string>;
+  /** By path: the zxid that created the znode which `exists` last found. */
+  readonly found: Map<string, bigint>;
+}
+
+/** The precondition for one kind of write to some znodes. */
+export interface MetadataRule {
+  readonly type: Type;
+  readonly paths: RegExp;
+  readonly checker: string;
+  check(
+    operation: MetadataOperation,
+    client: MetadataClient,
+  ): (Mismatch & { readonly about: string }) | undefined;
+}
+
+export function metadataRule<T extends Type>(
+  type: T,
+  paths: RegExp,
+  checker: string,
+  check: (operation: Operation<T>, client: MetadataClient) => ReturnType<MetadataRule["check"]>,
+): MetadataRule {
+  return { type, paths, checker, check: check as MetadataRule["check"] };
+}
+
+/** Checks each write of a process against all rules that match it, when the process requests it. */
+export function watchMetadata(
+  report: Report,
+  name: string,
+  metadata: Metadata,
+  rules: readonly MetadataRule[],
+): void {
+  const client: MetadataClient = { name, unreachable: new Set(), found: new Map() };
+  const check = (operation: MetadataOperation): void => {
+    const { type, path } = operation;
+    for (const rule of rules) {
+      const mismatch =
+        rule.type === type && rule.paths.test(path) ? rule.check(operation, client) : undefined;
+      if (mismatch !== undefined)
+        report.fail(
+          brokenPrecondition(rule.checker, `${name} ${type}s the znode ${path}`, mismatch, [mismatch.about]),
+        );
+    }
+  };
+  const noting =
+    <T>(path: string, done: Done<T>): Done<T> =>
+    (error, value) => {
+      if (error !== undefined && !isMetadataFault(error, "no-node") && !isMetadataFault(error, "bad-version"))
+        client.unreachable.add(path);
+      done(error, value);
+    };
+  const { create, set, remove, multi, get, exists } = metadata;
+  metadata.create = (path, data, kind, done) => {
+    check({ type: "create", path, data, kind });
+    create.call(metadata, path, data, kind, done);
+  };
+  metadata.set = (path, data, version, done) => {
+    check({ type: "set", path, data, version });
+    set.call(metadata, path, data, version, noting(path, done));
+  };
+  metadata.remove = (path, version, done) => {
+    check({ type: "remove", path, version });
+    remove.call(metadata, path, version, done);
+  };
+  metadata.multi = (operations, done) => {
+    for (const operation of operations) check(operation);
+    multi.call(metadata, operations, done);
+  };
+  metadata.get = (path, done, watch) => get.call(metadata, path, noting(path, done), watch);
+  metadata.exists = (path, done, watch) => {
+    const answered: Done<ZnodeStat | undefined> = (error, stat) => {
+      if (stat !== undefined) client.found.set(path, stat.createdIn);
+      done(error, stat);
+    };
+    exists.call(metadata, path, answered, watch);
+  };
+}

@@ -1,0 +1,78 @@
+import type { NodeId } from "../../../../../core/base/brand.ts";
+import { type Micros, second } from "../../../../../core/base/units.ts";
+import type { FaultEvent, StandingEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
+import type { Checker, Report } from "../../../../engine/checker.ts";
+
+/** How long reads must fail before a node may give up, on the fastest clock of any scenario. */
+const unreadableMin: Micros = 4.5 * second;
+/** A failed read is retried sooner than this, so a longer gap means that a read succeeded. */
+const retriesWithin: Micros = 1 * second;
+
+/**
+ * A recycled file is renamed before it is opened, so a failure there leaves the directory's contents unknown.
+ */
+const preallocateOperation = "write segment ahead";
+
+/** A node's disk errors since its last restart. */
+interface DiskErrors {
+  /** A write or a sync failed. */
+  permanent: boolean;
+  /** When the current series of failed reads began, and when the last one failed. */
+  readsSince: Micros;
+  readAt: Micros;
+}
+
+const noErrors: Readonly<DiskErrors> = { permanent: false, readsSince: 0, readAt: Number.NEGATIVE_INFINITY };
+
+/**
+ * A node enters the failed state only after a failed write or sync, or after reads have failed for a long
+ * time. A transient read error is not a reason: a disk reset would take the node out of every group, and each
+ * would need an operator.
+ */
+export class FailsOnlyWithCause implements Checker {
+  readonly name = "fails-only-with-cause";
+  readonly kinds: readonly TraceKind[] = ["standing", "fault", "disk"];
+  private readonly report: Report;
+  private readonly errors = new Map<NodeId | "", DiskErrors>();
+
+  constructor(report: Report) {
+    this.report = report;
+  }
+
+  onEvent(event: TraceEvent, at: Micros): void {
+    if (event.kind === "fault") this.onFault(event, at);
+    else if (event.kind === "disk" && event.operation === preallocateOperation)
+      this.errorsOf(event.node).permanent = true;
+    else if (event.kind === "standing" && event.standing === "failed") this.onFailed(event, at);
+  }
+
+  private onFault({ node, fault, detail }: FaultEvent, at: Micros): void {
+    if (fault === "crash") this.errors.delete(node);
+    if (fault !== "io-failed") return;
+    const errors = this.errorsOf(node);
+    if (!detail.startsWith("read ")) errors.permanent = true;
+    else {
+      if (at - errors.readAt > retriesWithin) errors.readsSince = at;
+      errors.readAt = at;
+    }
+  }
+
+  private errorsOf(node: NodeId | ""): DiskErrors {
+    const errors = this.errors.get(node) ?? { ...noErrors };
+    this.errors.set(node, errors);
+    return errors;
+  }
+
+  private onFailed({ node, group, reason }: StandingEvent, at: Micros): void {
+    const errors = this.errors.get(node);
+    // Without a disk error, it failed for another reason, such as a log that differs from its leader's.
+    if (errors === undefined || errors.permanent || at - errors.readAt > retriesWithin) return;
+    if (errors.readAt - errors.readsSince >= unreadableMin) return;
+    this.report.fail({
+      checker: this.name,
+      kind: "liveness",
+      message: `${node} gave up on ${group} after reads had failed for only ${errors.readAt - errors.readsSince} us`,
+      explanation: `No write or sync has failed since it started. Its reason: ${reason}.`,
+    });
+  }
+}

@@ -1,0 +1,170 @@
+import { type GroupId, type NodeId, nodeId } from "../../../core/base/brand.ts";
+import type { Report, Topology } from "../../engine/checker.ts";
+import type { FaultBudget } from "../../engine/fault-budget.ts";
+import { Machines, type Program } from "../../engine/machines.ts";
+import { ReusedAddresses, type StartForeign } from "../../engine/reused-addresses.ts";
+import type { CreateNode, MachineAddress } from "../../engine/scenario.ts";
+import { limitsVariation, sessionLimitOffset, timeoutOffset } from "../../engine/unequal-limits.ts";
+import type { FaultSettings } from "../../faults/settings.ts";
+import type { World } from "../../world/world.ts";
+import { DiskCorruption } from "./disk-corruption.ts";
+import { DuplicateProcesses } from "./duplicate-processes.ts";
+import { Operator } from "./operator.ts";
+
+export interface ClusterOptions {
+  /** The number of initial members of each group. */
+  readonly nodes: number;
+  /** The number of nodes that wait to be added. */
+  readonly joiners?: number;
+  readonly groups: readonly GroupId[];
+  readonly createNode: CreateNode;
+  readonly budget: FaultBudget;
+  /** See `NodeSpec.report`. */
+  readonly report?: Report;
+}
+
+/** Machines that run the same program. */
+export interface MachineKind {
+  readonly machines: readonly MachineAddress[];
+  readonly createNode: CreateNode;
+  readonly startForeign?: StartForeign | undefined;
+  /** How many machines, at the end of the list, wait to be added to the groups. */
+  readonly joiners?: number;
+  /** The Raft groups in which these machines vote, and the budget for corrupting their logs. */
+  readonly voters?: { readonly groups: readonly GroupId[]; readonly budget: FaultBudget };
+}
+
+/** The machines of a run, including the log's nodes, which are the voters of its groups. */
+export class Cluster extends Machines {
+  readonly groups: readonly GroupId[];
+  readonly operator: Operator;
+  /** The log's nodes and their addresses. */
+  readonly addresses: readonly MachineAddress[];
+  /** The topology as the checkers need it. */
+  readonly topology: Topology;
+  /** Processes that run under the id of another running node. */
+  readonly seconds: DuplicateProcesses;
+  readonly reusedAddresses: ReusedAddresses;
+  /** The corruption injector of each voting machine. */
+  private readonly corruptions = new Map<NodeId, DiskCorruption>();
+  private readonly report: Report | undefined;
+
+  constructor(
+    world: World<FaultSettings>,
+    { nodes, joiners = 0, groups, createNode, budget, report }: ClusterOptions,
+  ) {
+    super(world);
+    this.groups = groups;
+    this.report = report;
+    this.operator = new Operator(world, {
+      nodes: () => this.nodes,
+      machines: () => this.machines,
+      generationOf: (node) => this.of(node).process.life,
+      isWhole: (node) => this.isWhole(node),
+      restart: (node, generation) => this.replace(node, generation),
+    });
+    this.seconds = new DuplicateProcesses(world, {
+      of: (node) => this.of(node),
+      crash: (node) => void this.crash(node, "power"),
+      start: (node) => this.start(node),
+    });
+    this.reusedAddresses = new ReusedAddresses(world, {
+      of: (node) => this.of(node),
+      client: () => this.client(),
+    });
+    this.addresses = Array.from({ length: nodes + joiners }, (_, i) => ({
+      node: nodeId(`n${i}`),
+      address: `10.0.0.${i + 1}:40911`,
+    }));
+    this.topology = { nodes: this.nodes, voters: this.nodes.slice(0, nodes), groups };
+    this.addKind({ machines: this.addresses, createNode, joiners, voters: { groups, budget } });
+  }
+
+  addKind(kind: MachineKind): void {
+    const { machines, voters } = kind;
+    const program = this.program(kind);
+    this.reusedAddresses.addKind(kind);
+    if (voters === undefined) {
+      for (const { node, address } of machines) this.add(node, address, program);
+      return;
+    }
+    const corruption = new DiskCorruption(this.world, {
+      ...voters,
+      standings: this.operator.standings,
+      isUp: (node) => this.isUp(node),
+      hasStarted: (node) => this.hasStarted(node),
+    });
+    for (const { node, address } of machines) {
+      const restarts = (): void => corruption.restarts(node);
+      corruption.add(node, this.add(node, address, { ...program, restarts }).disk);
+      this.corruptions.set(node, corruption);
+    }
+    corruption.start();
+  }
+
+  private program({ machines, createNode, joiners = 0, voters }: MachineKind): Program {
+    const groups = voters?.groups ?? [];
+    const first = machines.slice(0, machines.length - joiners);
+    return {
+      groups,
+      boot: ({ node, address, readOnly, process }, ports) => {
+        const configured = {
+          readOnly,
+          report: this.report,
+          sessionsAside: voters === undefined ? 0 : sessionLimitOffset(this.world, process),
+          timeoutOffset: timeoutOffset(this.world, process),
+          varyLimits: limitsVariation(this.world, process),
+          keepBytes: this.world.settings["log.keepBytes"],
+          checkpointBytes: this.world.settings["log.checkpointBytes"],
+        };
+        const joins = !first.some((one) => one.node === node);
+        const peers = joins ? [...first, { node, address }] : first;
+        return createNode({ node, address, peers, joins, groups, ...configured }, ports);
+      },
+      ended: (node) => this.operator.standings.forget(node),
+    };
+  }
+
+  /** The log's nodes. */
+  get nodes(): readonly NodeId[] {
+    return this.addresses.map(({ node }) => node);
+  }
+
+  /** The machines that run a group, whether it is the log's or a service's. */
+  addressesIn(group: GroupId): readonly MachineAddress[] {
+    return this.machines
+      .filter((node) => this.groupsOf(node).includes(group))
+      .map((node) => ({ node, address: this.of(node).address }));
+  }
+
+  /** The Raft groups of a machine. */
+  groupsOf(node: NodeId): readonly GroupId[] {
+    return this.of(node).program.groups;
+  }
+
+  /** The corruption injector for a machine's logs. Undefined if the machine votes in no group. */
+  decayOf(node: NodeId): DiskCorruption | undefined {
+    return this.corruptions.get(node);
+  }
+
+  /** Whether all corruption in the machine's logs has been repaired. */
+  isWhole(node: NodeId): boolean {
+    return this.corruptions.get(node)?.isWhole(node) ?? true;
+  }
+
+  /** Whether the machine has started and, if it votes, reports that it is a member of all its groups. */
+  isMember(node: NodeId): boolean {
+    return this.corruptions.has(node) ? this.operator.standings.isMember(node) : this.hasStarted(node);
+  }
+
+  /**
+   * Ends all faults and recovers all machines. Failed nodes are now restarted without delay, except one that
+   * the operator ignores.
+   */
+  heal(): void {
+    this.seconds.endAll();
+    this.reusedAddresses.restoreAll();
+    this.operator.onHealed();
+    this.recover();
+  }
+}

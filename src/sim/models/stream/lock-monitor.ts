@@ -1,0 +1,61 @@
+import { type Micros, second } from "../../../core/base/units.ts";
+import type { StreamModel } from "./stream-model.ts";
+import type { StreamProcess } from "./stream-process.ts";
+import { namespace } from "./stream-settings.ts";
+
+/** A proxy that has responded to all writes of a lost stream waits for nothing before it deletes the lock. */
+const releaseWithin: Micros = second;
+const apacheLock = /^\/(.+)\/<default>\/lock\/member_.*_s\d+_\d+$/;
+
+/** Follows the locks that one proxy knows it has created, and has not tried to delete. */
+export class LockMonitor {
+  private readonly process: StreamProcess;
+  /** By path: whether the lock's session has expired. */
+  private readonly locks = new Map<string, boolean>();
+
+  constructor(process: StreamProcess) {
+    this.process = process;
+    const { metadata } = process;
+    const [create, remove] = [metadata.create.bind(metadata), metadata.remove.bind(metadata)];
+    metadata.create = (path, data, kind, done) =>
+      create(path, data, kind, (error, created) => {
+        if (error === undefined && path.includes("/<default>/lock/")) this.locks.set(created, false);
+        done(error, created);
+      });
+    metadata.remove = (path, version, done) => {
+      this.locks.delete(path);
+      remove(path, version, done);
+    };
+    const multi = metadata.multi.bind(metadata);
+    metadata.multi = (operations, done) => {
+      for (const { path } of operations) {
+        const [, stream = ""] = apacheLock.exec(path.slice(namespace.length)) ?? [];
+        process.run.models.streams
+          .get(stream)
+          ?.fail("owner-holds-the-lock", `${process.name} deletes the lock of an Apache writer`);
+      }
+      multi(operations, done);
+    };
+    metadata.onSession((state) => {
+      if (state === "expired") for (const path of this.locks.keys()) this.locks.set(path, true);
+    });
+  }
+
+  private locksOf({ name }: StreamModel): readonly string[] {
+    const parent = `${this.process.store.pathOf(name)}/lock/`;
+    return [...this.locks.keys()].filter((path) => path.startsWith(parent));
+  }
+
+  /** The proxy has lost the stream, has failed to open it, or has named another owner. */
+  expectRelease(model: StreamModel, result: string): void {
+    const { clock, run, name } = this.process;
+    for (const path of this.locksOf(model))
+      clock.at(clock.monotonic() + releaseWithin, () => {
+        if (this.locks.get(path) === false && run.cluster.ensemble.view(path) !== undefined)
+          model.fail(
+            "stream-resources-are-released",
+            `${name} keeps its lock after responding with ${result}`,
+          );
+      });
+  }
+}

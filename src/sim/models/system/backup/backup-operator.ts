@@ -1,0 +1,181 @@
+import { type BackupDirectory, BackupReader } from "../../../../core/backup/backup-reader.ts";
+import type { ClusterItem } from "../../../../core/backup/cluster.ts";
+import { backUpCluster } from "../../../../core/backup/cluster-backup.ts";
+import { restoreCluster } from "../../../../core/backup/cluster-restore.ts";
+import { BackupFault } from "../../../../core/backup/fault.ts";
+import type { LedgerContents } from "../../../../core/backup/manifest.ts";
+import { assert } from "../../../../core/base/assert.ts";
+import type { NodeId } from "../../../../core/base/brand.ts";
+import { LogError } from "../../../../core/base/errors.ts";
+import { runSteps, type Task, withoutWaiting } from "../../../../core/base/task.ts";
+import { type Micros, millisecond, second } from "../../../../core/base/units.ts";
+import { asFault } from "../../../../core/io/faults.ts";
+import type { Metadata } from "../../../../core/io/metadata.ts";
+import type { Ledgers } from "../../../../core/ledger/client/ledgers.ts";
+import type { Binding } from "../../../../core/stream/binding.ts";
+import { StreamStore } from "../../../../core/stream/stream-store.ts";
+import { processDice } from "../../../engine/dice.ts";
+import type { MachinePorts } from "../../../engine/scenario.ts";
+import type { Role } from "../../../engine/service.ts";
+import { scratch } from "../../stream/stream-admin.ts";
+import { StreamProcess, type StreamRun } from "../../stream/stream-process.ts";
+import { namespace } from "../../stream/stream-settings.ts";
+import { ExpectedBackup, failBackup } from "./expected-backup.ts";
+import type { PlainLedger } from "./plain-ledgers.ts";
+import type { TargetCluster } from "./target-cluster.ts";
+
+/** The rest of the run is for the restore. */
+const backupsUntil: Micros = 12 * second;
+const timeout: Micros = second;
+const binding: Binding = {
+  bkZkServers: "",
+  bkLedgersPath: "",
+  sanityCheckTxid: true,
+  encodeRegionId: false,
+  bkZkServersForReader: "",
+  dlZkServersForWriter: "",
+  dlZkServersForReader: "",
+};
+/** Failed servers, links and disks explain these. */
+const transientCodes =
+  /unavailable$|^(not-enough-bookies|connection-lost|session-expired|bad-version|cancelled|io|full)$/;
+
+/** A machine that takes backups to one directory, and restores the last. It is often interrupted. */
+export class BackupOperator {
+  readonly role: Role;
+  /** The first id that the restored cluster issues. */
+  restoredId: bigint | undefined;
+  private readonly run: StreamRun;
+  private readonly target: TargetCluster;
+  private readonly ledgers: readonly PlainLedger[];
+  /** By the time at which the backup started. */
+  private readonly expected = new Map<number, ExpectedBackup>();
+  private acknowledgedGeneration = 0;
+  private lastFault = "none";
+
+  constructor(run: StreamRun, target: TargetCluster, ledgers: readonly PlainLedger[]) {
+    this.run = run;
+    this.target = target;
+    this.ledgers = ledgers;
+    this.role = {
+      createNode: ({ node }, ports) => ({
+        start: (done) =>
+          run.cluster.whenFormatted(ports.clock, () => {
+            runSteps(this.work(node, ports));
+            done();
+          }),
+        stop: (done) => ports.clock.soon(done),
+      }),
+      waitingFor: () =>
+        this.restoredId === undefined
+          ? `no backup has been restored; the last fault: ${this.lastFault}`
+          : undefined,
+    };
+  }
+
+  private *work(node: NodeId, ports: MachinePorts): Task<void> {
+    const { run } = this;
+    const { world } = run;
+    const { life } = ports.process;
+    const dice = processDice(ports, "backup");
+    const [source, target] = [new StreamProcess(run, ports), this.target.connect(ports)];
+    const progress: BackupDirectory["progress"] = (step) => {
+      if (step === "copied" && !run.isFinished && dice.oneIn(this.target.isTouched ? 15 : 150))
+        throw new LogError("cancelled", "interrupted");
+    };
+    const directory = { disk: ports.disk, path: "backup", progress };
+    const cutPower = (): void => {
+      if (!run.isFinished && ports.process.life === life) world.restart(node, "power");
+    };
+    while (this.restoredId === undefined) {
+      yield* source.sleep(dice.below(300 * millisecond));
+      try {
+        const backup = yield* this.checkDirectory(directory);
+        if (dice.oneIn(4)) world.at(world.now() + dice.below(600 * millisecond), cutPower);
+        if (backup?.manifest.generation === this.acknowledgedGeneration && world.now() > backupsUntil)
+          yield* this.restore(ports, target, backup);
+        else yield* this.backUp(source, directory);
+      } catch (error) {
+        const { code, message } = asFault(error);
+        this.lastFault = message;
+        if (!transientCodes.test(code) && !message.startsWith(`stream ${scratch} is corrupt`))
+          failBackup(run, "backup-is-complete", `the operator fails with ${code}: ${message}`);
+      }
+    }
+  }
+
+  private *backUp(source: StreamProcess, directory: BackupDirectory): Task<void> {
+    const context = yield* source.ledgers.begin();
+    const expected = new ExpectedBackup(this.run, this.ledgers);
+    this.expected.set(Math.floor(context.clock.wall() / millisecond), expected);
+    const scope = {
+      namespaces: [{ path: namespace, createdAtMs: 0, binding }],
+      isProtected: false,
+      onForeignLedger: () => undefined,
+    };
+    const { generation } = yield* backUpCluster(
+      { context, streamMetadata: source.metadata, timeout },
+      scope,
+      directory,
+    );
+    expected.settle();
+    this.acknowledgedGeneration = generation;
+    source.events.emit({ action: "completes", about: [`backup ${generation}`] });
+  }
+
+  /** Whatever has happened since, the directory holds the last backup that succeeded, or a later complete one. */
+  private *checkDirectory(directory: BackupDirectory): Task<BackupReader<ClusterItem> | undefined> {
+    const backup = yield* BackupReader.find<ClusterItem>(directory);
+    if ((backup?.manifest.generation ?? 0) < this.acknowledgedGeneration)
+      failBackup(this.run, "backup-is-complete", `backup ${this.acknowledgedGeneration} is lost`);
+    if (backup === undefined) return undefined;
+    const expected = this.expectedOf(backup);
+    const items: ClusterItem[] = [];
+    yield* backup.verify();
+    yield* backup.forEachItem(withoutWaiting((item) => items.push(item)));
+    expected.checkCatalog(items);
+    return backup;
+  }
+
+  private expectedOf({ manifest }: BackupReader): ExpectedBackup {
+    const expected = this.expected.get(manifest.startedAtMs);
+    assert(expected !== undefined, "the operator has started this backup");
+    expected.settle();
+    return expected;
+  }
+
+  /** The operator ignores the result of a restore. Once a client accepts the cluster, it must be complete. */
+  private *restore(ports: MachinePorts, metadata: Metadata, backup: BackupReader<ClusterItem>): Task<void> {
+    const { ledgers, context } = this.target.client(ports, metadata);
+    try {
+      if (!this.target.isTouched || (yield* isRefused(ledgers)))
+        return yield* restoreCluster(
+          { context, streamMetadata: metadata, timeout },
+          backup,
+          backup.manifest.contents as LedgerContents,
+        );
+      yield* this.expectedOf(backup).checkRestored({
+        clock: ports.clock,
+        ledgers,
+        store: new StreamStore(metadata, namespace),
+      });
+      this.restoredId = yield* context.store.newId();
+    } catch (error) {
+      // The request that ends an earlier restore may have been in flight.
+      if (!(error instanceof BackupFault && error.code === "not-empty") || (yield* isRefused(ledgers)))
+        throw error;
+    } finally {
+      ledgers.close();
+    }
+  }
+}
+
+function* isRefused(ledgers: Ledgers): Task<boolean> {
+  try {
+    yield* ledgers.begin();
+    return false;
+  } catch (error) {
+    if (asFault(error).cause instanceof LogError) return true;
+    throw error;
+  }
+}

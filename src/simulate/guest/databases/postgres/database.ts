@@ -1,0 +1,175 @@
+/** A host that runs the machine's real PostgreSQL in lock step with the simulation. */
+
+import type { Micros } from "../../../../core/base/units.ts";
+import type { Site } from "../../../../sim/world/decisions.ts";
+import { epoch } from "../../../../sim/world/world.ts";
+import type { Guest } from "../../guest.ts";
+import type { DatabaseFault, HostPlan, Query, QueryResult } from "../../protocol.ts";
+import type { RunState } from "../../run/run-state.ts";
+import { type Database, DatabaseSetupError, type WaitListener } from "../database.ts";
+import { DirectSession } from "./direct-session.ts";
+import { describeFailure, Link, type LinkFailure } from "./link.ts";
+import { Listener } from "./listener.ts";
+import { OfflineSession } from "./offline.ts";
+import type { Instant, PostgresPlan } from "./protocol.ts";
+import { applySchema } from "./schema.ts";
+import { directConnectionsMax } from "./server/settings.ts";
+import { callThread } from "./thread-call.ts";
+
+const resetUnlogged = `set transaction isolation level read committed, read write;
+  select quorumlog_reset_unlogged() as tables, array(select datname from pg_database
+    where datallowconn and not datistemplate and datname <> current_database()) as others`;
+
+export function openDatabase(run: RunState, host: HostPlan): Database {
+  const plan = host.database?.settings as PostgresPlan;
+  const server = run.plan.hosts.filter(({ database }) => database?.kind === "postgres").indexOf(host);
+  const setupError = (reason: string): Error => new DatabaseSetupError(`hosts.${host.name}: ${reason}`);
+  let reply = callThread({ type: "reset", server, plan });
+  if (reply.type === "no-template") {
+    const link = new Link(server, {
+      now: () => ({ monotonic: 0, wall: epoch }),
+      seed: (session) => session << 16,
+      failed: () => undefined,
+    });
+    // The watchdog would take a long schema for a hang.
+    const failure = applySchema(link, plan, () => run.onTurn(host.name, 0));
+    const feature = link.failure?.type === "refused" ? link.failure.feature : undefined;
+    if (failure !== undefined) throw Object.assign(setupError(failure), { feature });
+    reply = callThread({ type: "save-template", server });
+  }
+  if (reply.type === "failed") throw setupError(reply.message);
+  return new PostgresHost(run, host, plan, server);
+}
+
+class PostgresHost implements Database {
+  private readonly run: RunState;
+  private readonly host: HostPlan;
+  private readonly plan: PostgresPlan;
+  private readonly link: Link;
+  private readonly faultSites = new Map<string, { readonly site: Site; count: number }>();
+  private guest: Guest | undefined;
+  private listener: Listener | undefined;
+  /** The host's wall clock minus the world's time, as last seen. */
+  private wallOffset: Micros = epoch;
+  /** A new session costs ten times as much as a query, and clients often poll. */
+  private spareSession: DirectSession | undefined;
+  private runningQueries = 0;
+  private readonly queuedQueries: (() => void)[] = [];
+
+  constructor(run: RunState, host: HostPlan, plan: PostgresPlan, server: number) {
+    this.run = run;
+    this.host = host;
+    this.plan = plan;
+    this.link = new Link(server, {
+      now: () => this.now(),
+      seed: (session) => run.world.random.stream(`postgres(${host.name})`).draw(session),
+      failed: (failure, peer) => this.fail(failure, peer?.host ?? host.name),
+    });
+  }
+
+  start(guest: Guest): void {
+    this.guest = guest;
+    this.link.send({ type: "start" });
+    this.listener = new Listener(guest, this.link, this.plan, (fault, caller) => this.occurs(fault, caller));
+  }
+
+  ended(): void {
+    const isCrash = this.listener?.isStopping === false;
+    this.listener?.terminateSessions();
+    this.listener = this.guest = undefined;
+    if (!isCrash) return;
+    this.link.send({ type: "crash" });
+    this.resetUnloggedTables();
+  }
+
+  query(query: Query, done: (result: QueryResult) => void, onWait?: WaitListener): void {
+    if (this.run.isOver) return done(this.queryAfterRun(query));
+    if (this.runningQueries >= directConnectionsMax)
+      return void this.queuedQueries.push(() => this.query(query, done, onWait));
+    this.runningQueries += 1;
+    const spare = this.spareSession?.isClosed ? undefined : this.spareSession;
+    this.spareSession = undefined;
+    const session = spare ?? this.openSession(this.plan.database);
+    session.onWait = onWait;
+    session.query(query.statement, query.parameters, (result) => {
+      done(conclude(session, result));
+      if (session.isInTransaction || !/^\s*select\b/i.test(query.statement)) session.close();
+      else session.query("discard all", [], () => this.keepSpare(session));
+      this.runningQueries -= 1;
+      this.queuedQueries.shift()?.();
+    });
+  }
+
+  private openSession(database: string | undefined): DirectSession {
+    const { run, link, plan } = this;
+    return new DirectSession(link, { ...plan, database }, (at, act) =>
+      run.after(Math.max(0, at - run.now), act),
+    );
+  }
+
+  /** Visits the databases in turn. */
+  private resetUnloggedTables(database = this.plan.database, remaining?: readonly string[]): void {
+    const { run, host } = this;
+    const session = this.openSession(database);
+    session.query(resetUnlogged, [], (result) => {
+      session.close();
+      if ("error" in result)
+        return this.fail(
+          { type: "failed", message: `Cannot empty the unlogged tables: ${result.error.message}` },
+          host.name,
+        );
+      const [{ tables, others }] = result.value as [{ tables: string[]; others: string[] }];
+      if (tables.length > 0)
+        run.timeline.note(host.name, `loses the rows of its unlogged tables: ${tables.join(", ")}`);
+      const [next, ...rest] = remaining ?? others;
+      if (next !== undefined) this.resetUnloggedTables(next, rest);
+    });
+  }
+
+  private keepSpare(session: DirectSession): void {
+    this.spareSession?.close();
+    this.spareSession = session;
+  }
+
+  private queryAfterRun({ statement, parameters }: Query): QueryResult {
+    const { link } = this;
+    // Nothing would release the locks of open transactions any more.
+    const sessions = [...link.peers.keys()];
+    link.peers.clear();
+    link.send({ type: "terminate", sessions });
+    const offline = new OfflineSession(link, this.plan);
+    return conclude(offline.session, offline.query(statement, parameters));
+  }
+
+  private now(): Instant {
+    const { now } = this.run;
+    if (this.guest?.alive) this.wallOffset = Math.round(this.guest.clock.wall()) - now;
+    return { monotonic: now, wall: now + this.wallOffset };
+  }
+
+  private occurs(fault: DatabaseFault, caller: string): boolean {
+    const { world, plan, now, duration } = this.run;
+    const { name, isSpared } = this.host;
+    const probability = plan.databaseFaults?.[fault];
+    if (probability === undefined || isSpared === true || now >= duration) return false;
+    const subject = `${caller}>${name}`;
+    const key = `${fault}(${subject})`;
+    const entry = this.faultSites.get(key) ?? {
+      site: world.decisions.site(fault, subject, name, world.random.stream(key)),
+      count: 0,
+    };
+    this.faultSites.set(key, entry);
+    return entry.site.occurs(entry.count++, probability);
+  }
+
+  private fail(failure: LinkFailure, caller: string): void {
+    if (failure.type === "refused") this.run.refuse(caller, failure.feature, failure.sql);
+    else this.run.fail("simulator", this.host.name, describeFailure(failure), "");
+  }
+}
+
+function conclude(session: DirectSession, result: QueryResult): QueryResult {
+  const isUnfinished = session.isInTransaction && "value" in result;
+  const message = "query: a transaction cannot span calls, so put BEGIN and COMMIT in the same call.";
+  return isUnfinished ? { error: { message } } : result;
+}

@@ -1,0 +1,127 @@
+import { required } from "../../../core/base/assert.ts";
+import type { Micros } from "../../../core/base/units.ts";
+import type { Clock } from "../../../core/io/clock.ts";
+import { posixPath } from "../../../prod/base/platform.ts";
+import type { ServiceWorld } from "../../../sim/engine/service.ts";
+import type { Cluster } from "../../../sim/models/log/cluster.ts";
+import type { DiskWorld } from "../../../sim/world/disk.ts";
+import type { SimProcess } from "../../../sim/world/process.ts";
+import type { World } from "../../../sim/world/world.ts";
+import { createSqliteServices, sqliteKey } from "../databases/sqlite/services.ts";
+import { prepareDisk } from "../files/binding.ts";
+import type { GuestEvents, Host } from "../guest.ts";
+import { GuestProcess } from "../process/guest-process.ts";
+import type { Failure, Plan, ProgramPlan, RunOutcome } from "../protocol.ts";
+import { assertionsKey, createAssertions } from "./assertions.ts";
+import { declaredNames } from "./declared-names.ts";
+import { Timeline } from "./timeline.ts";
+
+/** What the hosts and the client of one run share. */
+export class RunState {
+  readonly plan: Plan;
+  /** How long faults are injected. */
+  readonly duration: Micros;
+  readonly timeline: Timeline = new Timeline(() => this.now);
+  readonly peers: Map<string, { readonly ip: string; readonly process: SimProcess }> = new Map();
+  failure: Failure | undefined;
+  returned: RunOutcome["returned"];
+  /** Calls of `sim.clients` that have not completed a step. */
+  pendingLoops = 0;
+  inconclusive: RunOutcome["inconclusive"];
+  /** Checks of histories that have begun and not completed. */
+  pendingChecks = 0;
+  /** Whether each `sometimes` has been reached. */
+  readonly sometimes: Map<string, boolean> = new Map();
+  starts = 0;
+  isOver = false;
+  /** The process that ran last. */
+  current: GuestProcess | undefined;
+  /** These are set while the run is constructed, before its first event. */
+  service: ServiceWorld | undefined;
+  machines: Cluster | undefined;
+  readonly onTurn: (host: string, at: Micros) => void;
+  private readonly running = new Set<GuestProcess>();
+  private retired: GuestProcess[] = [];
+
+  constructor(plan: Plan, duration: Micros, onTurn: (host: string, at: Micros) => void) {
+    this.plan = plan;
+    this.duration = duration;
+    this.onTurn = onTurn;
+  }
+
+  get world(): World {
+    return required(this.service, "the service has been created").world;
+  }
+
+  get cluster(): Cluster {
+    return required(this.machines, "the run has been constructed");
+  }
+
+  get now(): Micros {
+    return this.world.scheduler.now;
+  }
+
+  /** Runs `act` as an event of the world, outside of any process. */
+  after(delay: Micros, act: () => void): void {
+    this.world.scheduler.call(this.now + delay, act);
+  }
+
+  /** Only the first failure counts. */
+  fail(kind: Failure["kind"], host: string, message: string, detail: string): void {
+    this.failure ??= { kind, host, message, detail, at: this.now };
+  }
+
+  hostOf(name: string, planned: ProgramPlan, disk: DiskWorld): Host {
+    const { world, timeline, peers } = this;
+    const { ip, process } = required(peers.get(name), "every host has an address");
+    const program = { ...planned, entry: posixPath(planned.entry), cwd: posixPath(planned.cwd) };
+    const mounts = this.plan.mounts.map(posixPath);
+    const host: Host = { name, ip, program, process, disk, world, timeline, mounts, peers };
+    prepareDisk(host);
+    return host;
+  }
+
+  eventsOf(host: string, events: Omit<GuestEvents, "refused">): GuestEvents {
+    return { ...events, refused: (feature, detail) => this.refuse(host, feature, detail) };
+  }
+
+  refuse(host: string, feature: string, detail: string): void {
+    const message = `${host} uses ${feature}, which is not simulated`;
+    this.failure ??= { kind: "refused", host, message, detail, at: this.now, feature };
+  }
+
+  spawn(host: Host, clock: Clock, events: GuestEvents): GuestProcess {
+    const guest = new GuestProcess(host, clock, events, (entering) => {
+      this.current = entering;
+      this.onTurn(host.name, this.now);
+    });
+    Object.defineProperty(guest.realm.global, assertionsKey, { value: createAssertions(this, guest) });
+    Object.defineProperty(guest.realm.global, sqliteKey, { value: createSqliteServices(this.plan, guest) });
+    guest.realm.onCompile = (source) => {
+      for (const name of declaredNames(source))
+        if (!this.sometimes.has(name)) this.sometimes.set(name, false);
+    };
+    this.running.add(guest);
+    if (host.program !== this.plan.client) this.starts += 1;
+    return guest;
+  }
+
+  retire(guest: GuestProcess): void {
+    guest.end();
+    if (this.running.delete(guest)) this.retired.push(guest);
+  }
+
+  /** Releases the processes that have ended. Call it between events. */
+  disposeRetired(): void {
+    if (this.retired.length === 0) return;
+    for (const guest of this.retired) guest.dispose();
+    this.retired = [];
+  }
+
+  disposeAll(): void {
+    this.isOver = true;
+    for (const guest of this.running) this.retire(guest);
+    this.disposeRetired();
+    this.current = undefined;
+  }
+}

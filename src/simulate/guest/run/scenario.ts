@@ -1,0 +1,68 @@
+import { millisecond } from "../../../core/base/units.ts";
+import type { Scenario } from "../../../sim/engine/scenario.ts";
+import type { Role, ServiceWorld, SimService } from "../../../sim/engine/service.ts";
+import { noWorkload } from "../../../sim/models/log/workload/loads.ts";
+import { metadataGroup, metadataServer } from "../../../sim/models/metadata/servers.ts";
+import { createClient } from "./client.ts";
+import { targetedControls } from "./fault-targets.ts";
+import { partitionClient } from "./partitions.ts";
+import type { RunState } from "./run-state.ts";
+import { Supervisor } from "./supervisor.ts";
+
+/** The plan of a run as an ordinary scenario, whose machines are the hosts. */
+export function scenarioOf(run: RunState): Scenario {
+  const { name, hosts, metadata, duration, faults, nemesis } = run.plan;
+  return {
+    name,
+    summary: "Node.js programs",
+    nodes: [],
+    roles: { host: hosts.length, metadata },
+    machineNames: { host: hosts.map((host) => host.name) },
+    duration,
+    crashWithin: 250 * millisecond,
+    budget: "unrestricted",
+    workload: noWorkload,
+    faults,
+    disturbances: nemesis,
+    createService: (world) => createService(run, world),
+    restrictFault: (fault, controls) => targetedControls(run.plan, fault, controls),
+    nemesis: (controls) => partitionClient(run, controls),
+  };
+}
+
+const metadataRole: Role = {
+  createNode: (spec, ports) => metadataServer(spec, ports, (state) => state),
+  groups: [metadataGroup],
+};
+
+function createService(run: RunState, service: ServiceWorld): SimService {
+  run.service = service;
+  const supervisors = new Map(run.plan.hosts.map((host) => [host.name, new Supervisor(run, host)]));
+  const host: Role = {
+    createNode: ({ node }, { clock }) => (supervisors.get(node) as Supervisor).createNode(clock),
+    // The user decides how much data loss a service should survive, by enabling `wipe` or `bitFlip`.
+    harmedMax: 1,
+  };
+  return {
+    roles: { host, metadata: metadataRole },
+    acked: 0,
+    // `runPlan` ends the run.
+    restWithin: Number.POSITIVE_INFINITY,
+    waitingFor: () => "the client",
+    finish: () => undefined,
+    start: () => {
+      const { processes, network } = service.world;
+      for (const { node } of Object.values(service.machines).flat()) {
+        const process = processes.find(({ id }) => id === node);
+        if (process !== undefined) run.peers.set(node, { ip: network.hostOf(process), process });
+      }
+      const startClient = createClient(run, supervisors);
+      let starting = supervisors.size + 1;
+      const onReady = (): void => {
+        if (--starting === 0) startClient();
+      };
+      for (const supervisor of supervisors.values()) supervisor.whenListening(onReady);
+      run.after(0, onReady);
+    },
+  };
+}

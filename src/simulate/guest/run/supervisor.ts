@@ -1,0 +1,131 @@
+import { deserialize, serialize } from "node:v8";
+import type { NodeId } from "../../../core/base/brand.ts";
+import { type Micros, millisecond, second } from "../../../core/base/units.ts";
+import type { Clock } from "../../../core/io/clock.ts";
+import type { CrashKind } from "../../../sim/engine/machines.ts";
+import type { SimNode } from "../../../sim/engine/scenario.ts";
+import { calmSettings } from "../../../sim/faults/settings.ts";
+import { findDatabase } from "../databases/database.ts";
+import { describeUnsynced } from "../files/binding.ts";
+import type { GuestEvents, Host } from "../guest.ts";
+import type { GuestProcess } from "../process/guest-process.ts";
+import type { HostPlan } from "../protocol.ts";
+import { inRealm } from "./in-realm.ts";
+import type { RunState } from "./run-state.ts";
+import { type StandInHandler, serveStandIn } from "./stand-in.ts";
+
+/** The delay before a restart doubles while the process keeps exiting soon after it starts. */
+const restartDelayMin: Micros = 100 * millisecond;
+const restartDelayMax: Micros = 10 * second;
+/** The time between SIGTERM and SIGKILL. */
+const stopWithin: Micros = 10 * second;
+/** A host that does not listen counts as started after this long. */
+const listenWithin: Micros = second;
+const sparedDisk = calmSettings();
+
+/** Starts, stops and restarts one host's process, as a service manager does. */
+export class Supervisor {
+  /** What the handler of a stand-in has stored since its last start. */
+  standInState: unknown;
+  private readonly run: RunState;
+  private readonly plan: HostPlan;
+  private host: Host | undefined;
+  private restartDelay = restartDelayMin;
+  private isListening = false;
+  private waiting: (() => void)[] = [];
+
+  constructor(run: RunState, plan: HostPlan) {
+    this.run = run;
+    this.plan = plan;
+  }
+
+  /** Calls `ready` in an event of its own, once the process listens or has had time to. */
+  whenListening(ready: () => void): void {
+    let isCalled = false;
+    const once = (): void => {
+      if (!isCalled) ready();
+      isCalled = true;
+    };
+    this.run.after(this.isListening ? 0 : listenWithin, once);
+    this.waiting.push(once);
+  }
+
+  /** One start of the process. */
+  createNode(clock: Clock): SimNode {
+    const { run, plan } = this;
+    const node = plan.name as NodeId;
+    let guest: GuestProcess | undefined;
+    let onStopped: (() => void) | undefined;
+    const startedAt = run.now;
+    const events = run.eventsOf(plan.name, {
+      exited: (code, error) => (onStopped === undefined ? this.onExit(code, error, startedAt) : onStopped()),
+      listening: (port, isReachable) => this.onListening(port, isReachable),
+    });
+    return {
+      start: (done) => {
+        if (plan.isSpared === true) run.cluster.diskOf(node).settings = sparedDisk;
+        this.host ??= run.hostOf(plan.name, plan, run.cluster.diskOf(node));
+        done();
+        guest = run.spawn(this.host, clock, events);
+        this.startProgram(guest);
+      },
+      stop: (done) => {
+        const stopping = guest;
+        if (stopping === undefined) return done();
+        onStopped = done;
+        run.timeline.note(plan.name, "receives SIGTERM");
+        clock.at(clock.monotonic() + stopWithin, () => stopping.signal("SIGKILL", 9));
+        stopping.turn(() => stopping.signal("SIGTERM", 15));
+      },
+      ended: (how) => this.onEnded(guest, how),
+    };
+  }
+
+  private startProgram(guest: GuestProcess): void {
+    const { source, standIn, name } = this.plan;
+    const database = findDatabase(name);
+    if (database !== undefined) return guest.start(source, (exports) => database.start(guest, exports));
+    if (standIn === undefined) return guest.start();
+    this.standInState = guest.realm.adopt(deserialize(serialize(standIn.state)));
+    guest.start(source, ({ default: handler }) =>
+      inRealm(guest.realm, serveStandIn)(handler as StandInHandler, this.standInState, standIn.ports),
+    );
+  }
+
+  private onListening(port: number, isReachable: boolean): void {
+    const { run, plan } = this;
+    if (!isReachable && port <= 0xffff)
+      run.timeline.note(
+        plan.name,
+        `listens on port ${port} of localhost only, which other hosts cannot reach`,
+      );
+    if (port <= 0xffff) run.timeline.listened(plan.name, port);
+    this.isListening = true;
+    for (const ready of this.waiting.splice(0)) run.after(0, ready);
+  }
+
+  private onEnded(guest: GuestProcess | undefined, how: CrashKind): void {
+    const { run, host } = this;
+    this.isListening = false;
+    if (guest !== undefined) run.retire(guest);
+    findDatabase(this.plan.name)?.ended(how);
+    const unsynced = how === "power" && host !== undefined ? describeUnsynced(host) : undefined;
+    if (unsynced !== undefined) run.timeline.note(this.plan.name, `had not synced ${unsynced}`);
+  }
+
+  private onExit(code: number, error: Parameters<GuestEvents["exited"]>[1], startedAt: Micros): void {
+    const { run } = this;
+    const { name, restart } = this.plan;
+    const cause = error === undefined ? "" : `: ${error.message}`;
+    if (!restart) {
+      const hint =
+        "Nothing kept the process running, or it called process.exit. Set `restart: true` if it may exit.";
+      return run.fail("exit", name, `${name} exited with code ${code}${cause}`, error?.detail ?? hint);
+    }
+    run.timeline.note(name, `exits with code ${code}${cause}`);
+    run.cluster.exited(name as NodeId);
+    if (run.now - startedAt > restartDelayMax) this.restartDelay = restartDelayMin;
+    run.after(this.restartDelay, () => run.cluster.start(name as NodeId));
+    this.restartDelay = Math.min(restartDelayMax, 2 * this.restartDelay);
+  }
+}

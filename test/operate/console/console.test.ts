@@ -1,0 +1,130 @@
+import { expect } from "chai";
+import fc from "fast-check";
+import { dataCell } from "#operate/console/browse/cells";
+import { liveTail } from "#operate/console/browse/live-tail";
+import { pageOf } from "#operate/console/browse/pages";
+import { Gate } from "#operate/console/gate";
+import { trafficBetween } from "#operate/console/history";
+import { clientsMax, failuresMax, LoginLimit } from "#operate/console/login-limit";
+import { serverAt, snapshotOf } from "../inspect/snapshots.ts";
+
+describe("the console's gate", () => {
+  const open = new Gate({ https: undefined, users: undefined });
+  const status = (
+    headers: object,
+    { gate = open, method = "GET", isPage = false, address = "10.0.0.1" } = {},
+  ): number => gate.refusal(method, { host: "127.0.0.1:8090", ...headers }, isPage, address)?.status ?? 200;
+
+  it("answers only to loopback names", () => {
+    for (const host of ["localhost", "LOCALHOST:9", "127.0.0.1:8090", "[::1]:8090"])
+      expect(status({ host }), host).to.equal(200);
+    for (const host of [
+      undefined,
+      "",
+      "a.example",
+      "localhost.a.example",
+      "127.0.0.1.a.example:80",
+      "a.example@localhost",
+    ])
+      expect(status({ host }), host).to.equal(403);
+  });
+
+  it("answers other sites only with the start page, and accepts only GET", () => {
+    expect(status({ origin: "http://127.0.0.1:8090", "sec-fetch-site": "same-origin" })).to.equal(200);
+    for (const origin of ["null", "http://127.0.0.1:8091", "https://127.0.0.1:8090", "http://a.example"])
+      expect(status({ origin }), origin).to.equal(403);
+    for (const site of ["cross-site", "same-site"]) expect(status({ "sec-fetch-site": site })).to.equal(403);
+    expect(status({ "sec-fetch-site": "cross-site" }, { isPage: true })).to.equal(200);
+    expect(status({}, { method: "POST" })).to.equal(405);
+  });
+
+  it("requires the password of a user, if there are users", () => {
+    const gate = new Gate({
+      https: undefined,
+      users: new Map([
+        ["a", "ä:1"],
+        ["b", "2"],
+      ]),
+    });
+    const login = (text: string): number =>
+      status({ authorization: `Basic ${Buffer.from(text).toString("base64")}` }, { gate });
+    expect(["a:ä:1", "b:2", "a:2", "b:", ":", ""].map(login)).to.deep.equal([200, 200, 401, 401, 401, 401]);
+    expect(status({}, { gate, isPage: true })).to.equal(401);
+  });
+
+  it("refuses even the right password from an address that has tried ten wrong ones", () => {
+    const gate = new Gate({ users: new Map([["a", "right"]]) });
+    const login = (password: unknown, address?: string): number =>
+      status({ authorization: `Basic ${btoa(`a:${password}`)}` }, { gate, address });
+    for (let n = 0; n < 30; n++) expect([login("outdated"), status({}, { gate })]).to.deep.equal([401, 401]);
+    for (let n = 1; n < failuresMax; n++) expect([login("right"), login(n)]).to.deep.equal([200, 401]);
+    expect([login("right"), login("wrong"), login("right", "10.0.0.2")]).to.deep.equal([429, 429, 200]);
+  });
+
+  it("limits an IPv6 network as one client, for a minute, and remembers a bounded number of clients", () => {
+    const limit = new LoginLimit();
+    for (let n = 0; n < failuresMax; n++) limit.failed(`fd00::${n}:1`, `${n}`, 0);
+    expect(["fd00::1:2:3:4", "fd00:0:0:1::1"].map((from) => limit.waitSeconds(from, 500))).to.deep.equal([
+      60, 0,
+    ]);
+    for (let n = 0; n < clientsMax + failuresMax; n++) limit.failed(`fd01:${n}::1`, `${n}`, 1_000);
+    expect(limit.waitSeconds("10.0.0.1", 2_000)).to.equal(59);
+    expect(["fd00::1", "10.0.0.1"].map((from) => limit.waitSeconds(from, 61_000))).to.deep.equal([0, 0]);
+  });
+});
+
+describe("the console's pages", () => {
+  it("reach every item of a list once by the step Next", () => {
+    fc.assert(
+      fc.property(fc.nat(260), (length) => {
+        const all = Array.from({ length }, (_, at) => at);
+        const seen: number[] = [];
+        for (let link = { view: "list", query: {} }; link !== undefined; ) {
+          const { items, paging } = pageOf(link, all);
+          seen.push(...items);
+          link = paging.steps.find(({ text }) => text === "Next").link;
+        }
+        expect(seen).to.deep.equal(all);
+      }),
+    );
+  });
+
+  it("show any bytes as bounded text without control characters", () => {
+    const bytes = fc.oneof(
+      fc.uint8Array({ maxLength: 40 }),
+      // `fc.string({ unit: "binary" })` takes seconds to construct.
+      fc.array(fc.nat(0x10ffff)).map((points) => Buffer.from(String.fromCodePoint(...points))),
+    );
+    fc.assert(
+      fc.property(bytes, (data) => void expect(dataCell(data).text).to.match(/^[^\p{Cc}\u202e]{0,6200}$/u)),
+    );
+    expect(dataCell(Buffer.from(`a${"ä".repeat(600)}`)).text).to.equal(`a${"ä".repeat(79)}…`);
+    expect(dataCell(Uint8Array.of(255, 0)).text).to.equal("hex: ff00");
+    expect(dataCell(new Uint8Array(9_000).fill(255)).text).to.have.length.below(100);
+  });
+
+  it("skip to the end of a burst in a live tail, and say so @slow", async () => {
+    const rows = (from: number, to: number): number[][] =>
+      Array.from({ length: to - from }, (_, at) => [from + at]);
+    const ends = [
+      { recent: rows(0, 2), later: rows(2, 500) },
+      { recent: rows(498, 500), later: [] },
+    ];
+    const seen: unknown[] = [];
+    for await (const event of liveTail(async () => ends.shift(), new AbortController().signal))
+      if (event.type !== "live") seen.push(event.cells?.[0] ?? event.type);
+    expect(seen.slice(-4)).to.deep.equal([101, "skipped", 498, 499]);
+  });
+
+  it("count no traffic for a server across its restart", () => {
+    const at = (...totals: [string, number][]) =>
+      snapshotOf({
+        brokerProxies: totals.map(([instance, operations]) =>
+          serverAt("broker-proxy", "a:1", { instance, traffic: { operations, timed: 0, seconds: 0 } }),
+        ),
+      });
+    expect(
+      trafficBetween(at(["a", 5], ["b", 5]), at(["a", 8], ["c", 90]), "broker-proxy")?.operations,
+    ).to.equal(3);
+  });
+});

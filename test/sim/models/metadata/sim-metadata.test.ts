@@ -1,0 +1,76 @@
+import { expect } from "chai";
+import fc from "fast-check";
+import type { MetadataFault, SessionState } from "#core/io/metadata";
+import { drawSettings } from "#sim/faults/settings";
+import { faultFreeEnsemble, SimEnsemble } from "#sim/models/metadata/ensemble";
+import { SimMetadata } from "#sim/models/metadata/sim-metadata";
+import { SeededRandom } from "#sim/world/random";
+import { World } from "#sim/world/world";
+
+const second = 1_000_000;
+const nothing = new Uint8Array(0);
+
+function worldOf(seed: number, breakEvery: number): { world: World; ensemble: SimEnsemble } {
+  const world = new World({ seed, settings: drawSettings({}, new SeededRandom(seed), {}) });
+  return { world, ensemble: new SimEnsemble(world, { ...faultFreeEnsemble, breakEvery }) };
+}
+
+describe("the simulated ensemble", () => {
+  it("loses responses to writes that did and did not take effect, and nothing else", () => {
+    const seen = { applied: 0, dropped: 0 };
+    fc.assert(
+      fc.property(fc.integer({ min: 1, max: 1_000 }), (seed) => {
+        const { world, ensemble } = worldOf(seed, 5);
+        const process = world.process("c0");
+        world.begin(process);
+        const client = new SimMetadata(ensemble, process, world.clock(process));
+        const reported: string[] = [];
+        client.create("/n", nothing, "persistent", () => undefined);
+        for (let n = 0; n < 20; n++)
+          client.create("/n/s-", nothing, "persistent-sequential", (error, path) =>
+            reported.push(error === undefined ? path : (error as MetadataFault).code),
+          );
+        world.scheduler.run(20 * second);
+        expect(reported).to.have.length(20);
+        const made = reported.filter((one) => one.startsWith("/"));
+        const there = [...ensemble.tree.childrenOf("/n")].map((name) => `/n/${name}`);
+        expect(there).to.include.members(made);
+        expect(there.length).to.be.at.most(20);
+        seen.applied += there.length - made.length;
+        seen.dropped += 20 - there.length;
+      }),
+      { numRuns: 50 },
+    );
+    expect(seen.applied, "written, and the answer lost").to.be.above(10);
+    expect(seen.dropped, "lost on the way").to.be.above(10);
+  });
+
+  it("expires a partitioned client's session only after its lease, and the client finds out later", () => {
+    const { world, ensemble } = worldOf(1, 0);
+    const process = world.process("c0");
+    world.begin(process);
+    const clock = world.clock(process);
+    const client = new SimMetadata(ensemble, process, clock);
+    const states: SessionState[] = [];
+    client.onSession((state) => states.push(state));
+    client.create("/e", nothing, "ephemeral", () => undefined);
+    world.scheduler.run(5 * second);
+    expect(ensemble.tree.get("/e")?.owner).to.not.equal(undefined);
+    client.partitioned = true;
+    let endedAt = 0;
+    ensemble.watch("data", "/e", () => {
+      endedAt = clock.monotonic();
+    });
+    world.scheduler.run(30 * second);
+    expect(endedAt).to.be.above(0);
+    expect(client.leaseUntil()).to.be.at.most(endedAt);
+    client.partitioned = false;
+    world.scheduler.run(60 * second);
+    expect(states.filter((state) => state !== "suspended")).to.deep.equal([
+      "connected",
+      "expired",
+      "connected",
+    ]);
+    expect(states).to.include("suspended");
+  });
+});

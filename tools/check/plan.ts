@@ -1,0 +1,256 @@
+import { createRequire } from "node:module";
+import * as path from "node:path";
+import { parseMutant } from "../mutants/mutant.ts";
+import type { Checkout } from "./checkout.ts";
+import { machineContext, type NodeInstallation, otherNodes, runningNode } from "./environment.ts";
+import {
+  assetInputs,
+  folderInputs,
+  moduleInputs,
+  possibleInputs,
+  sharedInputs,
+  typedInputs,
+} from "./inputs.ts";
+import type { Step, TestAction } from "./step.ts";
+import type { Input, Tree } from "./tree.ts";
+
+/** `change` trusts the base commit. `all` does not, and adds other versions of Node.js. `release` omits nothing. */
+export type Level = "change" | "all" | "release";
+
+/** The suites run seed 1 of every scenario, with few faults. */
+const scenarioSeed = 2;
+
+/** These mutants show that the simulator still finds bugs in each part of the system. */
+export const mutantSample: readonly string[] = [
+  "vote-ignores-log",
+  "match-of-another-leader",
+  "save-is-not-synced",
+  "retry-is-appended-again",
+  "snapshot-loses-modification-times",
+  "reader-may-add",
+  "records-before-a-segment-are-forgotten",
+  "future-store-time-is-carried-on",
+];
+
+/** The part of the suite `simulate` that tests its use of Node.js internals. */
+const guestTests = { spec: ["test/guest/**/*.test.ts"] };
+
+/** It runs the commands of all manuals, so each manual is a step of its own. */
+const manualsTest = "test/e2e/docs.test.ts";
+const packageScript = "test/e2e/package-check.mjs";
+
+type Suite = TestAction["mocha"] & { readonly spec: readonly string[]; readonly ignore?: readonly string[] };
+
+/** Lists the steps of a check. */
+export class Plan {
+  private readonly checkout: Pick<Checkout, "root" | "tree" | "isCommitted">;
+  private readonly tree: Tree;
+  private readonly level: Level;
+  private readonly context: string;
+  private readonly shared: readonly Input[];
+  private readonly possible: readonly Input[];
+  private readonly documents: readonly string[];
+  private readonly simulations = new Map<string, readonly Input[]>();
+
+  constructor(checkout: Plan["checkout"], level: Level) {
+    this.checkout = checkout;
+    this.tree = checkout.tree;
+    this.level = level;
+    this.context = machineContext(checkout.root);
+    this.shared = sharedInputs(this.tree);
+    this.possible = possibleInputs(this.tree);
+    this.documents = this.tree.paths.filter((file) => file.endsWith(".md"));
+  }
+
+  /** In the order in which they start. */
+  steps(): Step[] {
+    const nodes = this.level === "change" ? [] : otherNodes(this.checkout.root);
+    const isRelease = this.level === "release";
+    const newest = [runningNode, ...nodes].reduce((a, b) => (majorOf(b) > majorOf(a) ? b : a));
+    const simulate = (node: NodeInstallation): Step[] =>
+      this.tests("simulate", { node, filter: isRelease || node === newest ? {} : guestTests });
+    return [
+      this.lint(),
+      this.api(),
+      ...this.tests("quick"),
+      this.package(),
+      ...this.tests("slow"),
+      ...simulate(runningNode),
+      ...this.tests("e2e"),
+      ...this.tests("interop", { filter: { fgrep: "@slow", invert: true } }),
+      ...(isRelease ? this.tests("interop", { group: "interop-slow", filter: { fgrep: "@slow" } }) : []),
+      ...(isRelease ? nodes.flatMap((node) => this.tests("quick", { node })) : []),
+      ...this.scenarios(),
+      ...this.mutants(),
+      ...nodes.flatMap(simulate),
+      ...(isRelease
+        ? [runningNode, ...nodes].filter(runsBackends).flatMap((node) => this.tests("backends", { node }))
+        : []),
+    ];
+  }
+
+  /** One step for each file of a suite in test/suites. */
+  tests(
+    suite: string,
+    options: {
+      readonly group?: string;
+      readonly filter?: Partial<Suite>;
+      readonly node?: NodeInstallation;
+    } = {},
+  ): Step[] {
+    const { group = suite, filter, node = runningNode } = options;
+    const config: Suite = createRequire(import.meta.url)(
+      path.join(this.checkout.root, `test/suites/${suite}.cjs`),
+    );
+    const { spec, ignore = [], ...mocha } = { ...config, ...filter };
+    const [included, ignored] = [globPattern(spec), globPattern(ignore)];
+    const files = this.tree.paths.filter((file) => included.test(file) && !ignored.test(file));
+    return files.flatMap((file) => {
+      const closure = this.tree.closure([file, ...mocha.require.map((name) => path.posix.normalize(name))]);
+      const testCode = closure.files
+        .filter((name) => name.startsWith("test/"))
+        .map((name) => this.tree.text(name))
+        .join();
+      if (mocha.fgrep !== undefined && !mocha.invert && !testCode.includes(mocha.fgrep)) return [];
+      const inputs = [...closure.files.map((name): Input => `code:${name}`), ...this.shared];
+      const reachesOut = [...closure.packages].some((name) =>
+        /^(node:(fs|child_process|worker)|quorumlog)/.test(name),
+      );
+      const isIsolated =
+        closure.hasComputedImport || [...closure.packages].some((name) => name.startsWith("quorumlog"));
+      const step = (name: string, documents: readonly string[], env = {}): Step => ({
+        name: `${group}${node.suffix}:${name}`,
+        action: { type: "test", file, mocha, node: node.executable, env, isIsolated },
+        context: this.context + node.version,
+        inputs,
+        ...(suite !== "quick" &&
+          this.trustingBase([
+            ...inputs,
+            ...(reachesOut || isIsolated ? this.possible : []),
+            ...(testCode.includes("test/mutants") ? folderInputs(this.tree, "test/mutants") : []),
+            ...documents.map((document): Input => `commands:${document}`),
+          ])),
+      });
+      if (file !== manualsTest)
+        return step(
+          file,
+          this.documents.filter((name) => testCode.includes(name)),
+        );
+      const manuals = this.documents.filter((name) => /^(docs|scenarios)\//.test(name));
+      return manuals.map((manual) => step(manual, [manual, "README.md"], { DOCUMENT: manual }));
+    });
+  }
+
+  private lint(): Step {
+    const args = ["node_modules/@biomejs/biome/bin/biome", "check", "--error-on-warnings"];
+    const inputs = this.tree.paths
+      .filter((file) => !file.endsWith(".md"))
+      .map((file): Input => `text:${file}`);
+    return { name: "lint", action: { type: "script", args }, context: this.context, inputs };
+  }
+
+  /** The reference contains doc comments, so the sources count with their whole text. */
+  private api(): Step {
+    const args = ["dist/tools/check/api/main.js", "--check"];
+    const files = this.tree.paths.filter((file) => /^src\/.*\.ts$|^api\/|^docs\/API\.md$/.test(file));
+    const inputs: Input[] = [
+      "names:api",
+      "exists:docs/API.md",
+      ...files.map((file): Input => `text:${file}`),
+      ...this.shared,
+    ];
+    return { name: "api", action: { type: "script", args }, context: this.context, inputs };
+  }
+
+  private package(): Step {
+    const { tree } = this;
+    const triggers: Input[] = [
+      ...this.shared,
+      ...moduleInputs(tree, [packageScript]),
+      "text:test/e2e/installed-session.sh",
+      ...["bin", "conf"].flatMap((folder) => folderInputs(tree, folder)),
+      ...["CLIENT", "COMMANDS", "INSTALLATION"].map((name): Input => `commands:docs/${name}.md`),
+    ];
+    const commands = this.documents.map((document): Input => `commands:${document}`);
+    return {
+      name: "package",
+      action: { type: "script", args: [packageScript] },
+      // Its installation from a Git URL sees only what is committed.
+      context: this.context + this.checkout.isCommitted,
+      inputs: [
+        ...triggers,
+        ...commands,
+        ...typedInputs(tree),
+        ...assetInputs(tree),
+        ...folderInputs(tree, "examples"),
+      ],
+      ...(this.level === "change" && { triggers, isOnDemand: true }),
+    };
+  }
+
+  private scenarios(): Step[] {
+    const names = this.tree.paths.flatMap(
+      (file) => /^scenarios\/(?!index\.)([\w-]+)\.ts$/.exec(file)?.[1] ?? [],
+    );
+    return names.map((scenario) => {
+      const inputs = this.simulationInputs(scenario);
+      const action = { type: "scenario", scenario, seed: scenarioSeed } as const;
+      return {
+        name: `scenario:${scenario}`,
+        action,
+        context: this.context,
+        inputs,
+        ...this.trustingBase(inputs),
+      };
+    });
+  }
+
+  private mutants(): Step[] {
+    const engine = ["tools/mutants", "src/cli/mutants"].flatMap((folder) => folderInputs(this.tree, folder));
+    return this.tree.paths.flatMap((file) => {
+      const name = /^test\/mutants\/([^/]+)\.json$/.exec(file)?.[1];
+      if (name === undefined) return [];
+      const mutant = parseMutant(this.tree.text(file));
+      // An invalid mutant fails when it runs.
+      const { file: edited = file, scenario = "index" } = typeof mutant === "string" ? {} : mutant;
+      const triggers: Input[] = [`text:${file}`, `code:${edited}`, `code:scenarios/${scenario}.ts`];
+      const inputs = [...triggers, ...this.simulationInputs(scenario), ...engine];
+      const isRegular = this.level === "release" || mutantSample.includes(name);
+      return {
+        name: `mutant:${name}`,
+        action: { type: "mutant", mutant: name },
+        context: this.context,
+        inputs,
+        ...(isRegular ? this.trustingBase(inputs) : { triggers, isOnDemand: true }),
+      };
+    });
+  }
+
+  private simulationInputs(scenario: string): readonly Input[] {
+    const entries = [`scenarios/${scenario}.ts`, "tools/check/scenario-worker.ts"];
+    const inputs = this.simulations.get(scenario) ?? [...moduleInputs(this.tree, entries), ...this.shared];
+    this.simulations.set(scenario, inputs);
+    return inputs;
+  }
+
+  private trustingBase(triggers: readonly Input[]): Pick<Step, "triggers"> {
+    return this.level === "change" ? { triggers } : {};
+  }
+}
+
+function majorOf({ suffix, version }: NodeInstallation): number {
+  return Number.parseInt((suffix || version).slice(1), 10);
+}
+
+/** The oldest version that their packages support, and the newest. */
+function runsBackends(node: NodeInstallation): boolean {
+  return [22, 26].includes(majorOf(node));
+}
+
+function globPattern(globs: readonly string[]): RegExp {
+  const parts: Readonly<Record<string, string>> = { "**/": "(.*/)?", "**": ".*", "*": "[^/]*" };
+  const patterns = globs.map((glob) =>
+    glob.replace(/\*\*\/?|[^\w/-]/g, (part) => parts[part] ?? `\\${part}`),
+  );
+  return new RegExp(`^(${patterns.join("|")})$`);
+}

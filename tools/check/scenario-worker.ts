@@ -1,0 +1,19 @@
+/** The process that runs one seed of a scenario per message. */
+
+import { tuneCompiler } from "#cli/sim/engine";
+import type { Scenario } from "#sim/engine/scenario";
+import { checkerName } from "#sim/faults/released-names";
+import { runSeed } from "#sim/run-seed";
+import type { Counts, ScenarioAction } from "./step.ts";
+
+tuneCompiler(1);
+
+process.on("message", async ({ scenario: name, seed }: ScenarioAction) => {
+  const exported: Scenario[] = Object.values(await import(`#scenarios/${name}`));
+  const scenario = exported.find((candidate) => candidate.name === name);
+  if (scenario === undefined) throw new Error(`scenarios/${name}.ts exports no scenario of that name`);
+  const { verdict, violation } = runSeed(scenario, seed);
+  const failed = verdict === "pass" ? 0 : 1;
+  if (violation) console.log(`${verdict}: ${checkerName(violation)}: ${violation.message}`);
+  process.send?.({ passed: 1 - failed, failed, skipped: [] } satisfies Counts);
+});
