@@ -1,7 +1,7 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
+import { noWorkload } from "#sim/engine/scenario";
 import { brokersWithPlannedStops } from "#sim/models/broker/planned-stops";
-import { noWorkload } from "#sim/models/log/workload/loads";
 
 /** Planned stops must cause no error, so this scenario has no nemesis. */
 export const brokerDrain: Scenario = {

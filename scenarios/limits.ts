@@ -1,7 +1,7 @@
 import { second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
+import { noWorkload } from "#sim/engine/scenario";
 import { logAtItsLimits } from "#sim/models/log/limits/limits-service";
-import { noWorkload } from "#sim/models/log/workload/loads";
 
 /** Entries of zero bytes to 4 MiB and misbehaving clients, with enough restarts to read each from disk. */
 export const limits: Scenario = {

@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { noWorkload } from "#sim/models/log/workload/loads";
+import { noWorkload } from "#sim/engine/scenario";
 import { withSingleFaults } from "#sim/models/system/availability/single-faults";
 
 /** Every role has a spare, so no client may see an error, or wait longer than the fault explains. */

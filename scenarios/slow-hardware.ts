@@ -1,6 +1,6 @@
 import { second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { noWorkload } from "#sim/models/log/workload/loads";
+import { noWorkload } from "#sim/engine/scenario";
 import { onSlowHardware } from "#sim/models/system/availability/slow-hardware";
 
 /** Consecutive seeds have syncs of 2 s, round trips of 300 ms, starved CPUs, a host that freezes, and syncs of 400 ms. */

@@ -1,7 +1,7 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
+import { noWorkload } from "#sim/engine/scenario";
 import { storeAgainstModel } from "#sim/models/log/store/store-service";
-import { noWorkload } from "#sim/models/log/workload/loads";
 
 /** The log's storage by itself: appends, truncations, trims, snapshots and repairs, through constant crashes. */
 export const store: Scenario = {

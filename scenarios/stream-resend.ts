@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { noWorkload } from "#sim/models/log/workload/loads";
+import { noWorkload } from "#sim/engine/scenario";
 import { streamResends } from "#sim/models/stream/resends";
 
 /** Clients lose responses or have requests delayed, and resend after the stream has changed in some way. */

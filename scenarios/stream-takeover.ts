@@ -1,8 +1,8 @@
 import type { NodeId } from "#core/base/brand";
 import { type Micros, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
+import { noWorkload } from "#sim/engine/scenario";
 import type { FaultControls } from "#sim/faults/fault-controls";
-import { noWorkload } from "#sim/models/log/workload/loads";
 import { streamTakeovers } from "#sim/models/stream/takeovers";
 
 /** One fault at a time, from mild to severe: either proxies fail, or one client loses them. Then all bookies fail. */

@@ -1,8 +1,8 @@
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
+import { situationNames } from "#sim/engine/situations";
 import type { Sometimes } from "#sim/faults/plan";
 import { regimeNames } from "#sim/faults/regimes";
-import { situationNames } from "#sim/models/log/situations";
 import { churningLoad } from "#sim/models/log/workload/loads";
 import { brokerFailover } from "./broker-failover.ts";
 import { brokerPartition } from "./broker-partition.ts";

@@ -1,6 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { noWorkload } from "#sim/models/log/workload/loads";
+import { noWorkload } from "#sim/engine/scenario";
 import { withUnequalMembers } from "#sim/models/system/availability/unequal-members";
 
 /** Session leases must not depend on election timeouts, and one slow disk must neither lead nor prevent an election. */

@@ -87,6 +87,14 @@ describe("the start of a command", () => {
       expect([...new Set(foreign)].sort()).to.deep.equal([...packages]);
     });
 
+  it("quorumlog/simulate loads no model and no service of ours, in the test's process or in a run's", () => {
+    // All of its modules count, since it loads many by a computed name.
+    const loaded = loadedBy([...sources.keys()].filter((name) => name.startsWith("src/simulate/")));
+    expect(loaded).to.include("src/sim/engine/simulation.ts");
+    const ours = /^src\/(sim\/models\/|core\/(?!base\/|io\/|wire\/))/;
+    expect(loaded.filter((name) => ours.test(name))).to.deep.equal([]);
+  });
+
   it("lists the code of every role", () => {
     expect(Object.keys(servers)).to.have.members(serveProgram().commands.map((role) => role.name()));
   });

@@ -1,6 +1,6 @@
 import { second } from "#core/base/units";
 import type { Scenario, WorkloadPort } from "#sim/engine/scenario";
-import { noWorkload } from "#sim/models/log/workload/loads";
+import { noWorkload } from "#sim/engine/scenario";
 import { atLeast, type Measurement, type Row } from "./measurement.ts";
 import { Seeds } from "./seeds.ts";
 

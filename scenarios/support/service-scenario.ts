@@ -1,9 +1,9 @@
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
+import { noWorkload } from "#sim/engine/scenario";
 import type { NemesisPlan, Sometimes } from "#sim/faults/plan";
 import { regimeNames } from "#sim/faults/regimes";
 import type { FaultRanges } from "#sim/faults/settings";
-import { noWorkload } from "#sim/models/log/workload/loads";
 
 type Specifics = Pick<Scenario, "name" | "summary" | "roles" | "createService" | "faults" | "disturbances"> &
   Partial<Scenario>;

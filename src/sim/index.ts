@@ -46,8 +46,8 @@ export type {
   WorkloadPort,
   WorkloadWorld,
 } from "./engine/scenario.ts";
+export { noWorkload, noWorkload as nothingAsked } from "./engine/scenario.ts";
 export type {
-  Competitor,
   CreateService,
   FinalChecks,
   FinalChecks as Examination,
@@ -56,7 +56,7 @@ export type {
   SimService,
 } from "./engine/service.ts";
 export type { NemesisFault } from "./faults/catalogue.ts";
-export type { Cut, FaultControls } from "./faults/fault-controls.ts";
+export type { Competitor, Cut, FaultControls } from "./faults/fault-controls.ts";
 export { SettingError } from "./faults/overrides.ts";
 export type { NemesisPlan, Pace } from "./faults/plan.ts";
 export type { Regime } from "./faults/regimes.ts";
@@ -68,7 +68,6 @@ export {
   simulateProgram,
   simulateProgram as rehearseProgram,
 } from "./models/log/program/simulate-program.ts";
-export { noWorkload, noWorkload as nothingAsked } from "./models/log/workload/loads.ts";
 export { SimRun } from "./run.ts";
 export { runSeed } from "./run-seed.ts";
 export type { Decision } from "./world/decisions.ts";

@@ -1,5 +1,5 @@
+import { commandField, htmlDocument, searchField, settingsRows } from "../explain/page/document.ts";
 import { lanes } from "../explain/page/lanes.ts";
-import { commandField, htmlDocument, searchField, settingsRows } from "../explain/page/page.ts";
 import { escaped, seconds } from "../explain/page/text.ts";
 import { count } from "../explain/story/lines.ts";
 import { RunTimeline } from "../explain/story/run-timeline.ts";

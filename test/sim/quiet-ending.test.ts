@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import type { Scenario } from "#sim/engine/scenario";
-import { noWorkload } from "#sim/models/log/workload/loads";
+import { noWorkload } from "#sim/engine/scenario";
 import { SimRun } from "#sim/run";
 import type { TimedTraceEvent } from "#sim/world/trace-sink";
 import { calm, second } from "./support/calm.ts";

@@ -53,6 +53,16 @@ const cliLayers = [
 ];
 const libraries = ["core", "sim", "prod", "explain", "simulate", "operate"].map((name) => `src/${name}/`);
 
+/** The last four are types of the public API. `test/starts.test.ts` checks that the engine does not load them. */
+const engineMayImport = [
+  "src/core/base/",
+  "src/core/io/",
+  "src/core/raft/members.ts",
+  "src/core/node/config.ts",
+  "src/core/node/ports.ts",
+  "src/core/node/snapshot/retention.ts",
+];
+
 function layered(parent: string, layers: readonly string[], below: readonly string[]) {
   const folders = layers.map((name) => `${parent}${name}/`);
   return Object.fromEntries(
@@ -117,7 +127,9 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/core/client/": ["src/core/client/", "src/core/base/", "src/core/io/", "src/core/commitlog/"],
   "src/core/node/": ["src/core/"],
-  "src/sim/": ["src/sim/", "src/core/", "package:seedrandom"],
+  "src/sim/": ["src/sim/", "src/core/"],
+  // Imports point from the models to the engine, so a user's simulation loads none of our services.
+  ...layered("src/sim/", ["world", "faults", "engine", "shrink"], engineMayImport),
   // The simulated world is protocol-independent: every service uses the same clocks, disks and network.
   "src/sim/world/": [
     "src/sim/world/",

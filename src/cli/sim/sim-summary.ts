@@ -1,7 +1,7 @@
 import type { RunResult, RunViolation, Scenario, Verdict } from "../../sim/engine/scenario.ts";
+import { type Situation, situations } from "../../sim/engine/situations.ts";
 import { faultDescriptions, type NemesisFault } from "../../sim/faults/catalogue.ts";
 import { addAliasKeys } from "../../sim/faults/released-names.ts";
-import { type Situation, situations } from "../../sim/models/log/situations.ts";
 import { Counts } from "./sim-counts.ts";
 import { Medians } from "./sim-medians.ts";
 import { mostSerious, rate, verdictExitCodes } from "./sim-report.ts";

@@ -1,9 +1,5 @@
-import * as fs from "node:fs";
-import * as path from "node:path";
-import { root } from "../../prod/base/invocation.ts";
 import type { History } from "../../sim/engine/history.ts";
 import type { RunResult, RunViolation } from "../../sim/engine/scenario.ts";
-import { formatKnob, knobPaths, knobs } from "../../sim/faults/settings.ts";
 import { happened } from "../story/failure.ts";
 import { focusOf } from "../story/focus.ts";
 import { count } from "../story/lines.ts";
@@ -14,11 +10,11 @@ import type { Moment } from "../story/sentences.ts";
 import { longerThan, stallsOf } from "../story/stalls.ts";
 import { omittedText, stepsOf, withoutText } from "../story/steps.ts";
 import { diagram } from "./diagram.ts";
+import { commandField, htmlDocument, searchField, settingsRows } from "./document.ts";
 import { eventList, listedEvents } from "./events.ts";
 import { lanes } from "./lanes.ts";
 import type { CapturedMessage } from "./messages.ts";
 import { NodeStateHistory } from "./node-states.ts";
-import { style } from "./style.ts";
 import { escaped } from "./text.ts";
 
 /** A run as its listener observed it. */
@@ -54,7 +50,6 @@ export interface PageOptions {
 }
 
 const stallMin = 100_000;
-export const searchField: string = `<input id="search" type="search" placeholder="Search" aria-label="Search the events"> <span id="found" class="soft"></span>`;
 
 /** One self-contained HTML file: first the violation, then its cause, then the whole run. */
 export function page(options: PageOptions): string {
@@ -79,23 +74,6 @@ ${overview === "" ? "" : `<h2>The whole run</h2><div class="wide">${overview}</d
 ${events.length === 0 ? "" : `<h2>Events</h2>${searchField}${eventList(events)}`}
 ${changed === "" ? "" : `<h2>Settings</h2><table>${changed}</table>`}`;
   return htmlDocument(title, body);
-}
-
-/** A page with the style and the script that all reports share. */
-export function htmlDocument(title: string, body: string): string {
-  const script = fs
-    .readFileSync(path.join(root, "dist/explain/browser/page.js"), "utf8")
-    .replace(/^\/\/# source.*$/m, "");
-  return `<!doctype html>
-<html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width,initial-scale=1">
-<title>${escaped(title)}</title><style>${style}</style></head><body>
-${body}
-<script type="module">${script}</script></body></html>
-`;
-}
-
-export function commandField(command: string): string {
-  return `<div class="command"><code id="command">${escaped(command)}</code><button id="copy">Copy</button></div>`;
 }
 
 /** @param violation that of the shrunk run if there is one, because the steps below are its own. */
@@ -132,15 +110,4 @@ function story({ violation, nodes, moments, messages, needed, faults, minimal }:
     brokenAt: violation.atMicros,
     stateOf: isOfService ? undefined : (node) => states.of(node),
   })}</div>${isOfService && omitted > 0 ? `<p class="note">${escaped(omittedText(omitted))}</p>` : ""}`;
-}
-
-/** Table rows for the settings that differ from those of a run without faults. */
-export function settingsRows(settings: RunResult["settings"]): string {
-  return knobPaths
-    .filter((name) => settings[name] !== knobs[name].calm)
-    .map(
-      (name) =>
-        `<tr><td>${name}</td><td>${formatKnob(name, settings[name])}</td><td class="soft">${escaped(knobs[name].about)}</td></tr>`,
-    )
-    .join("\n");
 }

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { type Micros, millisecond, second } from "../../core/base/units.ts";
 import type { FaultEvent, TraceEvent, TraceKind } from "../../core/io/trace.ts";
-import { duplicateProcessFaults } from "../models/log/duplicate-processes.ts";
+import { duplicateProcessFaults } from "../faults/fault-controls.ts";
 import { holdFaults } from "../world/steps.ts";
 import type { Checker } from "./checker.ts";
 import { addressFaults } from "./reused-addresses.ts";

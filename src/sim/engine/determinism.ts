@@ -1,7 +1,9 @@
-import type { SimRun } from "../run.ts";
 import { eventKinds } from "../world/scheduler.ts";
 import { type HashObserver, hashText } from "../world/trace-hash.ts";
 import type { RunResult } from "./scenario.ts";
+import type { Simulation } from "./simulation.ts";
+
+type Run = Pick<Simulation, "world" | "advance" | "over" | "now"> & { result(): RunResult };
 
 /** Records every input of one run's hash. */
 class HashLog implements HashObserver {
@@ -96,13 +98,13 @@ function describe(fields: Float64Array, names: readonly string[]): string {
 
 /** Two runs of one seed, compared event by event; the second ends at the first difference. */
 export class DeterminismCheck {
-  private readonly createRun: () => SimRun;
+  private readonly createRun: () => Run;
   private readonly log = new HashLog();
-  private first: SimRun;
-  private second: SimRun | undefined;
+  private first: Run;
+  private second: Run | undefined;
   private comparison: HashComparison | undefined;
 
-  constructor(createRun: () => SimRun) {
+  constructor(createRun: () => Run) {
     this.createRun = createRun;
     this.first = createRun();
     this.first.world.hash.observer = this.log;

@@ -21,7 +21,7 @@ export interface Program {
   /** Creates the process, at every start. */
   boot(machine: Machine, ports: MachinePorts): SimNode;
   /** Called on every start except the first. */
-  restarts?(): void;
+  restarts?(node: NodeId): void;
   /** Called when the process exits. */
   ended?(node: NodeId): void;
 }
@@ -124,7 +124,7 @@ export class Machines {
     this.world.begin(process);
     if (process.life > 1) {
       this.world.trace.fault(node, "restart", "");
-      slot.program.restarts?.();
+      slot.program.restarts?.(node);
     }
     const clock = this.world.clock(process);
     slot.clock = clock;

@@ -3,70 +3,45 @@ import type { Micros } from "../../core/base/units.ts";
 import type { Address } from "../../core/io/network.ts";
 import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { MembersChange } from "../../core/raft/members.ts";
-import type { Burst, Cut, FaultControls, PeerLane } from "../faults/fault-controls.ts";
+import type {
+  AddressTaker,
+  Burst,
+  CorruptionKind,
+  Cut,
+  FaultControls,
+  PeerLane,
+} from "../faults/fault-controls.ts";
 import type { FaultSettings } from "../faults/settings.ts";
-import { Administrators } from "../models/log/administrators.ts";
-import type { Cluster } from "../models/log/cluster.ts";
-import type { CorruptionKind } from "../models/log/corruption.ts";
 import type { DiskOperation } from "../world/disk-operation.ts";
 import type { RequestFault } from "../world/process.ts";
 import type { StepWatcher } from "../world/steps.ts";
-import type { TraceReader } from "../world/trace-sink.ts";
 import type { World } from "../world/world.ts";
 import type { DiskBudget } from "./fault-budget.ts";
+import type { MachineKinds } from "./machine-kinds.ts";
 import type { CrashKind } from "./machines.ts";
-import type { AddressTaker } from "./reused-addresses.ts";
 import type { WorkloadPort } from "./scenario.ts";
 
-/** Tracks a group's leader from the trace: the leader with the highest term that has not stepped down. */
-class LeaderWatch implements TraceReader {
-  readonly kinds: readonly TraceKind[] = ["role"];
-  private readonly terms = new Map<NodeId, number>();
-  readonly group: GroupId;
-
-  constructor(group: GroupId) {
-    this.group = group;
-  }
-
-  onEvent(event: TraceEvent): void {
-    if (event.kind !== "role" || event.group !== this.group) return;
-    if (event.role === "leader") this.terms.set(event.node, event.term);
-    else this.terms.delete(event.node);
-  }
-
-  forget(node: NodeId): void {
-    this.terms.delete(node);
-  }
-
-  leader(isUp: (node: NodeId) => boolean): NodeId | undefined {
-    let best: NodeId | undefined;
-    let bestTerm = -1;
-    for (const [node, term] of this.terms) {
-      if (term <= bestTerm || !isUp(node)) continue;
-      best = node;
-      bestTerm = term;
-    }
-    return best;
-  }
+export interface NemesisOptions {
+  readonly duration: Micros;
+  readonly crashWithin?: Micros | undefined;
+  readonly budgetOf: (node: NodeId) => DiskBudget;
+  readonly competitor?: FaultControls["competitor"];
 }
 
 /** Implements the fault controls, which work until `end` is called. */
-export class Nemesis implements FaultControls {
+export class Nemesis<Hosts extends MachineKinds = MachineKinds> implements FaultControls {
   readonly seed: number;
   readonly competitor: FaultControls["competitor"];
   readonly duration: Micros;
-  readonly nodes: readonly NodeId[];
+  readonly nodes: readonly NodeId[] = [];
   readonly machines: readonly NodeId[];
-  readonly groups: readonly GroupId[];
+  readonly groups: readonly GroupId[] = [];
   readonly settings: Readonly<FaultSettings>;
-  private readonly world: World<FaultSettings>;
-  private readonly cluster: Cluster;
-  /** One for each group. */
-  private readonly leaders: readonly LeaderWatch[];
-  private readonly budgetOf: (node: NodeId) => DiskBudget;
+  readonly cluster: Hosts;
+  protected readonly world: World<FaultSettings>;
+  protected readonly budgetOf: (node: NodeId) => DiskBudget;
+  protected ended = false;
   private readonly crashWithin: Micros | undefined;
-  private ended = false;
-  private readonly administrators: Administrators;
   /**
    * When clients resume, or Infinity if the run resumes them itself. It is an object so that the per-fault
    * views, which use this instance as their prototype, share it.
@@ -75,33 +50,16 @@ export class Nemesis implements FaultControls {
   /** Set by the owner of the workload. */
   clients: Pick<WorkloadPort, "burst" | "crowd" | "pause"> | undefined;
 
-  constructor(
-    world: World<FaultSettings>,
-    cluster: Cluster,
-    options: {
-      readonly duration: Micros;
-      readonly crashWithin?: Micros | undefined;
-      readonly budgetOf: (node: NodeId) => DiskBudget;
-      readonly competitor?: FaultControls["competitor"];
-      /** The Raft groups of a service, and their voters. */
-      readonly serviceVoters?: ReadonlyMap<GroupId, readonly NodeId[]>;
-    },
-  ) {
+  constructor(world: World<FaultSettings>, cluster: Hosts, options: NemesisOptions) {
     this.world = world;
     this.cluster = cluster;
     this.seed = world.seed;
     this.competitor = options.competitor ?? (() => undefined);
-    this.administrators = new Administrators(cluster);
     this.duration = options.duration;
     this.crashWithin = options.crashWithin;
     this.budgetOf = options.budgetOf;
-    const voters = [...(cluster.nodes.length === 0 ? (options.serviceVoters ?? []) : [])];
-    this.nodes = [...new Set([...cluster.nodes, ...voters.flatMap(([, nodes]) => nodes)])];
     this.machines = cluster.machines;
-    this.groups = [...cluster.groups, ...voters.map(([group]) => group)];
     this.settings = world.settings;
-    this.leaders = this.groups.map((group) => new LeaderWatch(group));
-    for (const watch of this.leaders) world.trace.add(watch);
   }
 
   /** Ends the faults: nothing repeats, and actions that are still scheduled do nothing. */
@@ -109,7 +67,6 @@ export class Nemesis implements FaultControls {
     const { until } = this.clientsPaused;
     if (this.now() < until && until < Number.POSITIVE_INFINITY) this.clients?.pause?.(false);
     this.ended = true;
-    this.administrators.end();
     this.world.steps.end();
   }
 
@@ -200,21 +157,6 @@ export class Nemesis implements FaultControls {
   /** Overridden in `plan.ts`, which counts injections for each fault. */
   struck(): void {}
 
-  leader(at?: { readonly stream: string; readonly key: number }): NodeId | undefined {
-    const { leaders } = this;
-    const which =
-      at === undefined || leaders.length === 1 ? 0 : this.draw(`${at.stream}.group`, at.key) % leaders.length;
-    return this.running(leaders[which]);
-  }
-
-  leaderOf(group: GroupId): NodeId | undefined {
-    return this.running(this.leaders.find((watch) => watch.group === group));
-  }
-
-  private running(watch: LeaderWatch | undefined): NodeId | undefined {
-    return watch?.leader((node) => this.cluster.isUp(node));
-  }
-
   isUp(node: NodeId): boolean {
     return this.cluster.isUp(node);
   }
@@ -251,7 +193,6 @@ export class Nemesis implements FaultControls {
   }
 
   restart(node: NodeId): void {
-    for (const watch of this.leaders) watch.forget(node);
     this.cluster.start(node);
   }
 
@@ -318,47 +259,16 @@ export class Nemesis implements FaultControls {
     return this.cluster.mountFormer(node);
   }
 
-  startSecond(node: NodeId, disk: "empty" | "former", reachedBy: readonly NodeId[]): boolean {
-    const budget = this.budgetOf(node);
-    // The group still counts on the former disk, so it would be the voter and not a duplicate.
-    if (disk === "former" && budget.hasLostData(node)) return false;
-    // The leader may mistake one process for the other and revoke the node's vote.
-    if (this.ended || !budget.mayLose(node)) return false;
-    return this.cluster.seconds.begin(node, disk, reachedBy);
-  }
-
-  endSecond(node: NodeId, who: "first" | "second"): void {
-    if (!this.ended) this.cluster.seconds.end(node, who);
-  }
-
   mayHarm(node: NodeId): boolean {
     return this.budgetOf(node).allows(node);
   }
 
   isMember(node: NodeId): boolean {
-    return this.cluster.isMember(node);
+    return this.cluster.hasStarted(node);
   }
 
-  damage(node: NodeId, kind: CorruptionKind, value: number): boolean {
-    if (this.ended) return false;
-    const corruption = this.cluster.decayOf(node);
-    if (corruption !== undefined) return corruption.harm(node, kind, value);
-    return this.budgetOf(node).mayLose(node) && this.cluster.flipBit(node, value);
-  }
-
-  hide(node: NodeId, kind: CorruptionKind, value: number, lasting: Micros): boolean {
-    return !this.ended && this.cluster.decayOf(node)?.hide(node, kind, value, lasting) === true;
-  }
-
-  hasSnapshot(node: NodeId): boolean {
-    return this.cluster.decayOf(node)?.snapshots.hasSnapshot(node) === true;
-  }
-
-  corruptSnapshots(node: NodeId, where: "on-node" | "on-others" | "older", value: number): boolean {
-    const snapshots = this.cluster.decayOf(node)?.snapshots;
-    if (this.ended || snapshots === undefined) return false;
-    if (where === "older") return snapshots.corruptOlderOn(node, value);
-    return where === "on-node" ? snapshots.corruptOn(node, value) : snapshots.corruptOnAllBut(node, value);
+  damage(node: NodeId, _kind: CorruptionKind, value: number): boolean {
+    return !this.ended && this.budgetOf(node).mayLose(node) && this.cluster.flipBit(node, value);
   }
 
   addressTakers(node: NodeId): readonly AddressTaker[] {
@@ -369,24 +279,6 @@ export class Nemesis implements FaultControls {
     if (this.ended) return;
     this.cluster.reusedAddresses.reassign(node, taker);
     this.after(lasting, () => this.cluster.reusedAddresses.restore(node));
-  }
-
-  addressOf(node: NodeId): Address {
-    return this.cluster.addresses.find((one) => one.node === node)?.address ?? "";
-  }
-
-  changeMembers(
-    group: GroupId,
-    change: MembersChange,
-    done: (members: readonly NodeId[] | undefined) => void,
-  ): void {
-    if (this.ended) return;
-    this.world.trace.fault("", "members", `${change.kind} ${change.node}`);
-    this.administrators.change(group, change, (members) => !this.ended && done(members));
-  }
-
-  transferLeadership(group: GroupId, to: NodeId): void {
-    if (!this.ended) this.administrators.transfer(group, to);
   }
 
   crowd(group: GroupId): void {
@@ -440,4 +332,40 @@ export class Nemesis implements FaultControls {
   failSyncOf(node: NodeId, path: string): void {
     if (!this.ended) this.cluster.diskOf(node).failSyncOf = path;
   }
+
+  // The remaining controls concern Raft groups. The model of the log overrides them in a run that has any.
+
+  leader(_at?: { readonly stream: string; readonly key: number }): NodeId | undefined {
+    return undefined;
+  }
+
+  leaderOf(_group: GroupId): NodeId | undefined {
+    return undefined;
+  }
+
+  startSecond(_node: NodeId, _disk: "empty" | "former", _reachedBy: readonly NodeId[]): boolean {
+    return false;
+  }
+
+  hide(_node: NodeId, _kind: CorruptionKind, _value: number, _lasting: Micros): boolean {
+    return false;
+  }
+
+  hasSnapshot(_node: NodeId): boolean {
+    return false;
+  }
+
+  corruptSnapshots(_node: NodeId, _where: "on-node" | "on-others" | "older", _value: number): boolean {
+    return false;
+  }
+
+  addressOf(_node: NodeId): Address {
+    return "";
+  }
+
+  endSecond(_node: NodeId, _who: "first" | "second"): void {}
+
+  changeMembers(_group: GroupId, _change: MembersChange, _done: unknown): void {}
+
+  transferLeadership(_group: GroupId, _to: NodeId): void {}
 }

@@ -1,11 +1,9 @@
 import type { NodeId } from "../../core/base/brand.ts";
+import type { AddressTaker } from "../faults/fault-controls.ts";
 import type { SimProcess } from "../world/process.ts";
 import type { World } from "../world/world.ts";
 import type { Machine } from "./machines.ts";
 import type { ClientHost, MachineAddress } from "./scenario.ts";
-
-/** Who answers at a machine's address: another machine of its kind, or a server of another cluster. */
-export type AddressTaker = NodeId | "foreign";
 
 /** Starts a server of another cluster. It listens on `ip`, and receives the connections that are meant for `replaced`. */
 export type StartForeign = (host: ClientHost, ip: string, replaced: MachineAddress) => void;

@@ -16,13 +16,13 @@ import type { NemesisPlan } from "../faults/plan.ts";
 import type { Regime } from "../faults/regimes.ts";
 import type { Disturbance } from "../faults/released-names.ts";
 import type { FaultRanges, FaultSettings } from "../faults/settings.ts";
-import type { Situation } from "../models/log/situations.ts";
 import type { Decision } from "../world/decisions.ts";
 import type { SimProcess } from "../world/process.ts";
 import type { TimedTraceEvent } from "../world/trace-sink.ts";
 import type { NodeAtEnd, Violation } from "./checker.ts";
 import type { History } from "./history.ts";
 import type { CreateService } from "./service.ts";
+import type { Situation } from "./situations.ts";
 import type { VaryLimits } from "./unequal-limits.ts";
 
 /** The number of voters in a simulated group. */
@@ -322,3 +322,15 @@ export interface RunResult {
   readonly disturbances: Readonly<Partial<Record<Disturbance, number>>>;
   readonly atEnd: readonly NodeAtEnd[];
 }
+
+/** No client requests at all. */
+export const noWorkload: WorkloadOptions = {
+  clients: 0,
+  appendsPerSecond: 0,
+  getsPerSecond: 0,
+  readIndexesPerSecond: 0,
+  tails: 0,
+  payloadBytesMin: 0,
+  payloadBytesMax: 0,
+  batchMax: 1,
+};

@@ -1,32 +1,24 @@
 import { type GroupId, type NodeId, nodeId } from "../../core/base/brand.ts";
 import type { Micros } from "../../core/base/units.ts";
 import type { FaultControls } from "../faults/fault-controls.ts";
-import type { FaultSettings } from "../faults/settings.ts";
-import type { Cluster } from "../models/log/cluster.ts";
-import type { SeededRandom } from "../world/random.ts";
-import type { World } from "../world/world.ts";
 import { ActiveFaults } from "./active-faults.ts";
-import type { EndOfRun, Report } from "./checker.ts";
+import type { EndOfRun } from "./checker.ts";
 import { type DiskBudget, FaultBudget } from "./fault-budget.ts";
 import type { History } from "./history.ts";
-import type { MachineAddress, MachineCounts, Scenario } from "./scenario.ts";
-import {
-  type Competitor,
-  type FinalChecks,
-  quiesceWithin,
-  type Role,
-  type ServiceWorld,
-  type SimService,
-} from "./service.ts";
+import type { MachineKinds } from "./machine-kinds.ts";
+import type { NemesisOptions } from "./nemesis.ts";
+import type { RunningService } from "./running-service.ts";
+import type { MachineAddress, MachineCounts, WorkloadWorld } from "./scenario.ts";
+import { type FinalChecks, quiesceWithin, type Role, type ServiceWorld, type SimService } from "./service.ts";
+import type { Simulation } from "./simulation.ts";
 import { drawRoles } from "./topology.ts";
-import { workloadWorld } from "./workload-world.ts";
 
 /** Tracks which machines of one kind have lost data. */
 class RoleBudget implements DiskBudget {
-  private readonly role: Role;
+  private readonly role: Pick<Role, "harmedMax" | "isWhole">;
   private readonly affected = new Set<NodeId>();
 
-  constructor(role: Role) {
+  constructor(role: RoleBudget["role"]) {
     this.role = role;
   }
 
@@ -46,12 +38,28 @@ class RoleBudget implements DiskBudget {
   }
 }
 
+/** What the clients of a run without the log may see of its world. */
+export function workloadWorld({ world, report }: Simulation, machines: MachineKinds): WorkloadWorld {
+  return {
+    nodes: [],
+    groups: [],
+    now: () => world.scheduler.now,
+    draw: (stream, key) => world.random.draw(`workload(${stream})`, key),
+    client: () => machines.client(),
+    at: (at, act) => {
+      world.scheduler.call(at, act);
+    },
+    fail: (violation) => report.fail(violation),
+  };
+}
+
 /** The service of a run, with its machines in the cluster. Does nothing if the scenario has no service. */
-export class ServiceRun {
+export class ServiceRun implements RunningService {
   /** Raft groups on machines of the service, and their voters. */
   readonly voters: Map<GroupId, readonly NodeId[]> = new Map();
   /** The machines that follow those groups without a vote. */
   readonly observers: Map<GroupId, readonly NodeId[]> = new Map();
+  private readonly run: Simulation;
   private readonly service: SimService | undefined;
   private readonly budgets = new Map<NodeId, DiskBudget>();
   private readonly parts: readonly FinalChecks[];
@@ -62,29 +70,15 @@ export class ServiceRun {
   private isFinished = false;
 
   /** @throws RangeError when the scenario names a kind that the service does not know. */
-  constructor(
-    scenario: Scenario,
-    {
-      world,
-      cluster,
-      random,
-      report,
-      roles,
-    }: {
-      readonly world: World<FaultSettings>;
-      readonly cluster: Cluster;
-      readonly random: SeededRandom;
-      readonly report: Report;
-      readonly roles: MachineCounts | undefined;
-    },
-  ) {
+  constructor(run: Simulation, cluster: MachineKinds, base: WorkloadWorld = workloadWorld(run, cluster)) {
+    const { scenario, world, random } = run;
+    this.run = run;
     const machines: Record<string, readonly MachineAddress[]> = {};
     const clients = world.settings["load.clients"];
-    for (const [at, [kind, count]] of drawRoles(scenario, random, roles).entries()) {
+    for (const [at, [kind, count]] of drawRoles(scenario, random, run.options.roles).entries()) {
       const limit = clients > 0 && scenario.clientRoles?.includes(kind) ? clients : count;
       machines[kind] = addresses(kind, at + 1, Math.min(count, limit), scenario.machineNames?.[kind]);
     }
-    const base = workloadWorld(world, cluster, report);
     const draw: ServiceWorld["draw"] = (stream, key) => world.random.draw(`service(${stream})`, key);
     const faults = new ActiveFaults();
     if (scenario.createService !== undefined) world.trace.add(faults);
@@ -123,7 +117,7 @@ export class ServiceRun {
     this.parts = service === undefined ? [] : [service, ...Object.values(service.roles)];
   }
 
-  private addKind(cluster: Cluster, role: Role, machines: readonly MachineAddress[]): void {
+  private addKind(cluster: MachineKinds, role: Role, machines: readonly MachineAddress[]): void {
     const { createNode, startForeign, groups = [] } = role;
     const nodes = machines.map(({ node }) => node);
     // As for the log: committed data is on a majority, so a minority may lose data.
@@ -141,9 +135,14 @@ export class ServiceRun {
     for (const group of role.observes ?? []) this.observers.set(group, nodes);
   }
 
-  /** The budget of a service machine. Undefined for other machines. */
-  budgetOf(node: NodeId): DiskBudget | undefined {
-    return this.budgets.get(node);
+  /** @param otherwise the budget of the machines that are not the service's. */
+  nemesisOptions(otherwise: DiskBudget = new RoleBudget({})): NemesisOptions {
+    return {
+      duration: this.run.duration,
+      crashWithin: this.run.scenario.crashWithin,
+      budgetOf: (node) => this.budgets.get(node) ?? otherwise,
+      competitor: (objects) => this.service?.competitor?.(objects),
+    };
   }
 
   get acked(): number {
@@ -162,10 +161,6 @@ export class ServiceRun {
   finish(): void {
     this.isFinished = true;
     this.service?.finish();
-  }
-
-  competitor(objects: readonly string[]): Competitor | undefined {
-    return this.service?.competitor?.(objects);
   }
 
   get restWithin(): Micros {

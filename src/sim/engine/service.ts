@@ -1,6 +1,6 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import { type Micros, second } from "../../core/base/units.ts";
-import type { FaultControls } from "../faults/fault-controls.ts";
+import type { Competitor, FaultControls } from "../faults/fault-controls.ts";
 import type { DiskWorld } from "../world/disk.ts";
 import type { World } from "../world/world.ts";
 import type { Checker } from "./checker.ts";
@@ -41,9 +41,6 @@ export interface SimService extends FinalChecks {
    */
   competitor?(objects: readonly string[]): Competitor | undefined;
 }
-
-/** Starts an operation, and calls `done` when it has succeeded or failed. */
-export type Competitor = (done: () => void) => void;
 
 /** One kind of machine. A machine is named after its kind and number: `bookie0`. */
 export interface Role extends FinalChecks {

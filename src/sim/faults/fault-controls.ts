@@ -3,9 +3,6 @@ import type { Micros } from "../../core/base/units.ts";
 import type { Address } from "../../core/io/network.ts";
 import type { TraceEvent, TraceKind } from "../../core/io/trace.ts";
 import type { MembersChange } from "../../core/raft/members.ts";
-import type { AddressTaker } from "../engine/reused-addresses.ts";
-import type { Competitor } from "../engine/service.ts";
-import type { CorruptionKind } from "../models/log/corruption.ts";
 import type { DiskOperation } from "../world/disk-operation.ts";
 import type { RequestFault } from "../world/process.ts";
 import type { StepWatcher } from "../world/steps.ts";
@@ -207,3 +204,35 @@ export type Burst = "reads" | "appends" | "abandoned-appends";
 
 /** The trace's `detail` for a process that exited without being killed. */
 export const gracefulStop = "stopped in good order";
+
+/**
+ * Which part of a log is corrupted:
+ * - `body`, `record`: one bit of a record's content or header.
+ * - `header`: one bit of a batch header.
+ * - `headers`: the headers of consecutive batches, across a term change if there is one.
+ * - `sector`: a whole sector.
+ * - `idle`: unneeded bytes: a segment's header page, or zeros after the end of the log.
+ * - `slot`: one of the two slots for term and vote, while both are equal.
+ * - `tail`: the last batch, whether or not anything proves that it was synced. Used on a cleanly closed log,
+ *   whose sync marker must prove it.
+ */
+export type CorruptionKind = "body" | "record" | "header" | "headers" | "sector" | "idle" | "slot" | "tail";
+/** The kinds that may be injected at any time. */
+export const corruptionKinds: readonly CorruptionKind[] = [
+  "body",
+  "record",
+  "header",
+  "headers",
+  "sector",
+  "idle",
+  "slot",
+];
+
+/** Who answers at a machine's address: another machine of its kind, or a server of another cluster. */
+export type AddressTaker = NodeId | "foreign";
+
+/** Starts an operation, and calls `done` when it has succeeded or failed. */
+export type Competitor = (done: () => void) => void;
+
+/** The trace's fault names for the start of a duplicate process, and for the end of one of the two. */
+export const duplicateProcessFaults = { begins: "second-process", ends: "one-process" } as const;

@@ -1,64 +1,9 @@
 import type { Micros } from "../../core/base/units.ts";
-import { aimedCrash, type CrashPoint } from "../models/log/faults/aimed-crash.ts";
-import { allReadOnly } from "../models/log/faults/all-read-only.ts";
-import { corruptAfterShutdown } from "../models/log/faults/corrupt-after-shutdown.ts";
-import { corruptSnapshots } from "../models/log/faults/corrupt-snapshots.ts";
-import { corruptSuffix } from "../models/log/faults/corrupt-suffix.ts";
-import { crashDuringTruncation } from "../models/log/faults/crash-during-truncation.ts";
-import { crashLeader } from "../models/log/faults/crash-leader.ts";
-import { delayHeartbeatResponses } from "../models/log/faults/delay-heartbeat-responses.ts";
-import { delayVoteRequests } from "../models/log/faults/delay-vote-requests.ts";
-import { diskError } from "../models/log/faults/disk-error.ts";
-import { divergentSuffixes } from "../models/log/faults/divergent-suffixes.ts";
-import { duplicateProcess } from "../models/log/faults/duplicate-process.ts";
-import { firstEntriesLag } from "../models/log/faults/first-entries-lag.ts";
-import { freezeLeader } from "../models/log/faults/freeze-leader.ts";
-import { hungDisk } from "../models/log/faults/hung-disk.ts";
-import { isolateTransferee } from "../models/log/faults/isolate-transferee.ts";
-import { lateTransfer } from "../models/log/faults/late-transfer.ts";
-import { loadError } from "../models/log/faults/load-error.ts";
-import { loneAppend } from "../models/log/faults/lone-append.ts";
-import { loseRepair } from "../models/log/faults/lose-repair.ts";
-import { loseTruncation } from "../models/log/faults/lose-truncation.ts";
-import { nearlyFull } from "../models/log/faults/nearly-full.ts";
-import { readOnly } from "../models/log/faults/read-only.ts";
-import { repairError } from "../models/log/faults/repair-error.ts";
-import { sessionStorm } from "../models/log/faults/session-storm.ts";
-import { staleTermResponses } from "../models/log/faults/stale-term-responses.ts";
 import type { SeededRandom } from "../world/random.ts";
 import { faultNames, isApplicable, type NemesisFault } from "./catalogue.ts";
 import type { FaultControls } from "./fault-controls.ts";
 import type { DurationOption, Every } from "./helpers.ts";
-import { clockJump } from "./machine/clock-jump.ts";
-import { clog } from "./machine/clog.ts";
-import { corruptLog } from "./machine/corrupt-log.ts";
-import { crashDuringBootstrap } from "./machine/crash-during-bootstrap.ts";
-import { crashNode } from "./machine/crash-node.ts";
-import { fullDisk } from "./machine/full-disk.ts";
-import { gracefulRestart } from "./machine/graceful-restart.ts";
-import { idleClients } from "./machine/idle-clients.ts";
-import { interleave } from "./machine/interleave.ts";
-import { laneLag } from "./machine/lane-lag.ts";
-import { type PartitionKind, partition } from "./machine/partition.ts";
-import { pause } from "./machine/pause.ts";
-import { powerLoss } from "./machine/power-loss.ts";
-import { readOutage } from "./machine/read-outage.ts";
-import { reuseAddresses } from "./machine/reuse-addresses.ts";
-import { secondFault } from "./machine/second-fault.ts";
-import { slowDisk } from "./machine/slow-disk.ts";
-import {
-  holdRead,
-  interruptDownload,
-  interruptHandOver,
-  metadataOutage,
-  race,
-  reelectLeader,
-  removalCrash,
-  rollCrash,
-  snapshotCrash,
-  stepError,
-} from "./machine/step-faults.ts";
-import { wipe } from "./machine/wipe.ts";
+import type { PartitionKind } from "./machine/partition.ts";
 import type { Disturbance } from "./released-names.ts";
 import type { FaultSettings } from "./settings.ts";
 
@@ -70,6 +15,23 @@ export interface Sometimes {
 
 /** The schedule of a fault: in every run at these intervals, or in some runs at a random interval. */
 export type Pace = Every | Sometimes;
+
+/**
+ * The points at which a crash is most dangerous:
+ * - `campaign`: a node changed its term or role, and is writing its term and vote.
+ * - `first-append`: a leader's first entry of its term is in its log but not durable anywhere.
+ * - `acknowledged`: a follower has just acknowledged an entry.
+ * - `committed`: a leader has just committed, and its followers do not know yet.
+ * - `truncation`: a node is truncating its log.
+ * - `transfer`: a leadership transfer is in progress.
+ */
+export type CrashPoint =
+  | "campaign"
+  | "first-append"
+  | "acknowledged"
+  | "committed"
+  | "truncation"
+  | "transfer";
 
 /** Options of a fault besides its schedule. An omitted option varies as widely as possible. */
 interface Details {
@@ -93,62 +55,8 @@ type Start<Name extends NemesisFault> = (
   details: DetailsOf<Name>,
 ) => void;
 
-const starts: { readonly [name in NemesisFault]: Start<name> } = {
-  crashLeader,
-  crashNode,
-  gracefulRestart,
-  powerLoss,
-  aimedCrash,
-  partition,
-  clog,
-  loneAppend,
-  lateTransfer,
-  freezeLeader,
-  pause,
-  slowDisk,
-  diskError,
-  corruptLog,
-  wipe,
-  clockJump,
-  readOnly,
-  allReadOnly,
-  fullDisk,
-  delayVoteRequests,
-  repairError,
-  crashDuringTruncation,
-  rollCrash,
-  corruptSuffix,
-  laneLag,
-  firstEntriesLag,
-  corruptAfterShutdown,
-  delayHeartbeatResponses,
-  staleTermResponses,
-  sessionStorm,
-  loseRepair,
-  divergentSuffixes,
-  loseTruncation,
-  removalCrash,
-  loadError,
-  hungDisk,
-  snapshotCrash,
-  crashDuringBootstrap,
-  isolateTransferee,
-  readOutage,
-  nearlyFull,
-  idleClients,
-  duplicateProcess,
-  interruptHandOver,
-  secondFault,
-  corruptSnapshots,
-  interruptDownload,
-  reuseAddresses,
-  interleave,
-  reelectLeader,
-  metadataOutage,
-  race,
-  stepError,
-  holdRead,
-};
+/** How each fault is started. A fault that is missing here is left to the service that reads its knob. */
+export type FaultStarts = { readonly [name in NemesisFault]?: Start<name> };
 
 /** Picks the knobs `nemesis.NAME` of a run: the mean interval of each enabled fault, and 0 for the others. */
 export function drawIntervals(plan: NemesisPlan, random: SeededRandom): Partial<FaultSettings> {
@@ -174,6 +82,7 @@ function drawMean(about: Micros, draw: number): Micros {
  */
 export function startFaults(
   world: FaultControls,
+  starts: FaultStarts,
   plan: NemesisPlan,
   struck: (name: NemesisFault) => void,
   restrict?: (name: NemesisFault, controls: FaultControls) => FaultControls,
@@ -181,6 +90,7 @@ export function startFaults(
   for (const name of new Set([...(Object.keys(plan) as NemesisFault[]), ...faultNames]))
     startOne(
       withInjectionCount(restrict?.(name, world) ?? world, () => struck(name)),
+      starts,
       name,
       plan[name],
     );
@@ -200,13 +110,14 @@ function withInjectionCount(world: FaultControls, struck: () => void): FaultCont
 
 function startOne<Name extends NemesisFault>(
   world: FaultControls,
+  starts: FaultStarts,
   name: Name,
   planned: NemesisPlan[Name],
 ): void {
   const mean = world.settings[`nemesis.${name}`];
   if (mean === 0 || !isApplicable(name, world.nodes.length, world.machines.length)) return;
-  const start: Start<Name> = starts[name];
-  start(world, everyOf(planned ?? { about: mean }, mean), planned ?? ({} as DetailsOf<Name>));
+  const start: FaultStarts[Name] = starts[name];
+  start?.(world, everyOf(planned ?? { about: mean }, mean), planned ?? ({} as DetailsOf<Name>));
 }
 
 /**

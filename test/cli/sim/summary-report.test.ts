@@ -5,9 +5,9 @@ import { Summary } from "#cli/sim/sim-summary";
 import { summaryReport } from "#cli/sim/summary-report";
 import { second } from "#core/base/units";
 import type { RunResult, RunViolation } from "#sim/engine/scenario";
+import { situations } from "#sim/engine/situations";
 import { faultDescriptions } from "#sim/faults/catalogue";
 import { calmSettings } from "#sim/faults/settings";
-import { situations } from "#sim/models/log/situations";
 
 function result(seed: number, violation?: RunViolation): RunResult {
   return {

@@ -2,11 +2,13 @@ import { expect } from "chai";
 import type { NodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
 import type { RunResult, Scenario } from "#sim/engine/scenario";
+import { noWorkload } from "#sim/engine/scenario";
 import { faultNames } from "#sim/faults/catalogue";
 import type { FaultControls } from "#sim/faults/fault-controls";
-import * as stepFaults from "#sim/faults/machine/step-faults";
+import { machineFaults } from "#sim/faults/machine/all";
 import { drawIntervals, type NemesisPlan } from "#sim/faults/plan";
-import { churningLoad, noWorkload } from "#sim/models/log/workload/loads";
+import { logFaults } from "#sim/models/log/faults/all";
+import { churningLoad } from "#sim/models/log/workload/loads";
 import { runSeed } from "#sim/run-seed";
 import { SeededRandom } from "#sim/world/random";
 import { noLoad, toyNodes } from "../support/toy.ts";
@@ -33,13 +35,8 @@ function simulate(
 const crashes = (result: RunResult): number => result.faults["crash"] ?? 0;
 
 describe("a nemesis plan", () => {
-  it("has a function and a file for each fault, named after its alias or its knob @slow", async () => {
-    for (const name of faultNames) {
-      const file = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-      const module: Record<string, unknown> =
-        name in stepFaults ? stepFaults : await import(`#sim/nemesis/${file}`);
-      expect(module[name], name).to.be.a("function");
-    }
+  it("can start each fault of the catalogue in exactly one way", () => {
+    expect([...Object.keys(machineFaults), ...Object.keys(logFaults)]).to.have.members([...faultNames]);
   });
 
   it("is printed as the mean interval of each fault", () => {

@@ -9,7 +9,7 @@ import type {
   WorkloadPort,
   WorkloadWorld,
 } from "#sim/engine/scenario";
-import { noWorkload } from "#sim/models/log/workload/loads";
+import { noWorkload } from "#sim/engine/scenario";
 
 /** What a toy node does wrong, at its n-th frame. */
 export interface ToyFault {

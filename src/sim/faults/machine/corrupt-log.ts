@@ -1,7 +1,7 @@
 import type { NodeId } from "../../../core/base/brand.ts";
 import { millisecond } from "../../../core/base/units.ts";
-import { type CorruptionKind, corruptionKinds } from "../../models/log/corruption.ts";
 import type { FaultControls } from "../fault-controls.ts";
+import { type CorruptionKind, corruptionKinds } from "../fault-controls.ts";
 import { type Every, nodeNamed, pick, within } from "../helpers.ts";
 
 /**

@@ -1,10 +1,8 @@
 import { type GroupId, type NodeId, nodeId } from "../../../core/base/brand.ts";
 import type { Report, Topology } from "../../engine/checker.ts";
 import type { FaultBudget } from "../../engine/fault-budget.ts";
-import { Machines, type Program } from "../../engine/machines.ts";
-import { ReusedAddresses, type StartForeign } from "../../engine/reused-addresses.ts";
+import { type MachineKind, MachineKinds } from "../../engine/machine-kinds.ts";
 import type { CreateNode, MachineAddress } from "../../engine/scenario.ts";
-import { limitsVariation, sessionLimitOffset, timeoutOffset } from "../../engine/unequal-limits.ts";
 import type { FaultSettings } from "../../faults/settings.ts";
 import type { World } from "../../world/world.ts";
 import { DiskCorruption } from "./disk-corruption.ts";
@@ -23,19 +21,8 @@ export interface ClusterOptions {
   readonly report?: Report;
 }
 
-/** Machines that run the same program. */
-export interface MachineKind {
-  readonly machines: readonly MachineAddress[];
-  readonly createNode: CreateNode;
-  readonly startForeign?: StartForeign | undefined;
-  /** How many machines, at the end of the list, wait to be added to the groups. */
-  readonly joiners?: number;
-  /** The Raft groups in which these machines vote, and the budget for corrupting their logs. */
-  readonly voters?: { readonly groups: readonly GroupId[]; readonly budget: FaultBudget };
-}
-
 /** The machines of a run, including the log's nodes, which are the voters of its groups. */
-export class Cluster extends Machines {
+export class Cluster extends MachineKinds {
   readonly groups: readonly GroupId[];
   readonly operator: Operator;
   /** The log's nodes and their addresses. */
@@ -44,18 +31,15 @@ export class Cluster extends Machines {
   readonly topology: Topology;
   /** Processes that run under the id of another running node. */
   readonly seconds: DuplicateProcesses;
-  readonly reusedAddresses: ReusedAddresses;
   /** The corruption injector of each voting machine. */
   private readonly corruptions = new Map<NodeId, DiskCorruption>();
-  private readonly report: Report | undefined;
 
   constructor(
     world: World<FaultSettings>,
     { nodes, joiners = 0, groups, createNode, budget, report }: ClusterOptions,
   ) {
-    super(world);
+    super(world, report);
     this.groups = groups;
-    this.report = report;
     this.operator = new Operator(world, {
       nodes: () => this.nodes,
       machines: () => this.machines,
@@ -68,10 +52,6 @@ export class Cluster extends Machines {
       crash: (node) => void this.crash(node, "power"),
       start: (node) => this.start(node),
     });
-    this.reusedAddresses = new ReusedAddresses(world, {
-      of: (node) => this.of(node),
-      client: () => this.client(),
-    });
     this.addresses = Array.from({ length: nodes + joiners }, (_, i) => ({
       node: nodeId(`n${i}`),
       address: `10.0.0.${i + 1}:40911`,
@@ -80,49 +60,24 @@ export class Cluster extends Machines {
     this.addKind({ machines: this.addresses, createNode, joiners, voters: { groups, budget } });
   }
 
-  addKind(kind: MachineKind): void {
-    const { machines, voters } = kind;
-    const program = this.program(kind);
-    this.reusedAddresses.addKind(kind);
-    if (voters === undefined) {
-      for (const { node, address } of machines) this.add(node, address, program);
-      return;
-    }
+  override addKind(kind: MachineKind): void {
+    const { standings } = this.operator;
+    super.addKind(kind, {
+      restarts: (node) => this.corruptions.get(node)?.restarts(node),
+      ended: (node) => standings.forget(node),
+    });
+    if (kind.voters === undefined) return;
     const corruption = new DiskCorruption(this.world, {
-      ...voters,
-      standings: this.operator.standings,
+      ...kind.voters,
+      standings,
       isUp: (node) => this.isUp(node),
       hasStarted: (node) => this.hasStarted(node),
     });
-    for (const { node, address } of machines) {
-      const restarts = (): void => corruption.restarts(node);
-      corruption.add(node, this.add(node, address, { ...program, restarts }).disk);
+    for (const { node } of kind.machines) {
+      corruption.add(node, this.diskOf(node));
       this.corruptions.set(node, corruption);
     }
     corruption.start();
-  }
-
-  private program({ machines, createNode, joiners = 0, voters }: MachineKind): Program {
-    const groups = voters?.groups ?? [];
-    const first = machines.slice(0, machines.length - joiners);
-    return {
-      groups,
-      boot: ({ node, address, readOnly, process }, ports) => {
-        const configured = {
-          readOnly,
-          report: this.report,
-          sessionsAside: voters === undefined ? 0 : sessionLimitOffset(this.world, process),
-          timeoutOffset: timeoutOffset(this.world, process),
-          varyLimits: limitsVariation(this.world, process),
-          keepBytes: this.world.settings["log.keepBytes"],
-          checkpointBytes: this.world.settings["log.checkpointBytes"],
-        };
-        const joins = !first.some((one) => one.node === node);
-        const peers = joins ? [...first, { node, address }] : first;
-        return createNode({ node, address, peers, joins, groups, ...configured }, ports);
-      },
-      ended: (node) => this.operator.standings.forget(node),
-    };
   }
 
   /** The log's nodes. */
@@ -147,8 +102,7 @@ export class Cluster extends Machines {
     return this.corruptions.get(node);
   }
 
-  /** Whether all corruption in the machine's logs has been repaired. */
-  isWhole(node: NodeId): boolean {
+  override isWhole(node: NodeId): boolean {
     return this.corruptions.get(node)?.isWhole(node) ?? true;
   }
 
@@ -161,7 +115,7 @@ export class Cluster extends Machines {
    * Ends all faults and recovers all machines. Failed nodes are now restarted without delay, except one that
    * the operator ignores.
    */
-  heal(): void {
+  override heal(): void {
     this.seconds.endAll();
     this.reusedAddresses.restoreAll();
     this.operator.onHealed();

@@ -2,33 +2,11 @@ import { recordHeaderBytes } from "../../../core/base/entry.ts";
 import { batchBytes } from "../../../core/storage/format/batch.ts";
 import { batchHeaderBytes, positionOf, segmentHeaderBytes } from "../../../core/storage/format/format.ts";
 import { slotBytes } from "../../../core/storage/format/meta.ts";
+import type { CorruptionKind } from "../../faults/fault-controls.ts";
 import { sectorBytes } from "../../world/corrupt-bytes.ts";
 import { RandomStream } from "../../world/random.ts";
 import type { SimFile } from "../../world/sim-file.ts";
 import { type FrameOnDisk, type LogMap, recordsOf } from "./log-map.ts";
-
-/**
- * Which part of a log is corrupted:
- * - `body`, `record`: one bit of a record's content or header.
- * - `header`: one bit of a batch header.
- * - `headers`: the headers of consecutive batches, across a term change if there is one.
- * - `sector`: a whole sector.
- * - `idle`: unneeded bytes: a segment's header page, or zeros after the end of the log.
- * - `slot`: one of the two slots for term and vote, while both are equal.
- * - `tail`: the last batch, whether or not anything proves that it was synced. Used on a cleanly closed log,
- *   whose sync marker must prove it.
- */
-export type CorruptionKind = "body" | "record" | "header" | "headers" | "sector" | "idle" | "slot" | "tail";
-/** The kinds that may be injected at any time. */
-export const corruptionKinds: readonly CorruptionKind[] = [
-  "body",
-  "record",
-  "header",
-  "headers",
-  "sector",
-  "idle",
-  "slot",
-];
 
 /** A change of bytes, and the records that it makes unreadable: none if first > last. */
 export interface Corruption {

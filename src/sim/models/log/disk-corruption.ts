@@ -3,19 +3,14 @@ import { sameBytes } from "../../../core/base/bytes.ts";
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import { toFilePosition } from "../../../core/storage/format/format.ts";
 import type { FaultBudget } from "../../engine/fault-budget.ts";
+import { type CorruptionKind, corruptionKinds } from "../../faults/fault-controls.ts";
 import { sectorBytes } from "../../world/corrupt-bytes.ts";
 import type { Site } from "../../world/decisions.ts";
 import type { DiskCorrupter, DiskWorld, WriteRecord } from "../../world/disk.ts";
 import { RandomStream } from "../../world/random.ts";
 import type { SimFile } from "../../world/sim-file.ts";
 import type { World } from "../../world/world.ts";
-import {
-  type Corruption,
-  type CorruptionKind,
-  corruptionKinds,
-  corruptRange,
-  drawCorruption,
-} from "./corruption.ts";
+import { type Corruption, corruptRange, drawCorruption } from "./corruption.ts";
 import { isFreeOfCorruption, LogMap } from "./log-map.ts";
 import type { NodeStates } from "./node-states.ts";
 import { SnapshotCorruption } from "./snapshot-corruption.ts";

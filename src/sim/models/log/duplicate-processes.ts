@@ -3,13 +3,11 @@ import { type Micros, second } from "../../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../../core/io/trace.ts";
 import { membersOf } from "../../../core/raft/members.ts";
 import type { Machine } from "../../engine/machines.ts";
+import { duplicateProcessFaults } from "../../faults/fault-controls.ts";
 import type { FaultSettings } from "../../faults/settings.ts";
 import type { TraceReader } from "../../world/trace-sink.ts";
 import type { World } from "../../world/world.ts";
 import { DuplicateProcess } from "./duplicate-process.ts";
-
-/** The trace's fault names for the start of a duplicate process, and for the end of one of the two. */
-export const duplicateProcessFaults = { begins: "second-process", ends: "one-process" } as const;
 
 /** A leader may consider a process alive for this long after it has stopped. */
 const believedFor: Micros = 4 * second;

@@ -1,6 +1,6 @@
+import type { Situation } from "../../engine/situations.ts";
 import type { Member } from "./checker/model/cluster-model.ts";
 import type { VoterList } from "./checker/model/voter-lists.ts";
-import type { Situation } from "./situations.ts";
 
 /**
  * The rare situations found in a group's committed memberships. The first list is the initial configuration.

@@ -1,7 +1,8 @@
 import type { Task } from "../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import type { MachinePorts, SimNode } from "../../engine/scenario.ts";
-import type { Competitor, CreateService, ServiceWorld, SimService } from "../../engine/service.ts";
+import type { CreateService, ServiceWorld, SimService } from "../../engine/service.ts";
+import type { Competitor } from "../../faults/fault-controls.ts";
 import { bookies } from "../ledger/bookies.ts";
 import { LedgerCluster } from "../ledger/ledger-cluster.ts";
 import { LedgerRegistry } from "../ledger/model/ledger-registry.ts";

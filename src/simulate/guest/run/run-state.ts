@@ -2,8 +2,8 @@ import { required } from "../../../core/base/assert.ts";
 import type { Micros } from "../../../core/base/units.ts";
 import type { Clock } from "../../../core/io/clock.ts";
 import { posixPath } from "../../../prod/base/platform.ts";
+import type { Machines } from "../../../sim/engine/machines.ts";
 import type { ServiceWorld } from "../../../sim/engine/service.ts";
-import type { Cluster } from "../../../sim/models/log/cluster.ts";
 import type { DiskWorld } from "../../../sim/world/disk.ts";
 import type { SimProcess } from "../../../sim/world/process.ts";
 import type { World } from "../../../sim/world/world.ts";
@@ -38,7 +38,7 @@ export class RunState {
   current: GuestProcess | undefined;
   /** These are set while the run is constructed, before its first event. */
   service: ServiceWorld | undefined;
-  machines: Cluster | undefined;
+  machines: Machines | undefined;
   readonly onTurn: (host: string, at: Micros) => void;
   private readonly running = new Set<GuestProcess>();
   private retired: GuestProcess[] = [];
@@ -53,7 +53,7 @@ export class RunState {
     return required(this.service, "the service has been created").world;
   }
 
-  get cluster(): Cluster {
+  get cluster(): Machines {
     return required(this.machines, "the run has been constructed");
   }
 

@@ -1,15 +1,15 @@
 import { setImmediate as realTurn } from "node:timers/promises";
 import { type Micros, second } from "../../../core/base/units.ts";
 import type { RunViolation } from "../../../sim/engine/scenario.ts";
+import type { Simulation } from "../../../sim/engine/simulation.ts";
 import { isNemesisKnob, knobPaths } from "../../../sim/faults/settings.ts";
-import { SimRun } from "../../../sim/run.ts";
 import { settleHttp2 } from "../bindings/http2.ts";
 import { openDatabases } from "../databases/database.ts";
 import { resetSharedBuffers } from "../process/shared-buffers.ts";
 import { routeHooks } from "../process/thread-hooks.ts";
 import type { RunOutcome, RunRequest } from "../protocol.ts";
+import { beginRun } from "./begin.ts";
 import { RunState } from "./run-state.ts";
-import { scenarioOf } from "./scenario.ts";
 import { clientName, type Timeline } from "./timeline.ts";
 
 /** After the faults, hosts get at least this long to show that they can start from what is on their disks. */
@@ -27,12 +27,11 @@ export async function runPlan(
   const state = new RunState(plan, attempt.duration ?? plan.duration, onTurn);
   const { timeline } = state;
   await openDatabases(state);
-  const run = new SimRun(scenarioOf(state), seed, {
+  const run = await beginRun(state, seed, {
     ...attempt,
     decisions: attempt.faultKinds === undefined ? decisions : "record",
     listener: ({ event }) => event.kind === "fault" && timeline.fault(event.node, event.fault, event.detail),
   });
-  state.machines = run.cluster;
   if (until !== undefined) state.after(until, () => state.fail("timeout", "", "The run was stopped", ""));
   resetSharedBuffers();
   const stopRouting = routeHooks();
@@ -71,7 +70,7 @@ export async function runPlan(
   };
 }
 
-async function drive(run: SimRun, state: RunState): Promise<void> {
+async function drive(run: Simulation, state: RunState): Promise<void> {
   const hasFaults = knobPaths.some((path) => isNemesisKnob(path) && run.settings[path] > 0);
   const earliestEnd = hasFaults ? run.duration + recoveryTime : 0;
   const { clientWithin } = state.plan;

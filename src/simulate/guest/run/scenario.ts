@@ -1,22 +1,24 @@
 import { millisecond } from "../../../core/base/units.ts";
 import type { Scenario } from "../../../sim/engine/scenario.ts";
+import { noWorkload } from "../../../sim/engine/scenario.ts";
 import type { Role, ServiceWorld, SimService } from "../../../sim/engine/service.ts";
-import { noWorkload } from "../../../sim/models/log/workload/loads.ts";
-import { metadataGroup, metadataServer } from "../../../sim/models/metadata/servers.ts";
 import { createClient } from "./client.ts";
 import { targetedControls } from "./fault-targets.ts";
 import { partitionClient } from "./partitions.ts";
 import type { RunState } from "./run-state.ts";
 import { Supervisor } from "./supervisor.ts";
 
-/** The plan of a run as an ordinary scenario, whose machines are the hosts. */
-export function scenarioOf(run: RunState): Scenario {
+/**
+ * The plan of a run as an ordinary scenario, whose machines are the hosts.
+ * @param modelRoles the kinds of our own servers that the plan adds.
+ */
+export function scenarioOf(run: RunState, modelRoles: SimService["roles"] = {}): Scenario {
   const { name, hosts, metadata, duration, faults, nemesis } = run.plan;
   return {
     name,
     summary: "Node.js programs",
     nodes: [],
-    roles: { host: hosts.length, metadata },
+    roles: { host: hosts.length, ...(metadata > 0 && { metadata }) },
     machineNames: { host: hosts.map((host) => host.name) },
     duration,
     crashWithin: 250 * millisecond,
@@ -24,18 +26,13 @@ export function scenarioOf(run: RunState): Scenario {
     workload: noWorkload,
     faults,
     disturbances: nemesis,
-    createService: (world) => createService(run, world),
+    createService: (world) => createService(run, world, modelRoles),
     restrictFault: (fault, controls) => targetedControls(run.plan, fault, controls),
     nemesis: (controls) => partitionClient(run, controls),
   };
 }
 
-const metadataRole: Role = {
-  createNode: (spec, ports) => metadataServer(spec, ports, (state) => state),
-  groups: [metadataGroup],
-};
-
-function createService(run: RunState, service: ServiceWorld): SimService {
+function createService(run: RunState, service: ServiceWorld, modelRoles: SimService["roles"]): SimService {
   run.service = service;
   const supervisors = new Map(run.plan.hosts.map((host) => [host.name, new Supervisor(run, host)]));
   const host: Role = {
@@ -44,7 +41,7 @@ function createService(run: RunState, service: ServiceWorld): SimService {
     harmedMax: 1,
   };
   return {
-    roles: { host, metadata: metadataRole },
+    roles: { host, ...modelRoles },
     acked: 0,
     // `runPlan` ends the run.
     restWithin: Number.POSITIVE_INFINITY,

@@ -5,7 +5,7 @@ import { directorySeed, encodeBatchHeader } from "#core/storage/format/batch";
 import { batchHeaderBytes, positionOf } from "#core/storage/format/format";
 import { decodeIdentity, identityName } from "#core/storage/format/identity";
 import type { FaultControls } from "#sim/faults/fault-controls";
-import { type CorruptionKind, corruptionKinds } from "#sim/models/log/corruption";
+import { type CorruptionKind, corruptionKinds } from "#sim/faults/fault-controls";
 import { corruptAfterShutdown } from "#sim/models/log/faults/corrupt-after-shutdown";
 import { type FrameOnDisk, LogMap, recordsOf } from "#sim/models/log/log-map";
 import { SimRun } from "#sim/run";

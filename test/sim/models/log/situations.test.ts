@@ -1,7 +1,8 @@
 import { expect } from "chai";
 import { emptyLogEnd } from "#core/base/entry";
 import type { Intake, TraceEvent } from "#core/io/trace";
-import { Situations, situationNames } from "#sim/models/log/situations";
+import { situationNames } from "#sim/engine/situations";
+import { Situations } from "#sim/models/log/situations";
 import { dataEntries, group, lastOf, nodeOf, noOp, Trace } from "./checker/trace-builder.ts";
 
 /** A trace whose events Situations reads before the checkers' model does, as in a run. */

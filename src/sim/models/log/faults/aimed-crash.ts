@@ -2,23 +2,7 @@ import type { NodeId } from "../../../../core/base/brand.ts";
 import type { TraceEvent, TraceKind } from "../../../../core/io/trace.ts";
 import type { FaultControls } from "../../../faults/fault-controls.ts";
 import { type Every, nodeNamed, pick, within } from "../../../faults/helpers.ts";
-
-/**
- * The points at which a crash is most dangerous:
- * - `campaign`: a node changed its term or role, and is writing its term and vote.
- * - `first-append`: a leader's first entry of its term is in its log but not durable anywhere.
- * - `acknowledged`: a follower has just acknowledged an entry.
- * - `committed`: a leader has just committed, and its followers do not know yet.
- * - `truncation`: a node is truncating its log.
- * - `transfer`: a leadership transfer is in progress.
- */
-export type CrashPoint =
-  | "campaign"
-  | "first-append"
-  | "acknowledged"
-  | "committed"
-  | "truncation"
-  | "transfer";
+import type { CrashPoint } from "../../../faults/plan.ts";
 
 const crashPoints: readonly CrashPoint[] = [
   "campaign",

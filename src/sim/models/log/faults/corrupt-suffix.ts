@@ -1,7 +1,7 @@
 import { millisecond } from "../../../../core/base/units.ts";
 import type { FaultControls } from "../../../faults/fault-controls.ts";
+import { type CorruptionKind, corruptionKinds } from "../../../faults/fault-controls.ts";
 import { drawsOf, type Every, isolate, nodeNamed, pick } from "../../../faults/helpers.ts";
-import { type CorruptionKind, corruptionKinds } from "../corruption.ts";
 
 const kinds: readonly CorruptionKind[] = ["headers", "header", "record", "body", "sector"];
 /** Long enough for several unreplicated batches and for a new election. */

@@ -1,8 +1,7 @@
 import type { NodeId } from "../../../../core/base/brand.ts";
 import { millisecond, second } from "../../../../core/base/units.ts";
-import type { FaultControls } from "../../../faults/fault-controls.ts";
+import type { CorruptionKind, FaultControls } from "../../../faults/fault-controls.ts";
 import { drawsOf, type Every, isolate, nodeNamed, pick } from "../../../faults/helpers.ts";
-import type { CorruptionKind } from "../corruption.ts";
 
 const kinds: readonly CorruptionKind[] = ["headers", "headers", "header", "record", "body", "sector"];
 /** Long enough for a few unreplicated batches. */

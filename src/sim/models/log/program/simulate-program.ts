@@ -9,9 +9,9 @@ import { type CommandOf, decodeOutcome, encodeCommand } from "../../../../core/p
 import { Refusal } from "../../../../core/program/json-outcome.ts";
 import { Program } from "../../../../core/program/program.ts";
 import type { ClientHost, Scenario } from "../../../engine/scenario.ts";
+import { noWorkload } from "../../../engine/scenario.ts";
 import type { Role, ServiceWorld, SimService } from "../../../engine/service.ts";
 import { coreNode } from "../core-node.ts";
-import { noWorkload } from "../workload/loads.ts";
 import { AppliedCommands, previewBytes } from "./applied.ts";
 import { droppingResponses } from "./dropped-responses.ts";
 import { type ProgramReference, ReferenceCheck } from "./reference-check.ts";

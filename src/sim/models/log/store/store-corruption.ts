@@ -1,15 +1,10 @@
 import { type Task, wait } from "../../../../core/base/task.ts";
 import { type Disk, type DiskFile, isMissing } from "../../../../core/io/disk.ts";
 import { pageBytes, tableNumber } from "../../../../core/storage/format/offset-table.ts";
+import type { CorruptionKind } from "../../../faults/fault-controls.ts";
 import { sectorBytes } from "../../../world/corrupt-bytes.ts";
 import type { DirectoryTree } from "../../../world/sim-directory.ts";
-import {
-  type Corruption,
-  type CorruptionKind,
-  corruptBatchOf,
-  corruptRange,
-  drawCorruption,
-} from "../corruption.ts";
+import { type Corruption, corruptBatchOf, corruptRange, drawCorruption } from "../corruption.ts";
 import { LogMap } from "../log-map.ts";
 import { type StoreRun, storeGroup } from "./store-run.ts";
 

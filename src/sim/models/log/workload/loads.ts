@@ -1,18 +1,6 @@
 import { second } from "../../../../core/base/units.ts";
 import type { WorkloadOptions } from "../../../engine/scenario.ts";
 
-/** No client requests at all. */
-export const noWorkload: WorkloadOptions = {
-  clients: 0,
-  appendsPerSecond: 0,
-  getsPerSecond: 0,
-  readIndexesPerSecond: 0,
-  tails: 0,
-  payloadBytesMin: 0,
-  payloadBytesMax: 0,
-  batchMax: 1,
-};
-
 /** The workload of most scenarios: mostly small appends, single and batched, plus every kind of read. */
 export const standardLoad: WorkloadOptions = {
   clients: 4,

@@ -4,7 +4,7 @@ import type { PeerEvent, TraceEvent, TraceKind } from "../../../../../core/io/tr
 import { membersOf } from "../../../../../core/raft/members.ts";
 import { ActiveFaults } from "../../../../engine/active-faults.ts";
 import type { Checker, Report } from "../../../../engine/checker.ts";
-import { duplicateProcessFaults } from "../../duplicate-processes.ts";
+import { duplicateProcessFaults } from "../../../../faults/fault-controls.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 /**

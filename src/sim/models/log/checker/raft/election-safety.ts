@@ -1,7 +1,7 @@
 import type { GroupId, NodeId } from "../../../../../core/base/brand.ts";
 import type { RoleEvent, TraceEvent, TraceKind, VoteEvent } from "../../../../../core/io/trace.ts";
 import type { Checker, Report } from "../../../../engine/checker.ts";
-import { duplicateProcessFaults } from "../../duplicate-processes.ts";
+import { duplicateProcessFaults } from "../../../../faults/fault-controls.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 /** The leader and the votes of one term of one group. */

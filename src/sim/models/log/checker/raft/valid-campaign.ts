@@ -2,8 +2,8 @@ import type { GroupId, NodeId } from "../../../../../core/base/brand.ts";
 import type { Micros } from "../../../../../core/base/units.ts";
 import type { RecoveredEvent, RoleEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
 import type { Checker, Report } from "../../../../engine/checker.ts";
+import { duplicateProcessFaults } from "../../../../faults/fault-controls.ts";
 import { simulatedLimits } from "../../core-node.ts";
-import { duplicateProcessFaults } from "../../duplicate-processes.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 /** The minimum election timeout on the fastest clock of any scenario, which runs 10 % fast. */

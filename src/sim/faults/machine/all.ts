@@ -1,0 +1,63 @@
+import type { FaultStarts } from "../plan.ts";
+import { clockJump } from "./clock-jump.ts";
+import { clog } from "./clog.ts";
+import { corruptLog } from "./corrupt-log.ts";
+import { crashDuringBootstrap } from "./crash-during-bootstrap.ts";
+import { crashNode } from "./crash-node.ts";
+import { fullDisk } from "./full-disk.ts";
+import { gracefulRestart } from "./graceful-restart.ts";
+import { idleClients } from "./idle-clients.ts";
+import { interleave } from "./interleave.ts";
+import { laneLag } from "./lane-lag.ts";
+import { partition } from "./partition.ts";
+import { pause } from "./pause.ts";
+import { powerLoss } from "./power-loss.ts";
+import { readOutage } from "./read-outage.ts";
+import { reuseAddresses } from "./reuse-addresses.ts";
+import { secondFault } from "./second-fault.ts";
+import { slowDisk } from "./slow-disk.ts";
+import {
+  holdRead,
+  interruptDownload,
+  interruptHandOver,
+  metadataOutage,
+  race,
+  reelectLeader,
+  removalCrash,
+  rollCrash,
+  snapshotCrash,
+  stepError,
+} from "./step-faults.ts";
+import { wipe } from "./wipe.ts";
+
+/** The faults that need no model of a service. */
+export const machineFaults: FaultStarts = {
+  clockJump,
+  clog,
+  corruptLog,
+  crashDuringBootstrap,
+  crashNode,
+  fullDisk,
+  gracefulRestart,
+  holdRead,
+  idleClients,
+  interleave,
+  interruptDownload,
+  interruptHandOver,
+  laneLag,
+  metadataOutage,
+  partition,
+  pause,
+  powerLoss,
+  race,
+  readOutage,
+  reelectLeader,
+  removalCrash,
+  reuseAddresses,
+  rollCrash,
+  secondFault,
+  slowDisk,
+  snapshotCrash,
+  stepError,
+  wipe,
+};

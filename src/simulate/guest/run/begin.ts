@@ -1,0 +1,31 @@
+import { MachineKinds } from "../../../sim/engine/machine-kinds.ts";
+import { Nemesis } from "../../../sim/engine/nemesis.ts";
+import type { RunOptions } from "../../../sim/engine/scenario.ts";
+import type { Role } from "../../../sim/engine/service.ts";
+import { ServiceRun } from "../../../sim/engine/service-run.ts";
+import { Simulation } from "../../../sim/engine/simulation.ts";
+import type { RunState } from "./run-state.ts";
+import { scenarioOf } from "./scenario.ts";
+
+/** Begins the simulation of a plan. Only a plan with metadata servers loads them, and the model of their log. */
+export async function beginRun(state: RunState, seed: number, options: RunOptions): Promise<Simulation> {
+  if (state.plan.metadata === 0) {
+    const run = new Simulation(scenarioOf(state), seed, options);
+    const machines = new MachineKinds(run.world, run.report);
+    state.machines = machines;
+    const service = new ServiceRun(run, machines);
+    // The log's workload would be client 0. Saved failures depend on the number that the test's client gets.
+    machines.client();
+    run.begin(new Nemesis(run.world, machines, service.nemesisOptions()), [service]);
+    return run;
+  }
+  const { LogRun } = await import("../../../sim/models/log/log-run.ts");
+  const { metadataGroup, metadataServer } = await import("../../../sim/models/metadata/servers.ts");
+  const metadata: Role = {
+    createNode: (spec, ports) => metadataServer(spec, ports, (application) => application),
+    groups: [metadataGroup],
+  };
+  const run = new Simulation(scenarioOf(state, { metadata }), seed, options);
+  state.machines = new LogRun(run).cluster;
+  return run;
+}
