@@ -511,6 +511,9 @@ interface Details {
   readonly clog: DurationOption;
   readonly readOnly: DurationOption;
   readonly allReadOnly: DurationOption;
+  readonly changeMembers: {
+    readonly membersMin?: number;
+  };
   readonly fullDisk: DurationOption & {
     readonly freeMax?: number;
   };
@@ -2491,6 +2494,12 @@ declare const faultDescriptions: {
   readonly race: "a step on a ledger or a stream is held while a competing operation runs, or starts and stalls";
   readonly stepError: "a disk operation at a rare call site fails";
   readonly holdRead: "a leader's read of its log is held while replication continues or a follower restarts";
+  readonly lostDisk: "a voter loses its disk, which sometimes returns after it has been replaced";
+  readonly swapDisks: "a follower briefly runs on a new disk, and its old disk returns";
+  readonly changeMembers: "a group grows to all nodes, and shrinks again";
+  readonly interruptMembershipChange: "a leader crashes or is partitioned just after it appends a membership";
+  readonly strandEntry: "a leader is isolated as it appends an entry of its own, and later leads again";
+  readonly finalOutage: "once, this long before the faults end, a follower crashes and later needs a corrupt snapshot";
 };
 
 declare function formatDlsn(dlsn: Dlsn): string;

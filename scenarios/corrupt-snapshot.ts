@@ -1,8 +1,6 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { regimeNames } from "#sim/faults/regimes";
-import { finalOutage } from "#sim/models/log/faults/final-outage";
-import { swapDisks } from "#sim/models/log/faults/swap-disks";
 import { churningLoad } from "#sim/models/log/workload/loads";
 
 /**
@@ -37,9 +35,7 @@ export const corruptSnapshot: Scenario = {
     interruptDownload: { first: 1 * second, about: 2 * second },
     crashNode: { first: 1 * second, about: 10 * second },
     idleClients: { first: 1 * second, about: 8 * second },
-  },
-  nemesis(world) {
-    swapDisks(world, { first: 2 * second, min: 3 * second, max: 9 * second });
-    finalOutage(world);
+    swapDisks: { first: 2 * second, min: 3 * second, max: 9 * second },
+    finalOutage: { min: 10 * second, max: 10 * second },
   },
 };

@@ -1,7 +1,6 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { regimeNames } from "#sim/faults/regimes";
-import { faultDuringMembershipChange, lostDisk } from "#sim/models/log/faults/lost-disk";
 import { churningLoad } from "#sim/models/log/workload/loads";
 import { membershipFaults } from "./support/changing-members.ts";
 
@@ -36,9 +35,7 @@ export const lostDisks: Scenario = {
       kinds: ["old-leader", "halves", "one-way"],
     },
     duplicateProcess: { first: 4 * second, about: 9 * second },
-  },
-  nemesis(world) {
-    lostDisk(world, { first: 3 * second, min: 2 * second, max: 7 * second });
-    faultDuringMembershipChange(world);
+    lostDisk: { first: 3 * second, min: 2 * second, max: 7 * second },
+    interruptMembershipChange: { min: 1 * millisecond, max: 1 * millisecond },
   },
 };

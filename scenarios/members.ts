@@ -1,9 +1,6 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { regimeNames } from "#sim/faults/regimes";
-import { changeMembers } from "#sim/models/log/faults/change-members";
-import { faultDuringMembershipChange } from "#sim/models/log/faults/lost-disk";
-import { strandOwnEntries } from "#sim/models/log/faults/strand-entry";
 import { churningLoad } from "#sim/models/log/workload/loads";
 import { membershipFaults } from "./support/changing-members.ts";
 
@@ -39,10 +36,8 @@ export const members: Scenario = {
       last: { min: 300 * millisecond, max: 4 * second },
       kinds: ["old-leader", "halves", "one-way"],
     },
-  },
-  nemesis(world) {
-    changeMembers(world, { first: 2 * second, min: 1 * second, max: 5 * second }, first);
-    faultDuringMembershipChange(world);
-    strandOwnEntries(world);
+    changeMembers: { first: 2 * second, min: 1 * second, max: 5 * second, membersMin: first },
+    interruptMembershipChange: { min: 1 * millisecond, max: 1 * millisecond },
+    strandEntry: { min: 8 * second, max: 8 * second },
   },
 };

@@ -1,6 +1,5 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { strandOwnEntries } from "#sim/models/log/faults/strand-entry";
 import { retainedLog } from "#sim/models/log/retention/retention-service";
 import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
@@ -25,6 +24,6 @@ export const trim: Scenario = serviceScenario({
     slowDisk: { min: 8 * second, max: 30 * second },
     interruptDownload: { min: 1 * second, max: 8 * second },
     holdRead: { min: 150 * millisecond, max: 450 * millisecond },
+    strandEntry: { min: 8 * second, max: 8 * second },
   },
-  nemesis: strandOwnEntries,
 });

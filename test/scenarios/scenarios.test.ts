@@ -51,7 +51,16 @@ describe("the scenarios", () => {
     // Only services have hand-overs and metadata clients.
     const streams = swarm.services?.find(({ name }) => name === "stream-failover");
     expect(streams?.disturbances).to.include.keys("interruptHandOver", "metadataOutage", "race");
-    const elsewhere = ["duplicateProcess", "interruptHandOver", "metadataOutage", "race"];
+    // Swarm runs the scenarios that change members too. The last two need the retention of `corrupt-snapshot`.
+    const ofMembers = [
+      "lostDisk",
+      "changeMembers",
+      "interruptMembershipChange",
+      "strandEntry",
+      "swapDisks",
+      "finalOutage",
+    ];
+    const elsewhere = ["duplicateProcess", "interruptHandOver", "metadataOutage", "race", ...ofMembers];
     expect([...Object.keys(swarm.disturbances ?? {}), ...elsewhere]).to.have.members(faultNames);
     for (const { name, faults } of scenarios.filter(({ nodes }) => nodes.length > 0))
       expect(Object.keys(swarm.faults), name).to.include.members(Object.keys(faults));

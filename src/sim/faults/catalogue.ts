@@ -65,6 +65,12 @@ export const faultDescriptions = {
   race: "a step on a ledger or a stream is held while a competing operation runs, or starts and stalls",
   stepError: "a disk operation at a rare call site fails",
   holdRead: "a leader's read of its log is held while replication continues or a follower restarts",
+  lostDisk: "a voter loses its disk, which sometimes returns after it has been replaced",
+  swapDisks: "a follower briefly runs on a new disk, and its old disk returns",
+  changeMembers: "a group grows to all nodes, and shrinks again",
+  interruptMembershipChange: "a leader crashes or is partitioned just after it appends a membership",
+  strandEntry: "a leader is isolated as it appends an entry of its own, and later leads again",
+  finalOutage: "once, this long before the faults end, a follower crashes and later needs a corrupt snapshot",
 } as const;
 
 /** The name of a fault that the nemesis can inject. */
@@ -93,6 +99,9 @@ const sizes: { readonly [name in NemesisFault]?: { readonly min: number; readonl
   holdRead: { min: 3 },
   corruptSnapshots: { min: 2 },
   reuseAddresses: { min: 3 },
+  swapDisks: { min: 2 },
+  changeMembers: { min: 3 },
+  finalOutage: { min: 3 },
 };
 
 /** Faults that apply to any machine, not only to the log's nodes. */

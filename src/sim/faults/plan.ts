@@ -41,6 +41,7 @@ interface Details {
   readonly clog: DurationOption;
   readonly readOnly: DurationOption;
   readonly allReadOnly: DurationOption;
+  readonly changeMembers: { readonly membersMin?: number };
   readonly fullDisk: DurationOption & { readonly freeMax?: number };
 }
 

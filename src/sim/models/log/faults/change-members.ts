@@ -6,9 +6,13 @@ import { type Every, pick } from "../../../faults/helpers.ts";
 /**
  * Grows a group to all nodes and shrinks it back to its initial size, not always with the same members. The
  * leader may be removed, and a removed node may rejoin.
- * @param first the initial number of members.
+ * @param membersMin the initial number of members. Default: all nodes.
  */
-export function changeMembers(world: FaultControls, every: Every, first: number): void {
+export function changeMembers(
+  world: FaultControls,
+  every: Every,
+  { membersMin = world.nodes.length }: { readonly membersMin?: number },
+): void {
   const name = "changeMembers";
   const { nodes } = world;
   const members = new Map<GroupId, readonly NodeId[]>();
@@ -19,9 +23,9 @@ export function changeMembers(world: FaultControls, every: Every, first: number)
   world.repeat(name, every, (n) => {
     const group = pick(world, { stream: `${name}.group`, key: n }, world.groups);
     if (group === undefined || busy.has(group)) return;
-    const now = members.get(group) ?? nodes.slice(0, first);
+    const now = members.get(group) ?? nodes.slice(0, membersMin);
     if (now.length === nodes.length) growing.set(group, false);
-    else if (now.length <= first) growing.set(group, true);
+    else if (now.length <= membersMin) growing.set(group, true);
     const value = world.decide({ kind: name, key: `${name}#${n}` }, () => {
       const again = pending.get(group);
       if (again !== undefined) return again;

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../../../core/base/brand.ts";
 import { type Micros, millisecond, second } from "../../../../core/base/units.ts";
 import type { FaultControls } from "../../../faults/fault-controls.ts";
-import { nodeNamed, pick } from "../../../faults/helpers.ts";
+import { durationOf, type Every, nodeNamed, pick } from "../../../faults/helpers.ts";
 
 const name = "final-outage";
 
@@ -12,9 +12,9 @@ const name = "final-outage";
  * - The leader's snapshots are corrupted last, so that retention does not replace them before the follower
  *   needs one. In half of the runs, no other node can replace the oldest either.
  */
-export function finalOutage(world: FaultControls): void {
+export function finalOutage(world: FaultControls, every: Every): void {
   const [group] = world.groups;
-  if (group === undefined || world.nodes.length < 3) return;
+  if (group === undefined) return;
   const beforeEnd = (span: Micros, act: () => void): void => {
     if (world.duration > span) world.after(world.duration - span - world.now(), act);
   };
@@ -23,12 +23,13 @@ export function finalOutage(world: FaultControls): void {
     nodeNamed(world, world.decide({ kind: name, key: `${name}.${step}` }, draw));
   const remove = (node: NodeId): void =>
     world.changeMembers(group, { kind: "remove", node }, () => undefined);
-  beforeEnd(10 * second, () => {
+  const outage = durationOf(world, name, 0, every);
+  beforeEnd(outage, () => {
     const running = followers().filter((node) => world.isUp(node));
     const down = decide("crash", () => pick(world, { stream: name, key: 0 }, running));
     if (down === undefined) return;
     world.crash(down, { how: "kill" });
-    beforeEnd(3 * second, () => {
+    beforeEnd(Math.min(outage, 3 * second), () => {
       const leader = world.leader();
       if (world.nodes.length !== 3 || world.isUp(down) || leader === undefined) return;
       const node = decide("remove", () => followers().find((one) => one !== down));

@@ -3,7 +3,7 @@ import type { Entry } from "../../../../core/base/entry.ts";
 import { millisecond, second } from "../../../../core/base/units.ts";
 import { membersOf } from "../../../../core/raft/members.ts";
 import type { FaultControls } from "../../../faults/fault-controls.ts";
-import { type Every, nodeNamed, pick, within } from "../../../faults/helpers.ts";
+import { durationOf, type Every, nodeNamed, pick, within } from "../../../faults/helpers.ts";
 
 const downMin = 10 * millisecond;
 const downMax = 1_500 * millisecond;
@@ -51,13 +51,16 @@ const cutMax = 2_500 * millisecond;
  * Injects a fault just after a leader appends a membership entry. The leader either crashes within its next
  * turns, possibly after the entry commits, or is partitioned from all other nodes or from one of them.
  */
-export function faultDuringMembershipChange(world: FaultControls): void {
+export function interruptMembershipChange(world: FaultControls, every: Every): void {
   const name = "betweenLists";
   let seen = 0;
+  let restsUntil = every.first ?? 0;
   world.watch(["append"], (event) => {
     if (event.kind !== "append" || event.node !== world.leaderOf(event.group)) return;
     if (!event.entries.some((entry: Entry) => membersOf(entry) !== undefined)) return;
+    if (world.now() < restsUntil) return;
     const n = seen++;
+    restsUntil = world.now() + durationOf(world, `${name}.rest`, n, every);
     const others = world.nodes.filter((node) => node !== event.node);
     const value = world.decide({ kind: name, key: `${name}#${n}` }, () => {
       const kind = world.draw(name, n) % 5;

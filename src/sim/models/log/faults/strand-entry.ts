@@ -2,7 +2,7 @@ import type { GroupId, NodeId } from "../../../../core/base/brand.ts";
 import { type Micros, millisecond, second } from "../../../../core/base/units.ts";
 import { changeOf } from "../../../../core/commitlog/group-entry.ts";
 import type { FaultControls } from "../../../faults/fault-controls.ts";
-import { drawsOf, isolate, nodeNamed } from "../../../faults/helpers.ts";
+import { drawsOf, durationOf, type Every, isolate, nodeNamed } from "../../../faults/helpers.ts";
 
 const name = "strand-entry";
 /** Long enough for an election. The longest lets retention overtake the isolated node. */
@@ -10,15 +10,14 @@ const isolatedMin: Micros = 600 * millisecond;
 const isolatedMax: Micros = 2 * second;
 const burstInterval: Micros = 200 * millisecond;
 const catchUpSpan: Micros = 500 * millisecond;
-/** The kind of entry that has been stranded is left alone for this long. */
-const restSpan: Micros = 8 * second;
 
 /**
  * Isolates a leader as it appends an entry of its own: a membership, a snapshot marker, a new start or a format. Its
  * successor overwrites that entry, or replaces the whole log with a snapshot. Then the same process leads again, with
- * whatever the abandoned entry has left in its memory. Only odd seeds have this fault.
+ * whatever the abandoned entry has left in its memory.
+ * The interval applies to each kind of entry. Only odd seeds have this fault.
  */
-export function strandOwnEntries(world: FaultControls): void {
+export function strandEntry(world: FaultControls, every: Every): void {
   const restsUntil = new Map<string, Micros>();
   let busyUntil: Micros = 0;
   let seen = 0;
@@ -37,7 +36,7 @@ export function strandOwnEntries(world: FaultControls): void {
     if (leader === undefined) return;
     const span = draw("for", isolatedMin, isolatedMax);
     busyUntil = world.now() + span + 4 * catchUpSpan;
-    restsUntil.set(kind, world.now() + restSpan);
+    restsUntil.set(kind, world.now() + durationOf(world, `${name}.rest`, n, every));
     strand(world, event.group, leader, span);
   });
 }
