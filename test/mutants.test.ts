@@ -62,7 +62,7 @@ describe("the catalogue of mutants", () => {
   it("finds the text of every edit exactly once, and every edit changes something", () => {
     for (const { mutant } of injected) {
       const text = fs.readFileSync(path.join(projectRoot, mutant.file), "utf8");
-      expect(matches(mutant, text), `${mutant.name}: "find" in ${mutant.file}`).to.equal(1);
+      expect(matches(mutant, text), `${mutant.name}: "find" in ${mutant.file}`).to.have.length(1);
       expect(mutant.replace, mutant.name).to.not.equal(mutant.find);
     }
   });
@@ -91,8 +91,8 @@ describe("the catalogue of mutants", () => {
     }
   });
 
-  it("bounds every search, and leaves few mutants to the assertions", () => {
-    for (const { mutant } of injected) expect(mutant.seeds ?? 1, mutant.name).to.be.at.most(300);
+  it("gives no mutant a budget of its own, and leaves few mutants to the assertions", () => {
+    for (const { mutant } of injected) expect(mutant, mutant.name).to.not.have.property("seeds");
     expect(injected.filter(({ mutant }) => mutant.assertions).length).to.be.at.most(injected.length / 10);
   });
 });

@@ -31,6 +31,7 @@ function editOf(repository: string, mutant: Mutant): EditedFile | string {
   if (!fs.existsSync(path.join(repository, file))) return `${file} does not exist`;
   const original = fs.readFileSync(path.join(repository, file), "utf8");
   const text = applyMutant(mutant, original);
-  if (text === undefined) return `"find" matches ${matches(mutant, original)} times in ${file}, not once`;
+  if (text === undefined)
+    return `"find" matches ${matches(mutant, original).length} times in ${file}, not once`;
   return { name, file, text };
 }

@@ -8,7 +8,7 @@ export interface Mutant {
   readonly area?: string;
   /** Relative to the root of the repository, with `/`. */
   readonly file: string;
-  /** Text that occurs in the file exactly once. */
+  /** Text that occurs in the file exactly once, as it is or with other white space. */
   readonly find: string;
   readonly replace: string;
   /** The rule that the edit breaks, as a sentence. */
@@ -17,7 +17,7 @@ export interface Mutant {
   readonly source: string;
   /** The scenario that must find it. Every mutant in the catalogue has one. */
   readonly scenario?: string;
-  /** Its budget: one of the seeds from 1 to this must find it. */
+  /** Replaces the default budget of seeds. No mutant in the catalogue has one. */
   readonly seeds?: number;
   /** Whether it is found only with the assertions in core on. */
   readonly assertions?: boolean;
@@ -55,14 +55,19 @@ export function parseMutant(text: string): Mutant | string {
 
 /** @returns the edited text, or undefined when `find` does not match exactly once. */
 export function applyMutant(mutant: Mutant, text: string): string | undefined {
-  const at = text.indexOf(mutant.find);
-  if (at < 0 || text.indexOf(mutant.find, at + 1) >= 0) return undefined;
-  return text.slice(0, at) + mutant.replace + text.slice(at + mutant.find.length);
+  const [match, second] = matches(mutant, text);
+  if (match === undefined || second !== undefined) return undefined;
+  return text.slice(0, match.start) + mutant.replace + text.slice(match.end);
 }
 
-/** Counts the matches of `find`, including overlapping ones. */
-export function matches(mutant: Mutant, text: string): number {
-  let count = 0;
-  for (let at = text.indexOf(mutant.find); at >= 0; at = text.indexOf(mutant.find, at + 1)) count += 1;
-  return count;
+/** The exact matches of `find`, including overlapping ones. If there is none, those that differ in white space. */
+export function matches({ find }: Mutant, text: string): { start: number; end: number }[] {
+  const literal = (part: string): string => part.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
+  const search = (pattern: string) =>
+    [...text.matchAll(new RegExp(`(?=(${pattern}))`, "g"))].map(({ index, 1: found = "" }) => ({
+      start: index,
+      end: index + found.length,
+    }));
+  const exact = search(literal(find));
+  return exact.length > 0 ? exact : search((find.match(/\w+|\S/g) ?? [find]).map(literal).join("\\s*"));
 }

@@ -47,6 +47,18 @@ export function reportOf(mutants: readonly MutantResult[]): MutantsReport {
   return { mutants, found, survived: mutants.length - found };
 }
 
+const expensiveMutantsShown = 20;
+
+/** The total CPU time and the most expensive mutants. A weaker simulator shows here before a mutant survives. */
+export function costLines(mutants: readonly Pick<MutantResult, "name" | "cpuSeconds">[]): string[] {
+  const total = mutants.reduce((sum, { cpuSeconds }) => sum + cpuSeconds, 0);
+  const expensive = mutants.toSorted((a, b) => b.cpuSeconds - a.cpuSeconds).slice(0, expensiveMutantsShown);
+  return [
+    `The mutants took ${total.toFixed(1)} s of CPU time. The most expensive:`,
+    ...expensive.map(({ name, cpuSeconds }) => `${cpuSeconds.toFixed(1).padStart(8)} s  ${name}`),
+  ];
+}
+
 /** One row of the table: mutant, scenario, runs to detection, checker that fired, seconds. */
 export function rowOf(mutant: MutantResult): readonly string[] {
   return [

@@ -42,9 +42,8 @@ const brokenRunsMax = 3;
  */
 const ownSeedsPerRound = 12;
 
-export const defaultSeeds = 10;
-/** The budget of a mutant that names no scenario. */
-const searchSeeds = 500;
+/** The search stops at the first detection, so only a survivor uses the whole budget. */
+export const defaultSeeds = 500;
 
 /**
  * The search for a detection. Several workers may execute its runs in parallel. The first detection in their
@@ -145,7 +144,7 @@ export function* searchOrder(
   { isWide, scenarios, seeds, cpuSeconds }: SearchOptions,
 ): Generator<TrialRun, undefined> {
   const { scenario } = mutant;
-  const ownBudget = mutant.seeds ?? (scenario === undefined ? searchSeeds : defaultSeeds);
+  const ownBudget = mutant.seeds ?? defaultSeeds;
   const seedMax = seeds ?? (cpuSeconds === undefined ? ownBudget : Number.POSITIVE_INFINITY);
   const isOwn = scenario !== undefined && !isWide;
   for (const assertions of mutant.assertions ? [true] : isOwn ? [false] : [false, true])

@@ -106,7 +106,7 @@ async function runAll(
 ): Promise<{ readonly results: readonly MutantResult[]; readonly interrupted: number | undefined }> {
   const log = (line: string): void => void process.stderr.write(`${line}\n`);
   if (options.record !== undefined || options.update)
-    log("Ignoring --record and --update: each mutant's file names its scenario and its budget of seeds.");
+    log("Ignoring --record and --update: each mutant's file names its scenario.");
   const pool = new MutantPool({
     repository,
     search: {

@@ -43,7 +43,7 @@ export function mutantsProgram(): Command {
     .option("--scenario <name>", "search this scenario; may be repeated", repeated)
     .option(
       "--seeds <n>",
-      `the highest seed to try (default: the mutant's budget, or ${defaultSeeds})`,
+      `the highest seed to try (default: ${defaultSeeds}, or "seeds" in the mutant's file)`,
       wholeNumber(1, 1_000_000),
     )
     .option(

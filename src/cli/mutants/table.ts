@@ -1,6 +1,6 @@
-import { columns, type MutantsReport, rowOf, shrunkColumns, shrunkMedian } from "#mutants/result";
+import { columns, costLines, type MutantsReport, rowOf, shrunkColumns, shrunkMedian } from "#mutants/result";
 
-/** The report as a Markdown table, which reads well on a terminal too, and a line of counts. */
+/** The report as a Markdown table, which reads well on a terminal too, then the costs and the counts. */
 export function tableOf(report: MutantsReport): string {
   const isShrunk = report.mutants.some(({ shrunk }) => shrunk !== undefined);
   const head = isShrunk ? [...columns, ...shrunkColumns] : columns;
@@ -11,7 +11,9 @@ export function tableOf(report: MutantsReport): string {
   const rule = `| ${widths.map((width) => "-".repeat(width)).join(" | ")} |`;
   const [first, ...body] = rows.map(line);
   const counts = `${report.found} found, ${report.survived} survived`;
-  return [first, rule, ...body, "", counts, ...shrunkLine(report)].join("\n");
+  return [first, rule, ...body, "", ...costLines(report.mutants), "", counts, ...shrunkLine(report)].join(
+    "\n",
+  );
 }
 
 function shrunkLine({ mutants }: MutantsReport): string[] {

@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { applyMutant, parseMutant } from "#mutants/mutant";
-import { reportOf, rowOf } from "#mutants/result";
+import { costLines, reportOf, rowOf } from "#mutants/result";
 
 const good = { name: "a-b", file: "src/a.ts", find: "x", replace: "$&", breaks: "b", source: "s" };
 
@@ -30,6 +30,19 @@ describe("mutants", () => {
     expect(applyMutant(good, "a b")).to.equal(undefined);
     expect(applyMutant(good, "x x")).to.equal(undefined);
     expect(applyMutant({ ...good, find: "aba" }, "ababa")).to.equal(undefined);
+  });
+
+  it("ignore white space, unless their text occurs exactly", () => {
+    const call = { ...good, find: "  f(a, b)", replace: "g()" };
+    expect(applyMutant(call, "x = f(\n  a,b\n);")).to.equal("x = g();");
+    expect(applyMutant(call, "f(a, b);  f(a, b);")).to.equal("f(a, b);g();");
+    expect(applyMutant(call, "f(a,b); f( a, b );")).to.equal(undefined);
+  });
+
+  it("are reported with their total CPU time and the 20 most expensive", () => {
+    const lines = costLines(Array.from({ length: 30 }, (_, n) => ({ name: `m${n}`, cpuSeconds: n })));
+    expect(lines[0]).to.contain("435.0 s");
+    expect([lines[1], lines.at(-1)]).to.deep.equal(["    29.0 s  m29", "    10.0 s  m10"]);
   });
 
   it("count as survivors when they are undetected or invalid", () => {

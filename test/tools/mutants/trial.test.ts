@@ -68,7 +68,7 @@ describe("a mutant's trial", () => {
         () => unnoticed,
       );
     const seedsOfB = (length: number): string[] => Array.from({ length }, (_, n) => `b ${n + 1}`);
-    expect(runs({ scenario: "b" })).to.deep.equal(seedsOfB(10));
+    expect(runs({ scenario: "b" })).to.deep.equal(seedsOfB(500));
     expect(runs({ scenario: "b", seeds: 30 })).to.deep.equal(seedsOfB(30));
     expect(runs({ scenario: "b", seeds: 30 }, 2)).to.deep.equal(seedsOfB(2));
     expect(runs({ scenario: "b", seeds: 1, assertions: true })).to.deep.equal(["b 1 asserting"]);
