@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { digest } from "./contents.ts";
-import type { Counts } from "./step.ts";
+import type { Counts, Detection } from "./step.ts";
 import type { Input, ParseMemo } from "./tree.ts";
 
 /** More than one, so that undoing an edit or returning to a branch repeats nothing. */
@@ -10,6 +10,8 @@ const passesKept = 3;
 export interface Pass extends Counts {
   readonly context: string;
   readonly fingerprints: Readonly<Record<Input, string>>;
+  /** For a mutant: what it cost, and the files of the checker that found it. */
+  readonly detection?: Detection | undefined;
 }
 
 /** What earlier checks have found. Each result is written when it is known, so an interrupt loses nothing. */
@@ -64,7 +66,7 @@ export class Cache {
     this.write("base", commit);
   }
 
-  private read<Value>(name: string, ifCorrupt: Value): Value | undefined {
+  read<Value>(name: string, ifCorrupt: Value): Value | undefined {
     if (!fs.existsSync(this.file(name))) return undefined;
     try {
       return JSON.parse(fs.readFileSync(this.file(name), "utf8"));
@@ -75,7 +77,7 @@ export class Cache {
   }
 
   /** A torn write is not valid JSON, so its step runs again. */
-  private write(name: string, value: unknown): void {
+  write(name: string, value: unknown): void {
     fs.writeFileSync(this.file(name), JSON.stringify(value));
   }
 

@@ -2,6 +2,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { nearest } from "#prod/base/suggest";
 import { UsageError } from "#prod/base/usage-error";
+import { costLines } from "../mutants/result.ts";
 import { Cache } from "./cache.ts";
 import { Checkout } from "./checkout.ts";
 import { digest } from "./contents.ts";
@@ -10,6 +11,7 @@ import { Report } from "./report.ts";
 import { runSteps } from "./schedule.ts";
 import { type Decision, decide, newPass } from "./selection.ts";
 import { type Counts, groupName, type Outcome, type Step } from "./step.ts";
+import { differingTraces, isCoveredByTraces } from "./traces.ts";
 import { inputPath } from "./tree.ts";
 
 /** The folders of tests that have packages of their own, and where those are installed. */
@@ -24,6 +26,8 @@ export interface CheckOptions {
   readonly signal: AbortSignal;
   readonly base?: string;
   readonly force?: boolean;
+  /** The base commit, if the change is a refactoring that must keep its traces. */
+  readonly sameTraces?: string;
 }
 
 /** `npm run check`: selects the steps that a change can affect, and runs them. */
@@ -36,7 +40,7 @@ export class Check {
   private readonly report = new Report();
 
   constructor(options: CheckOptions) {
-    const { root, level, filters, force } = options;
+    const { root, level, filters, force, sameTraces } = options;
     this.options = options;
     const parser = digest(fs.readFileSync(new URL("./contents.js", import.meta.url)));
     this.cache = new Cache(path.join(root, ".cache/check"), parser);
@@ -44,7 +48,9 @@ export class Check {
     this.base = this.baseCommit();
     const trees = { tree: this.checkout.tree, base: this.checkout.treeAt(this.base) };
     for (const step of filtered(new Plan(this.checkout, level).steps(), filters)) {
-      let decision = decide(step, this.cache.passes(step.name), trees);
+      const isAlwaysNeeded = ["lint", "api", "quick"].includes(groupName(step));
+      const isProved = sameTraces === undefined || isAlwaysNeeded ? undefined : isCoveredByTraces;
+      let decision = decide(step, this.cache.passes(step.name), trees, isProved);
       if (decision.type === "passed" && this.forbiddenSkips(decision.counts).length > 0)
         decision = { type: "due", reason: "it skipped tests" };
       if (force && (filters.length > 0 || !step.isOnDemand)) decision = { type: "due", reason: "--force" };
@@ -73,6 +79,8 @@ export class Check {
       await runSteps([step], { checkout, jobs: 1, signal }, (_, outcome) => report.add(step, outcome));
       if (report.failed > 0) return report.finish("The other steps cannot run.");
     }
+    if (this.options.sameTraces !== undefined && !(await this.hasSameTraces()))
+      return report.finish("This is not a pure refactoring. Check it without --same-traces.");
     for (const decision of this.decisions.values())
       if (decision.type === "passed") report.count(decision.counts);
     let done = 0;
@@ -83,8 +91,30 @@ export class Check {
       this.record(step, outcome);
     });
     this.cache.saveMemo();
+    const costs = this.mutantCosts();
+    if (costs.length > 0 && (this.options.level === "release" || this.options.filters.includes("mutant")))
+      console.log(costLines(costs).join("\n"));
     const hint = signal.aborted ? " Interrupted: run the same command to continue." : "";
     return report.finish(`Ran ${done} of ${due.length} steps in ${elapsed()}.${hint}`);
+  }
+
+  private async hasSameTraces(): Promise<boolean> {
+    const differences = await differingTraces(this.base, this.cache, this.options);
+    for (const difference of differences) console.log(`DIFFERS ${difference}`);
+    this.report.count({ passed: Number(differences.length === 0), failed: differences.length, skipped: [] });
+    if (differences.length > 0) return false;
+    console.log(`All traces equal those of ${this.base.slice(0, 8)}. This proves nothing about changed checkers.
+Their mutants run if they have been found in this clone, as ${this.mutantCosts().length} have.`);
+    return true;
+  }
+
+  /** Of the mutants whose last run in this clone found them. */
+  private mutantCosts(): { name: string; cpuSeconds: number }[] {
+    return [...this.decisions.keys()].flatMap(({ name, action }) => {
+      if (action.type !== "mutant") return [];
+      const detection = this.cache.passes(name)?.[0]?.detection;
+      return detection === undefined ? [] : { name: action.mutant, cpuSeconds: detection.cpuSeconds };
+    });
   }
 
   /** These keep their own records of what is up to date. */
@@ -138,14 +168,14 @@ export class Check {
   }
 
   private baseCommit(): string {
-    const { base } = this.options;
+    const { sameTraces, base = sameTraces } = this.options;
     for (const revision of base === undefined ? ["origin/main", this.cache.base, "main", "HEAD"] : [base]) {
       const commit = revision && this.checkout.mergeBase(revision);
       if (!commit) continue;
       if (base === undefined) this.cache.base = commit;
       return commit;
     }
-    throw new UsageError(`--base ${base ?? "HEAD"}: no such commit`);
+    throw new UsageError(`${base ?? "HEAD"}: no such commit to compare with`);
   }
 
   private steps(type: Decision["type"]): Step[] {

@@ -1,5 +1,6 @@
 /** The rules that say which files a step depends on. */
 import * as path from "node:path";
+import { checkerName } from "#sim/faults/released-names";
 import type { Observation } from "./tracer.ts";
 import type { Input, Tree } from "./tree.ts";
 
@@ -27,6 +28,15 @@ export function moduleInputs(tree: Tree, entries: readonly string[]): Input[] {
 export function folderInputs(tree: Tree, folder: string): Input[] {
   const files = tree.under(folder).filter((file) => !file.endsWith("/README.md"));
   return [`names:${folder}`, ...files.map(asUsed)];
+}
+
+/** The modules of the simulator that define or report a checker: those that quote its name, or are named after it. */
+export function checkerInputs(tree: Tree, checker: string): Input[] {
+  const name = checkerName({ checker });
+  return tree.paths
+    .filter((file) => /^(src\/sim|scenarios)\/.*\.ts$/.test(file))
+    .filter((file) => file.endsWith(`/${name}.ts`) || tree.text(file).includes(`"${name}"`))
+    .map(asUsed);
 }
 
 /** What the compiler can read of the package. */

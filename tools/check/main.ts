@@ -42,6 +42,12 @@ function define(finish: Finish): Command {
     .addOption(new Option("--json", "print that list as JSON").implies({ list: true }))
     .option("--force", "run steps even if they have passed or are not affected")
     .option("--base <commit>", "the commit that is known to pass (default: origin/main)")
+    .addOption(
+      new Option(
+        "--same-traces <commit>",
+        "prove a refactoring by comparing the traces of all scenarios with those of this commit",
+      ).conflicts(["all", "release", "base"]),
+    )
     .action(async (filters, options) => {
       const level = options.release ? "release" : options.all ? "all" : "change";
       const check = new Check({ ...options, ...common, filters, level });
@@ -70,8 +76,9 @@ try {
   process.exitCode = interrupt.requested ? interrupt.exitCode : exitCode;
 } catch (error) {
   if (!(error instanceof UsageError)) throw error;
-  console.error(`error: ${error.message}`);
-  process.exitCode = exitCodes.usage;
+  // An interrupt also stops the child processes, so their failure means nothing.
+  if (!interrupt.requested) console.error(`error: ${error.message}`);
+  process.exitCode = interrupt.requested ? interrupt.exitCode : exitCodes.usage;
 } finally {
   interrupt.release();
 }

@@ -207,22 +207,21 @@ export class Plan {
 
   private mutants(): Step[] {
     const engine = ["tools/mutants", "src/cli/mutants"].flatMap((folder) => folderInputs(this.tree, folder));
-    return this.tree.paths.flatMap((file) => {
+    return this.tree.paths.flatMap((file): Step | [] => {
       const name = /^test\/mutants\/([^/]+)\.json$/.exec(file)?.[1];
       if (name === undefined) return [];
       const mutant = parseMutant(this.tree.text(file));
       // An invalid mutant fails when it runs.
       const { file: edited = file, scenario = "index" } = typeof mutant === "string" ? {} : mutant;
       const triggers: Input[] = [`text:${file}`, `code:${edited}`, `code:scenarios/${scenario}.ts`];
-      const inputs = [...triggers, ...this.simulationInputs(scenario), ...engine];
-      const isRegular = this.level === "release" || mutantSample.includes(name);
-      return {
-        name: `mutant:${name}`,
-        action: { type: "mutant", mutant: name },
-        context: this.context,
-        inputs,
-        ...(isRegular ? this.trustingBase(inputs) : { triggers, isOnDemand: true }),
-      };
+      const step = { name: `mutant:${name}`, action: { type: "mutant", mutant: name } } as const;
+      if (mutantSample.includes(name)) {
+        const inputs = [...triggers, ...this.simulationInputs(scenario), ...engine];
+        return { ...step, context: this.context, inputs, ...this.trustingBase(inputs) };
+      }
+      // With the version as its context, it runs once per release.
+      const onDemand = this.level !== "release" && { triggers, isOnDemand: true };
+      return { ...step, context: this.tree.version, inputs: triggers, ...onDemand };
     });
   }
 

@@ -9,7 +9,7 @@ import type { MutantsReport } from "../mutants/result.ts";
 import { runNode } from "../mutants/run-node.ts";
 import type { Checkout } from "./checkout.ts";
 import { searchPath } from "./environment.ts";
-import { observedInputs } from "./inputs.ts";
+import { checkerInputs, observedInputs } from "./inputs.ts";
 import type { Action, Counts, Outcome, ScenarioAction, Step, TestAction } from "./step.ts";
 import { Tracer } from "./tracer.ts";
 import type { Input } from "./tree.ts";
@@ -86,10 +86,11 @@ export class Runner {
     const results = stdout.endsWith("}\n") ? (JSON.parse(stdout) as MutantsReport).mutants : [];
     return names.map((name) => {
       const lines = output.split("\n").filter((line) => line.startsWith(`${name}: `));
-      return singleOutcome(
-        results.some((result) => result.name === name && result.found),
-        lines.join("\n") || output,
-      );
+      const { checker = null, cpuSeconds = 0 } = results.find((it) => it.name === name && it.found) ?? {};
+      const outcome = singleOutcome(checker !== null, lines.join("\n") || output);
+      if (checker === null) return outcome;
+      const observed = checkerInputs(this.options.checkout.tree, checker);
+      return { ...outcome, observed, detection: { cpuSeconds, checkerInputs: observed } };
     });
   }
 

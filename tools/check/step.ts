@@ -41,7 +41,7 @@ export interface Step {
   readonly inputs: readonly Input[];
   /** Until it has run once, it is due only if one of these differs from the base commit. Absent: it is due. */
   readonly triggers?: readonly Input[];
-  /** It is too expensive to repeat for every input, so only its triggers ever make it due. */
+  /** It is too expensive to repeat for every input, so only its triggers and a mutant's checker make it due. */
   readonly isOnDemand?: boolean;
 }
 
@@ -56,7 +56,14 @@ export interface Counts {
   readonly skipped: readonly string[];
 }
 
+/** How a mutant was found. */
+export interface Detection {
+  readonly cpuSeconds: number;
+  readonly checkerInputs: readonly Input[];
+}
+
 export interface Outcome extends Counts {
+  readonly detection?: Detection;
   /** Explains a failure. */
   readonly output: string;
   /** The inputs that the step used besides the declared ones. Undefined if tracing did not work. */

@@ -30,6 +30,8 @@ export interface ImportClosure {
 /** The files of the project at one moment, by their paths from the root, with `/`. */
 export class Tree {
   readonly paths: readonly string[];
+  /** Of the package. */
+  readonly version: string;
   private readonly files: ReadonlyMap<string, Buffer>;
   private readonly memo: ParseMemo;
   private readonly fingerprints = new Map<Input, string>();
@@ -41,7 +43,9 @@ export class Tree {
     this.files = files;
     this.memo = memo;
     this.paths = [...files.keys()].sort();
-    this.aliases = JSON.parse(this.text("package.json") || "{}").imports ?? {};
+    const { imports = {}, version = "" } = JSON.parse(this.text("package.json") || "{}");
+    this.aliases = imports;
+    this.version = version;
   }
 
   has(path: string): boolean {

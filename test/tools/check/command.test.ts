@@ -30,8 +30,16 @@ describe("the commands check and hunt, in a small project @slow", function () {
     return { ...result, last: result.stdout.trim().split("\n").at(-1) };
   }
 
-  const due = (): string[] =>
-    JSON.parse(run("check", "quick", "--json").stdout).due.map(({ name }) => path.basename(name, ".test.js"));
+  function commit(): void {
+    const settings = ["-c", "user.name=a", "-c", "user.email=a@example.org", "-c", "commit.gpgsign=false"];
+    for (const args of [["init"], ["add", "."], [...settings, "commit", "-m", "Start"]])
+      execFileSync("git", args, { cwd: root, stdio: "ignore" });
+  }
+
+  const due = (group = "quick", ...args: string[]): string[] =>
+    JSON.parse(run("check", group, "--json", ...args).stdout).due.map(({ name }) =>
+      path.basename(name, ".test.js"),
+    );
 
   beforeEach(() => {
     root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog project-"));
@@ -40,13 +48,11 @@ describe("the commands check and hunt, in a small project @slow", function () {
       ".gitignore": ".cache\ndist\nnode_modules",
       "scripts/build.mjs": "",
     });
-    for (const suite of ["quick", "slow", "simulate", "e2e", "interop"]) {
+    for (const suite of ["quick", "slow", "simulate", "e2e", "interop", "backends"]) {
       const config = { spec: [`test/${suite}/*.test.js`], "node-option": [], require: [], timeout: 100_000 };
       write({ [`test/suites/${suite}.cjs`]: `module.exports = ${JSON.stringify(config)};` });
     }
-    const settings = ["-c", "user.name=a", "-c", "user.email=a@example.org", "-c", "commit.gpgsign=false"];
-    for (const args of [["init"], ["add", "."], [...settings, "commit", "-m", "Start"]])
-      execFileSync("git", args, { cwd: root, stdio: "ignore" });
+    commit();
   });
 
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
@@ -140,6 +146,55 @@ describe("the commands check and hunt, in a small project @slow", function () {
     expect(await exit).to.deep.equal([130, null]);
     expect(fs.readdirSync(root)).to.not.include("started");
     expect(due()).to.deep.equal(["b", "c"]);
+  });
+
+  /** A program whose trace hash is a function of the seed, and in which the checker `safe` finds the mutant. */
+  const simulator = (hash: string) => ({
+    "scripts/build.mjs": `${imports} fs.cpSync("src/sim/run.ts", "dist/cli/quorumlog.js");`,
+    "src/sim/run.ts": `const seed = process.argv[process.argv.indexOf("--seed") + 1];
+      const mutants = [{ name: "bug", found: true, checker: \`safe\`, cpuSeconds: 7 }];
+      console.log(JSON.stringify({ scenarios: [{ name: "a" }], verdict: "pass", traceHash: ${hash}, mutants }));`,
+    "src/sim/checker.ts": 'const name = "safe";',
+    "test/mutants/bug.json": "{}",
+  });
+
+  it("compares traces with those of a commit, and then omits the tests that they replace", () => {
+    const reads = (file: string): string => test(`fs.readFileSync("${file}");`);
+    write({
+      ...simulator("seed"),
+      "test/quick/sim.test.js": reads("src/sim/run.ts"),
+      "test/e2e/sim.test.js": reads("src/sim/run.ts"),
+      "test/e2e/prod.test.js": reads("src/prod/a.ts"),
+      "src/prod/a.ts": "",
+    });
+    commit();
+    expect(run("check", "test.js", "--force").status).to.equal(0);
+    write({ ...simulator('seed === "2" ? "other" : seed'), "src/prod/a.ts": "1;" });
+    const different = run("check", "test.js", "--same-traces", "HEAD");
+    expect(different.status).to.equal(1);
+    expect(different.stdout.match(/DIFFERS.*/g)).to.deep.equal([
+      "DIFFERS a seed 2: pass 2 before, pass other now",
+    ]);
+    write(simulator("String(seed)"));
+    const { status, stdout, stderr } = run("check", "test.js", "--same-traces", "HEAD");
+    expect([status, stderr.match(/Tracing 3 runs/g).length]).to.deep.equal([0, 1]);
+    expect(stdout).to.contain("proves nothing about changed checkers");
+    expect(stderr.match(/\w+:test\S+/g)).to.deep.equal([
+      "quick:test/quick/sim.test.js",
+      "e2e:test/e2e/prod.test.js",
+    ]);
+  });
+
+  it("runs a mutant once per release, and again when the checker that found it changes", () => {
+    write(simulator("1"));
+    expect(run("check", "mutant", "--release").stdout).to.contain("7.0 s  bug");
+    write({ ...simulator("2"), "src/core/other.ts": "" });
+    expect(due("mutant", "--release")).to.deep.equal([]);
+    write({ "src/sim/checker.ts": "" });
+    for (const args of [[], ["--release"], ["--same-traces", "HEAD"]])
+      expect(due("mutant", ...args)).to.deep.equal(["mutant:bug"]);
+    write({ ...simulator("1"), "package.json": '{ "version": "2.0.0" }' });
+    expect([due("mutant"), due("mutant", "--release")]).to.deep.equal([[], ["mutant:bug"]]);
   });
 
   it("hunts with the seed of each round, and prints how to replay a failure", () => {
