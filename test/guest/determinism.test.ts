@@ -74,6 +74,12 @@ describe("a simulation of Node.js programs @slow", () => {
     expect((await run({ ...options, request: { decisions: [] } })).faults).to.deep.equal({});
   });
 
+  it("has the trace that it had in 0.4, because saved failures record it", async () => {
+    const { traceHash, faults } = await run({ ...options, client: (sim) => sim.sleep(1_000) });
+    expect(faults).to.include.keys("crash");
+    expect(traceHash).to.equal("e49a9f49643015ac");
+  });
+
   it("lets time pass for a process that polls", async () => {
     const elapsed = await returnedBy({
       client: async () => {
