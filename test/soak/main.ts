@@ -3,12 +3,14 @@ import { Interrupt } from "#cli/command/interrupt";
 import { exitOk, exitUsage, runSoak } from "./support/runner.ts";
 import type { Soak } from "./support/soak.ts";
 
+const isName = (name: string): boolean => /^[a-z-]+$/.test(name) && name !== "main";
+
 /** Names of the soak test modules in this folder. Their helpers are in subfolders. */
 function names(): string[] {
   return fs
     .readdirSync(new URL(".", import.meta.url))
-    .filter((file) => /^[a-z-]+\.js$/.test(file) && file !== "main.js")
-    .map((file) => file.slice(0, -".js".length))
+    .flatMap((file) => /^(.*)\.js$/.exec(file)?.[1] ?? [])
+    .filter(isName)
     .sort();
 }
 
@@ -29,7 +31,8 @@ async function help(): Promise<number> {
 
 async function main([name = "", ...args]: readonly string[]): Promise<number> {
   if (name === "--help" || name === "-h") return help();
-  if (!names().includes(name)) {
+  // Listing the folder would make every soak test depend on the names of the others in `npm run check`.
+  if (!isName(name) || !fs.existsSync(new URL(`./${name}.js`, import.meta.url))) {
     const what = name === "" ? "missing soak test name." : `unknown soak test ${JSON.stringify(name)}.`;
     process.stderr.write(`soak: ${what} Available: ${names().join(", ")}. ${usage}\n`);
     return exitUsage;

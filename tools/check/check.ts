@@ -47,7 +47,7 @@ export class Check {
     this.checkout = new Checkout(root, this.cache.memo);
     this.base = this.baseCommit();
     const trees = { tree: this.checkout.tree, base: this.checkout.treeAt(this.base) };
-    for (const step of filtered(new Plan(this.checkout, level).steps(), filters)) {
+    for (const step of filtered(new Plan(this.checkout, level).steps(filters), filters)) {
       const isAlwaysNeeded = ["lint", "api", "quick"].includes(groupName(step));
       const isProved = sameTraces === undefined || isAlwaysNeeded ? undefined : isCoveredByTraces;
       let decision = decide(step, this.cache.passes(step.name), trees, isProved);
@@ -85,11 +85,16 @@ export class Check {
       if (decision.type === "passed") report.count(decision.counts);
     let done = 0;
     const elapsed = (): string => `${Math.round(process.uptime())} s`;
-    await runSteps(due, { checkout, jobs, signal }, (step, outcome, seconds) => {
+    const onOutcome = (step: Step, outcome: Outcome, seconds: number): void => {
       done += 1;
       console.error(`[${done}/${due.length}, ${elapsed()}] ${step.name} (${seconds.toFixed(1)} s)`);
       this.record(step, outcome);
-    });
+    };
+    const soaks = due.filter(({ action }) => action.type === "soak");
+    const others = due.filter((step) => !soaks.includes(step));
+    await runSteps(others, { checkout, jobs, signal }, onOutcome);
+    // Soak tests measure time, so nothing runs beside them.
+    await runSteps(soaks, { checkout, jobs: 1, signal }, onOutcome);
     this.cache.saveMemo();
     const costs = this.mutantCosts();
     if (costs.length > 0 && (this.options.level === "release" || this.options.filters.includes("mutant")))

@@ -45,9 +45,20 @@ export function typedInputs(tree: Tree): Input[] {
   return sources.map((file): Input => `typed:${file}`);
 }
 
-/** A shell, Java or promtool cannot be traced. It may read any file that is not a module, document or mutant. */
-export function assetInputs(tree: Tree): Input[] {
-  const assets = tree.paths.filter((file) => !/\.(ts|md)$|^(test\/mutants|docs|\.ci|\.github)\//.test(file));
+/**
+ * A shell, Java or promtool cannot be traced. It may read any file that is not a module, document or mutant.
+ * @param declared the inputs of the step. If given, the files of a suite count only if it imports from that
+ * suite's folder, and the programs of the peers only if it imports the support for Java.
+ */
+export function assetInputs(tree: Tree, declared?: readonly Input[]): Input[] {
+  const imports = (prefix: string): boolean =>
+    declared?.some((it) => it.startsWith(`code:${prefix}`)) ?? true;
+  const assets = tree.paths.filter((file) => {
+    if (/\.(ts|md)$|^(test\/mutants|docs|\.ci|\.github)\//.test(file)) return false;
+    if (file.startsWith("bench/peers/")) return imports("bench/support/java.ts");
+    const suite = /^test\/(backends|e2e|guest|interop|simulate)\//.exec(file)?.[0];
+    return suite === undefined || imports(suite);
+  });
   return [...assetFolders.map((folder): Input => `names:${folder}`), ...assets.map(asUsed)];
 }
 
@@ -69,7 +80,7 @@ export function observedInputs(
 ): Input[] {
   const known = new Set(declared);
   const inputs = trace.flatMap(([access, target]): Input[] => {
-    if (access === "spawn") return programInputs(tree, path.basename(target, ".exe"));
+    if (access === "spawn") return programInputs(tree, path.basename(target, ".exe"), declared);
     if (target === "dist" && access !== "exists")
       return compiledFolders.flatMap((folder) => folderInputs(tree, folder));
     const file = tree.source(target);
@@ -83,8 +94,8 @@ export function observedInputs(
   return [...new Set(inputs)].filter((input) => !known.has(input));
 }
 
-function programInputs(tree: Tree, program: string): Input[] {
+function programInputs(tree: Tree, program: string, declared: readonly Input[]): Input[] {
   // Node.js is traced, and tsx sends each module to esbuild.
   if (program === "node" || program === "esbuild") return [];
-  return program === "tsc" ? typedInputs(tree) : assetInputs(tree);
+  return program === "tsc" ? typedInputs(tree) : assetInputs(tree, declared);
 }

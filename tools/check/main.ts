@@ -59,8 +59,8 @@ function define(finish: Finish): Command {
     )
     .option(
       "--minutes <n>",
-      "start no run after this time",
-      matching(/^(?=.*[1-9])\d+(\.\d+)?$/, "a positive number"),
+      "start no run after this time; 0 only repeats earlier failures",
+      matching(/^\d+(\.\d+)?$/, "a number"),
       "10",
     )
     .option("--seed <n>", "the first seed (default: random)", wholeNumber(1, 1e9))

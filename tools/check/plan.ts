@@ -11,10 +11,11 @@ import {
   sharedInputs,
   typedInputs,
 } from "./inputs.ts";
-import type { Step, TestAction } from "./step.ts";
+import { soakRuns } from "./soaks.ts";
+import { groupName, type Step, type TestAction } from "./step.ts";
 import type { Input, Tree } from "./tree.ts";
 
-/** `change` trusts the base commit. `all` does not, and adds other versions of Node.js. `release` omits nothing. */
+/** `change` trusts the base commit. `all` does not, and adds other versions of Node.js. `release` adds the rest. */
 export type Level = "change" | "all" | "release";
 
 /** The suites run seed 1 of every scenario, with few faults. */
@@ -62,10 +63,11 @@ export class Plan {
     this.documents = this.tree.paths.filter((file) => file.endsWith(".md"));
   }
 
-  /** In the order in which they start. */
-  steps(): Step[] {
+  /** In the order in which they start. A filter that names a group of soak tests adds it at any level. */
+  steps(filters: readonly string[] = []): Step[] {
     const nodes = this.level === "change" ? [] : otherNodes(this.checkout.root);
     const isRelease = this.level === "release";
+    const isNamed = (group: string): boolean => filters.some((name) => groupName({ name }) === group);
     const newest = [runningNode, ...nodes].reduce((a, b) => (majorOf(b) > majorOf(a) ? b : a));
     const simulate = (node: NodeInstallation): Step[] =>
       this.tests("simulate", { node, filter: isRelease || node === newest ? {} : guestTests });
@@ -86,6 +88,8 @@ export class Plan {
       ...(isRelease
         ? [runningNode, ...nodes].filter(runsBackends).flatMap((node) => this.tests("backends", { node }))
         : []),
+      ...(isRelease || isNamed("soak") ? this.soaks("soak") : []),
+      ...(isNamed("soak-full") ? this.soaks("soak-full") : []),
     ];
   }
 
@@ -181,7 +185,7 @@ export class Plan {
         ...triggers,
         ...commands,
         ...typedInputs(tree),
-        ...assetInputs(tree),
+        ...assetInputs(tree, triggers),
         ...folderInputs(tree, "examples"),
       ],
       ...(this.level === "change" && { triggers, isOnDemand: true }),
@@ -223,6 +227,18 @@ export class Plan {
       const onDemand = this.level !== "release" && { triggers, isOnDemand: true };
       return { ...step, context: this.tree.version, inputs: triggers, ...onDemand };
     });
+  }
+
+  /** `soak` is what a release needs, and `soak-full` has the full form of those that it shortens. */
+  private soaks(group: "soak" | "soak-full"): Step[] {
+    return soakRuns(this.tree)
+      .filter(({ isLong }) => isLong || group === "soak")
+      .map(({ name, args, isLong }) => ({
+        name: `${group}:${name}`,
+        action: { type: "soak", args: isLong && group === "soak" ? [...args, "--short"] : args },
+        context: this.context,
+        inputs: this.shared,
+      }));
   }
 
   private simulationInputs(scenario: string): readonly Input[] {

@@ -61,6 +61,8 @@ export class Runner {
         return this.ask(await this.workerFor(action), action);
       case "mutant":
         return (await this.runMutants([action.mutant]))[0] as Outcome;
+      case "soak":
+        return this.runSoak(action.args, inputs);
       case "script":
         return this.runScript(action.args);
     }
@@ -117,6 +119,18 @@ export class Runner {
     return { ...outcome, observed: seesImports ? observed : undefined };
   }
 
+  private async runSoak(args: readonly string[], inputs: Step["inputs"]): Promise<Outcome> {
+    const { checkout, signal } = this.options;
+    const tracer = new Tracer(checkout.root, fs.mkdtempSync(path.join(this.directory, "soak-")));
+    const env = { ...process.env, NODE_OPTIONS: tracer.nodeOptions };
+    const { code, output } = await runNode(["dist/soak/main.js", ...args], checkout.root, { signal, env });
+    // A soak test runs the compiler only to build an earlier release.
+    const trace = tracer.take().filter(([, program]) => path.basename(program, ".exe") !== "tsc");
+    const seesImports = trace.some(([, file]) => file === `dist/soak/${args[0]}.js`);
+    const observed = seesImports ? observedInputs(checkout.tree, trace, inputs) : undefined;
+    return { ...singleOutcome(code === 0, output.slice(-outputCharsMax)), observed };
+  }
+
   private async ask({ child, log }: Worker, action: Action): Promise<Outcome> {
     const { signal } = this.options;
     if (signal.aborted) return singleOutcome(false, "interrupted");
@@ -152,7 +166,7 @@ export class Runner {
           ...action.env,
           PATH: searchPath(root, action.node),
           MOCHA_WORKER_ID: `${this.options.number}`,
-          NODE_OPTIONS: `${process.env["NODE_OPTIONS"] ?? ""} ${tracer.nodeOption}`,
+          NODE_OPTIONS: tracer.nodeOptions,
         },
       }),
     });
@@ -201,6 +215,8 @@ export function replayCommand(action: Action): string {
       return `npm run sim -- --scenario ${action.scenario} --seed ${action.seed}`;
     case "mutant":
       return `npm run mutants -- --only ${action.mutant}`;
+    case "soak":
+      return `npm run soak -- ${action.args.join(" ")}`;
     case "script":
       return `node ${action.args.join(" ")}`;
   }

@@ -28,6 +28,7 @@ export type Action =
   | TestAction
   | ScenarioAction
   | { readonly type: "mutant"; readonly mutant: string }
+  | { readonly type: "soak"; readonly args: readonly string[] }
   | { readonly type: "script"; readonly args: readonly string[] };
 
 /** The smallest unit that is run, and remembered once it has passed. */

@@ -10,15 +10,16 @@ export type Observation = readonly [access: Access, target: string];
 
 /** Observes a Node.js process, its threads, and all Node.js processes that it starts, even through a shell. */
 export class Tracer {
-  /** Must be in NODE_OPTIONS of the first process. */
-  readonly nodeOption: string;
+  /** NODE_OPTIONS of the first process. */
+  readonly nodeOptions: string;
   private readonly directory: string;
 
   constructor(root: string, directory: string) {
     this.directory = directory;
     const preload = path.join(directory, "tracer.cjs");
-    this.nodeOption = `--require ${JSON.stringify(preload)}`;
-    fs.writeFileSync(preload, `(${trace})(...${JSON.stringify([root, directory, this.nodeOption])});\n`);
+    const option = `--require ${JSON.stringify(preload)}`;
+    this.nodeOptions = `${process.env["NODE_OPTIONS"] ?? ""} ${option}`;
+    fs.writeFileSync(preload, `(${trace})(...${JSON.stringify([root, directory, option])});\n`);
   }
 
   /** The observations since the last call. */

@@ -2,16 +2,19 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 
+interface RunOptions {
+  readonly signal?: AbortSignal;
+  readonly onStart?: (child: ChildProcess) => void;
+  readonly env?: NodeJS.ProcessEnv;
+}
+
 /** Runs Node.js to completion. An abort interrupts it like Ctrl-C. `output` holds stdout and then stderr. */
 export async function runNode(
   args: readonly string[],
   cwd: string,
-  {
-    signal,
-    onStart,
-  }: { readonly signal?: AbortSignal; readonly onStart?: (child: ChildProcess) => void } = {},
+  { signal, onStart, env }: RunOptions = {},
 ): Promise<{ readonly code: number; readonly stdout: string; readonly output: string }> {
-  const child = spawn(process.execPath, args, { cwd, stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawn(process.execPath, args, { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
   onStart?.(child);
   const stop = (): void => void child.kill("SIGINT");
   if (signal?.aborted) stop();

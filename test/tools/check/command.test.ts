@@ -22,8 +22,8 @@ describe("the commands check and hunt, in a small project @slow", function () {
     }
   }
 
-  function run(...args: string[]) {
-    const result = spawnSync(process.execPath, [main, ...args, "--jobs", "1"], {
+  function run(command: string, ...args: string[]) {
+    const result = spawnSync(process.execPath, [main, command, "--jobs", "1", ...args], {
       cwd: root,
       encoding: "utf8",
     });
@@ -197,7 +197,21 @@ describe("the commands check and hunt, in a small project @slow", function () {
     expect([due("mutant"), due("mutant", "--release")]).to.deep.equal([[], ["mutant:bug"]]);
   });
 
-  it("hunts with the seed of each round, and prints how to replay a failure", () => {
+  it("runs soak tests one at a time, and repeats one only for what it loads", () => {
+    const alone = `${imports} fs.mkdirSync("busy"); setTimeout(() => fs.rmdirSync("busy"), 500);`;
+    write({
+      "dist/soak/main.js": 'await import("./" + process.argv[2] + ".js");',
+      "dist/soak/a.js": `${alone} cp.fork("dist/server.js");`,
+      "dist/soak/b.js": `${alone} cp.spawnSync(process.execPath, ["dist/tsc"]);`,
+      ...{ "test/soak/a.ts": "", "test/soak/b.ts": "", "src/server.ts": "", "dist/server.js": "" },
+      "dist/tsc": "",
+    });
+    expect(run("check", "soak", "--jobs", "2").last).to.equal("3 passed, 0 failed");
+    write({ "src/sim/models/a.ts": "1;", "src/server.ts": "1;" });
+    expect(due("soak")).to.deep.equal(["soak:a"]);
+  });
+
+  it("hunts with the seed of each round, and repeats a failure until its seed passes", () => {
     write({
       "node_modules/fast-check/index.js": "",
       "test/quick/a.test.js": `import "fast-check"; ${test('if (process.env.PROPERTY_SEED === "77") throw new Error();')}`,
@@ -206,5 +220,11 @@ describe("the commands check and hunt, in a small project @slow", function () {
     expect(status).to.equal(1);
     expect(stdout).to.contain("PROPERTY_SEED=77 npx mocha test/quick/a.test.js");
     expect(last).to.match(/^\d+ passed, 1 failed$/);
+    const count = /^ +[1-9]\d* runs of quick:.*$/m.exec(stdout)[0];
+    expect(run("hunt", "quick", "--minutes", "0").last).to.equal("0 passed, 1 failed");
+    write({ "test/quick/a.test.js": `import "fast-check"; ${test("")}` });
+    const fixed = run("hunt", "quick", "--minutes", "0");
+    expect(fixed.last).to.equal("1 passed, 0 failed");
+    expect(fixed.stdout).to.contain(count).and.contain("have not passed since: 0.");
   });
 });

@@ -1,3 +1,4 @@
+import * as fs from "node:fs";
 import { expect } from "chai";
 import { codeLines } from "#check/document-code";
 import { moduleInputs, observedInputs } from "#check/inputs";
@@ -5,6 +6,7 @@ import { mutantSample, Plan } from "#check/plan";
 import { takeNext } from "#check/schedule";
 import { decide, newPass } from "#check/selection";
 import { Tree } from "#check/tree";
+import { releaseFormats } from "#core/base/releases";
 import { projectRoot, sourcesUnder } from "../../support/sources.ts";
 
 const edit = (tree: Tree, files: Record<string, string | undefined>): Tree =>
@@ -91,6 +93,13 @@ describe("the inputs of a check", () => {
     expect(observed("spawn", "/bin/bash")).to.include("text:bin/tool");
     expect(observed("spawn", "tsc")).to.include("typed:src/core/log.ts");
   });
+
+  it("include a suite's other files only for the tests of that suite", () => {
+    const tree = edit(base, { "test/interop/A.java": "" });
+    const ofShell = (test: string) => observedInputs(tree, [["spawn", "sh"]], [`code:${test}`]);
+    expect(ofShell("test/interop/a.test.ts")).to.include("text:test/interop/A.java");
+    expect(ofShell("test/e2e/docs.test.ts")).to.not.include("text:test/interop/A.java");
+  });
 });
 
 describe("the selection of a check", () => {
@@ -142,7 +151,7 @@ describe("the selection of a check", () => {
     ]);
   });
 
-  it("trusts no commit with --all, and omits nothing with --release", () => {
+  it("trusts no commit with --all, and adds the rest with --release", () => {
     const [all, release] = ["all", "release"].map((level) => due({}, { hasPassed: false, level }));
     expect(all).to.include.members(["package", "e2e:docs/A.md", "interop:test/interop/a.test.ts", ...broker]);
     expect(all.filter((name) => name.includes("test/guest/"))).to.have.length.of.at.least(4);
@@ -150,6 +159,21 @@ describe("the selection of a check", () => {
     expect(release.filter((name) => name.includes("test/simulate/"))).to.have.length.of.at.least(4);
     const added = release.filter((name) => !all.includes(name)).map((name) => name.replace(/(@\d+)?:.*/, ""));
     expect([...new Set(added)]).to.have.members(["interop-slow", "quick", "mutant", "simulate", "backends"]);
+  });
+
+  it("has soak tests only for a release, with an upgrade from the commit of each earlier one", () => {
+    const files = ["fuzz", "restart", "upgrade", "broker-upgrade"].map((name) => [
+      `test/soak/${name}.ts`,
+      "",
+    ]);
+    const changelog = fs.readFileSync(`${projectRoot}/CHANGELOG.md`, "utf8");
+    const tree = edit(base, { ...Object.fromEntries(files), "CHANGELOG.md": changelog });
+    const soaks = (level: string): string[] =>
+      steps(tree, level).flatMap(({ action }) => (action.type === "soak" ? action.args.join(" ") : []));
+    expect(soaks("all")).to.deep.equal([]);
+    expect(soaks("release")).to.include.members(["fuzz --short", "restart", "upgrade --from 079bbf2"]);
+    const upgrades = soaks("release").filter((args) => /--from [0-9a-f]{7,}$/.test(args));
+    expect(upgrades).to.have.length(Object.keys(releaseFormats).length);
   });
 
   it("repeats a step that failed, or that passed on another version of Node.js", () => {
