@@ -50,6 +50,9 @@ export const positions = { billing: [5, 7], shipping: [12, 1] };
 export const stages = ["checkpointed", "logged"];
 export const transactionStates = ["committed", "rolled-back", "discarded", "undecided"];
 
+/** From 5d4b7386. The entries of a plain log, which fill several small segments. */
+export const logEntries = numbered("entry", 300).map((entry) => entry.padEnd(2_000, "."));
+
 /** Commands before the program's snapshot, enough to fill several small segments, and commands after it. */
 export const commands = { before: 300, after: 10, counters: 7 };
 

@@ -1,13 +1,28 @@
 import * as path from "node:path";
 import type { Processes } from "#bench/servers/processes";
 import { projectRoot } from "../../support/sources.ts";
+import type { SingleServers } from "../support/servers.ts";
 
-export const releases = ["54a7d8e", "5c70247"];
+export const releases = ["54a7d8e", "5c70247", "5d4b7386"];
 /** Whether a release has transactions, access keys and SASL. */
 export const isExtended = (release: string): boolean => release !== "54a7d8e";
+/** Whether a release has `quorumlog backup`. Its fixture then has a plain log too. */
+export const hasBackups = (release: string): boolean =>
+  releases.indexOf(release) >= releases.indexOf("5d4b7386");
 
-export const fixtureFileOf = (release: string): string =>
-  path.join(projectRoot, `test/golden/released-${release}/directories.json.gz`);
+export const fixtureFileOf = (release: string, part: "directories" | "backups"): string =>
+  path.join(projectRoot, `test/golden/released-${release}/${part}.json.gz`);
+
+/** The data directories of the Raft groups. Each has a backup of the same name, and so has `streams`. */
+export const groups = ["metadata", "broker", "program", "log"] as const;
+export type BackupName = (typeof groups)[number] | "streams";
+
+/** Backs up a service to `backups/NAME`, with the build of `processes`. @returns the summary. */
+export async function backUp({ processes, namespace }: SingleServers, name: BackupName) {
+  const source = name === "streams" ? ["--namespace", namespace] : ["--data", processes.path(name)];
+  const target = ["--to", processes.path("backups", name), "--timeout", "60s", "--json"];
+  return JSON.parse(await processes.run("quorumlog", "backup", ...source, ...target));
+}
 
 export const adminKeys = { accessKey: "operator", secretKey: "operator-secret" };
 /** This account may read every topic but `payments`. */
@@ -44,15 +59,17 @@ export const ports = {
   nameServer: 11_815,
   program: 11_816,
   programHttp: 11_817,
+  log: 11_818,
+  logHttp: 11_819,
 };
 
 /** For `loadConfig`. */
-export function programFlags(root: string): Record<string, string> {
+export function nodeFlags(root: string, name: "program" | "log"): Record<string, string> {
   return {
     dLegerSelfId: "n0",
-    dLegerPeers: `n0-127.0.0.1:${ports.program}`,
-    storePathRootDir: `${root}/program`,
-    httpPort: String(ports.programHttp),
+    dLegerPeers: `n0-127.0.0.1:${ports[name]}`,
+    storePathRootDir: `${root}/${name}`,
+    httpPort: String(ports[`${name}Http`]),
     segmentBytes: "262144",
     reserveBytes: "131072",
     uncommittedBytesMax: "65536",

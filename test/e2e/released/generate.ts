@@ -1,5 +1,5 @@
 /**
- * Writes the fixture of `released-data.test.ts` with the servers and libraries of a released, built checkout:
+ * Writes the fixtures of `released-data.test.ts` with the servers and libraries of a released, built checkout:
  *
  *     node --conditions=quorumlog-source --import=tsx test/e2e/released/generate.ts CHECKOUT RELEASE
  */
@@ -19,7 +19,18 @@ import { singleServers } from "../support/servers.ts";
 import { call, connected } from "../support/zookeeper.ts";
 import { pack } from "./archive.ts";
 import * as contents from "./contents.ts";
-import { accessSettings, adminKeys, fixtureFileOf, isExtended, ports, programFlags } from "./fixture.ts";
+import {
+  accessSettings,
+  adminKeys,
+  type BackupName,
+  backUp,
+  fixtureFileOf,
+  groups,
+  hasBackups,
+  isExtended,
+  nodeFlags,
+  ports,
+} from "./fixture.ts";
 
 const release = process.argv[3];
 if (release === undefined) throw new Error("Usage: generate.ts CHECKOUT RELEASE");
@@ -30,6 +41,10 @@ const { loadConfig, makeLogger, Program, QuorumServer } = await released("server
 const root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-released-"));
 const processes = new Processes(root, checkout);
 const servers = await singleServers(processes, ports, accessSettings(processes, release));
+
+async function writeBackup(name: BackupName): Promise<void> {
+  if (hasBackups(release)) await backUp(servers, name);
+}
 
 async function writeZnodes(): Promise<void> {
   const { plain, versioned, sequential, deleted, secret } = contents.znodes;
@@ -88,6 +103,8 @@ async function writeLedgersAndStreams(): Promise<void> {
   await servers.proxy.stop("SIGTERM");
   // Collecting a deleted ledger makes the bookie flush all of this to an entry log.
   await client.delete(contents.deletedLedger);
+  // The second backup is then an incremental one.
+  await writeBackup("streams");
   await pause(5_000);
   await servers.bookie.stop("SIGTERM");
   fs.appendFileSync(servers.bookie.config, "gcWaitTime=3600000\n");
@@ -98,6 +115,7 @@ async function writeLedgersAndStreams(): Promise<void> {
     if (ledger.closed) await writer.close();
   }
   await writeSegment(1);
+  await writeBackup("streams");
   await servers.proxy.stop("SIGKILL");
   await servers.bookie.stop("SIGKILL");
   await client.close();
@@ -179,12 +197,13 @@ async function writeMessages(): Promise<void> {
     await writeWaiting(client, contents.stages[1]);
   }
   await client.close();
+  await writeBackup("broker");
   await servers.broker.stop(isExtended(release) ? "SIGKILL" : "SIGTERM");
 }
 
 async function writeProgram(): Promise<void> {
   const { before, after, counters } = contents.commands;
-  const flags = programFlags(root);
+  const flags = nodeFlags(root, "program");
   const server = new QuorumServer(loadConfig({ environment: {}, flags }), makeLogger("warn", 2), {
     application: () => contents.countersOf(Program),
   });
@@ -196,18 +215,36 @@ async function writeProgram(): Promise<void> {
   await client.trim(before * 10);
   await client.close();
   for (let add = before; add < before + after; add++) await propose(add);
+  await writeBackup("program");
+  await server.stop();
+}
+
+async function writeLog(): Promise<void> {
+  const flags = nodeFlags(root, "log");
+  const server = new QuorumServer(loadConfig({ environment: {}, flags }), makeLogger("warn", 2));
+  await server.start();
+  const client = new LogClient({ peers: flags["dLegerPeers"] });
+  for (const entry of contents.logEntries) await client.append(entry);
+  await writeBackup("log");
+  await client.close();
   await server.stop();
 }
 
 try {
   await servers.metadata.start();
   await writeZnodes();
+  // It has no ledgers yet, so the backup of the streams can be restored into it.
+  await writeBackup("metadata");
   await writeLedgersAndStreams();
   await servers.metadata.stop("SIGTERM");
   await writeMessages();
   await writeProgram();
-  fs.mkdirSync(path.dirname(fixtureFileOf(release)), { recursive: true });
-  fs.writeFileSync(fixtureFileOf(release), pack(root, ["metadata", "bookie", "broker", "program"]));
+  fs.mkdirSync(path.dirname(fixtureFileOf(release, "directories")), { recursive: true });
+  if (hasBackups(release)) {
+    await writeLog();
+    fs.writeFileSync(fixtureFileOf(release, "backups"), pack(root, ["backups"]));
+  }
+  fs.writeFileSync(fixtureFileOf(release, "directories"), pack(root, [...groups, "bookie"]));
 } finally {
   await servers.processes.stop();
   fs.rmSync(root, { recursive: true, force: true });

@@ -10,7 +10,7 @@ import { startAll } from "#bench/servers/server";
 import { requests } from "#core/broker/protocol/codes";
 import { decodeMessages, propertyOf } from "#core/broker/protocol/message";
 import { RemotingClient } from "#prod/broker/remoting-client";
-import { LedgerClient, StreamClient } from "#prod/index";
+import { LedgerClient, LogClient, StreamClient } from "#prod/index";
 import { loadConfig, makeLogger, Program, QuorumServer } from "#prod/server-exports";
 import { projectRoot } from "../../support/sources.ts";
 import { type SingleServers, singleServers } from "../support/servers.ts";
@@ -20,10 +20,13 @@ import * as contents from "./contents.ts";
 import {
   accessSettings,
   adminKeys,
+  backUp,
   fixtureFileOf,
+  groups,
+  hasBackups,
   isExtended,
+  nodeFlags,
   ports,
-  programFlags,
   readerKeys,
   releases,
 } from "./fixture.ts";
@@ -36,13 +39,29 @@ const codeOf = (failing: Promise<unknown>): Promise<unknown> =>
   );
 
 for (const release of releases)
-  describe(`e2e: directories written by release ${release}`, function () {
-    this.timeout(90_000);
-    testRelease(release);
-  });
+  for (const part of hasBackups(release) ? (["directories", "backups"] as const) : (["directories"] as const))
+    describe(`e2e: ${part} written by release ${release}`, function () {
+      this.timeout(90_000);
+      testRelease(release, part);
+    });
 
-function testRelease(release: string): void {
-  const packed = fs.readFileSync(fixtureFileOf(release));
+/** Verifies and restores every backup, and starts the metadata server and the bookie, which were empty. */
+async function restoreAll({ processes, metadata, bookie, format, zkServers }: SingleServers): Promise<void> {
+  const restore = async (name: string, ...target: string[]) => {
+    const backup = processes.path("backups", name);
+    expect(await processes.run("quorumlog", "backup", "--verify", backup)).to.contain("is intact");
+    await processes.run("quorumlog", "restore", "--from", backup, ...target, "--timeout", "60s");
+  };
+  for (const name of groups) await restore(name, "--data", processes.path(name));
+  await metadata.start();
+  await format();
+  await bookie.start();
+  await restore("streams", "--metadata", zkServers);
+}
+
+/** Restored backups must pass the same tests as the directories that they were taken from. */
+function testRelease(release: string, part: "directories" | "backups"): void {
+  const packed = fs.readFileSync(fixtureFileOf(release, part));
   let root = "";
   let servers: SingleServers;
   const closing: (() => unknown)[] = [];
@@ -52,12 +71,9 @@ function testRelease(release: string): void {
     unpack(packed, root);
     const processes = new Processes(root, projectRoot);
     servers = await singleServers(processes, ports, accessSettings(processes, release));
-    await servers.metadata.start();
-    await Promise.all([
-      servers.bookie.start(),
-      servers.proxy.start(),
-      startAll([servers.nameServer, servers.broker]),
-    ]);
+    if (part === "backups") await restoreAll(servers);
+    else await servers.metadata.start().then(() => servers.bookie.start());
+    await startAll([servers.proxy, servers.nameServer, servers.broker]);
   });
   afterEach(async () => {
     for (const close of closing.splice(0)) await close();
@@ -67,13 +83,15 @@ function testRelease(release: string): void {
     fs.rmSync(root, { recursive: true, force: true });
   });
 
-  it("hold entries that are only in the journal, and entries in entry logs", () => {
-    const directoriesOf = (entry: string) => filesContaining(packed, entry).map((file) => file.split("/")[1]);
-    for (const { flushed, journaled } of contents.ledgers) {
-      for (const entry of flushed.slice(-1)) expect(directoriesOf(entry)).to.include("ledgers");
-      for (const entry of journaled.slice(-1)) expect(directoriesOf(entry)).to.deep.equal(["journal"]);
-    }
-  });
+  if (part === "directories")
+    it("hold entries that are only in the journal, and entries in entry logs", () => {
+      const directoriesOf = (entry: string) =>
+        filesContaining(packed, entry).map((file) => file.split("/")[1]);
+      for (const { flushed, journaled } of contents.ledgers) {
+        for (const entry of flushed.slice(-1)) expect(directoriesOf(entry)).to.include("ledgers");
+        for (const entry of journaled.slice(-1)) expect(directoriesOf(entry)).to.deep.equal(["journal"]);
+      }
+    });
 
   it("have every znode, with its version, sequence counter and ACL", async () => {
     const { plain, versioned, sequential, deleted, secret } = contents.znodes;
@@ -157,7 +175,7 @@ function testRelease(release: string): void {
   it("have a program's state, from its snapshot and the commands after it", async () => {
     const { before, after, counters } = contents.commands;
     const program = contents.countersOf(Program);
-    const config = loadConfig({ environment: {}, flags: programFlags(root) });
+    const config = loadConfig({ environment: {}, flags: nodeFlags(root, "program") });
     const server = new QuorumServer(config, makeLogger("silent", 2), { application: () => program });
     closing.push(() => server.stop());
     await server.start();
@@ -191,11 +209,12 @@ function testRelease(release: string): void {
     );
   }
 
-  it("hold transactions in the broker's snapshot, and others only in its log", () => {
-    const isInSnapshot = (id: string) =>
-      filesContaining(packed, id).some((file) => file.includes("snapshot"));
-    expect(inState("undecided").map(isInSnapshot)).to.deep.equal([true, false]);
-  });
+  if (part === "directories")
+    it("hold transactions in the broker's snapshot, and others only in its log", () => {
+      const isInSnapshot = (id: string) =>
+        filesContaining(packed, id).some((file) => file.includes("snapshot"));
+      expect(inState("undecided").map(isInSnapshot)).to.deep.equal([true, false]);
+    });
 
   it("have a znode's SASL ACL", async () => {
     const { sasl } = contents.znodes;
@@ -232,4 +251,31 @@ function testRelease(release: string): void {
     expect(await bodiesIn(topic)).to.deep.equal(inState("discarded"));
     expect(await bodiesIn(topic, connect(readerKeys)).catch(String)).to.match(/SUB on the topic payments/);
   });
+
+  if (!hasBackups(release)) return;
+
+  it("have every entry of a plain log, and new entries follow them", async () => {
+    const flags = nodeFlags(root, "log");
+    const server = new QuorumServer(loadConfig({ environment: {}, flags }), makeLogger("silent", 2));
+    const client = new LogClient({ peers: flags["dLegerPeers"] });
+    closing.push(
+      () => client.close(),
+      () => server.stop(),
+    );
+    await server.start();
+    await client.append("new");
+    const entries: string[] = [];
+    for await (const { data } of client.tail({ from: 0 }))
+      if (entries.push(text(data)) > contents.logEntries.length) break;
+    expect(entries).to.deep.equal([...contents.logEntries, "new"]);
+  });
+
+  if (part === "directories")
+    it("can be backed up incrementally, to the backups that the release took", async () => {
+      unpack(fs.readFileSync(fixtureFileOf(release, "backups")), root);
+      for (const name of groups) expect(await backUp(servers, name), name).to.include({ generation: 2 });
+      const streams = await backUp(servers, "streams");
+      expect(streams).to.include({ generation: 3 });
+      expect(streams.copiedBytes).to.be.below(streams.bytes);
+    });
 }
