@@ -1525,7 +1525,7 @@ type RegisterCall = {
   readonly got: boolean | undefined;
 };
 
-type Release = "0.1" | "0.2" | "0.3";
+type Release = "0.1" | "0.2" | "0.3" | "0.4";
 
 interface RemoteEnd {
   readonly host: string;

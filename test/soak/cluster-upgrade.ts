@@ -3,6 +3,8 @@ import type { Server } from "#bench/servers/server";
 import { type OtherBuild, otherBuild } from "#bench/support/other-build";
 import { retry } from "#bench/support/processes";
 import { projectRoot } from "#bench/support/project";
+import { type Release, releaseFormats } from "#core/base/releases";
+import { formatVersionHighest } from "#core/node/peers/peer-frame";
 import type { Overview } from "#operate/inspect/diagnose/overview";
 import { fullVersion } from "#prod/base/commit";
 import { exitCodes } from "#prod/base/exit-codes";
@@ -15,10 +17,13 @@ import { followGuide, type Section } from "./nodes/upgrade-guide.ts";
 import { type Stack, serviceOfRole, stacks, startStack } from "./nodes/whole-cluster.ts";
 import { type Soak, type SoakContext, selectByName } from "./support/soak.ts";
 
-const commits = new Map([
-  ["0.2", "54a7d8e"],
-  ["0.3", "5c70247"],
-]);
+/** `shownAs` is the version that `quorumlog status` reports for its servers. */
+const releases: readonly OldVersion[] = [
+  { version: "0.2", commit: "54a7d8e", shownAs: "0.2" },
+  { version: "0.3", commit: "5c70247", shownAs: "0.3" },
+  { version: "0.4", commit: "5d4b7386", shownAs: "0.4.0+5d4b738" },
+];
+const versions = releases.map(({ version }) => version).join(", ");
 const sections: readonly Section[] = ["Upgrade", "Roll back", "Upgrade", "Finalize"];
 const storingRoles: readonly string[] = ["log", "metadata", "bookie", "broker"];
 const waitMsMax = 120_000;
@@ -28,7 +33,7 @@ export const soak: Soak = {
     "Under load, runs the commands of docs/UPGRADING.md on a cluster of an earlier release: upgrade, roll back, upgrade and finalize. No acknowledged write is lost.",
   usage: "--from VERSION [--build DIR] [--only NAME] [--dir DIR]",
   optionHelp: [
-    "--from VERSION     0.2 or 0.3",
+    `--from VERSION     one of ${versions}`,
     "--build DIR        a built checkout of that version (it is built from the history)",
     "--only NAME        log, streams or brokers (all, one after another; the log with --short)",
     "--dir DIR          parent of the data directories (the system's temporary directory)",
@@ -42,14 +47,12 @@ export const soak: Soak = {
   async run(context) {
     const { values, short } = context;
     const from = String(values["from"]);
-    if (!commits.has(from)) throw new UsageError("--from must be 0.2 or 0.3");
+    const release = releases.find(({ version }) => version === from);
+    if (release === undefined) throw new UsageError(`--from must be one of ${versions}`);
     const chosen = selectByName({ only: values["only"] ?? (short ? "log" : undefined) }, "only", stacks);
     const outcome: Outcome = { rows: [], problems: [] };
     await withProcesses(context, "release", async ({ directory }) => {
-      const old = {
-        ...(await otherBuild(String(values["build"] ?? commits.get(from)), directory)),
-        version: from,
-      };
+      const old = { ...release, ...(await otherBuild(String(values["build"] ?? release.commit), directory)) };
       for (const { name } of chosen)
         await withProcesses(context, "upgrade", (processes) =>
           new ClusterUpgrade(processes, old, outcome).run(context, name),
@@ -74,7 +77,13 @@ interface Outcome {
   readonly problems: string[];
 }
 
-type OldRelease = OtherBuild & { readonly version: string };
+interface OldVersion {
+  readonly version: Release;
+  readonly commit: string;
+  readonly shownAs: string;
+}
+
+type OldRelease = OtherBuild & OldVersion;
 
 class ClusterUpgrade {
   private readonly processes: Processes;
@@ -116,7 +125,7 @@ class ClusterUpgrade {
       if (lost.length > 0)
         outcome.problems.push(`${load.service} lost ${lost.length} writes, such as number ${lost[0]}`);
     }
-    if (stack === "brokers") await this.checkNoReturn();
+    if (stack === "brokers" && releaseFormats[old.version] < formatVersionHighest) await this.checkNoReturn();
   }
 
   private status(...args: readonly string[]): ReturnType<Processes["command"]> {
@@ -165,7 +174,7 @@ class ClusterUpgrade {
 
   private checkVersions(after: Section): Promise<void> {
     const { processes, old } = this;
-    const version = after === "Roll back" ? old.version : fullVersion;
+    const version = after === "Roll back" ? old.shownAs : fullVersion;
     const check = async (): Promise<void> => {
       const { code, stdout, stderr } = await this.status("--json");
       if (code !== 0) throw new Error(`${stdout}${stderr}`);

@@ -1,5 +1,6 @@
 import { expect } from "chai";
 import { Processes } from "#bench/servers/processes";
+import { releaseFormats } from "#core/base/releases";
 import { loadBrokerSettings } from "#prod/broker/broker-config";
 import { loadGrpcProxySettings, loadNameServerSettings } from "#prod/broker/port-config";
 import { thisMachine } from "#prod/config/machine";
@@ -36,8 +37,9 @@ describe("compatibleWith", () => {
       expect(load("", {}).compatibleWith).to.equal(undefined);
       expect(load("compatibleWith=", {}).compatibleWith).to.equal(undefined);
       expect(load("compatibleWith=0.3", variable("")).compatibleWith).to.equal("0.3");
-      expect(load("compatibleWith=0.3", variable("0.2")).compatibleWith).to.equal("0.2");
-      expect(() => load("", variable("3"))).to.throw(/QUORUMLOG_COMPATIBLE_WITH.*0.2 or 0.3/);
+      for (const release of Object.keys(releaseFormats).filter((one) => role === "log" || one !== "0.1"))
+        expect(load("compatibleWith=0.3", variable(release)).compatibleWith).to.equal(release);
+      expect(() => load("", variable("3"))).to.throw(/QUORUMLOG_COMPATIBLE_WITH.*0.2, 0.3 or 0.4/);
       expect(() => load("compatibleWth=0.3", {})).to.throw(/did you mean.*compatibleWith/i);
       for (const name of [
         "QUORUMLOG_COMPATIBLEWITH",
@@ -53,7 +55,8 @@ describe("compatibleWith", () => {
 
   it("is accepted by the servers that store nothing", () => {
     for (const load of [loadProxySettings, loadNameServerSettings, loadGrpcProxySettings])
-      expect(load(file("compatibleWith=0.3"), {}).warnings).to.deep.equal([]);
+      for (const release of ["0.3", "0.4"])
+        expect(load(file(`compatibleWith=${release}`), {}).warnings).to.deep.equal([]);
   });
 
   it("keeps a bookie from spreading its entries over directories that 0.2 would not read", () => {
