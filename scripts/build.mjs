@@ -7,11 +7,13 @@ import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
+import { ignoreRules } from "./package-contents.mjs";
 import { recordCommit } from "./record-commit.mjs";
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const buildDir = path.join(root, "dist/.build");
 const stampPath = path.join(buildDir, "stamp.json");
+const ignorePath = path.join(root, "dist/.npmignore");
 const tsc = path.join(root, "node_modules/typescript/bin/tsc");
 /** Its mtime tells `build-if-changed.sh` when dist was last up to date. It is absent after a failed build. */
 const asOfPath = path.join(buildDir, "as-of");
@@ -33,12 +35,15 @@ const outputs = {
 };
 /** These also get a CommonJS form, for loaders that cannot require an ES module. */
 const commonJsInputs = ["src/simulate/assertions.ts", "src/simulate/commonjs-entry.ts"];
+/** Only these have source maps, for `quorumlog sim --coverage`. */
+const isMapped = (name) => name.startsWith("src/core/");
 const rootInputs = [
   "package.json",
   "package-lock.json",
   "tsconfig.json",
   "tsconfig.base.json",
   "scripts/build.mjs",
+  "scripts/package-contents.mjs",
 ];
 
 const isInstalling = process.env.npm_lifecycle_event === "prepare";
@@ -76,12 +81,13 @@ function outputBase(name) {
 
 /** The files that one input produces in dist. */
 function outputsOf(name) {
+  if (name === "package.json") return [ignorePath];
   const base = outputBase(name);
   if (base === undefined || name.endsWith(".d.ts") || name.endsWith(".json")) return [];
   if (name.endsWith(".proto")) return [base];
   const stem = base.slice(0, -".ts".length);
   const commonJs = commonJsInputs.includes(name) ? [`${stem}.cjs`, `${stem}.d.cts`] : [];
-  return [`${stem}.js`, `${stem}.js.map`, `${stem}.d.ts`, ...commonJs];
+  return [`${stem}.js`, `${stem}.d.ts`, ...commonJs, ...(isMapped(name) ? [`${stem}.js.map`] : [])];
 }
 
 function readStamp() {
@@ -237,11 +243,21 @@ ${JSON.stringify(Object.fromEntries(texts), null, 2)};
   if (!fs.existsSync(file) || fs.readFileSync(file, "utf8") !== source) fs.writeFileSync(file, source);
 }
 
-/** What the compiler does not do: copy the .proto files, write CommonJS, and make the CLI executable. */
+/** The package has no source maps, and test runners warn about a comment that names a missing one. */
+function removeMapComment(file) {
+  const code = fs.readFileSync(file, "utf8");
+  const at = code.lastIndexOf("//# sourceMappingURL=");
+  if (at >= 0) fs.writeFileSync(file, code.slice(0, at));
+}
+
+/** What the compiler does not do: prepare for packing, copy the .proto files, write CommonJS, and make the CLI executable. */
 async function finish(now) {
+  for (const name of Object.keys(now).filter(isMapped))
+    for (const file of outputsOf(name)) if (file.endsWith(".js")) removeMapComment(file);
+  fs.writeFileSync(ignorePath, ignoreRules(root));
   for (const name of commonJsInputs.filter((input) => input in now)) {
     const { transform } = await import("sucrase");
-    const [, , types, commonJs, commonJsTypes] = outputsOf(name);
+    const [, types, commonJs, commonJsTypes] = outputsOf(name);
     const options = { transforms: ["typescript", "imports"], disableESTransforms: true };
     fs.writeFileSync(commonJs, transform(fs.readFileSync(path.join(root, name), "utf8"), options).code);
     fs.copyFileSync(types, commonJsTypes);

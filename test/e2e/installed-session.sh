@@ -31,6 +31,8 @@ commands() {
   done
   prints PASS npx quorumlog sim --seed 42 --scenario failover
   prints PASS npx quorumlog sim --scenario node_modules/quorumlog/dist/examples/ticket-office.js
+  prints 'dist/core/raft/transfer.js: [0-9].*never called: .*beginTransfer' \
+    npx quorumlog sim --coverage raft/transfer.ts --scenario kill-leader --duration 1s
 }
 
 dev() (

@@ -13,6 +13,7 @@ const basePort = await freeBase();
 const peers = [0, 1, 2].map((at) => `n${at}-127.0.0.1:${basePort + at}`).join(";");
 const startMsMax = 20_000;
 const sessionMsMax = 600_000;
+const unpackedBytesMax = 12_000_000;
 const nobody = 65_534;
 
 function isFree(port) {
@@ -39,6 +40,25 @@ function run(what, file, args, options = {}) {
     throw new Error(`${what} ended with ${result.status}\n${result.stdout}\n${result.stderr}`);
   console.log(`ok: ${what} (${((performance.now() - begun) / 1_000).toFixed(1)} s)`);
   return result.stdout;
+}
+
+/** Checks the size of an installed package, and that it neither has nor names a source map. @returns its files. */
+function checkContents(what, project) {
+  const installed = path.join(project, "node_modules/quorumlog");
+  const files = fs
+    .readdirSync(installed, { recursive: true })
+    .filter((name) => !name.startsWith("node_modules") && fs.statSync(path.join(installed, name)).isFile())
+    .sort();
+  let bytes = 0;
+  for (const name of files) {
+    const content = fs.readFileSync(path.join(installed, name));
+    bytes += content.length;
+    if (name.endsWith(".map") || /^\/\/# sourceMappingURL=/m.test(content.toString()))
+      throw new Error(`${what}: ${name} is a source map, or names one`);
+  }
+  if (bytes > unpackedBytesMax) throw new Error(`${what}: ${bytes} bytes; the limit is ${unpackedBytesMax}`);
+  console.log(`ok: ${what}: ${files.length} files, ${bytes} bytes`);
+  return files;
 }
 
 /**
@@ -155,21 +175,36 @@ await client.close();
  * Checks the types as a consumer sees them: without Node.js types, and including the package's own
  * declarations.
  */
-function checkTypes() {
+function checkTypes(project) {
   const tsc = path.join(root, "node_modules/typescript/bin/tsc");
   const imports = {
     "client.ts":
       'import { LogClient } from "quorumlog";\nexport const client: LogClient = new LogClient();\n',
     "all.ts":
-      'import { LogClient } from "quorumlog";\nimport { QuorumServer } from "quorumlog/server";\nimport * as sim from "quorumlog/sim";\nimport { simulate } from "quorumlog/simulate";\nexport const all = [LogClient, QuorumServer, sim, simulate];\n',
+      'import { LogClient } from "quorumlog";\nimport { QuorumServer } from "quorumlog/server";\nimport * as sim from "quorumlog/sim";\nimport { simulate } from "quorumlog/simulate";\nimport * as assertions from "quorumlog/assertions";\nexport const all = [LogClient, QuorumServer, sim, simulate, assertions];\n',
   };
   for (const [file, text] of Object.entries(imports)) {
-    fs.writeFileSync(path.join(folder, file), text);
+    fs.writeFileSync(path.join(project, file), text);
     for (const module of ["commonjs", "nodenext"]) {
       const settings = ["--noEmit", "--strict", "--skipLibCheck", "false", "--target", "es2022"];
-      run(`tsc --module ${module} ${file}`, process.execPath, [tsc, ...settings, "--module", module, file]);
+      run(`tsc --module ${module} ${file}`, process.execPath, [tsc, ...settings, "--module", module, file], {
+        cwd: project,
+      });
     }
   }
+}
+
+/** A TypeScript host needs every dependency of the module loader. */
+function checkSimulate(project) {
+  fs.writeFileSync(
+    path.join(project, "host.ts"),
+    'import { createServer } from "node:http";\ncreateServer((_, response) => response.end("ok" as string)).listen(80);\n',
+  );
+  fs.writeFileSync(
+    path.join(project, "simulate.mjs"),
+    'import { simulate } from "quorumlog/simulate";\nawait simulate({ hosts: { a: "./host.ts" }, seeds: 1, client: async () => (await fetch("http://a/")).text(), check: (text) => text === "ok" });\n',
+  );
+  run("simulate()", process.execPath, ["--enable-source-maps", "simulate.mjs"], { cwd: project });
 }
 
 /** Runs Jest with the configuration from docs/CLIENT.md. */
@@ -195,10 +230,10 @@ function checkJest() {
  * Installs the package from a repository instead of a tarball, and checks a checkout without development
  * dependencies.
  */
-function checkSources() {
+function checkSources(packed) {
   const where = path.join(folder, "from-git");
   fs.mkdirSync(where);
-  fs.writeFileSync(path.join(where, "package.json"), "{}");
+  fs.writeFileSync(path.join(where, "package.json"), '{ "type": "module" }');
   run(
     "npm install git+file:",
     "npm",
@@ -215,7 +250,15 @@ function checkSources() {
       cwd: where,
     },
   );
-  // npm packs a repository with the same list of files, so the guides are not repeated.
+  const files = checkContents("from git", where);
+  // Uncommitted changes reach only the tarball.
+  const isCommitted = run("git status", "git", ["status", "--porcelain"], { cwd: root }) === "";
+  const differing = [...files, ...packed].filter((name) => files.includes(name) !== packed.includes(name));
+  if (isCommitted && differing.length > 0)
+    throw new Error(`in only one of the two packages: ${differing.join(", ")}`);
+  checkTypes(where);
+  checkSimulate(where);
+  // It has the same files as the tarball, so the guides are not repeated.
   checkSession("from git", where, { withGuides: false });
   const checkout = path.join(folder, "checkout");
   run("git clone", "git", ["clone", "--quiet", "--depth", "1", `file://${root}`, checkout]);
@@ -232,6 +275,7 @@ try {
     JSON.stringify({ name: "user", private: true, type: "module" }),
   );
   run("npm install --omit=dev", "npm", ["install", "--omit=dev", "--no-audit", "--no-fund", `./${filename}`]);
+  const packed = checkContents("from the tarball", folder);
   checkSession("from the tarball", folder, { withGuides: true, variables: { RUN_MANUAL: "1" } });
   checkBundles();
   fs.writeFileSync(path.join(folder, "client.js"), client);
@@ -240,24 +284,15 @@ try {
     'import * as sim from "quorumlog/sim";\nif (Object.keys(sim).length === 0) process.exit(1);\n',
   );
   run('import "quorumlog/sim"', process.execPath, ["sim.js"]);
-  // A TypeScript host needs every dependency of the module loader.
-  fs.writeFileSync(
-    path.join(folder, "host.ts"),
-    'import { createServer } from "node:http";\ncreateServer((_, response) => response.end("ok" as string)).listen(80);\n',
-  );
-  fs.writeFileSync(
-    path.join(folder, "simulate.js"),
-    'import { simulate } from "quorumlog/simulate";\nawait simulate({ hosts: { a: "./host.ts" }, seeds: 1, client: async () => (await fetch("http://a/")).text(), check: (text) => text === "ok" });\n',
-  );
-  run("simulate()", process.execPath, ["simulate.js"]);
+  checkSimulate(folder);
   fs.writeFileSync(
     path.join(folder, "server.js"),
     'import { loadConfig, QuorumServer } from "quorumlog/server";\nif (!loadConfig || !QuorumServer) process.exit(1);\n',
   );
   run('import "quorumlog/server"', process.execPath, ["server.js"]);
-  checkTypes();
+  checkTypes(folder);
   checkJest();
-  checkSources();
+  checkSources(packed);
   await withCluster(() => {
     run("npx quorumlog log append", "npx", [
       "quorumlog",

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { Session } from "node:inspector/promises";
 import { fileURLToPath } from "node:url";
-import { type Coverage, coverageOf } from "./file-coverage.ts";
+import { type Coverage, coverageOf, hasSourceMap } from "./file-coverage.ts";
 
 // The process that runs seeds under V8's coverage. V8 instruments only what it compiles from now on, so the
 // simulator is imported afterwards.
@@ -21,10 +21,10 @@ async function takeCoverage(): Promise<Coverage> {
   return new Map(
     result
       .filter(({ url }) => url.startsWith(core.href))
-      .map((script) => [
-        script.url.slice(core.href.length).replace(/\.js$/, ".ts"),
-        coverageOf(fileURLToPath(script.url), script),
-      ]),
+      .map((script) => {
+        const [file, name] = [fileURLToPath(script.url), script.url.slice(core.href.length)];
+        return [hasSourceMap(file) ? name.replace(/\.js$/, ".ts") : name, coverageOf(file, script)];
+      }),
   );
 }
 

@@ -35,10 +35,10 @@ export function byFolder(coverage: Coverage): FolderCoverage[] {
 /** What was not executed, in the files whose path starts with `prefix`. */
 export function unexecuted(coverage: Coverage, prefix: string): Unexecuted[] {
   return [...coverage]
-    .filter(([file]) => file.startsWith(prefix))
+    .filter(([file]) => file.replace(/\.js$/, ".ts").startsWith(prefix))
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([file, { lines, functions }]) => ({
-      file: `src/core/${file}`,
+      file: `${file.endsWith(".js") ? "dist" : "src"}/core/${file}`,
       lines: runsOf(lines),
       functions: [...functions].flatMap(([key, wasCalled]) => (wasCalled ? [] : key.replace(/:\d+$/, ""))),
     }))

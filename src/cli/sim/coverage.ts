@@ -53,7 +53,7 @@ export async function measureCoverage(raw: RawSimOptions, interrupt: Interrupt):
 
 /** @returns the path relative to `src/core`. */
 function checkedPrefix(path: string): string {
-  const prefix = path.replace(/^(\.\/)?src\/core\/?/, "");
+  const prefix = path.replace(/^(\.\/)?(src|dist)\/core\/?/, "").replace(/\.js$/, ".ts");
   if (!fs.existsSync(new URL(`../../core/${prefix.replace(/\.ts$/, ".js")}`, import.meta.url)))
     throw new UsageError(`--coverage ${path}: src/core has no such folder or file`);
   return prefix;

@@ -10,15 +10,19 @@ export interface FileCoverage {
   readonly functions: Map<string, boolean>;
 }
 
-/** By path, relative to `src/core`. */
+/** By path, relative to `src/core`. An installed package has no sources, so it names the compiled files. */
 export type Coverage = Map<string, FileCoverage>;
 
 const codePattern = /^(?!import |export \{|\s*(\/\/|\/\*|\*))(\W*)\w/;
 
-/** Maps V8's block counts for the compiled file at `path` to the lines of its source. */
+export const hasSourceMap = (path: string): boolean => fs.existsSync(`${path}.map`);
+
+/** Maps V8's block counts for the compiled file at `path` to the lines of its source, or without a map to its own. */
 export function coverageOf(path: string, { functions }: Profiler.ScriptCoverage): FileCoverage {
   const text = fs.readFileSync(path, "utf8");
-  const map = new SourceMap(JSON.parse(fs.readFileSync(`${path}.map`, "utf8")));
+  const map = hasSourceMap(path)
+    ? new SourceMap(JSON.parse(fs.readFileSync(`${path}.map`, "utf8")))
+    : undefined;
   const executed = new Uint8Array(text.length);
   // Inner ranges override the ranges that contain them.
   const ranges = functions.flatMap((covered) => covered.ranges);
@@ -26,6 +30,7 @@ export function coverageOf(path: string, { functions }: Profiler.ScriptCoverage)
   for (const { startOffset, endOffset, count } of ranges)
     executed.fill(Math.min(count, 1), startOffset, endOffset);
   const sourceLine = (line: number, column: number): number => {
+    if (map === undefined) return line + 1;
     const entry = map.findEntry(line, column);
     return "originalLine" in entry ? entry.originalLine + 1 : 0;
   };
