@@ -1,12 +1,11 @@
-import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { program } from "../../prod/base/invocation.ts";
-import { requestStop } from "../../prod/base/platform.ts";
 import type { Role } from "../../prod/base/roles.ts";
 import { logFileVariable } from "../../prod/service/log-file.ts";
 import { boundVariable, type ServerMessage } from "../../prod/service/server-message.ts";
+import { ServerProcess } from "../command/server-process.ts";
 
 export interface LocalService {
   readonly role: Role;
@@ -26,15 +25,12 @@ const stopMsMax = 12_000;
 /** These would override or contradict the generated configuration. */
 const configuringVariable = /^(QUORUMLOG_(?!LOG_LEVEL$)|WP_|NAMESRV_ADDR$)/;
 
-const isAlive = (child: ChildProcess): boolean =>
-  child.pid !== undefined && child.exitCode === null && child.signalCode === null;
-
 /** Local services, each in its own process, which exit with this one. */
 export class LocalServices {
   private readonly logs: string;
   private readonly nodeFlags: readonly string[];
   /** The processes of each call of `start`. */
-  private readonly batches: ChildProcess[][] = [];
+  private readonly batches: ServerProcess[][] = [];
   private readonly onExit: (service: RunningService, left: number) => void;
   private isStopping = false;
 
@@ -56,49 +52,38 @@ export class LocalServices {
    */
   async start(services: readonly LocalService[]): Promise<readonly RunningService[]> {
     if (this.isStopping) throw new LogError("unavailable", "the local cluster is stopping");
-    const batch: ChildProcess[] = [];
+    const batch: ServerProcess[] = [];
     this.batches.push(batch);
     return await Promise.all(services.map((service) => this.startOne(service, batch)));
   }
 
-  private startOne(service: LocalService, batch: ChildProcess[]): Promise<RunningService> {
+  private async startOne(service: LocalService, batch: ServerProcess[]): Promise<RunningService> {
     const log = path.join(this.logs, `${service.name.replace(/\W+/g, "-")}.log`);
     const output = fs.openSync(log, "a");
     const inherited = Object.entries(process.env).filter(([name]) => !configuringVariable.test(name));
-    const child = spawn(
-      process.execPath,
-      [...this.nodeFlags, program, "serve", service.role, ...service.args],
-      {
-        // Only this process must receive a terminal's Ctrl-C, so that it can stop the services in order.
-        detached: true,
-        windowsHide: true,
-        stdio: ["ignore", output, output, "ipc"],
-        env: { ...Object.fromEntries(inherited), [logFileVariable]: log, [boundVariable]: "1" },
-      },
-    );
-    fs.closeSync(output);
-    batch.push(child);
-    const running = { ...service, pid: child.pid as number, log };
-    return new Promise((resolve, reject) => {
-      let isUp = false;
-      const fail = (why: string): void =>
-        reject(new LogError("unavailable", `${service.name} did not start:\n${why}`));
-      child.on("message", (message: ServerMessage) => {
-        if (message.type !== "started") return;
-        if (message.waits !== undefined) {
-          if (process.stderr.isTTY) process.stderr.write(`${service.name} is waiting: ${message.waits}\n`);
-          return;
-        }
-        isUp = true;
-        resolve(running);
-      });
-      child.once("error", (error) => fail(error.message));
-      child.once("exit", () => {
-        if (this.isStopping) return;
-        if (isUp) return this.onExit(running, this.batches.flat().filter(isAlive).length);
-        fail(fs.readFileSync(log, "utf8").trimEnd().split("\n").slice(-5).join("\n"));
-      });
+    const server = new ServerProcess([...this.nodeFlags, program, "serve", service.role, ...service.args], {
+      stdio: ["ignore", output, output, "ipc"],
+      env: { ...Object.fromEntries(inherited), [logFileVariable]: log, [boundVariable]: "1" },
     });
+    fs.closeSync(output);
+    batch.push(server);
+    server.child.on("message", (message: ServerMessage) => {
+      if (message.type === "started" && message.waits !== undefined && process.stderr.isTTY)
+        process.stderr.write(`${service.name} is waiting: ${message.waits}\n`);
+    });
+    const { pid } = server.child;
+    if ((await server.started) !== "started" || pid === undefined) {
+      const how = await server.exited;
+      const why =
+        pid === undefined ? how : fs.readFileSync(log, "utf8").trimEnd().split("\n").slice(-5).join("\n");
+      throw new LogError("unavailable", `${service.name} did not start:\n${why}`);
+    }
+    const running = { ...service, pid, log };
+    void server.exited.then(() => {
+      const left = this.batches.flat().filter(({ ended }) => ended === undefined);
+      if (!this.isStopping) this.onExit(running, left.length);
+    });
+    return running;
   }
 
   /**
@@ -107,14 +92,7 @@ export class LocalServices {
    */
   async stop(): Promise<void> {
     this.isStopping = true;
-    for (const batch of [...this.batches].reverse()) await Promise.all(batch.filter(isAlive).map(stopOne));
+    for (const batch of [...this.batches].reverse())
+      await Promise.all(batch.map((server) => server.stop(stopMsMax)));
   }
-}
-
-async function stopOne(child: ChildProcess): Promise<void> {
-  const exited = new Promise((resolve) => child.once("exit", resolve));
-  requestStop(child);
-  const timer = setTimeout(() => child.kill("SIGKILL"), stopMsMax);
-  await exited;
-  clearTimeout(timer);
 }

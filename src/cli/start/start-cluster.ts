@@ -4,15 +4,16 @@ import { LogError } from "../../core/base/errors.ts";
 import { exitCodes } from "../../prod/base/exit-codes.ts";
 import { hostMessage, isOutOfSpace } from "../../prod/base/host-error.ts";
 import { commandFrom, program } from "../../prod/base/invocation.ts";
-import { killCommand, quoted, requestStop } from "../../prod/base/platform.ts";
+import { killCommand, quoted } from "../../prod/base/platform.ts";
 import { configKeys } from "../../prod/log/config-keys.ts";
 import { type DirectorySetting, directoryFault, makeDirectories } from "../../prod/ports/directory.ts";
 import { onRotateSignal } from "../../prod/service/rotate-signals.ts";
 import { onStopSignal, stopExitCodes } from "../../prod/service/stop-signals.ts";
 import { isPem } from "../../prod/tls/tls-files.ts";
+import type { Started } from "../command/server-process.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { table } from "../log/log-output.ts";
-import { codeOfFailure, type NodePlan, type Running, type Started, startNode } from "./start-node.ts";
+import { codeOfFailure, type NodePlan, NodeProcess } from "./node-process.ts";
 import { defaultBasePort, httpOffset, type StartRequest } from "./start-options.ts";
 
 /** How long three nodes may take to elect a leader before the table is printed without one. */
@@ -31,22 +32,19 @@ export async function startCluster(request: StartRequest): Promise<number> {
   for (const plan of plans) checkLog(plan, setting);
   // The commands that we print must work in another terminal, which lacks this one's variables.
   const effectiveRequest = { ...request, flags: { ...flagsFromVariables(), ...request.flags } };
-  const signal = firstSignal();
-  const running: Running[] = [];
-  const starts: Promise<Started>[] = [];
-  for (const plan of plans) {
-    const args = [program, "start", ...nodeArguments(plan, request.flags)];
-    const { node, started } = startNode(plan, args);
-    running.push(node);
-    starts.push(started);
-  }
-  signal.onSecond = () => {
-    for (const node of running) node.child.kill("SIGKILL");
-    process.exit(signal.code);
-  };
+  const running: NodeProcess[] = [];
+  const interrupted = new Promise<string>((resolve) =>
+    onStopSignal((signal, again) => {
+      if (!again) return resolve(signal);
+      for (const node of running) node.child.kill("SIGKILL");
+      process.exit(stopExitCodes[signal]);
+    }),
+  );
+  for (const plan of plans)
+    running.push(new NodeProcess(plan, [program, "start", ...nodeArguments(plan, request.flags)]));
   const outcome = await withSlowNotice(
     () => `still starting: each node reads its log first; ${readyPage(plans)} shows its progress`,
-    () => Promise.race([Promise.all(starts), signal.first]),
+    () => Promise.race([Promise.all(running.map(({ started }) => started)), interrupted]),
     { afterMs: startNoticeMs },
   );
   if (typeof outcome === "string") return stopAll(running);
@@ -66,9 +64,9 @@ export async function startCluster(request: StartRequest): Promise<number> {
       left -= 1;
       if (!stopping) reportExit(node, left, effectiveRequest);
     });
-  await showCluster(running, effectiveRequest, signal.first);
+  await showCluster(running, effectiveRequest, interrupted);
   const allDead = Promise.all(running.map((node) => node.exited)).then(() => "dead" as const);
-  const end = await Promise.race([signal.first, allDead]);
+  const end = await Promise.race([interrupted, allDead]);
   if (end === "dead") {
     process.stderr.write("every node has died\n");
     return exitCodes.failed;
@@ -182,7 +180,7 @@ function checkLog(plan: NodePlan, setting: DirectorySetting): void {
 }
 
 /** Reports a failure that several nodes share, such as a bad setting, only once. */
-function reportFailure(running: readonly Running[], outcome: readonly Started[]): void {
+function reportFailure(running: readonly NodeProcess[], outcome: readonly Started[]): void {
   const failed = new Map<string, string[]>();
   outcome.forEach((started, at) => {
     const node = running[at];
@@ -195,7 +193,7 @@ function reportFailure(running: readonly Running[], outcome: readonly Started[])
   for (const [why, ids] of failed) process.stderr.write(`${ids.join(", ")} could not start: ${why}\n`);
 }
 
-function reportExit({ plan, child, ended }: Running, left: number, request: StartRequest): void {
+function reportExit({ plan, child, ended }: NodeProcess, left: number, request: StartRequest): void {
   const others =
     left === 0
       ? "no other node is left"
@@ -220,7 +218,7 @@ const command = commandFrom(process.cwd());
 
 /** Prints the table once the nodes agree on a leader, or when that takes too long. */
 async function showCluster(
-  running: readonly Running[],
+  running: readonly NodeProcess[],
   request: StartRequest,
   stop: Promise<string>,
 ): Promise<void> {
@@ -252,7 +250,7 @@ async function showCluster(
   process.stdout.write(nextStepsText(running, request));
 }
 
-function nextStepsText(running: readonly Running[], request: StartRequest): string {
+function nextStepsText(running: readonly NodeProcess[], request: StartRequest): string {
   const [first] = running;
   if (first === undefined) return "";
   const group = request.flags["dLegerGroup"];
@@ -272,35 +270,11 @@ function nextStepsText(running: readonly Running[], request: StartRequest): stri
 }
 
 /** Stops the nodes one at a time, always the leader first, so that it can transfer leadership. */
-async function stopAll(running: readonly Running[]): Promise<number> {
+async function stopAll(running: readonly NodeProcess[]): Promise<number> {
   for (;;) {
     const left = running.filter((node) => node.ended === undefined);
     const next = left.find((node) => node.role === "leader") ?? left[0];
     if (next === undefined) return exitCodes.ok;
-    requestStop(next.child);
-    const timer = setTimeout(() => next.child.kill("SIGKILL"), stopMsMax);
-    await next.exited;
-    clearTimeout(timer);
+    await next.stop(stopMsMax);
   }
-}
-
-interface Signals {
-  readonly first: Promise<string>;
-  code: number;
-  onSecond: () => void;
-}
-
-function firstSignal(): Signals {
-  const signals: Signals = {
-    first: new Promise((resolve) => {
-      onStopSignal((signal, again) => {
-        signals.code = stopExitCodes[signal];
-        if (again) signals.onSecond();
-        resolve(signal);
-      });
-    }),
-    code: exitCodes.interrupted,
-    onSecond: () => undefined,
-  };
-  return signals;
 }

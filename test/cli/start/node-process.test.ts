@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import { codeOfFailure, type NodePlan, startNode } from "#cli/start/start-node";
+import { codeOfFailure, type NodePlan, NodeProcess } from "#cli/start/node-process";
 import { commandFrom, simulatorFrom } from "#prod/base/invocation";
 import { projectRoot } from "../../support/sources.ts";
 
@@ -18,13 +18,12 @@ const runs = `
   process.send({ type: "started" });`;
 
 describe("the nodes of `quorumlog start`", () => {
-  const start = (script: string) => startNode(plan, ["-e", script]);
+  const start = (script: string) => new NodeProcess(plan, ["-e", script]);
 
   it("a node that refuses to start is waited for, so that its own exit code counts", async () => {
-    const both = [start(runs), start(refuses(69))];
-    const nodes = both.map(({ node }) => node);
+    const nodes = [start(runs), start(refuses(69))];
     try {
-      const outcome = await Promise.all(both.map(({ started }) => started));
+      const outcome = await Promise.all(nodes.map(({ started }) => started));
       expect(outcome).to.deep.equal(["started", { failed: "no place" }]);
       expect(nodes[1]?.ended, "it has not left yet").to.equal(undefined);
       const code = codeOfFailure(nodes, outcome);
@@ -36,8 +35,8 @@ describe("the nodes of `quorumlog start`", () => {
   });
 
   it("a node that exits before reporting anything counts with its exit code", async () => {
-    const { node, started } = start("process.stderr.write('no such flag'); process.exit(78)");
-    const outcome = [await started];
+    const node = start("process.stderr.write('no such flag'); process.exit(78)");
+    const outcome = [await node.started];
     expect(outcome).to.deep.equal([{ failed: "exited with code 78" }]);
     expect(node.stderr).to.equal("no such flag");
     expect(await codeOfFailure([node], outcome)).to.equal(78);
