@@ -1,32 +1,25 @@
 import { addAbortSignal, type Readable } from "node:stream";
 import { LogError } from "../../core/base/errors.ts";
 import { InputError } from "../../prod/base/command-fault.ts";
+import { exitCodes } from "../../prod/base/exit-codes.ts";
 import type { LogClient } from "../../prod/index.ts";
-
-export interface AppendedMany {
-  readonly entries: number;
-  /** The indexes of the first and last entry; null if there were none. */
-  readonly first: number | null;
-  readonly last: number | null;
-}
-
-export interface ManyOptions {
-  readonly signal: AbortSignal;
-  /** Called with the number of entries appended so far. */
-  readonly progress: (entries: number) => void;
-}
+import { ProgressLine } from "../command/progress-line.ts";
+import type { LogRequest } from "./log-options.ts";
 
 /**
- * Appends the entries of an input, in order.
+ * Appends the entries of an input, in order, and prints their indexes.
  * @param entriesOf parses the input.
  * @throws InputError, LogError; both report how many entries were appended.
  */
 export async function appendMany(
   client: LogClient,
+  { json }: LogRequest,
   input: Readable,
   entriesOf: (input: Readable) => AsyncIterable<Uint8Array>,
-  { signal, progress }: ManyOptions,
-): Promise<AppendedMany> {
+  signal: AbortSignal,
+): Promise<number> {
+  const since = performance.now();
+  const line = new ProgressLine();
   let entries = 0;
   let first: number | null = null;
   let last: number | null = null;
@@ -35,9 +28,10 @@ export async function appendMany(
       entries += 1;
       first ??= index;
       last = index;
-      progress(entries);
+      line.showOnTerminal(
+        () => `${entries} entries, ${Math.round((entries * 1_000) / (performance.now() - since))}/s`,
+      );
     }
-    return { entries, first, last };
   } catch (error) {
     const progressText = `${entries} entries of the input were already appended`;
     if (signal.aborted && !(error instanceof LogError)) throw new LogError("cancelled", progressText);
@@ -50,5 +44,11 @@ export async function appendMany(
   } finally {
     // The writer may never stop, and an open input keeps the process alive.
     input.destroy();
+    line.stop();
   }
+  const where = entries === 0 ? "" : `, index ${first} to ${last}`;
+  process.stdout.write(
+    `${json ? JSON.stringify({ entries, first, last }) : `appended ${entries} entries${where}`}\n`,
+  );
+  return exitCodes.ok;
 }

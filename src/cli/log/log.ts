@@ -1,4 +1,3 @@
-import type { Readable } from "node:stream";
 import { LogError } from "../../core/base/errors.ts";
 import { InputError } from "../../prod/base/command-fault.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
@@ -11,7 +10,6 @@ import type { AppendSource } from "../command/client-options.ts";
 import { readClientTls } from "../command/client-tls.ts";
 import { inputOf, linesOf, readSource } from "../command/entry-source.ts";
 import { faultExitCode } from "../command/fault.ts";
-import { ProgressLine } from "../command/progress-line.ts";
 import { withSlowNotice } from "../command/slow-notice.ts";
 import { appendMany } from "./append-many.ts";
 import { faultText, inputFaultText } from "./log-fault.ts";
@@ -89,7 +87,7 @@ async function execute(request: LogRequest, signal: AbortSignal, reading: Readin
       case "append":
         if (request.lines) {
           const { source } = request;
-          return await appendStream(
+          return await appendMany(
             client,
             request,
             inputOf(source),
@@ -101,7 +99,7 @@ async function execute(request: LogRequest, signal: AbortSignal, reading: Readin
       case "get":
         return await get(client, request, signal);
       case "load":
-        return await appendStream(client, request, process.stdin, printedEntries, signal);
+        return await appendMany(client, request, process.stdin, printedEntries, signal);
       case "tail":
         return await tail(client, request, signal);
       case "status":
@@ -155,26 +153,6 @@ async function get(client: LogClient, { index, json }: Of<"get">, signal: AbortS
     const { data, encoding } = dataFields(entry.data);
     print(encoding === undefined ? escapeControls(data) : `base64:${data}`);
   } else await write(entry.data);
-  return exitCodes.ok;
-}
-
-async function appendStream(
-  client: LogClient,
-  { json }: LogRequest,
-  input: Readable,
-  entriesOf: (input: Readable) => AsyncIterable<Uint8Array>,
-  signal: AbortSignal,
-): Promise<number> {
-  const since = performance.now();
-  const line = new ProgressLine();
-  const progress = (entries: number): void =>
-    line.showOnTerminal(
-      () => `${entries} entries, ${Math.round((entries * 1_000) / (performance.now() - since))}/s`,
-    );
-  const report = await appendMany(client, input, entriesOf, { signal, progress }).finally(() => line.stop());
-  const { entries, first, last } = report;
-  const where = entries === 0 ? "" : `, index ${first} to ${last}`;
-  print(json ? JSON.stringify(report) : `appended ${entries} entries${where}`);
   return exitCodes.ok;
 }
 
