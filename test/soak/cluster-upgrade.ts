@@ -121,7 +121,7 @@ class ClusterUpgrade {
     }
     for (const load of this.loads) {
       const lost = await load.lost();
-      outcome.rows.push([load.service, this.restarts, load.acknowledged.length, lost.length]);
+      outcome.rows.push([load.service, this.restarts, load.acknowledged, lost.length]);
       if (lost.length > 0)
         outcome.problems.push(`${load.service} lost ${lost.length} writes, such as number ${lost[0]}`);
     }

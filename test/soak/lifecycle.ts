@@ -98,7 +98,7 @@ async function run({ progress, short }: SoakContext, fleet: Fleet): Promise<Soak
   const loads = await startLoads(fleet);
   let required: (readonly number[])[] = [];
   const noteAndBackUp = (): Promise<void> => {
-    required = loads.map(({ acknowledged }) => [...acknowledged]);
+    required = loads.map(({ numbers }) => [...numbers]);
     return backUp(fleet);
   };
   const problems: string[] = [];

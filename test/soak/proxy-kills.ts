@@ -44,11 +44,11 @@ async function killOwner(proxies: readonly Server[], load: StreamLoad, signal: S
     Promise.all(proxies.map((proxy) => proxy.metric("quorumlog_proxy_streams")));
   const counts = await retry("reading the proxies' metrics", countStreams);
   const victim = proxies[counts.indexOf(Math.max(...counts))] as Server;
-  load.longestMs = 0;
+  load.stalls();
   if (signal === "SIGSTOP") victim.signal(signal);
   else await victim.stop(signal);
   await load.writeToAll();
-  const gapMs = Math.round(load.longestMs);
+  const gapMs = load.stalls().appendMs;
   if (signal === "SIGSTOP") victim.signal("SIGCONT");
   else await victim.start();
   await victim.ready();
@@ -123,7 +123,7 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
       progress.step(gapsMs.push(await killOwner(proxies, load, signal)));
       await progress.yieldToEventLoop();
     }
-    await load.finish();
+    await load.stop();
     for (const stream of streams) await client.append(stream, lastRecord);
     // That completes the segments, so that Apache's reader does not wait for a confirmation.
     await Promise.all(proxies.map((proxy) => proxy.stop()));
@@ -153,6 +153,6 @@ async function run({ values, short, progress, onStop }: SoakContext): Promise<So
     rows: [[kills, acknowledged, sorted[kills >> 1] ?? 0, sorted.at(-1) ?? 0]],
     notes: [`All records were read by our client${usesApache ? " and by Apache DistributedLog" : ""}.`],
     figures: { acknowledged, gapsMs },
-    failures: [...problems].map((what) => ({ what, replay })),
+    failures: problems.map((what) => ({ what, replay })),
   };
 }

@@ -61,7 +61,7 @@ async function restartAll(
     if (lost.length > 0)
       problems.push(`${load.service} lost ${lost.length} writes, such as number ${lost[0]}`);
   }
-  const acknowledged = loads.reduce((sum, load) => sum + load.acknowledged.length, 0);
+  const acknowledged = loads.reduce((sum, load) => sum + load.acknowledged, 0);
   return {
     title:
       "Milliseconds until each process was safe to stop, and then until its service acknowledged a write without it",

@@ -3,7 +3,8 @@ import type { Process } from "#bench/servers/process";
 import type { Processes } from "#bench/servers/processes";
 import { startMsMax } from "#bench/servers/server";
 import { retry } from "#bench/support/processes";
-import { type Pace, ServiceLoad, type Writer } from "../nodes/service-loads.ts";
+import type { Pace } from "../nodes/load.ts";
+import { ServiceLoad, type Writer } from "../nodes/service-loads.ts";
 
 export const signals = ["SIGTERM", "SIGKILL", "SIGSTOP"] as const;
 export type Signal = (typeof signals)[number];
@@ -109,7 +110,7 @@ function judge(
   const gapMs = Math.round(times.reduce((longest, at, n) => Math.max(longest, at - (times[n - 1] ?? at)), 0));
   const errors = load.errors.filter(({ at }) => at >= from);
   const distinct = new Set(stored);
-  const lost = load.acknowledged.filter((number) => !distinct.has(number));
+  const lost = load.numbers.filter((number) => !distinct.has(number));
   const duplicates = stored.length - distinct.size;
   const isHidden = hides === "every fault" || (hides === "planned stops" && signal === "SIGTERM");
   const problems: string[] = [];

@@ -95,7 +95,7 @@ export class FailoverRun {
     const before = await this.roleChanges();
     const acknowledged = this.load.acknowledged;
     const begun = performance.now();
-    this.load.resetGap();
+    this.load.stalls();
     progress.begin("seconds without a fault", seconds);
     for (let at = 0; at < seconds; at++) {
       await pause(1_000);
@@ -104,7 +104,7 @@ export class FailoverRun {
     }
     const took = (performance.now() - begun) / 1_000;
     const perSecond = Math.round((this.load.acknowledged - acknowledged) / Math.max(took, 0.001));
-    return { perSecond, gapMaxMs: this.load.gapMaxMs, elections: (await this.roleChanges()) - before };
+    return { perSecond, gapMaxMs: this.load.stalls().gapMs, elections: (await this.roleChanges()) - before };
   }
 
   private async roleChanges(): Promise<number> {

@@ -7,7 +7,8 @@ import type { Progress } from "../support/progress.ts";
 import { pause } from "./ack-load.ts";
 import { waitForConvergence } from "./convergence.ts";
 import { compareFiles } from "./kept-entries.ts";
-import { NumberedLoad, type Stalls } from "./numbered-load.ts";
+import type { Stalls } from "./load.ts";
+import { NumberedLoad } from "./numbered-load.ts";
 
 const mebibyte = 1_024 * 1_024;
 const voteMsMax = 120_000;

@@ -56,7 +56,7 @@ export async function applyPressure(
   await pressure.begin();
   const before = load.acknowledged;
   const begun = performance.now();
-  load.resetGap();
+  load.stalls();
   progress.begin(pressure.name, seconds);
   for (;;) {
     const elapsed = (performance.now() - begun) / 1_000;
@@ -70,7 +70,7 @@ export async function applyPressure(
     await progress.yieldToEventLoop();
   }
   const perSecond = Math.round(((load.acknowledged - before) * 1_000) / (performance.now() - begun));
-  const gapMaxMs = Math.round(load.gapMaxMs);
+  const gapMaxMs = load.stalls().gapMs;
   const note = await pressure.end();
   return {
     name: pressure.name,

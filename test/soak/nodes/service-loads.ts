@@ -1,4 +1,3 @@
-import { setTimeout as pause } from "node:timers/promises";
 import type { Processes } from "#bench/servers/processes";
 import { ledgersRoot } from "#bench/servers/roles";
 import { MetadataSession } from "#operate/inspect/collect/metadata-session";
@@ -6,6 +5,7 @@ import { promised } from "#prod/base/promised";
 import { plainAccess } from "#prod/client/cluster-access";
 import * as ownClients from "#prod/index";
 import { BrokerSender } from "./broker-sender.ts";
+import { Load, type Pace } from "./load.ts";
 import type { Stack } from "./whole-cluster.ts";
 
 /** One way of writing to a service. Each write has a number, which is also its content. */
@@ -19,59 +19,32 @@ export interface Writer {
 /** The client library of some release. */
 export type Clients = typeof ownClients;
 
-export interface Pace {
-  /** Concurrent writes. */
-  readonly lanes?: number;
-  readonly pauseMs?: number;
-}
-
 const entriesPerLedger = 200;
 const timeoutMs = 60_000;
 
-/** Writes continuously, and remembers what was acknowledged. */
-export class ServiceLoad {
+/** Writes numbers to any service, and remembers which were acknowledged, and when. */
+export class ServiceLoad extends Load {
   readonly service: string;
-  readonly acknowledged: number[] = [];
+  readonly numbers: number[] = [];
   readonly acknowledgedAt: number[] = [];
-  readonly errors: { readonly at: number; readonly message: string }[] = [];
-  /** When the latest acknowledged write was sent. */
-  servedFrom = 0;
   private readonly writer: Writer;
-  private readonly running: Promise<unknown>;
   private closed: Promise<void> | undefined;
-  private count = 0;
-  private isStopped = false;
 
-  constructor(service: string, writer: Writer, { lanes = 1, pauseMs = 20 }: Pace = {}) {
+  constructor(service: string, writer: Writer, pace: Pace = { pauseMs: 20 }) {
+    super();
     this.service = service;
     this.writer = writer;
-    this.running = Promise.all(Array.from({ length: lanes }, () => this.run(pauseMs)));
-  }
-
-  private async run(pauseMs: number): Promise<void> {
-    while (!this.isStopped) {
-      const number = ++this.count;
-      const sentAt = performance.now();
-      try {
-        await this.writer.write(number);
-        this.acknowledged.push(number);
-        this.acknowledgedAt.push(performance.now());
-        this.servedFrom = Math.max(this.servedFrom, sentAt);
-      } catch (error) {
-        // A write that fails may or may not be stored.
-        this.errors.push({ at: performance.now(), message: (error as Error).message });
-      }
-      await pause(pauseMs);
-    }
-  }
-
-  async stop(): Promise<void> {
-    this.isStopped = true;
-    await this.running;
+    let count = 0;
+    this.start(async () => {
+      const number = ++count;
+      await writer.write(number);
+      this.numbers.push(number);
+      this.acknowledgedAt.push(performance.now());
+    }, pace);
   }
 
   /** Stops writing. @returns the acknowledged writes that the service does not hold. */
-  async lost(required: readonly number[] = this.acknowledged): Promise<readonly number[]> {
+  async lost(required: readonly number[] = this.numbers): Promise<readonly number[]> {
     await this.stop();
     const stored = new Set(await this.writer.stored(required.reduce((a, b) => Math.max(a, b), 0)));
     return required.filter((number) => !stored.has(number));

@@ -1,6 +1,6 @@
-import { setTimeout as pause } from "node:timers/promises";
 import { StreamClient } from "#prod/stream/stream-client";
 import { formatDlsn } from "#prod/stream/stream-input";
+import { Load } from "./load.ts";
 
 /** Each client keeps this many appends in flight. */
 const lanes = 16;
@@ -12,55 +12,43 @@ export interface StoredRecord {
 }
 
 /** Clients that append numbered records to several streams, and remember the position of each. */
-export class StreamLoad {
-  readonly problems: Set<string> = new Set();
-  acknowledged = 0;
-  /** Of one append. */
-  longestMs = 0;
+export class StreamLoad extends Load {
+  private readonly wrong: string[] = [];
   private readonly streams: readonly string[];
   private readonly clients: readonly StreamClient[];
   /** By stream, client and record number. */
   private readonly positions: ReadonlyMap<string, string[][]>;
-  private readonly loops: readonly Promise<void>[];
-  private isFinished = false;
 
   constructor(namespace: string, streams: readonly string[], clients: number) {
+    super();
     this.streams = streams;
     this.clients = Array.from({ length: clients }, () => new StreamClient({ namespace }));
     this.positions = new Map(streams.map((stream) => [stream, this.clients.map(() => [])]));
-    this.loops = Array.from({ length: clients * lanes }, (_, lane) => this.loop(lane % clients));
-  }
-
-  private async loop(client: number): Promise<void> {
-    while (!this.isFinished) {
-      await this.append(client, this.streams[Math.floor(Math.random() * this.streams.length)] as string);
-      await pause(Math.random() * 10);
-    }
+    const anyStream = (): string => streams[Math.floor(Math.random() * streams.length)] as string;
+    const pace = { lanes: clients * lanes, pauseMs: () => Math.random() * 10 };
+    this.start((lane) => this.append(lane % clients, anyStream()), pace);
   }
 
   private async append(client: number, stream: string): Promise<void> {
     const positions = this.positions.get(stream)?.[client] as string[];
     const number = positions.push("no position") - 1;
-    const startedAt = performance.now();
-    try {
-      positions[number] = formatDlsn(
-        await (this.clients[client] as StreamClient).append(stream, `${client} ${number}`),
-      );
-      this.acknowledged += 1;
-      this.longestMs = Math.max(this.longestMs, performance.now() - startedAt);
-    } catch (error) {
-      this.report(`an append failed: ${(error as Error).message}`);
-    }
+    positions[number] = formatDlsn(
+      await (this.clients[client] as StreamClient).append(stream, `${client} ${number}`),
+    );
   }
 
-  private report(problem: string): void {
-    if (this.problems.size < problemsMax) this.problems.add(problem);
+  /** The first few failed appends, and what `verify` found. */
+  get problems(): readonly string[] {
+    const failed = this.errors.map(({ message }) => `an append failed: ${message}`);
+    return [...new Set([...failed, ...this.wrong])].slice(0, problemsMax);
   }
 
   /** Every client appends one more record to every stream. */
   async writeToAll(): Promise<void> {
     await Promise.all(
-      this.clients.flatMap((_, client) => this.streams.map((stream) => this.append(client, stream))),
+      this.clients.flatMap((_, client) =>
+        this.streams.map((stream) => this.attempt(() => this.append(client, stream))),
+      ),
     );
   }
 
@@ -75,20 +63,18 @@ export class StreamLoad {
         `"${text}" at ${position}`,
         `"${client} ${number}" at ${positions[client]?.[number]}`,
       ];
-      if (found !== expected) return this.report(`${reader} finds ${found} in ${stream}, not ${expected}`);
+      if (found !== expected) {
+        this.wrong.push(`${reader} finds ${found} in ${stream}, not ${expected}`);
+        return;
+      }
       next[client] = number + 1;
     }
     const { length } = positions.flat();
     if (records.length !== length)
-      this.report(`${reader} finds ${records.length} of ${length} records in ${stream}`);
-  }
-
-  async finish(): Promise<void> {
-    this.isFinished = true;
-    await Promise.all(this.loops);
+      this.wrong.push(`${reader} finds ${records.length} of ${length} records in ${stream}`);
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.finish(), ...this.clients.map((client) => client.close())]);
+    await Promise.all([this.stop(), ...this.clients.map((client) => client.close())]);
   }
 }
