@@ -1,6 +1,6 @@
 import type { NodeId } from "../../../core/base/brand.ts";
 import { LogError } from "../../../core/base/errors.ts";
-import { type Done, runTask, type Task } from "../../../core/base/task.ts";
+import { runTask, type Task } from "../../../core/base/task.ts";
 import { kibibyte, type Micros, mebibyte, millisecond, second } from "../../../core/base/units.ts";
 import { DiskFault } from "../../../core/io/disk.ts";
 import { drain } from "../../../core/io/drain.ts";
@@ -17,6 +17,7 @@ import type { BookieId } from "../../../core/ledger/metadata/ledger-metadata.ts"
 import type { BookieRequest } from "../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
 import type { StoreLimits } from "../../../core/storage/options.ts";
+import { observe } from "../../engine/hook.ts";
 import { brokenPrecondition, type Mismatch } from "../../engine/precondition.ts";
 import type { MachinePorts, NodeSpec, SimNode } from "../../engine/scenario.ts";
 import type { Role } from "../../engine/service.ts";
@@ -199,27 +200,20 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
 
   private watchLookups(): void {
     const { metadata } = this;
-    const [get, sync] = [metadata.get.bind(metadata), metadata.sync.bind(metadata)];
-    const noting =
-      <T>(done: Done<T>): Done<T> =>
-      (error, value) => {
-        if (error !== undefined && !(isMetadataFault(error, "no-node") && this.node.isMetadataVerified))
-          this.lookupFailedAt = this.cluster.world.now();
-        done(error, value);
-      };
-    const exists = metadata.exists.bind(metadata);
-    metadata.exists = (path, done, watch) => {
-      const answered: typeof done = (error, stat) => {
+    const noteFailure = (error: Error | undefined): void => {
+      if (error !== undefined && !(isMetadataFault(error, "no-node") && this.node.isMetadataVerified))
+        this.lookupFailedAt = this.cluster.world.now();
+    };
+    observe(metadata, "exists", (call, path, done) =>
+      call.before(done, (error, stat) => {
         if (error === undefined && stat === undefined) this.monitor.foundMissing(this.cluster.ledgerAt(path));
-        done(error, stat);
-      };
-      exists(path, answered, watch);
-    };
-    metadata.get = (path, done, watch) => {
+      }),
+    );
+    observe(metadata, "get", (call, path, done) => {
       if (path.endsWith("/INSTANCEID")) this.monitor.checksInstanceId();
-      get(path, noting(done), watch);
-    };
-    metadata.sync = (path, done) => sync(path, noting(done));
+      call.before(done, noteFailure);
+    });
+    observe(metadata, "sync", (call, _path, done) => call.before(done, noteFailure));
   }
 
   get isRunning(): boolean {
@@ -325,16 +319,14 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
 
   /** Few trims reach the end of a segment, so the rules for files see few of them. */
   private checkTrims(journal: Journal): void {
-    const trim = journal.trim.bind(journal);
-    journal.trim = (index) => {
+    observe(journal, "trim", (_call, index) => {
       const mismatch = this.files.checkMark(index);
       const action = `${this.machine} trims its journal`;
       if (mismatch !== undefined)
         this.cluster.world.fail(
           brokenPrecondition("removes-only-obsolete", action, mismatch, [`bookie ${this.id}`]),
         );
-      trim(index);
-    };
+    });
   }
 
   private get directories(): BookieDirectories {

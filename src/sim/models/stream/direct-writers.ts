@@ -252,7 +252,7 @@ export class DirectWriters {
     const denial = new LedgerFault("not-authorised", `ledger ${oldest} is protected`);
     const remove: Ledgers["remove"] = (ledgerId, done) =>
       ledgerId === oldest ? clock.soon(() => done(denial, false)) : process.ledgers.remove(ledgerId, done);
-    const metadataOf = process.ledgers.metadataOf.bind(process.ledgers);
+    const metadataOf: Ledgers["metadataOf"] = (ledgerId) => process.ledgers.metadataOf(ledgerId);
     const ledgers = Object.assign(Object.create(process.ledgers) as Ledgers, { remove, metadataOf });
     try {
       yield* removeExpired({ clock, store, ledgers }, model.name, retention);

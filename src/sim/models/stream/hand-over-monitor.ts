@@ -1,4 +1,5 @@
 import type { WriteProxy } from "../../../core/stream/write-proxy.ts";
+import { observe } from "../../engine/hook.ts";
 import type { StreamProcess } from "./stream-process.ts";
 
 /** `hand-over-is-paced`: a stopping proxy releases a few streams at a time, and serves the others meanwhile. */
@@ -12,15 +13,15 @@ export class HandOverMonitor {
   constructor(process: StreamProcess, proxy: WriteProxy) {
     this.process = process;
     this.proxy = proxy;
-    const close = proxy.close.bind(proxy);
-    proxy.close = (done) => {
+    observe(proxy, "close", (call) => {
       const [owned, releases] = [proxy.streams, this.releases];
-      close(done);
-      const moved = proxy.streams === 0 ? owned : this.releases - releases;
-      const movedMax = Math.ceil(Math.max(process.run.settings.proxy.concurrentStreamsMax, owned) / 30);
-      if (moved > movedMax)
-        this.fail(`releases ${moved} of its ${owned} streams at once; expected at most ${movedMax}`);
-    };
+      call.ended(() => {
+        const moved = proxy.streams === 0 ? owned : this.releases - releases;
+        const movedMax = Math.ceil(Math.max(process.run.settings.proxy.concurrentStreamsMax, owned) / 30);
+        if (moved > movedMax)
+          this.fail(`releases ${moved} of its ${owned} streams at once; expected at most ${movedMax}`);
+      });
+    });
   }
 
   onTakeover(stream: string): void {

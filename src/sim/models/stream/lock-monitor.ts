@@ -1,4 +1,5 @@
 import { type Micros, second } from "../../../core/base/units.ts";
+import { observe } from "../../engine/hook.ts";
 import type { StreamModel } from "./stream-model.ts";
 import type { StreamProcess } from "./stream-process.ts";
 import { namespace } from "./stream-settings.ts";
@@ -16,26 +17,20 @@ export class LockMonitor {
   constructor(process: StreamProcess) {
     this.process = process;
     const { metadata } = process;
-    const [create, remove] = [metadata.create.bind(metadata), metadata.remove.bind(metadata)];
-    metadata.create = (path, data, kind, done) =>
-      create(path, data, kind, (error, created) => {
+    observe(metadata, "create", (call, path, _data, _kind, done) =>
+      call.before(done, (error, created) => {
         if (error === undefined && path.includes("/<default>/lock/")) this.locks.set(created, false);
-        done(error, created);
-      });
-    metadata.remove = (path, version, done) => {
-      this.locks.delete(path);
-      remove(path, version, done);
-    };
-    const multi = metadata.multi.bind(metadata);
-    metadata.multi = (operations, done) => {
+      }),
+    );
+    observe(metadata, "remove", (_call, path) => this.locks.delete(path));
+    observe(metadata, "multi", (_call, operations) => {
       for (const { path } of operations) {
         const [, stream = ""] = apacheLock.exec(path.slice(namespace.length)) ?? [];
         process.run.models.streams
           .get(stream)
           ?.fail("owner-holds-the-lock", `${process.name} deletes the lock of an Apache writer`);
       }
-      multi(operations, done);
-    };
+    });
     metadata.onSession((state) => {
       if (state === "expired") for (const path of this.locks.keys()) this.locks.set(path, true);
     });

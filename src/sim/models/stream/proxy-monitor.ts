@@ -3,6 +3,7 @@ import { type Micros, millisecond, second } from "../../../core/base/units.ts";
 import { LedgerFault } from "../../../core/ledger/fault.ts";
 import type { StreamFault } from "../../../core/stream/fault.ts";
 import type { WriteContext, WriteProxy, Written } from "../../../core/stream/write-proxy.ts";
+import { observe } from "../../engine/hook.ts";
 import { sessionTimeout } from "../ledger/ledger-cluster.ts";
 import { HandOverMonitor } from "./hand-over-monitor.ts";
 import { LockMonitor } from "./lock-monitor.ts";
@@ -81,10 +82,9 @@ export class ProxyMonitor {
     };
     const locks = new LockMonitor(process);
     const latest = new Map<string, PendingWrite>();
-    const write = proxy.write.bind(proxy);
-    proxy.write = (stream, payload, txid, done, context) => {
+    observe(proxy, "write", (call, stream, payload, txid, done, context) => {
       const model = models.streams.get(stream);
-      if (model === undefined) return write(stream, payload, txid, done, context);
+      if (model === undefined) return;
       const one = {
         model,
         text: decodeText(payload),
@@ -99,41 +99,34 @@ export class ProxyMonitor {
       for (const other of this.pending) if (other.model.name === stream) bytes += other.text.length;
       this.pending.add(one);
       latest.set(stream, one);
-      write(
-        stream,
-        payload,
-        txid,
-        (error, written) => {
-          if (!this.pending.delete(one)) this.fail(one, "written-once", "gets a second response");
-          const result = describeResult(error, written, context);
-          // Behind a rejected record, or behind an earlier copy of itself, a record is refused whatever its size.
-          const isBehind = (): boolean =>
-            context?.earlierRejection?.() !== undefined ||
-            [...this.pending].some((other) => other.writer === one.writer && other.sequence >= one.sequence);
-          if (result === "pending-full" && !isBehind() && bytes <= settings.config.pendingBytesMax)
-            this.fail(one, "stream-limits", `is refused with only ${bytes} bytes pending`);
-          if (error === undefined && "owner" in written && written.owner === self)
-            this.fail(one, "owner-holds-the-lock", "is redirected to the same proxy");
-          if (result === "txid-too-low" && (txid ?? model.txidMax) >= model.txidMax) this.checkStale(one);
-          if (result === "closed" && this.isStopping && this.ackedAt.has(model)) handOver.onRefusal(stream);
-          if (result === "a redirect") this.taken.delete(stream);
-          // The position of a record that an earlier writer stored does not show that this one has won the stream.
-          const segment = error === undefined && "dlsn" in written ? written.dlsn.segment : 0;
-          const isOwnWrite = process.openLedgers.has(model.segments[segment - 1]?.node.ledgerId ?? -1n);
-          if (isOwnWrite) this.ackedAt.set(model, world.now());
-          else if (!servedResults.includes(result)) this.ackedAt.delete(model);
-          // A later write may have made the proxy lock the stream again.
-          if (!servedResults.includes(result) && latest.get(stream) === one && !this.isStopping)
-            locks.expectRelease(model, result);
-          this.checkProgress(one, ackedAt, result);
-          if (error !== undefined) this.checkShortage(one, error);
-          if (result === "ok") this.servedAt.set(stream, world.now());
-          else if (!servedResults.includes(result)) this.servedAt.delete(stream);
-          done(error, written);
-        },
-        context,
-      );
-    };
+      call.before(done, (error, written) => {
+        if (!this.pending.delete(one)) this.fail(one, "written-once", "gets a second response");
+        const result = describeResult(error, written, context);
+        // Behind a rejected record, or behind an earlier copy of itself, a record is refused whatever its size.
+        const isBehind = (): boolean =>
+          context?.earlierRejection?.() !== undefined ||
+          [...this.pending].some((other) => other.writer === one.writer && other.sequence >= one.sequence);
+        if (result === "pending-full" && !isBehind() && bytes <= settings.config.pendingBytesMax)
+          this.fail(one, "stream-limits", `is refused with only ${bytes} bytes pending`);
+        if (error === undefined && "owner" in written && written.owner === self)
+          this.fail(one, "owner-holds-the-lock", "is redirected to the same proxy");
+        if (result === "txid-too-low" && (txid ?? model.txidMax) >= model.txidMax) this.checkStale(one);
+        if (result === "closed" && this.isStopping && this.ackedAt.has(model)) handOver.onRefusal(stream);
+        if (result === "a redirect") this.taken.delete(stream);
+        // The position of a record that an earlier writer stored does not show that this one has won the stream.
+        const segment = error === undefined && "dlsn" in written ? written.dlsn.segment : 0;
+        const isOwnWrite = process.openLedgers.has(model.segments[segment - 1]?.node.ledgerId ?? -1n);
+        if (isOwnWrite) this.ackedAt.set(model, world.now());
+        else if (!servedResults.includes(result)) this.ackedAt.delete(model);
+        // A later write may have made the proxy lock the stream again.
+        if (!servedResults.includes(result) && latest.get(stream) === one && !this.isStopping)
+          locks.expectRelease(model, result);
+        this.checkProgress(one, ackedAt, result);
+        if (error !== undefined) this.checkShortage(one, error);
+        if (result === "ok") this.servedAt.set(stream, world.now());
+        else if (!servedResults.includes(result)) this.servedAt.delete(stream);
+      });
+    });
   }
 
   /** Follows a sweep that opens a stream. */

@@ -12,6 +12,7 @@ import { deleteStream, removeExpired, truncateStream } from "../../../core/strea
 import { StreamStore } from "../../../core/stream/stream-store.ts";
 import { StreamWriter } from "../../../core/stream/stream-writer.ts";
 import { takeOver } from "../../../core/stream/takeover.ts";
+import { inject } from "../../engine/hook.ts";
 import { bytesOf, segmentNodeName } from "./stream-formats.ts";
 import { startOf } from "./stream-model.ts";
 import { attempt, type StreamProcess } from "./stream-process.ts";
@@ -153,12 +154,12 @@ export class StreamAdmin {
     const lock = yield* wait<string>((done) =>
       metadata.create(path, new Uint8Array(0), "ephemeral-sequential", done),
     );
-    const multi = metadata.multi.bind(metadata);
-    metadata.multi = (operations, done) => {
-      if (!operations.some(({ path }) => path === lock)) return multi(operations, done);
-      metadata.multi = multi;
+    let isHeld = true;
+    inject(metadata, "multi", "released-lock", (multi, operations, done) => {
+      if (!isHeld || !operations.some(({ path }) => path === lock)) return multi(operations, done);
+      isHeld = false;
       metadata.remove(lock, -1, () => multi(operations, done));
-    };
+    });
   }
 
   /** Does what a writer does that crashes just before it starts a segment. */

@@ -11,11 +11,12 @@ import { StreamFault, streamFaultOf } from "../../../core/stream/fault.ts";
 import { decodeRecords } from "../../../core/stream/record.ts";
 import type { StreamPorts } from "../../../core/stream/stream-ports.ts";
 import { StreamStore } from "../../../core/stream/stream-store.ts";
+import { observe } from "../../engine/hook.ts";
 import type { ClientHost, MachinePorts } from "../../engine/scenario.ts";
 import type { ServiceWorld } from "../../engine/service.ts";
 import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
 import type { EnsembleMonitor } from "./ensemble-monitor.ts";
-import { withCheckedListings } from "./listing-rules.ts";
+import { checkListings } from "./listing-rules.ts";
 import type { NamespaceModel } from "./namespace-model.ts";
 import { envelopeBytes, parseEntry, type Slot, withoutTrailer } from "./stream-formats.ts";
 import { type StreamModel, startOf } from "./stream-model.ts";
@@ -99,7 +100,8 @@ export class StreamProcess implements StreamPorts {
     };
     const metadata = run.cluster.metadata(host);
     this.metadata = metadata;
-    this.store = withCheckedListings(new StreamStore(metadata, namespace), run.models, this.name);
+    this.store = new StreamStore(metadata, namespace);
+    checkListings(this.store, run.models, this.name);
     this.ledgers = this.observed(run.cluster.ledgers(host, metadata));
     this.observeRefusals();
   }
@@ -109,17 +111,13 @@ export class StreamProcess implements StreamPorts {
     const { process } = this.host;
     const { life } = process;
     const isRunning = (): boolean => process.up && process.life === life;
-    const begin = store.begin.bind(store);
-    store.begin = function* (stream, segment, counters) {
-      try {
-        return yield* begin(stream, segment, counters);
-      } catch (fault) {
-        const { code } = fault as { code?: string };
+    observe(store, "begin", (call, _stream, { ledgerId }) =>
+      call.ended((fault) => {
+        const { code } = (fault ?? {}) as { code?: string };
         if (code === "bad-version" || code === "node-exists" || code === "no-node")
-          run.models.refusedWriters.set(segment.ledgerId, { isRunning });
-        throw fault;
-      }
-    };
+          run.models.refusedWriters.set(ledgerId, { isRunning });
+      }),
+    );
   }
 
   private noted(wall: Micros): Micros {
@@ -139,45 +137,40 @@ export class StreamProcess implements StreamPorts {
   }
 
   private observed(ledgers: Ledgers): Ledgers {
-    const [create, metadataOf] = [ledgers.create.bind(ledgers), ledgers.metadataOf.bind(ledgers)];
     const { models, ensembles, world } = this.run;
-    ledgers.create = (options, done) => {
+    observe(ledgers, "create", (call, _options, done) => {
       const startedAt = world.now();
-      create(options, (error, writer) => {
-        if (error === undefined) {
-          ensembles.checkCreated(writer.ledgerId, writer.metadata, startedAt);
-          this.observeWriter(writer);
-        }
-        done(error, writer);
+      call.before(done, (error, writer) => {
+        if (error !== undefined) return;
+        ensembles.checkCreated(writer.ledgerId, writer.metadata, startedAt);
+        this.observeWriter(writer);
       });
-    };
-    ledgers.metadataOf = function* (ledgerId) {
-      const found = yield* metadataOf(ledgerId);
-      if (found === undefined && models.ownerOf(ledgerId) === undefined) models.overlooked.add(ledgerId);
-      return found;
-    };
+    });
+    observe(ledgers, "metadataOf", (call, ledgerId) =>
+      call.ended((error, found) => {
+        if ((error ?? found ?? models.ownerOf(ledgerId)) === undefined) models.overlooked.add(ledgerId);
+      }),
+    );
     return ledgers;
   }
 
   private observeWriter(writer: LedgerWriter): void {
-    const [append, close] = [writer.append.bind(writer), writer.close.bind(writer)];
     const { models, settings } = this.run;
     const { segmentBytesMax, segmentSpan, entryBytesTarget } = settings.config;
     const { ledgerId } = writer;
     let [bytes, storedHere] = [0, 0];
     let startedAt: Micros | undefined;
     const { takeovers } = this;
-    writer.close = (done) => {
+    observe(writer, "close", () => {
       const owner = models.ownerOf(ledgerId);
       const age = this.clock.monotonic() - (startedAt ?? 0);
       if (owner !== undefined && bytes < segmentBytesMax && age < segmentSpan - millisecond)
         this.closedEarly.set(owner.model, { sequence: owner.segment.node.sequence, takeovers });
       this.openLedgers.delete(ledgerId);
-      close(done);
-    };
-    writer.append = (entry, done) => {
+    });
+    observe(writer, "append", (call, entry, done) => {
       const owner = models.ownerOf(ledgerId);
-      if (owner === undefined) return append(entry, done);
+      if (owner === undefined) return;
       const { model, segment } = owner;
       const foreign = this.foreignEntries.get(entry);
       const records = foreign === undefined ? withoutTrailer(entry) : entry;
@@ -199,23 +192,18 @@ export class StreamProcess implements StreamPorts {
       bytes += records.length;
       // The entry carries the last add confirmed to the bookies.
       const confirms = storedHere;
-      try {
-        append(entry, (error, entryId) => {
-          if (error !== undefined) this.openLedgers.delete(ledgerId);
-          else {
-            storedHere = model.indexOf({ segment: segment.node.sequence, entryId: entryId + 1, slot: 0 });
-            model.stored = Math.max(model.stored, storedHere);
-            model.confirmed = Math.max(model.confirmed, confirms);
-          }
-          done(error, entryId);
-        });
-      } catch (error) {
-        this.openLedgers.delete(ledgerId);
-        throw error;
-      }
-      if (foreign === undefined) checkTrailer(model, segment, slots, decodeTrailer(decodeRecords(entry)));
-      model.send(segment, slots, models.isWallTime);
-    };
+      call.before(done, (error, entryId) => {
+        if (error !== undefined) return void this.openLedgers.delete(ledgerId);
+        storedHere = model.indexOf({ segment: segment.node.sequence, entryId: entryId + 1, slot: 0 });
+        model.stored = Math.max(model.stored, storedHere);
+        model.confirmed = Math.max(model.confirmed, confirms);
+      });
+      call.ended((error) => {
+        if (error !== undefined) return void this.openLedgers.delete(ledgerId);
+        if (foreign === undefined) checkTrailer(model, segment, slots, decodeTrailer(decodeRecords(entry)));
+        model.send(segment, slots, models.isWallTime);
+      });
+    });
   }
 
   /** A seeded integer from 0 to `below` - 1. */

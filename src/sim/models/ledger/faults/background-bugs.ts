@@ -1,3 +1,4 @@
+import { inject } from "../../../engine/hook.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 
@@ -21,8 +22,7 @@ export class BackgroundBugs implements BookieObserver {
       draw(kind, n) % 6 === 0 ? machine : undefined,
     );
     if (target === undefined) return;
-    const exists = metadata.exists.bind(metadata);
-    metadata.exists = (path, done, watch) => {
+    inject(metadata, "exists", kind, (exists, path, done, watch) => {
       // In a bookie that is ready, only the garbage collector tests whether a ledger exists.
       if (cluster.areFaultsOver || bookie.node.notReady.length > 0 || !/\/L\d+$/.test(path))
         return exists(path, done, watch);
@@ -39,6 +39,6 @@ export class BackgroundBugs implements BookieObserver {
           });
         }
       });
-    };
+    });
   }
 }

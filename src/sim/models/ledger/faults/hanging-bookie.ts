@@ -1,6 +1,7 @@
 import { type Micros, millisecond, second } from "../../../../core/base/units.ts";
 import type { Clock } from "../../../../core/io/clock.ts";
 import type { Bookie } from "../../../../core/ledger/bookie/bookie.ts";
+import { inject } from "../../../engine/hook.ts";
 import { scratchIdMin } from "../workload/bookie-probe.ts";
 
 const pollInterval: Micros = 500 * millisecond;
@@ -20,7 +21,6 @@ export function hangAfterFence(
   hangs: () => Micros,
   isHealed: () => boolean,
 ): () => boolean {
-  const handle = bookie.handle.bind(bookie);
   const held: (() => void)[] = [];
   let until: Micros = 0;
   let notBefore: Micros = 0;
@@ -30,7 +30,7 @@ export function hangAfterFence(
     until = 0;
     for (const run of held.splice(0)) run();
   };
-  bookie.handle = (request, respond, reads) => {
+  inject(bookie, "handle", "bookie-hangs", (handle, request, respond, reads) => {
     if (until > 0) return void held.push(() => handle(request, respond, reads));
     const isFence = request.type === "read" && request.flag === "FENCE_LEDGER" && request.entryId < 0;
     if (!isFence || request.ledgerId >= scratchIdMin) return handle(request, respond, reads);
@@ -46,6 +46,6 @@ export function hangAfterFence(
       },
       reads,
     );
-  };
+  });
   return () => until > 0;
 }

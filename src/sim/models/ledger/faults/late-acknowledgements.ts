@@ -2,6 +2,7 @@ import { type Micros, millisecond } from "../../../../core/base/units.ts";
 import { encodeResponse } from "../../../../core/ledger/protocol/frames.ts";
 import type { AddRequest, BookieRequest } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
+import { inject } from "../../../engine/hook.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { Workload } from "../workload/ledger-client.ts";
 
@@ -37,8 +38,7 @@ export class LateAcknowledgements implements BookieObserver {
   serving(process: BookieProcess): void {
     const { bookie } = process.node;
     if (bookie === undefined) return;
-    const handle = bookie.handle.bind(bookie);
-    bookie.handle = (request, respond, reads) => {
+    inject(bookie, "handle", kind, (handle, request, respond, reads) => {
       if (request.type !== "add" || request.flag !== undefined) return handle(request, respond, reads);
       handle(
         request,
@@ -48,7 +48,7 @@ export class LateAcknowledgements implements BookieObserver {
             : respond(response),
         reads,
       );
-    };
+    });
   }
 
   sending(

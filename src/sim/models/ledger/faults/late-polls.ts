@@ -1,3 +1,4 @@
+import { inject } from "../../../engine/hook.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
 
 const kind = "late-poll";
@@ -13,9 +14,8 @@ export function delayLongPolls({ workload, ledgers: { bookies }, ports, name }: 
   if (draw(kind, 0) % 2 === 0) return;
   const { clock, process } = ports;
   const subject = `${name}.${process.life}`;
-  const sendRequest = bookies.sendRequest.bind(bookies);
   let polls = 0;
-  bookies.sendRequest = (bookie, request, timeout, onResponse) => {
+  inject(bookies, "sendRequest", kind, (sendRequest, bookie, request, timeout, onResponse) => {
     const send = (): void => sendRequest(bookie, request, timeout, onResponse);
     if (request.type !== "read" || request.previousLac === undefined || cluster.areFaultsOver) return send();
     const n = polls++;
@@ -27,5 +27,5 @@ export function delayLongPolls({ workload, ledgers: { bookies }, ports, name }: 
     world.trace.fault(name, kind, `ledger ${request.ledgerId}`);
     clientFaults.disturb(name);
     clock.at(clock.monotonic() + Number(delay), send);
-  };
+  });
 }

@@ -1,5 +1,6 @@
 import { MetadataFault } from "../../../../core/io/metadata.ts";
 import { ledgerPath } from "../../../../core/ledger/metadata/ledger-path.ts";
+import { inject } from "../../../engine/hook.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { Workload } from "../workload/ledger-client.ts";
 
@@ -33,14 +34,13 @@ export class ProtectedLedgers implements BookieObserver {
         if (registry.of(ledgerId) !== undefined) return path.endsWith(ledgerPath("hierarchical", ledgerId));
       return false;
     };
-    const exists = metadata.exists.bind(metadata);
-    metadata.exists = (path, done, watch) => {
+    inject(metadata, "exists", kind, (exists, path, done, watch) => {
       // A bookie on restored metadata surveys all of its ledgers, and cannot do without any.
       if (bookie.node.notReady.length > 0 || !isProtected(path)) return exists(path, done, watch);
       this.denied.add(bookie);
       world.count(kind);
       clock.soon(() => done(new MetadataFault("not-authorised", path), undefined));
-    };
+    });
   }
 
   waitingFor(): string | undefined {

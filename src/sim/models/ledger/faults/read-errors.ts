@@ -1,6 +1,7 @@
 import { type Micros, millisecond } from "../../../../core/base/units.ts";
 import { DiskFault } from "../../../../core/io/disk.ts";
 import type { BookieRequest } from "../../../../core/ledger/protocol/request.ts";
+import { inject } from "../../../engine/hook.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 import { isFence } from "../model/bookie-refusals.ts";
@@ -38,16 +39,15 @@ export class ReadErrors implements BookieObserver {
     const { bookie, entries } = process.node;
     const { world } = this.cluster;
     if (bookie === undefined || entries === undefined || world.draw(`${kind}.enabled`, 0) % 2 === 0) return;
-    const [handle, read] = [bookie.handle.bind(bookie), entries.read.bind(entries)];
-    bookie.handle = (request, respond, reads) => {
+    inject(bookie, "handle", kind, (handle, request, respond, reads) => {
       this.arrived(process, request);
       handle(request, respond, reads);
-    };
-    entries.read = (ledgerId, entryId, done) => {
+    });
+    inject(entries, "read", kind, (read, ledgerId, entryId, done) => {
       if (world.now() >= (this.plans.get(ledgerId)?.until ?? 0)) return read(ledgerId, entryId, done);
       this.affected.add(process);
       done(new DiskFault("io", "input/output error"), undefined);
-    };
+    });
   }
 
   hasCorrupted(bookie: BookieProcess): boolean {

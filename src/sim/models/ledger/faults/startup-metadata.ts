@@ -1,5 +1,6 @@
 import { MetadataFault, type Znode } from "../../../../core/io/metadata.ts";
 import { ledgerPath } from "../../../../core/ledger/metadata/ledger-path.ts";
+import { inject, observe } from "../../../engine/hook.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { Workload } from "../workload/ledger-client.ts";
 
@@ -28,13 +29,11 @@ export class StartupMetadata implements BookieObserver {
     );
     if (target === undefined) return;
     const closed = registry.ids.find((id) => registry.of(id)?.state === "CLOSED");
-    const [get, sync] = [metadata.get.bind(metadata), metadata.sync.bind(metadata)];
     let isSynced = false;
-    metadata.sync = (path, done) => {
+    observe(metadata, "sync", () => {
       isSynced = true;
-      sync(path, done);
-    };
-    metadata.get = (path, done, watch) => {
+    });
+    inject(metadata, "get", kind, (get, path, done, watch) => {
       const isProtected =
         monitor.isLost && closed !== undefined && path.endsWith(ledgerPath("hierarchical", closed));
       if (!isProtected && (isSynced || !path.endsWith("/INSTANCEID"))) return get(path, done, watch);
@@ -42,7 +41,7 @@ export class StartupMetadata implements BookieObserver {
       world.count(kind);
       const fault = new MetadataFault(isProtected ? "not-authorised" : "no-node", path);
       clock.soon(() => done(fault, undefined as unknown as Znode));
-    };
+    });
   }
 
   refused({ monitor }: BookieProcess, error: Error): boolean {

@@ -1,6 +1,7 @@
 import type { LedgerWriter } from "../../../../core/ledger/client/ledger-writer.ts";
 import type { BookieId } from "../../../../core/ledger/metadata/ledger-metadata.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
+import { observe } from "../../../engine/hook.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
 import { bookiesOf } from "../model/ledger-registry.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
@@ -22,15 +23,15 @@ export class AcknowledgementMonitor implements ClientRequestObserver {
 
   constructor(client: SimLedgerClient) {
     this.client = client;
-    const { metadata } = client;
-    const set = metadata.set.bind(metadata);
-    metadata.set = (path, data, version, done) =>
-      set(path, data, version, (error, stat) => {
-        const watched = this.watched.get(client.workload.cluster.ledgerAt(path));
-        const before = watched?.writer.metadata;
-        done(error, stat);
-        if (watched !== undefined && watched.writer.metadata !== before) this.check(watched);
+    observe(client.metadata, "set", (call, path, _data, _version, done) => {
+      const watched = this.watched.get(client.workload.cluster.ledgerAt(path));
+      if (watched === undefined) return;
+      let before = watched.writer.metadata;
+      call.before(done, () => {
+        before = watched.writer.metadata;
       });
+      call.after(done, () => watched.writer.metadata !== before && this.check(watched));
+    });
   }
 
   receiving({ bookie, request }: SentRequest, response: BookieResponse | undefined): void {

@@ -9,6 +9,7 @@ import type { BookieId } from "../../../../core/ledger/metadata/ledger-metadata.
 import { ledgerIdMax } from "../../../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../../../core/ledger/metadata/metadata-codec.ts";
 import type { ZnodeView } from "../../../../core/metadata/znode.ts";
+import { observe } from "../../../engine/hook.ts";
 import type { ServiceWorld } from "../../../engine/service.ts";
 import { dataOf } from "../../metadata/outcomes.ts";
 import { BookieModel } from "../model/bookie-model.ts";
@@ -108,16 +109,15 @@ export class BookieMonitor {
   /** Once a ledger is resolved, the bookie may drop the corrupt entries that repair has not replaced. */
   private watchResolutions(store: EntryStore): void {
     const { corrupt } = store;
-    const resolve = corrupt.resolve.bind(corrupt);
-    corrupt.resolve = (ledgerId, repaired) => {
+    observe(corrupt, "resolve", (call, ledgerId, repaired) => {
       const bounds = this.model.boundsOf(ledgerId);
-      const isResolved = corrupt.all.get(ledgerId) === repaired;
-      resolve(ledgerId, repaired);
-      if (!isResolved) return;
-      for (const entryId of bounds.reported)
-        if (bounds.corrupt.has(entryId)) bounds.dropped.add(entryId);
-        else if (bounds.unreadable.delete(entryId)) this.checkIfDropped(store, ledgerId, entryId);
-    };
+      if (corrupt.all.get(ledgerId) !== repaired) return;
+      call.ended(() => {
+        for (const entryId of bounds.reported)
+          if (bounds.corrupt.has(entryId)) bounds.dropped.add(entryId);
+          else if (bounds.unreadable.delete(entryId)) this.checkIfDropped(store, ledgerId, entryId);
+      });
+    });
   }
 
   /** A dropped copy counts as corrupt, so the run still fails if the ledger needs it. */
@@ -241,8 +241,7 @@ export class BookieMonitor {
   }
 
   private watchDeletions(node: BookieNode, bookie: Bookie): void {
-    const forget = bookie.forget.bind(bookie);
-    bookie.forget = (ledgerId) => {
+    observe(bookie, "forget", (_call, ledgerId) => {
       const fail = (why: string): void =>
         this.fail("deletes-only-on-proof", `deletes ledger ${ledgerId}, although ${why}`, ledgerId);
       if (this.znodeOf(ledgerId) !== undefined) fail("its metadata exists");
@@ -253,15 +252,12 @@ export class BookieMonitor {
         fail("it has not checked the metadata since it found the znode missing");
       if (this.kept.includes(ledgerId)) fail("an operator chose to keep it");
       this.model.boundsOf(ledgerId).isCollected = true;
-      forget(ledgerId);
-    };
+    });
   }
 
   /** After a restart, the bookie would accept the writer of a collected ledger that it stores without the fence. */
   private watchAdds(store: EntryStore): void {
-    const add = store.add.bind(store);
-    store.add = (ledger, body) => {
-      const { id, fenced } = ledger;
+    observe(store, "add", (_call, { id, fenced }) => {
       const isDeleted = this.isCollected(id) && !this.mayBeRestored && this.znodeOf(id) === undefined;
       if (isDeleted && !fenced && this.model.boundsOf(id).durable.fencedAt < never)
         this.fail(
@@ -269,8 +265,7 @@ export class BookieMonitor {
           `stores the collected ledger ${id} again: expected a fence, but it has none`,
           id,
         );
-      return add(ledger, body);
-    };
+    });
   }
 
   /** Whether it must keep what it has stored of the ledger. */

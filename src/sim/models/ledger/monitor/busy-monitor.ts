@@ -1,5 +1,6 @@
 import { type Micros, millisecond } from "../../../../core/base/units.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
+import { observe } from "../../../engine/hook.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
 import type { ClientRequestObserver, SentRequest } from "./client-requests.ts";
 
@@ -28,12 +29,9 @@ export class BusyMonitor implements ClientRequestObserver {
 
   constructor(client: SimLedgerClient) {
     this.client = client;
-    const { bookies } = client.ledgers;
-    const suspect = bookies.suspect.bind(bookies);
-    bookies.suspect = (bookie) => {
+    observe(client.ledgers.bookies, "suspect", (_call, bookie) => {
       if (this.refused?.bookie === bookie) this.checkDrop(this.refused);
-      suspect(bookie);
-    };
+    });
   }
 
   private checkDrop(sent: SentRequest): void {

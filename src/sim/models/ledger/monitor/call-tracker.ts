@@ -1,6 +1,7 @@
 import type { Done } from "../../../../core/base/task.ts";
 import type { Micros } from "../../../../core/base/units.ts";
 import type { Clock } from "../../../../core/io/clock.ts";
+import type { ObservedCall } from "../../../engine/hook.ts";
 
 /** Records when a client last made calls of one kind, by the client's clock. */
 export class CallTracker {
@@ -12,14 +13,12 @@ export class CallTracker {
     this.clock = clock;
   }
 
-  /** Begins a call. @returns the callback that ends it. */
-  track<T>(done: Done<T>): Done<T> {
+  track<T>(call: ObservedCall<void>, done: Done<T>): void {
     this.callsInFlight += 1;
-    return (error, value) => {
+    call.before(done, () => {
       this.callsInFlight -= 1;
       this.lastCallEndedAt = this.clock.monotonic();
-      done(error, value);
-    };
+    });
   }
 
   /** Whether a call is in flight, or has ended at this time or later. */

@@ -3,6 +3,7 @@ import type { Ledgers } from "../../../../core/ledger/client/ledgers.ts";
 import type { BookieId } from "../../../../core/ledger/metadata/ledger-metadata.ts";
 import type { OutgoingRequest } from "../../../../core/ledger/protocol/frames.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
+import { observe } from "../../../engine/hook.ts";
 
 export interface SentRequest {
   readonly bookie: BookieId;
@@ -19,14 +20,14 @@ export interface ClientRequestObserver {
 }
 
 export function observeRequests({ bookies }: Ledgers, observers: readonly ClientRequestObserver[]): void {
-  const sendRequest = bookies.sendRequest.bind(bookies);
-  bookies.sendRequest = (bookie, request, timeout, onResponse) => {
+  observe(bookies, "sendRequest", (call, bookie, request, timeout, onResponse) => {
     const sent = { bookie, request, timeout };
     for (const observer of observers) observer.sending?.(sent);
-    sendRequest(bookie, request, timeout, (response) => {
+    call.before(onResponse, (response) => {
       for (const observer of observers) observer.receiving?.(sent, response);
-      onResponse(response);
+    });
+    call.after(onResponse, (response) => {
       for (const observer of observers) observer.received?.(sent, response);
     });
-  };
+  });
 }

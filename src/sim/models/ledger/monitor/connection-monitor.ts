@@ -6,6 +6,7 @@ import { decodeRequest, decodeResponse } from "../../../../core/ledger/protocol/
 import type { BookieRequest } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
 import type { Status } from "../../../../core/ledger/protocol/status.ts";
+import { inject, type ObservedCall, observe } from "../../../engine/hook.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 import type { Exchange } from "../model/bookie-model.ts";
 import { type Conditions, protocolLimits } from "../model/bookie-refusals.ts";
@@ -60,6 +61,8 @@ export class BookieConnectionMonitor {
   /** Undefined for the probe, which follows no rules. */
   private readonly client: string | undefined;
   private arriving: Pending | undefined;
+  /** What the faults make of the response that is being sent. */
+  private altered: Uint8Array | undefined;
   private isV2 = false;
   private isMalformed = false;
   /** The client has been slow to take responses, so the bookie may have answered more than it has sent. */
@@ -74,15 +77,14 @@ export class BookieConnectionMonitor {
     if (mayOnlyRead)
       connection.refusal = (needs) =>
         needs === "read" ? undefined : `the certificate lacks the role ${needs}`;
-    const [send, close] = [connection.send.bind(connection), connection.close.bind(connection)];
-    connection.send = (frame) => this.send(frame, send);
-    connection.close = () => {
+    observe(connection, "send", (call, frame) => this.sending(call, frame));
+    inject(connection, "send", "altered-response", (send, frame) => send(this.altered ?? frame));
+    observe(connection, "close", () => {
       const [unanswered] = this.pending.values();
       if (unanswered !== undefined && !this.isMalformed && !bookie.conditions().isStopping)
         this.fail(unanswered, "bookie-responds", "by closing the connection");
       this.isOpen = false;
-      close();
-    };
+    });
   }
 
   /** Wraps the bookie's handlers. */
@@ -137,7 +139,8 @@ export class BookieConnectionMonitor {
         observer.arrived?.(this.client, monitor.id, request);
   }
 
-  private send(frame: Uint8Array, send: (frame: Uint8Array) => boolean): boolean {
+  private sending(call: ObservedCall<boolean>, frame: Uint8Array): void {
+    this.altered = undefined;
     const v2 = this.isV2 ? decodeV2Response(frame) : undefined;
     const response = v2?.response ?? decodeResponse(frame);
     const key = v2?.key ?? response.txnId;
@@ -147,22 +150,21 @@ export class BookieConnectionMonitor {
           "bookie-response",
           `answers a write with ${response.status}, although the client may only read`,
         );
-      const isSent = send(frame);
-      if (isSent) this.denied.delete(key);
-      else this.noteBlocked();
-      return isSent;
+      return call.ended((_, isSent) => (isSent ? this.denied.delete(key) : this.noteBlocked()));
     }
     const pending = this.pending.get(key);
-    if (pending === undefined) {
-      this.bookie.monitor.fail("bookie-response", `sends a response that matches no request: ${key}`);
-      return send(frame);
-    }
-    if (!send(this.bookie.sending(frame, pending.exchange.request, response))) {
-      this.noteBlocked();
-      return false;
-    }
-    this.pending.delete(key);
-    this.check(pending, response, v2?.entries ?? []);
+    if (pending === undefined)
+      return this.bookie.monitor.fail("bookie-response", `sends a response that matches no request: ${key}`);
+    this.altered = this.bookie.sending(frame, pending.exchange.request, response);
+    call.ended((_, isSent) => {
+      if (!isSent) return this.noteBlocked();
+      this.pending.delete(key);
+      this.sent(pending, response, v2?.entries ?? []);
+    });
+  }
+
+  private sent(pending: Pending, response: BookieResponse, entries: readonly Uint8Array[]): void {
+    this.check(pending, response, entries);
     if (response.type === "write-lac" && response.status === "EOK")
       this.checkOrder(pending, response.ledgerId);
     const { cluster, files, monitor } = this.bookie;
@@ -176,7 +178,6 @@ export class BookieConnectionMonitor {
     if (this.client !== undefined)
       for (const observer of cluster.requestObservers)
         observer.answered(this.client, monitor.id, pending.exchange.request, response.status);
-    return true;
   }
 
   private noteBlocked(): void {

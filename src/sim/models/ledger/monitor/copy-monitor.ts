@@ -3,6 +3,7 @@ import { type Micros, second } from "../../../../core/base/units.ts";
 import type { WireNetwork } from "../../../../core/io/wire.ts";
 import { ledgerName } from "../../../../core/ledger/events.ts";
 import { decodeRequest, decodeResponse } from "../../../../core/ledger/protocol/frames.ts";
+import { observe } from "../../../engine/hook.ts";
 import { brokenPrecondition } from "../../../engine/precondition.ts";
 import type { ClusterPorts, LedgerCluster } from "../ledger-cluster.ts";
 import { listedIn } from "../model/bookie-reads.ts";
@@ -43,8 +44,7 @@ export function watchCopies(
         handlers.frame(frame);
       },
     });
-    const send = connection.send.bind(connection);
-    connection.send = (frame, parts) => {
+    observe(connection, "send", (_call, frame, parts) => {
       const request = decodeRequest(concatBytes([frame, ...(parts ?? [])]));
       const now = clock.monotonic();
       if (request.type === "list-entries") {
@@ -66,8 +66,7 @@ export function watchCopies(
         const mismatch = { expected: "an entry that it lacks", actual: "it has just listed this one" };
         cluster.world.fail(brokenPrecondition("no-needless-copy", action, mismatch, [ledger]));
       }
-      return send(frame, parts);
-    };
+    });
     return connection;
   };
 }

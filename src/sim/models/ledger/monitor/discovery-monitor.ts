@@ -1,4 +1,5 @@
 import { type Micros, second } from "../../../../core/base/units.ts";
+import { observe } from "../../../engine/hook.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
 import { CallTracker } from "./call-tracker.ts";
 
@@ -10,11 +11,8 @@ export function watchBookieDiscovery(client: SimLedgerClient): void {
   const { metadata, ledgers } = client;
   const { clock } = client.ports;
   const listings = new CallTracker(clock);
-  const children = metadata.children.bind(metadata);
-  metadata.children = (path, done, watch) => children(path, listings.track(done), watch);
-  const { replacements } = ledgers.bookies;
-  const whenAvailable = replacements.whenAvailable.bind(replacements);
-  replacements.whenAvailable = (inUse, wake) => {
+  observe(metadata, "children", (call, _path, done) => listings.track(call, done));
+  observe(ledgers.bookies.replacements, "whenAvailable", (call, _inUse, wake) => {
     const checkFrom = (since: Micros) =>
       clock.at(since + listsWithin, () => {
         if (client.isRunning && !listings.isActiveSince(since + 1))
@@ -26,15 +24,7 @@ export function watchBookieDiscovery(client: SimLedgerClient): void {
         timer = checkFrom(clock.monotonic());
       });
     let timer = checkFrom(clock.monotonic());
-    const waiter = whenAvailable(inUse, () => {
-      timer.cancel();
-      wake();
-    });
-    return {
-      cancel: () => {
-        timer.cancel();
-        waiter.cancel();
-      },
-    };
-  };
+    call.before(wake, () => timer.cancel());
+    call.ended((_, waiter) => observe(waiter, "cancel", () => timer.cancel()));
+  });
 }

@@ -11,6 +11,7 @@ import { decodeLedgerMetadata } from "../../../../core/ledger/metadata/metadata-
 import type { BookieRequest } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
 import { waitingForWriter } from "../../../../core/ledger/repair/open-ledgers.ts";
+import { observe } from "../../../engine/hook.ts";
 import { brokenPrecondition } from "../../../engine/precondition.ts";
 import type { ServiceWorld } from "../../../engine/service.ts";
 import type { FileChange } from "../../../world/file-change.ts";
@@ -201,8 +202,6 @@ export class RepairMonitor implements BookieObserver {
     if (!this.watched.has(id))
       this.world.diskOf(machine).observers.push((change) => this.checkLimbo(id, change));
     this.watched.add(id);
-    const set = metadata.set.bind(metadata);
-    const multi = metadata.multi.bind(metadata);
     const writing = (path: string, data: Uint8Array, version: number): void => {
       const ledgerId = ledgerIdOf("hierarchical", path.slice(this.cluster.root.length + 1));
       if (ledgerId !== undefined && bookie.node.bookie !== undefined) {
@@ -214,15 +213,11 @@ export class RepairMonitor implements BookieObserver {
           this.replaces(bookie.id, ledgerId, written);
       }
     };
-    metadata.multi = (operations, done) => {
+    observe(metadata, "multi", (_call, operations) => {
       for (const operation of operations)
         if (operation.type === "set") writing(operation.path, operation.data, operation.version);
-      multi(operations, done);
-    };
-    metadata.set = (path, data, version, done) => {
-      writing(path, data, version);
-      set(path, data, version, done);
-    };
+    });
+    observe(metadata, "set", (_call, path, data, version) => writing(path, data, version));
   }
 
   serving({ id, node, monitor }: BookieProcess): void {

@@ -1,5 +1,6 @@
 import { type Micros, second } from "../../../../core/base/units.ts";
 import { isMetadataFault, type Watch } from "../../../../core/io/metadata.ts";
+import { observe } from "../../../engine/hook.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
 import { CallTracker } from "./call-tracker.ts";
 import type { ClientRequestObserver, SentRequest } from "./client-requests.ts";
@@ -25,23 +26,18 @@ export class WatchMonitor implements ClientRequestObserver {
     this.client = client;
     this.syncs = new CallTracker(client.ports.clock);
     const { metadata } = client;
-    const [get, sync] = [metadata.get.bind(metadata), metadata.sync.bind(metadata)];
-    metadata.sync = (path, done) => sync(path, this.syncs.track(done));
-    metadata.get = (path, done, watch) => {
+    observe(metadata, "sync", (call, _path, done) => this.syncs.track(call, done));
+    observe(metadata, "get", (call, path, done, watch) => {
       const interest = this.interestIn(path);
-      const answered: typeof done = (error, znode) => {
+      interest.reads.track(call, done);
+      call.before(done, (error) => {
         // The read that found no ledger still waits for its sync when a concurrent one loses the connection.
         if (!isMetadataFault(error, "connection-lost"))
           interest.isMissing = isMetadataFault(error, "no-node");
         if (error === undefined && watch !== undefined) interest.watches.add(watch);
-        done(error, znode);
-      };
-      const fired: typeof watch = (event) => {
-        if (watch !== undefined) interest.watches.delete(watch);
-        watch?.(event);
-      };
-      get(path, interest.reads.track(answered), watch && fired);
-    };
+      });
+      if (watch !== undefined) call.before(watch, () => interest.watches.delete(watch));
+    });
   }
 
   private interestIn(path: string): Interest {

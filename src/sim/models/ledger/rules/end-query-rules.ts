@@ -4,6 +4,7 @@ import { digestOf } from "../../../../core/ledger/protocol/digest.ts";
 import { decodeEntry, decodeLac, type Entry } from "../../../../core/ledger/protocol/entry.ts";
 import { lastEntry } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
+import { observe } from "../../../engine/hook.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
 import type { ClientRequestObserver, SentRequest } from "../monitor/client-requests.ts";
 import type { SimLedgerClient } from "../workload/ledger-client.ts";
@@ -29,12 +30,9 @@ export class EndQueryRules implements ClientRequestObserver {
 
   constructor(client: SimLedgerClient) {
     this.client = client;
-    const { metadata } = client;
-    const sync = metadata.sync.bind(metadata);
-    metadata.sync = (path, done) => {
+    observe(client.metadata, "sync", () => {
       this.syncs += 1;
-      sync(path, done);
-    };
+    });
   }
 
   /** Runs a query for the last add confirmed, and checks its result. */

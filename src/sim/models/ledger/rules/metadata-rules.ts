@@ -1,11 +1,6 @@
-import type { Done } from "../../../../core/base/task.ts";
-import {
-  isMetadataFault,
-  type Metadata,
-  type MetadataOperation,
-  type ZnodeStat,
-} from "../../../../core/io/metadata.ts";
+import { isMetadataFault, type Metadata, type MetadataOperation } from "../../../../core/io/metadata.ts";
 import type { Report } from "../../../engine/checker.ts";
+import { observe } from "../../../engine/hook.ts";
 import { brokenPrecondition, type Mismatch } from "../../../engine/precondition.ts";
 
 type Type = MetadataOperation["type"];
@@ -59,36 +54,19 @@ export function watchMetadata(
         );
     }
   };
-  const noting =
-    <T>(path: string, done: Done<T>): Done<T> =>
-    (error, value) => {
-      if (error !== undefined && !isMetadataFault(error, "no-node") && !isMetadataFault(error, "bad-version"))
-        client.unreachable.add(path);
-      done(error, value);
-    };
-  const { create, set, remove, multi, get, exists } = metadata;
-  metadata.create = (path, data, kind, done) => {
-    check({ type: "create", path, data, kind });
-    create.call(metadata, path, data, kind, done);
+  const noteFailure = (path: string, error: Error | undefined): void => {
+    if (error !== undefined && !isMetadataFault(error, "no-node") && !isMetadataFault(error, "bad-version"))
+      client.unreachable.add(path);
   };
-  metadata.set = (path, data, version, done) => {
+  observe(metadata, "create", (_call, path, data, kind) => check({ type: "create", path, data, kind }));
+  observe(metadata, "set", (call, path, data, version, done) => {
     check({ type: "set", path, data, version });
-    set.call(metadata, path, data, version, noting(path, done));
-  };
-  metadata.remove = (path, version, done) => {
-    check({ type: "remove", path, version });
-    remove.call(metadata, path, version, done);
-  };
-  metadata.multi = (operations, done) => {
-    for (const operation of operations) check(operation);
-    multi.call(metadata, operations, done);
-  };
-  metadata.get = (path, done, watch) => get.call(metadata, path, noting(path, done), watch);
-  metadata.exists = (path, done, watch) => {
-    const answered: Done<ZnodeStat | undefined> = (error, stat) => {
-      if (stat !== undefined) client.found.set(path, stat.createdIn);
-      done(error, stat);
-    };
-    exists.call(metadata, path, answered, watch);
-  };
+    call.before(done, (error) => noteFailure(path, error));
+  });
+  observe(metadata, "remove", (_call, path, version) => check({ type: "remove", path, version }));
+  observe(metadata, "multi", (_call, operations) => operations.forEach(check));
+  observe(metadata, "get", (call, path, done) => call.before(done, (error) => noteFailure(path, error)));
+  observe(metadata, "exists", (call, path, done) =>
+    call.before(done, (_, stat) => stat && client.found.set(path, stat.createdIn)),
+  );
 }

@@ -2,6 +2,7 @@ import { type LedgerMetadata, lastFragment } from "../../../../core/ledger/metad
 import { decodeLedgerMetadata } from "../../../../core/ledger/metadata/metadata-codec.ts";
 import { lastEntry } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
+import { observe } from "../../../engine/hook.ts";
 import { listOrNone } from "../../../engine/precondition.ts";
 import { headerOf } from "../model/bookie-state.ts";
 import { bookiesOf } from "../model/ledger-registry.ts";
@@ -23,14 +24,12 @@ export class WriteBackRules implements ClientRequestObserver {
   constructor(client: SimLedgerClient) {
     this.client = client;
     const { metadata, workload } = client;
-    const set = metadata.set.bind(metadata);
-    metadata.set = (path, data, version, done) => {
+    observe(metadata, "set", (_call, path, data, version) => {
       const ledgerId = workload.cluster.ledgerAt(path);
       const before = workload.registry.of(ledgerId);
       if (before?.state === "IN_RECOVERY" && workload.cluster.ensemble.view(path)?.znode.version === version)
         this.check(ledgerId, before, decodeLedgerMetadata(data));
-      set(path, data, version, done);
-    };
+    });
   }
 
   receiving({ bookie, request }: SentRequest, response: BookieResponse | undefined): void {

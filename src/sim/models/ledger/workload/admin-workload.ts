@@ -234,13 +234,13 @@ export class AdminWorkload {
     yield* client.sync();
     // Sometimes the parent znode of the short ids is protected. The long ids must still be listed.
     const denied = this.dice.oneIn(2) ? `${this.store.root}/00` : undefined;
-    const port: Metadata = Object.create(null);
     let wasDenied = false;
-    port.children = (path, done) => {
+    const children: Metadata["children"] = (path, done) => {
       if (path !== denied) return client.metadata.children(path, done);
       wasDenied = true;
       client.ports.clock.soon(() => done(new MetadataFault("not-authorised", path), []));
     };
+    const port = { children } as Metadata;
     try {
       // biome-ignore lint/correctness/useYield: `list` takes a task, and this one has nothing to wait for
       yield* new LedgerStore(port, this.store.root, "hierarchical").list(function* (ids) {

@@ -3,6 +3,7 @@ import { type Micros, second } from "../../../../core/base/units.ts";
 import type { ObjectEvent } from "../../../../core/io/events.ts";
 import { MetadataFault } from "../../../../core/io/metadata.ts";
 import { pause } from "../../../../core/io/pause.ts";
+import type { WireNetwork } from "../../../../core/io/wire.ts";
 import { enrolledBookies } from "../../../../core/ledger/admin/cookies.ts";
 import { decommission } from "../../../../core/ledger/admin/decommission.ts";
 import { Bookies } from "../../../../core/ledger/client/bookies.ts";
@@ -67,7 +68,10 @@ export class DecommissionOperator implements BookieObserver {
     const { cluster, limits } = this.workload;
     const host = cluster.world.client();
     const { clock, random } = host;
-    const wire = { listen: host.wire.listen.bind(host.wire), connect: watchCopies(cluster, host) };
+    const wire: WireNetwork = {
+      listen: (...on) => host.wire.listen(...on),
+      connect: watchCopies(cluster, host),
+    };
     const events = {
       emit: (event: ObjectEvent): void => {
         host.events.emit(event);

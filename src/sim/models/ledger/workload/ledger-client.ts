@@ -6,7 +6,7 @@ import { Ledgers } from "../../../../core/ledger/client/ledgers.ts";
 import type { LedgerClientLimits } from "../../../../core/ledger/client/limits.ts";
 import { ledgerEvent, ledgerName } from "../../../../core/ledger/events.ts";
 import { LedgerFault, type LedgerFaultCode } from "../../../../core/ledger/fault.ts";
-import { ledgerIdOf } from "../../../../core/ledger/metadata/ledger-path.ts";
+import { observe } from "../../../engine/hook.ts";
 import type { ClientFaults } from "../faults/client-faults.ts";
 import type { JournalCrashes } from "../faults/journal-crashes.ts";
 import { delayLongPolls } from "../faults/late-polls.ts";
@@ -87,7 +87,7 @@ export class SimLedgerClient {
   private readonly life: number;
   private readonly pending = new Set<Pending>();
   /** When a metadata server last answered a read of each ledger's znode. */
-  private readonly metadataReadAt = new Map<bigint | undefined, Micros>();
+  private readonly metadataReadAt = new Map<bigint, Micros>();
   private isClosed = false;
 
   constructor(workload: Workload, ports: ClusterPorts) {
@@ -122,24 +122,13 @@ export class SimLedgerClient {
     ]);
     clientFaults.follow(this.name, metadata);
     watchBookieDiscovery(this);
-    this.watchMetadataReads();
-    this.watchProgress();
-  }
-
-  private watchMetadataReads(): void {
-    const { metadata, workload } = this;
-    const get = metadata.get.bind(metadata);
-    metadata.get = (path, done, watch) => {
-      const answered: typeof done = (error, znode) => {
+    observe(metadata, "get", (call, path, done) =>
+      call.before(done, (error) => {
         if (error === undefined || isMetadataFault(error, "no-node"))
-          this.metadataReadAt.set(
-            ledgerIdOf("hierarchical", path.slice(workload.cluster.root.length + 1)),
-            this.now,
-          );
-        done(error, znode);
-      };
-      get(path, answered, watch);
-    };
+          this.metadataReadAt.set(cluster.ledgerAt(path), this.now);
+      }),
+    );
+    this.watchProgress();
   }
 
   get isRunning(): boolean {

@@ -4,6 +4,7 @@ import type { LedgerWriter } from "../../../../core/ledger/client/ledger-writer.
 import { LedgerFault, type LedgerFaultCode } from "../../../../core/ledger/fault.ts";
 import type { Entry } from "../../../../core/ledger/protocol/entry.ts";
 import type { Dice } from "../../../engine/dice.ts";
+import { inject } from "../../../engine/hook.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
 import { bookiesOf } from "../model/ledger-registry.ts";
 import { AdminWorkload } from "./admin-workload.ts";
@@ -85,19 +86,22 @@ export class WriterWorkload {
   private delayAllButFirstCopies(firstEntryId: number): void {
     const { client, model } = this;
     const { clock } = client.ports;
-    const { bookies } = client.ledgers;
-    const sendRequest = bookies.sendRequest.bind(bookies);
     const until = clock.monotonic() + copyDelay;
     const sent = new Set<number>();
-    bookies.sendRequest = (bookie, request, timeout, onResponse) => {
-      const send = (): void => sendRequest(bookie, request, timeout, onResponse);
-      const isOwn =
-        request.type === "add" && request.flag === undefined && request.ledgerId === model.ledgerId;
-      if (!isOwn || request.entryId < firstEntryId || clock.monotonic() >= until) return send();
-      if (sent.has(request.entryId)) return void clock.at(until, send);
-      sent.add(request.entryId);
-      send();
-    };
+    inject(
+      client.ledgers.bookies,
+      "sendRequest",
+      "late-copy",
+      (sendRequest, bookie, request, timeout, onResponse) => {
+        const send = (): void => sendRequest(bookie, request, timeout, onResponse);
+        const isOwn =
+          request.type === "add" && request.flag === undefined && request.ledgerId === model.ledgerId;
+        if (!isOwn || request.entryId < firstEntryId || clock.monotonic() >= until) return send();
+        if (sent.has(request.entryId)) return void clock.at(until, send);
+        sent.add(request.entryId);
+        send();
+      },
+    );
   }
 
   private *resume(): Task<void> {
@@ -126,14 +130,17 @@ export class WriterWorkload {
     if (!client.isActive) return;
     yield* new AdminWorkload(client, dice).remove(model);
     if (model.metadata !== undefined) return;
-    const { bookies } = client.ledgers;
-    const sendRequest = bookies.sendRequest.bind(bookies);
-    bookies.sendRequest = (bookie, request, timeout, onResponse) => {
-      if (request.type !== "add" || request.ledgerId !== model.ledgerId || this.unstorableId !== undefined)
-        return sendRequest(bookie, request, timeout, onResponse);
-      this.unstorableId = request.entryId;
-      client.ports.clock.soon(() => onResponse(undefined));
-    };
+    inject(
+      client.ledgers.bookies,
+      "sendRequest",
+      "lost-add",
+      (sendRequest, bookie, request, timeout, onResponse) => {
+        if (request.type !== "add" || request.ledgerId !== model.ledgerId || this.unstorableId !== undefined)
+          return sendRequest(bookie, request, timeout, onResponse);
+        this.unstorableId = request.entryId;
+        client.ports.clock.soon(() => onResponse(undefined));
+      },
+    );
   }
 
   private *appendBursts(count: number): Task<void> {

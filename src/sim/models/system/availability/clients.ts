@@ -1,3 +1,4 @@
+import { inject } from "../../../engine/hook.ts";
 // Steady clients with their default settings. Each makes one call at a time.
 
 import type { GroupId } from "../../../../core/base/brand.ts";
@@ -61,18 +62,20 @@ export interface MetadataClients {
 
 function connectToMetadata({ world, losesResponse }: MetadataClients, host: ClientHost): Metadata {
   const servers = (world.machines["metadata"] ?? []).map(({ address }) => clientAddress(address));
-  const metadata: Metadata = new WireMetadata(host, servers, sessionTimeout);
+  // The meter fails the run long before a call would time out.
+  const metadata: Metadata = Object.assign(new WireMetadata(host, servers, sessionTimeout), {
+    retryWindow: () => () => true,
+  });
   const lossy =
     <T>(done: Done<T>): Done<T> =>
     (error, value) =>
       done(error ?? (losesResponse() ? new MetadataFault("connection-lost", "/") : undefined), value);
-  const { create, set, remove, multi } = metadata;
-  metadata.create = (path, data, kind, done) => create.call(metadata, path, data, kind, lossy(done));
-  metadata.set = (path, data, version, done) => set.call(metadata, path, data, version, lossy(done));
-  metadata.remove = (path, version, done) => remove.call(metadata, path, version, lossy(done));
-  metadata.multi = (operations, done) => multi.call(metadata, operations, lossy(done));
-  // The meter fails the run long before a call would time out.
-  return Object.assign(metadata, { retryWindow: () => () => true });
+  const name = "lost-response";
+  inject(metadata, "create", name, (create, path, data, kind, done) => create(path, data, kind, lossy(done)));
+  inject(metadata, "set", name, (set, path, data, version, done) => set(path, data, version, lossy(done)));
+  inject(metadata, "remove", name, (remove, path, version, done) => remove(path, version, lossy(done)));
+  inject(metadata, "multi", name, (multi, operations, done) => multi(operations, lossy(done)));
+  return metadata;
 }
 
 /** Needs only metadata servers. Its session must survive, as a bookie's registration must. */
