@@ -5,6 +5,7 @@ import {
   discardedErrorViolations,
   guestViolations,
   importViolations,
+  replacementViolations,
   type Source,
   syntaxViolations,
 } from "./support/source-rules.ts";
@@ -138,6 +139,20 @@ const rules: readonly Rule[] = [
       { path: "scenarios/a.ts", bad: "Math.log(x);" },
       { path: "src/sim/a.ts", bad: "const { random } = Math;" },
       { path: "src/sim/a.ts", bad: "x ** y;" },
+    ],
+  },
+  {
+    sentence: "the simulator intercepts methods only through its hook",
+    check: replacementViolations,
+    planted: [
+      { path: "src/sim/a.ts", bad: "port.get = () => 1;", good: "port.onGet = () => 1; this.get = () => 1;" },
+      { path: "src/sim/a.ts", bad: "port[name] = function* () {};", good: "port[name] = 1;" },
+      { path: "scenarios/a.ts", bad: "port.get = wrap(port.get.bind(port));" },
+      {
+        path: "src/sim/a.ts",
+        bad: "Object.assign(port, { get() {} });",
+        good: "Object.assign(Object.create(port), { get() {} });",
+      },
     ],
   },
   {

@@ -429,3 +429,27 @@ export function discardedErrorViolations(source: Source): string[] {
       : [`${at(source, node)}: discards the task's error; use PeriodicTask or rethrowBug`];
   });
 }
+
+/** Fields that hold a callback, and are not methods. */
+const callbackField = /^(on[A-Z].*|cutOffMetadata|queueFull|refusal|resetAgain|resume|settled|undo)$/;
+
+/** Methods of existing objects that the simulator replaces, or binds in order to wrap them, without its hook. */
+export function replacementViolations(source: Source): string[] {
+  const exempt = ["src/sim/engine/hook.ts", "scenarios/prod/"];
+  if (!under(source, ["src/sim/", "scenarios/"]) || under(source, exempt)) return [];
+  const replaces = (target: unknown, key: unknown, value: unknown): boolean =>
+    !/^(This|New|Call|TSAs)Expression$/.test((target as Node).type) &&
+    /Function|Method/.test((value as Node).type) &&
+    !callbackField.test(identifierOf(key as Node) ?? "");
+  return nodesOf(source).flatMap((node) => {
+    const { left, right } = node;
+    const [target, members] = calledName(node) === "assign" ? (node["arguments"] as Node[]) : [];
+    const isReplaced =
+      node.type === "AssignmentExpression" && isNode(left) && left.type === "MemberExpression"
+        ? replaces(left["object"], left["property"], right)
+        : ((members?.["properties"] ?? []) as Node[]).some((one) =>
+            replaces(target, one["key"], one["value"] ?? one),
+          );
+    return isReplaced || calledName(node) === "bind" ? [`${at(source, node)}: use observe or inject`] : [];
+  });
+}

@@ -126,13 +126,13 @@ export class Nemesis<Hosts extends MachineKinds = MachineKinds> implements Fault
   }
 
   private watchDisks(
-    what: "onNewFile" | "onOverwrite" | "onRemoval" | "onRename",
+    onChange: "onNewFile" | "onOverwrite" | "onRemoval" | "onRename",
     act: (node: NodeId, path: string) => void,
   ): void {
     for (const node of this.machines) {
       const disk = this.cluster.diskOf(node);
-      const others = disk[what];
-      disk[what] = (path) => {
+      const others = disk[onChange];
+      disk[onChange] = (path) => {
         others?.(path);
         if (!this.ended) act(node, path);
       };

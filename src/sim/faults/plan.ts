@@ -99,14 +99,12 @@ export function startFaults(
 
 /** A view of the controls for one fault, which reports that fault's injections. */
 function withInjectionCount(world: FaultControls, struck: () => void): FaultControls {
-  const own: FaultControls = Object.create(world);
-  own.struck = struck;
-  own.decide = (fault, draw) => {
+  const decide: FaultControls["decide"] = (fault, draw) => {
     const value = world.decide(fault, draw);
     if (value !== undefined && value !== "" && fault.prepares !== true) struck();
     return value;
   };
-  return own;
+  return Object.assign(Object.create(world), { struck, decide });
 }
 
 function startOne<Name extends NemesisFault>(
