@@ -2,7 +2,7 @@ import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { interfereWithSteps } from "#sim/faults/machine/interleave";
 import { brokersWithBacklog } from "#sim/models/broker/brokers";
-import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
+import { brokerFaults, mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /** The waiting messages alone exceed the size limit, so their copies expire as soon as they are written. */
 export const brokerBacklog: Scenario = serviceScenario({
@@ -17,7 +17,12 @@ export const brokerBacklog: Scenario = serviceScenario({
     "log.keepBytes": [64 * kibibyte, 128 * kibibyte],
     "process.pageSizeMax": { oneIn: 2, low: 4, high: 32 },
   },
-  disturbances: { crashLeader: { first: 4 * second, about: 8 * second } },
+  disturbances: {
+    ...brokerFaults,
+    brokerReadError: { oneIn: 150 },
+    brokerClockError: { oneIn: 1 },
+    crashLeader: { first: 4 * second, about: 8 * second },
+  },
   // A follower writes its index slowly but its log quickly, so retention overtakes a flush.
   nemesis: (world) =>
     interfereWithSteps(

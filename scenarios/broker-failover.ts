@@ -1,7 +1,7 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { brokerGroups } from "#sim/models/broker/brokers";
-import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
+import { brokerFaults, mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /** Brokers crash, pause or are partitioned while messages are sent, delivered, acknowledged and read. */
 export const brokerFailover: Scenario = serviceScenario({
@@ -23,6 +23,7 @@ export const brokerFailover: Scenario = serviceScenario({
     "log.checkpointBytes": { oneIn: 3, low: 32 * kibibyte, high: 256 * kibibyte },
   },
   disturbances: {
+    ...brokerFaults,
     crashLeader: { first: 1 * second, min: 2 * second, max: 6 * second },
     crashNode: { first: 1 * second, min: 1 * second, max: 6 * second },
     gracefulRestart: { min: 3 * second, max: 10 * second },

@@ -1,7 +1,7 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { brokerGroups } from "#sim/models/broker/brokers";
-import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
+import { brokerFaults, mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /**
  * Leaders are partitioned, paused or unable to write, and are re-elected later with their in-memory state
@@ -21,6 +21,7 @@ export const brokerPartition: Scenario = serviceScenario({
     "log.keepBytes": { oneIn: 2, low: 64 * kibibyte, high: 512 * kibibyte },
   },
   disturbances: {
+    ...brokerFaults,
     freezeLeader: { first: 1 * second, min: 2 * second, max: 6 * second },
     pause: { first: 1 * second, min: 2 * second, max: 8 * second },
     partition: { min: 1 * second, max: 5 * second, last: { min: 500 * millisecond, max: 2 * second } },

@@ -2,6 +2,7 @@ import { kibibyte } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { relocatedBrokers } from "#sim/models/system/relocation/brokers";
 import { growAndMove } from "./grow-and-move.ts";
+import { brokerFaults } from "./support/service-scenario.ts";
 
 export const brokerRelocation: Scenario = {
   ...growAndMove,
@@ -12,6 +13,7 @@ export const brokerRelocation: Scenario = {
   // A follower registers under the number in its id.
   machineNames: { spare: ["broker1", "broker2", "broker3", "broker4", "broker5"] },
   createService: relocatedBrokers,
+  disturbances: { ...growAndMove.disturbances, ...brokerFaults },
   faults: {
     ...growAndMove.faults,
     "load.clients": 1,

@@ -1,7 +1,7 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { brokerGroups } from "#sim/models/broker/brokers";
-import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
+import { brokerFaults, mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /** Brokers with slow disks are stopped and killed in quick succession, often before the last hand-over has ended. */
 export const brokerRestart: Scenario = serviceScenario({
@@ -21,6 +21,7 @@ export const brokerRestart: Scenario = serviceScenario({
     "log.checkpointBytes": 16 * kibibyte,
   },
   disturbances: {
+    ...brokerFaults,
     gracefulRestart: { first: 1 * second, min: 20 * millisecond, max: 600 * millisecond },
     crashNode: { first: 1 * second, min: 200 * millisecond, max: 2 * second },
   },

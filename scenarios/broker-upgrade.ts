@@ -1,7 +1,7 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { upgradedBrokerGroups } from "#sim/models/broker/brokers";
-import { mildFaults, serviceScenario } from "./support/service-scenario.ts";
+import { brokerFaults, mildFaults, serviceScenario } from "./support/service-scenario.ts";
 
 /** The formats are held with `compatibleWith`, and released by rolling restarts. Disks are lost after that. */
 export const brokerUpgrade: Scenario = serviceScenario({
@@ -18,6 +18,8 @@ export const brokerUpgrade: Scenario = serviceScenario({
     "log.checkpointBytes": { oneIn: 2, low: 32 * kibibyte, high: 256 * kibibyte },
   },
   disturbances: {
+    ...brokerFaults,
+    brokerReset: { oneIn: 40 },
     crashLeader: { first: 1 * second, min: 2 * second, max: 6 * second },
     partition: { min: 4 * second, max: 12 * second, last: { min: 500 * millisecond, max: 1 * second } },
     wipe: { first: 7 * second, min: 1 * second, max: 2 * second },

@@ -24,6 +24,7 @@ export const metadata: Scenario = serviceScenario({
     "log.keepBytes": { oneIn: 1, low: 16 * kibibyte, high: 64 * kibibyte },
   },
   disturbances: {
+    crashDuringRestore: { oneIn: 32 },
     crashNode: { first: 2 * second, min: 4 * second, max: 16 * second },
     powerLoss: { min: 20 * second, max: 60 * second },
     gracefulRestart: { min: 8 * second, max: 30 * second },

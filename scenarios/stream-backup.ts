@@ -26,6 +26,9 @@ export const streamBackup: Scenario = bookieScenario({
     "process.pauseMax": [200 * millisecond, 4 * second],
   },
   disturbances: {
+    hangingBookie: { oneIn: [0, 44] },
+    cancelledBackup: { oneIn: 150 },
+    backupPowerLoss: { oneIn: 4 },
     crashNode: { first: 2 * second, min: 500 * millisecond, max: 4 * second },
     wipe: { min: 3 * second, max: 20 * second },
     pause: { min: 2 * second, max: 8 * second },

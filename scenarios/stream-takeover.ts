@@ -64,6 +64,7 @@ export const streamTakeover: Scenario = {
   // A recoverable run loses messages around its last appends.
   budget: "unrestricted",
   workload: noWorkload,
+  disturbances: { metadataLag: { oneIn: 2 } },
   faults: {
     "network.latencyMax": [200, 2 * millisecond],
     "disk.syncMax": [1 * millisecond, 5 * millisecond],

@@ -36,7 +36,14 @@ export function bookieScenario({ roles, rolesMin, ...specifics }: Specifics): Sc
     ...specifics,
     roles: { ...roles, metadata: roles?.["metadata"] ?? [0, 0, 3] },
     rolesMin: { ...rolesMin, metadata: 0 },
-    disturbances: { metadataOutage: sometimes(2), race: sometimes(0.3), ...specifics.disturbances },
+    disturbances: {
+      metadataOutage: sometimes(2),
+      race: sometimes(0.3),
+      metadataLag: { oneIn: 2 },
+      metadataBreak: { oneIn: [0, 50, 400] },
+      metadataPartition: { every: 4_500 * millisecond },
+      ...specifics.disturbances,
+    },
   });
 }
 
@@ -57,6 +64,15 @@ const commonFaults: NemesisPlan = {
   diskError: sometimes(30),
   corruptSnapshots: sometimes(12),
   stepError: sometimes(2),
+};
+
+/** The faults that brokers inject into their own ports and files. */
+export const brokerFaults: NemesisPlan = {
+  indexAccident: { every: [0, 2 * second] },
+  brokerReadError: { oneIn: [0, 150] },
+  brokerBufferFull: { oneIn: [0, 100] },
+  brokerClockError: { oneIn: [0, 1, 1, 1] },
+  brokerDiskLimit: { oneIn: 4 },
 };
 
 /** Mild network, disk and clock faults. */

@@ -6,7 +6,7 @@ import { second } from "#core/base/units";
 import { scenarios } from "#scenarios/index";
 import { ledgerLostDisk } from "#scenarios/ledger-lost-disk";
 import type { SimService } from "#sim/engine/service";
-import { faultNames } from "#sim/faults/catalogue";
+import { faultNames, isServiceFault } from "#sim/faults/catalogue";
 import { SimRun } from "#sim/run";
 import { runSeed } from "#sim/run-seed";
 import { projectRoot } from "../support/sources.ts";
@@ -61,7 +61,12 @@ describe("the scenarios", () => {
       "finalOutage",
     ];
     const elsewhere = ["duplicateProcess", "interruptHandOver", "metadataOutage", "race", ...ofMembers];
-    expect([...Object.keys(swarm.disturbances ?? {}), ...elsewhere]).to.have.members(faultNames);
+    expect([...Object.keys(swarm.disturbances ?? {}), ...elsewhere]).to.have.members(
+      faultNames.filter((name) => !isServiceFault(name)),
+    );
+    expect(scenarios.flatMap(({ disturbances }) => Object.keys(disturbances ?? {}))).to.include.members(
+      faultNames,
+    );
     for (const { name, faults } of scenarios.filter(({ nodes }) => nodes.length > 0))
       expect(Object.keys(swarm.faults), name).to.include.members(Object.keys(faults));
     // If omitted, all kinds are enabled.

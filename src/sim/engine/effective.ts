@@ -22,7 +22,7 @@ export function scenarioOf(scenario: Scenario, seed: number, nodes = 0): Scenari
 /** Enables each fault in about half of the runs, at a random interval around its configured one. */
 function withRandomRates(plan: NemesisPlan): NemesisPlan {
   const drawn = Object.entries(plan).map(([name, pace]) => {
-    if ("about" in pace) return [name, pace];
+    if (!("min" in pace)) return [name, pace];
     const { min, max, ...rest } = pace;
     return [name, { ...rest, about: Math.floor((min + max) / 2) }];
   });

@@ -1,6 +1,7 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import { type Micros, second } from "../../core/base/units.ts";
 import type { Competitor, FaultControls } from "../faults/fault-controls.ts";
+import type { FaultSettings } from "../faults/settings.ts";
 import type { DiskWorld } from "../world/disk.ts";
 import type { World } from "../world/world.ts";
 import type { Checker } from "./checker.ts";
@@ -93,7 +94,7 @@ export interface ServiceWorld extends WorkloadWorld {
    * The underlying clocks, network and randomness, for components simulated without machines, such as a
    * `SimEnsemble`.
    */
-  readonly world: World;
+  readonly world: World<FaultSettings>;
   /**
    * Since when no fault has affected these processes or the links between them, reconnection delays included.
    * Infinity while one does. Checks of progress during faults are based on it.

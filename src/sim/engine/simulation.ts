@@ -1,7 +1,7 @@
 import { AssertionError, assertions } from "../../core/base/assert.ts";
 import { pageSizes } from "../../core/base/page-size.ts";
 import { type Micros, millisecond } from "../../core/base/units.ts";
-import type { NemesisFault } from "../faults/catalogue.ts";
+import { faultNames, isServiceFault, kindOf, type NemesisFault } from "../faults/catalogue.ts";
 import { machineFaults } from "../faults/machine/all.ts";
 import { parseOverrides } from "../faults/overrides.ts";
 import { type FaultStarts, startFaults } from "../faults/plan.ts";
@@ -141,7 +141,11 @@ export class Simulation {
 
   /** The result. Call it when the run is over. */
   result(): SimulationResult {
-    const { world, violation } = this;
+    const { world, violation, injections } = this;
+    for (const name of faultNames.filter(isServiceFault)) {
+      const count = world.faults.get(kindOf(name));
+      if (count !== undefined) injections[name] = count;
+    }
     return {
       scenario: this.scenario.name,
       seed: this.seed,
@@ -152,7 +156,7 @@ export class Simulation {
       faults: Object.fromEntries([...world.faults].sort(([a], [b]) => (a < b ? -1 : 1))),
       traceHash: world.hash.digest(),
       settings: this.settings,
-      disturbances: addAliasKeys({ ...this.injections }),
+      disturbances: addAliasKeys({ ...injections }),
       ...(this.options.decisions !== undefined && { decisions: world.decisions.made }),
       ...(violation && { violation }),
     };

@@ -3,7 +3,7 @@
  * effective interval, and `plan.ts` starts it. Add new faults at the end, so that existing seeds keep their
  * random values.
  */
-export const faultDescriptions = {
+const startedFaults = {
   crashLeader: "the leader crashes",
   crashNode: "any node crashes",
   gracefulRestart: "a node is shut down gracefully and restarted",
@@ -73,6 +73,72 @@ export const faultDescriptions = {
   finalOutage: "once, this long before the faults end, a follower crashes and later needs a corrupt snapshot",
 } as const;
 
+/** Faults that a service injects itself, with a `ServiceFault`. The knob holds the mean interval. */
+const periodicFaults = {
+  metadataPartition: "a process is partitioned from the single metadata tree, for up to 12 s",
+  wrongMetadata: "bookies are connected to empty, foreign or restored metadata",
+  diskAccident: "a bookie's files are corrupted, lost, swapped or rolled back, and later restored",
+  corruptEntryLog: "a record or an index of an entry log is corrupted permanently",
+  smallVolume: "the volumes of a bookie's ledger directories shrink",
+  salvage: "a bookie loses some of its files, and is salvaged",
+  decommission: "a bookie is decommissioned, erased and added again",
+  indexAccident: "a broker's index is corrupted, or deleted while the broker is down",
+} as const;
+
+/** The same, but the knob holds N: the fault takes one in N of the opportunities that its description names. */
+const occasionalFaults = {
+  metadataLag: "a run's reads of the single metadata tree are stale unless they are synced",
+  metadataBreak: "a request to the single metadata tree breaks its connection",
+  crashDuringRestore: "a step of a metadata server's restore from a snapshot ends in a crash",
+  readOnlyBookie: "a bookie starts as read-only",
+  startupMetadata: "a bookie starts with a lagging metadata server, or may not read one ledger's znode",
+  protectedLedger: "a bookie starts, and its garbage collector may not read its oldest ledger's znode",
+  backgroundBug: "a bookie starts, and its garbage collector throws a bug",
+  lostRegistration: "a bookie starts, and its registration is deleted",
+  anonymousBookies: "a check of bookies that state no identity follows a stop or a move of one",
+  hangingBookie: "a fence is confirmed, and then the bookie hangs for longer than the read timeout",
+  journalCrash: "a large or unforced entry is only in a bookie's journal, and the power fails",
+  failedShutdown: "an add with deferred sync is followed by a shutdown, in which the journal's sync fails",
+  corruptResponse: "an entry that a bookie returns has a flipped bit",
+  latePoll: "a long poll is delayed by most of the read timeout",
+  lateAcknowledgement: "a ledger has one acknowledgement delayed, and a later one replaced by an error",
+  busyBookies: "a ledger's adds are refused as busy by all bookies, for longer than the add timeout",
+  unreadableLedger: "a ledger is unreadable on all bookies for a moment",
+  failedRecovery: "a ledger that is recovered while a bookie is absent fails all fencing reads for a while",
+  recoveryDuringForce: "a ledger with deferred sync is recovered during a force on restarted bookies",
+  failedCopy: "a copy that repair or recovery has stored is reported as failed",
+  lostLock: "a ledger's repair loses its under-replication lock during a copy",
+  cancelledBackup: "a ledger is copied, and the backup or the restore is cancelled",
+  backupPowerLoss: "a backup or a restore is interrupted by a power loss",
+  brokerClockError: "a run's brokers have wall clocks that are wrong for a moment every few seconds",
+  brokerDiskLimit: "a run's brokers exceed their disk limit for a second",
+  brokerReadError: "a broker's read of a message fails; that of a delayed message more often",
+  brokerBufferFull: "a broker's response finds the send buffer full",
+  brokerReset: "a broker begins a read or completes an append, and the client's connection is reset",
+} as const;
+
+export type PeriodicFault = keyof typeof periodicFaults;
+export type ServiceFaultName = PeriodicFault | keyof typeof occasionalFaults;
+
+export const faultDescriptions: typeof startedFaults & typeof periodicFaults & typeof occasionalFaults = {
+  ...startedFaults,
+  ...periodicFaults,
+  ...occasionalFaults,
+};
+
+export function isOccasional(name: NemesisFault): boolean {
+  return name in occasionalFaults;
+}
+
+export function isServiceFault(name: NemesisFault): name is ServiceFaultName {
+  return !(name in startedFaults);
+}
+
+/** The name of a service's fault in traces, decisions and counts. */
+export function kindOf(name: ServiceFaultName): string {
+  return name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+}
+
 /** The name of a fault that the nemesis can inject. */
 export type NemesisFault = keyof typeof faultDescriptions;
 
@@ -132,6 +198,7 @@ const appliesToAnyMachine: ReadonlySet<NemesisFault> = new Set([
 
 /** Whether a fault can have any effect with this many nodes and machines. */
 export function isApplicable(name: NemesisFault, nodes: number, machines: number = nodes): boolean {
+  if (isServiceFault(name)) return machines > nodes;
   const count = appliesToAnyMachine.has(name) ? machines : nodes;
   const { min, max = count } = sizes[name] ?? { min: 1 };
   return min <= count && count <= max;

@@ -1,6 +1,13 @@
 import type { Micros } from "../../core/base/units.ts";
 import type { SeededRandom } from "../world/random.ts";
-import { faultNames, isApplicable, type NemesisFault } from "./catalogue.ts";
+import {
+  faultNames,
+  isApplicable,
+  isServiceFault,
+  type NemesisFault,
+  type PeriodicFault,
+  type ServiceFaultName,
+} from "./catalogue.ts";
 import type { FaultControls } from "./fault-controls.ts";
 import type { DurationOption, Every } from "./helpers.ts";
 import type { PartitionKind } from "./machine/partition.ts";
@@ -47,8 +54,15 @@ interface Details {
 
 type DetailsOf<Name extends Disturbance> = Name extends keyof Details ? Details[Name] : object;
 
+/** The value of a service's knob, or a list from which the seed picks it. 0 disables the fault. */
+type Rate<Name extends ServiceFaultName> = {
+  readonly [key in Name extends PeriodicFault ? "every" : "oneIn"]: number | readonly number[];
+};
+
 /** The faults of a scenario, and their schedules. */
-export type NemesisPlan = { readonly [name in Disturbance]?: Pace & DetailsOf<name> };
+export type NemesisPlan = {
+  readonly [name in Exclude<Disturbance, ServiceFaultName>]?: Pace & DetailsOf<name>;
+} & { readonly [name in ServiceFaultName]?: Rate<name> };
 
 type Start<Name extends NemesisFault> = (
   world: FaultControls,
@@ -59,16 +73,19 @@ type Start<Name extends NemesisFault> = (
 /** How each fault is started. A fault that is missing here is left to the service that reads its knob. */
 export type FaultStarts = { readonly [name in NemesisFault]?: Start<name> };
 
-/** Picks the knobs `nemesis.NAME` of a run: the mean interval of each enabled fault, and 0 for the others. */
+/** Picks the knobs `nemesis.NAME` of a run: the mean interval or the rate of each enabled fault, and 0 for the others. */
 export function drawIntervals(plan: NemesisPlan, random: SeededRandom): Partial<FaultSettings> {
   const paces: Partial<FaultSettings> = {};
   faultNames.forEach((name, i) => {
     const pace = plan[name];
     if (pace === undefined) return;
-    paces[`nemesis.${name}`] =
-      "about" in pace
-        ? drawMean(pace.about, random.draw("schedule(swarm)", i))
-        : Math.floor((pace.min + pace.max) / 2);
+    const draw = random.draw("schedule(swarm)", i);
+    if ("about" in pace) paces[`nemesis.${name}`] = drawMean(pace.about, draw);
+    else if ("min" in pace) paces[`nemesis.${name}`] = Math.floor((pace.min + pace.max) / 2);
+    else {
+      const rates = ["every" in pace ? pace.every : pace.oneIn].flat();
+      paces[`nemesis.${name}`] = rates[draw % rates.length] ?? 0;
+    }
   });
   return paces;
 }
@@ -89,12 +106,13 @@ export function startFaults(
   restrict?: (name: NemesisFault, controls: FaultControls) => FaultControls,
 ): void {
   for (const name of new Set([...(Object.keys(plan) as NemesisFault[]), ...faultNames]))
-    startOne(
-      withInjectionCount(restrict?.(name, world) ?? world, () => struck(name)),
-      starts,
-      name,
-      plan[name],
-    );
+    if (!isServiceFault(name))
+      startOne(
+        withInjectionCount(restrict?.(name, world) ?? world, () => struck(name)),
+        starts,
+        name,
+        plan[name],
+      );
 }
 
 /** A view of the controls for one fault, which reports that fault's injections. */
@@ -107,11 +125,11 @@ function withInjectionCount(world: FaultControls, struck: () => void): FaultCont
   return Object.assign(Object.create(world), { struck, decide });
 }
 
-function startOne<Name extends NemesisFault>(
+function startOne<Name extends Exclude<NemesisFault, ServiceFaultName>>(
   world: FaultControls,
   starts: FaultStarts,
   name: Name,
-  planned: NemesisPlan[Name],
+  planned: (Pace & DetailsOf<Name>) | undefined,
 ): void {
   const mean = world.settings[`nemesis.${name}`];
   if (mean === 0 || !isApplicable(name, world.nodes.length, world.machines.length)) return;

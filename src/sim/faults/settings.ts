@@ -1,7 +1,7 @@
 import { type Micros, mebibyte, millisecond, second } from "../../core/base/units.ts";
 import type { SeededRandom } from "../world/random.ts";
 import type { WorldKnob } from "../world/settings.ts";
-import { faultDescriptions, faultNames } from "./catalogue.ts";
+import { faultDescriptions, faultNames, isOccasional } from "./catalogue.ts";
 import { addAliasKeys, type Disturbance } from "./released-names.ts";
 
 /** A knob's dotted path, as `--override` names it. */
@@ -26,7 +26,7 @@ export type KnobPath =
   | "process.pageSizeMax"
   | NemesisKnob;
 
-/** The mean interval between two injections of a fault. 0 disables it. */
+/** The mean interval between two injections of a fault, or its opportunities per injection. 0 disables it. */
 export type NemesisKnob = `nemesis.${Disturbance}`;
 
 export type KnobUnit = "probability" | "time" | "bytes" | "count" | "ppm";
@@ -41,10 +41,19 @@ export interface Knob {
 
 const hour: Micros = 3_600 * second;
 const time = (calm: Micros, about: string): Knob => ({ unit: "time", calm, max: hour, about });
+const oneIn = (calm: number, about: string): Knob => ({
+  unit: "count",
+  calm,
+  max: 1_000_000,
+  about: `one in N: ${about}`,
+});
 const probability = (about: string): Knob => ({ unit: "probability", calm: 0, max: 1, about });
 
 const nemesisKnobs = Object.fromEntries(
-  faultNames.map((name) => [`nemesis.${name}`, time(0, faultDescriptions[name])]),
+  faultNames.map((name) => [
+    `nemesis.${name}`,
+    (isOccasional(name) ? oneIn : time)(0, faultDescriptions[name]),
+  ]),
 ) as { readonly [path in NemesisKnob]: Knob };
 
 /** Every random fault and nemesis fault, with its fault-free value. Times are microseconds. */

@@ -3,7 +3,7 @@ import type { NodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
 import type { RunResult, Scenario } from "#sim/engine/scenario";
 import { noWorkload } from "#sim/engine/scenario";
-import { faultNames } from "#sim/faults/catalogue";
+import { faultNames, isServiceFault } from "#sim/faults/catalogue";
 import type { FaultControls } from "#sim/faults/fault-controls";
 import { machineFaults } from "#sim/faults/machine/all";
 import { drawIntervals, type NemesisPlan } from "#sim/faults/plan";
@@ -36,7 +36,9 @@ const crashes = (result: RunResult): number => result.faults["crash"] ?? 0;
 
 describe("a nemesis plan", () => {
   it("can start each fault of the catalogue in exactly one way", () => {
-    expect([...Object.keys(machineFaults), ...Object.keys(logFaults)]).to.have.members([...faultNames]);
+    expect([...Object.keys(machineFaults), ...Object.keys(logFaults)]).to.have.members(
+      faultNames.filter((name) => !isServiceFault(name)),
+    );
   });
 
   it("is printed as the mean interval of each fault", () => {

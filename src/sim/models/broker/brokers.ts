@@ -3,6 +3,7 @@ import { BrokerState } from "../../../core/broker/state/broker-state.ts";
 import { type Dice, worldDice } from "../../engine/dice.ts";
 import type { MachineAddress } from "../../engine/scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../../engine/service.ts";
+import { ServiceFault } from "../../engine/service-fault.ts";
 import { groupName } from "./describe.ts";
 import { IndexAccidents } from "./index-accidents.ts";
 import { importMaster } from "./legacy/import.ts";
@@ -51,6 +52,8 @@ export class BrokerGroups implements SimService {
     const drawn = drawSetup(this.dice, fixed.speed);
     const capacity = { ...drawn.capacity, ...fixed.capacity };
     const setup = { ...drawn, ...(world.hasLargeState && backlog), ...fixed, capacity };
+    if (!new ServiceFault(world, "brokerClockError").strikes()) setup.clockError = 0;
+    if (!new ServiceFault(world, "brokerDiskLimit").strikes()) setup.diskLimitAt = undefined;
     const { legacy } = setup;
     this.clients = { world, setup, seen: [], acked: 0, isFinished: false };
     this.probe = new BrokerClient(this.clients);
@@ -162,11 +165,7 @@ export class BrokerGroups implements SimService {
 export const brokerGroups: CreateService = (world) => new BrokerGroups(world);
 
 export const upgradedBrokerGroups: CreateService = (world) =>
-  new BrokerGroups(
-    world,
-    { upgradeAt: 0, carriesFrom: 0, resetsConnections: true },
-    new RollingUpgrade(world, groupName),
-  );
+  new BrokerGroups(world, { upgradeAt: 0, carriesFrom: 0 }, new RollingUpgrade(world, groupName));
 
 /** Brokers that owe more delayed messages than retention keeps, from before an upgrade, with a clock that jumps. */
 export const brokersWithBacklog: CreateService = (world) =>
@@ -176,6 +175,5 @@ export const brokersWithBacklog: CreateService = (world) =>
     capacity: { indexPageBytes: 256, indexPagesPerWrite: 1, indexFlushBytes: 30 * kibibyte },
     speed: 4,
     upgradeAt: 5 * second,
-    hasReadErrors: true,
     clockError: 300 * second,
   });

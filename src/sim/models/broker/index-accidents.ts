@@ -1,11 +1,10 @@
 import type { NodeId } from "../../../core/base/brand.ts";
-import { millisecond, second } from "../../../core/base/units.ts";
 import { spanOfName } from "../../../core/broker/index/run-format.ts";
 import type { BrokerService } from "../../../core/broker/service.ts";
 import type { Report } from "../../engine/checker.ts";
-import { type Dice, worldDice } from "../../engine/dice.ts";
 import { brokenPrecondition } from "../../engine/precondition.ts";
 import type { ServiceWorld } from "../../engine/service.ts";
+import { ServiceFault } from "../../engine/service-fault.ts";
 import { SimDirectory } from "../../world/sim-directory.ts";
 import { SimFile } from "../../world/sim-file.ts";
 import { inheritedNames } from "../log/checker/files/file-rules.ts";
@@ -20,8 +19,8 @@ import { failureReporter } from "./monitor/violations.ts";
  */
 export class IndexAccidents {
   private readonly world: ServiceWorld;
-  private readonly dice: Dice;
-  private isActive: boolean;
+  private readonly fault: ServiceFault;
+  private isFinished = false;
   /** The machines whose index has a reason to be incomplete. */
   private readonly excused = new Set<NodeId>();
   /** The highest offset before which any broker may have dropped its index. */
@@ -32,28 +31,26 @@ export class IndexAccidents {
 
   constructor(world: ServiceWorld) {
     this.world = world;
-    this.dice = worldDice(world, "index-accidents");
-    this.isActive = this.dice.oneIn(2);
+    this.fault = new ServiceFault(world, "indexAccident", () => this.isFinished);
   }
 
   start(): void {
-    const { world, dice } = this;
-    if (!this.isActive) return;
-    world.at(world.now() + second + dice.below(2_000) * millisecond, () => {
-      const { node } = dice.pick(world.machines["broker"] ?? []);
-      const files = [...(this.indexOf(node)?.entries.values() ?? [])].filter((one) => one instanceof SimFile);
-      const file = files.length > 0 && this.isActive ? dice.pick(files) : undefined;
+    const nodes = (this.world.machines["broker"] ?? []).map(({ node }) => node);
+    this.fault.repeat(({ choose, draw }) => {
+      const node = choose(nodes) as NodeId;
+      const entries = nodes.includes(node) ? this.indexOf(node)?.entries.values() : undefined;
+      const files = [...(entries ?? [])].filter((one) => one instanceof SimFile);
+      const file = files[draw("file", files.length)];
+      if (file === undefined || file.length === 0) return;
+      this.fault.struck();
+      this.excuse(node);
       // Several bits, since a single page may never be read.
-      for (let left = 8; file !== undefined && file.length > 0 && left > 0; left--) {
-        this.excuse(node);
-        file.flip(dice.below(8 * file.length));
-      }
-      this.start();
+      for (let bit = 0; bit < 8; bit++) file.flip(draw(`bit${bit}`, 8 * file.length));
     });
   }
 
   finish(): void {
-    this.isActive = false;
+    this.isFinished = true;
   }
 
   /** Checks each change of a broker's index files. @returns what to call once this process has started. */
@@ -100,7 +97,10 @@ export class IndexAccidents {
   beforeStart(node: NodeId, last: ReplicaModel | undefined): void {
     this.expired = Math.max(this.expired, last?.model.expired ?? 0);
     if (last?.hasSkippedEntries === true) this.excuse(node);
-    if (!this.isActive || !this.dice.oneIn(5) || this.indexOf(node) === undefined) return;
+    if (this.indexOf(node) === undefined) return;
+    const { decide, draw } = this.fault.next();
+    if (decide(() => (draw("deletes", 5) === 0 ? node : undefined)) === undefined) return;
+    this.fault.struck();
     this.excuse(node);
     const ends = [...(this.indexOf(node)?.entries.keys() ?? [])].map((name) => spanOfName(name)?.to ?? -1);
     this.deletedUpTo.set(node, Math.max(this.deletedUpTo.get(node) ?? -1, ...ends));

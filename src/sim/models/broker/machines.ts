@@ -11,6 +11,7 @@ import { InProcessNetwork } from "../../../core/node/peers/in-process-network.ts
 import { carryingFormatVersion } from "../../../core/storage/format/format.ts";
 import { worldDice } from "../../engine/dice.ts";
 import type { Role, ServiceWorld } from "../../engine/service.ts";
+import { ServiceFault } from "../../engine/service-fault.ts";
 import { coreNode, simulatedLimits } from "../log/core-node.ts";
 import { accessControl } from "./accounts.ts";
 import { groupName } from "./describe.ts";
@@ -66,6 +67,9 @@ export function brokerRole({
   isFinished,
 }: BrokerRun): Role {
   const dice = worldDice(world, "ports");
+  const fullBuffers = new ServiceFault(world, "brokerBufferFull");
+  const resets = new ServiceFault(world, "brokerReset");
+  const readErrors = new ServiceFault(world, "brokerReadError");
   const { diskLimitAt = Number.POSITIVE_INFINITY } = setup;
   const isOverDiskLimit = (): boolean => world.now() >= diskLimitAt && world.now() < diskLimitAt + second;
   const machines = ["broker", "spare"].flatMap((kind) => world.machines[kind] ?? []);
@@ -101,10 +105,9 @@ export function brokerRole({
         mayUpgrade: (format) =>
           world.now() >= Math.max(setup.upgradeAt, format < carryingFormatVersion ? 0 : setup.carriesFrom),
         isOverDiskLimit,
-        isBufferFull: () => setup.hasSlowReaders && dice.oneIn(100),
-        isResetting: () => setup.resetsConnections === true && dice.oneIn(40),
-        isReadFailing: (isDelayed) =>
-          setup.hasReadErrors && dice.oneIn(isDelayed ? (isClockWrong() ? 3 : 10) : 150),
+        isBufferFull: () => fullBuffers.strikes(),
+        isResetting: () => resets.strikes(),
+        isReadFailing: (isDelayed) => readErrors.strikes(isDelayed ? (isClockWrong() ? 50 : 15) : 1),
       });
       const service: BrokerService = new BrokerService({
         ...shared,

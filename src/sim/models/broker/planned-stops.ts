@@ -56,9 +56,6 @@ class PlannedStops extends BrokerGroups {
       capacity: defaultCapacity,
       legacy: undefined,
       hasAcl: false,
-      hasReadErrors: false,
-      hasSlowReaders: false,
-      diskLimitAt: undefined,
       drainTime: 20 * second,
     });
     this.world = world;

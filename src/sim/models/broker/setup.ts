@@ -20,11 +20,6 @@ export interface Setup {
   readonly messaging: MessagingSettings;
   /** The format of the commit log that the group imports, if any. */
   readonly legacy: "plain" | "dledger" | undefined;
-  /** Whether some reads of messages fail, and whether send buffers fill up at random. */
-  readonly hasReadErrors: boolean;
-  readonly hasSlowReaders: boolean;
-  /** Whether connections with pending requests are reset as reads begin and as appends complete. */
-  readonly resetsConnections?: boolean;
   /** Until this time the group stays in format 1, as if a member ran an older version. */
   readonly upgradeAt: Micros;
   /** Until this time it does not reach format 3. */
@@ -76,8 +71,6 @@ export function drawSetup(dice: Dice, fixedSpeed?: number): Setup {
     },
     delayMsMax: dice.pick([30_000, 600_000, 7_200_000]),
     legacy: dice.pick([undefined, undefined, "plain", "dledger"]),
-    hasReadErrors: dice.oneIn(2),
-    hasSlowReaders: dice.oneIn(2),
     upgradeAt: dice.oneIn(3) ? dice.below(8_000) * millisecond : 0,
     messaging: {
       cluster: "cluster",
@@ -94,9 +87,9 @@ export function drawSetup(dice: Dice, fixedSpeed?: number): Setup {
     },
     backlogBytes: 0,
     hasAcl: dice.oneIn(3),
-    diskLimitAt: dice.oneIn(4) ? dice.below(8_000) * millisecond : undefined,
+    diskLimitAt: dice.below(8_000) * millisecond,
     carriesFrom: dice.oneIn(2) ? (2_000 + dice.below(3_000)) * millisecond : 0,
-    clockError: dice.pick([0, 2, 2, -2]) * speed * second,
+    clockError: dice.pick([2, 2, -2]) * speed * second,
     areAdminsUnrestricted: dice.oneIn(2),
   };
 }

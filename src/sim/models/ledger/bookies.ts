@@ -21,6 +21,7 @@ import { observe } from "../../engine/hook.ts";
 import { brokenPrecondition, type Mismatch } from "../../engine/precondition.ts";
 import type { MachinePorts, NodeSpec, SimNode } from "../../engine/scenario.ts";
 import type { Role } from "../../engine/service.ts";
+import { ServiceFault } from "../../engine/service-fault.ts";
 import { inheritedNames } from "../log/checker/files/file-rules.ts";
 import { ClientFaults } from "./faults/client-faults.ts";
 import { foreignBookie } from "./faults/foreign-bookie.ts";
@@ -122,13 +123,16 @@ export interface BookieObserver {
 }
 
 export interface BookieRoleOptions {
-  /** One start in this many is read-only; 0 for none. */
-  readonly readOnlyOneIn?: number;
   readonly limits?: BookieLimits;
   readonly journal?: StoreLimits;
   readonly extraDirectories?: readonly string[];
   readonly observers?: readonly BookieObserver[];
   readonly clientFaults?: ClientFaults;
+}
+
+interface MachineOptions extends Required<BookieRoleOptions> {
+  readonly readOnlyStarts: ServiceFault;
+  readonly hangs: ServiceFault;
 }
 
 /**
@@ -157,7 +161,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   readonly files: BookieFiles;
   private readonly host: string;
   private readonly ports: MachinePorts;
-  private readonly options: Required<BookieRoleOptions>;
+  private readonly options: MachineOptions;
   private readonly life: number;
   private readonly checkInherited: () => Mismatch | undefined;
   private connections: BookieConnectionMonitor[] = [];
@@ -173,10 +177,10 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     cluster: LedgerCluster,
     { address, node, varyLimits }: NodeSpec,
     ports: MachinePorts,
-    options: Required<BookieRoleOptions>,
+    options: MachineOptions,
   ) {
-    const { readOnlyOneIn, limits, clientFaults, observers } = options;
-    this.isReadOnly = readOnlyOneIn > 0 && ports.random.draw("bookie.readOnly", 0) % readOnlyOneIn === 0;
+    const { readOnlyStarts, limits, clientFaults, observers } = options;
+    this.isReadOnly = readOnlyStarts.strikes();
     this.cluster = cluster;
     this.host = address.replace(/:\d+$/, "");
     this.id = `${this.host}:${port}`;
@@ -296,12 +300,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
         brokenPrecondition("honest-sync", `${this.machine} starts`, unsynced, [`bookie ${id}`]),
       );
     if (node.bookie !== undefined)
-      this.isHanging = hangAfterFence(
-        node.bookie,
-        this.clock,
-        () => cluster.pickHangDuration(id),
-        () => cluster.areFaultsOver,
-      );
+      this.isHanging = hangAfterFence(node.bookie, this.clock, this.options.hangs, id);
     const monitored: typeof accept = (connection) => {
       // Some of the probe's connections have a certificate with the role `read`.
       const { host, port } = connection.remote;
@@ -488,13 +487,14 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
 export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {}): Role {
   const clientFaults = options.clientFaults ?? new ClientFaults(cluster.world);
   const all = {
-    readOnlyOneIn: 0,
     limits: smallLimits,
     journal,
     observers: [],
     extraDirectories: [],
     ...options,
     clientFaults,
+    readOnlyStarts: new ServiceFault(cluster.world, "readOnlyBookie"),
+    hangs: cluster.fault("hangingBookie"),
   };
   return {
     createNode: (spec, ports) => new BookieMachine(cluster, spec, ports, all),

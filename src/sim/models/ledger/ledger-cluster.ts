@@ -12,6 +12,8 @@ import type { BookieRequest } from "../../../core/ledger/protocol/request.ts";
 import type { Status } from "../../../core/ledger/protocol/status.ts";
 import type { ClientHost, MachinePorts } from "../../engine/scenario.ts";
 import type { Role, ServiceWorld } from "../../engine/service.ts";
+import { ServiceFault } from "../../engine/service-fault.ts";
+import type { ServiceFaultName } from "../../faults/catalogue.ts";
 import { type EnsembleView, SimEnsemble } from "../metadata/ensemble.ts";
 import { ReplicatedEnsemble } from "../metadata/replicated-ensemble.ts";
 import { SimMetadata } from "../metadata/sim-metadata.ts";
@@ -26,11 +28,8 @@ export const sessionTimeout: Micros = 2 * second;
 /** The production limits, except that minutes become seconds. */
 export const limits: Partial<LedgerClientLimits> = { suspicionTime: 2_000 * millisecond };
 
-/** In half of the runs with a single tree, reads without a sync are this stale. */
+/** With the fault `metadataLag`, reads without a sync are this stale. */
 const metadataLag: Micros = 400 * millisecond;
-
-/** Longer than the clients' read timeout. */
-const hangMin: Micros = 5_500 * millisecond;
 
 /** The ports that a machine or a client needs to reach the cluster. */
 export type ClusterPorts = Pick<
@@ -70,16 +69,15 @@ export class LedgerCluster {
   private wrongMetadata: SimEnsemble | undefined;
   /** The timeout of new sessions with `singleTree`. */
   sessionTimeout: Micros = sessionTimeout;
-  private fences = 0;
   private isFormatted = false;
   private isHealed = false;
 
   /** @param prepare creates anything else that must exist before the machines start. */
   constructor(service: ServiceWorld, prepare?: (metadata: Metadata) => Task<void>) {
-    const { world, client, draw } = service;
+    const { world, client } = service;
     this.world = service;
-    const breakEvery = [0, 50, 400][draw("metadata.breakEvery", 0) % 3] ?? 0;
-    const mayBreak = (): boolean => this.isFormatted && !this.isHealed;
+    const breaks = this.fault("metadataBreak");
+    const mayBreak = (): boolean => this.isFormatted && breaks.isActive;
     const { metadata: machines = [] } = service.machines;
     const servers = new ReplicatedEnsemble(machines);
     this.metadataServers = servers.role;
@@ -88,7 +86,7 @@ export class LedgerCluster {
       latencyMin: 0.2 * millisecond,
       latencyMax: 3 * millisecond,
       get breakEvery() {
-        return mayBreak() ? breakEvery : 0;
+        return mayBreak() ? breaks.rate : 0;
       },
     });
     this.ensemble = this.servers ?? this.singleTree;
@@ -115,60 +113,25 @@ export class LedgerCluster {
       };
       if (this.servers !== undefined) return this.servers.load(client(), this.singleTree, formatted);
       formatted();
-      this.pickMetadataLag();
-      this.scheduleMetadataPartition(0);
+      if (new ServiceFault(service, "metadataLag").strikes()) this.singleTree.lagBy(metadataLag);
+      this.partitionFromMetadata(this.fault("metadataPartition"));
     });
   }
 
-  private pickMetadataLag(): void {
-    const { world, draw } = this.world;
-    const kind = "metadata-lag";
-    const lag = world.decisions.decide({ kind, key: `${kind}#0` }, () =>
-      draw(kind, 0) % 2 === 0 ? `${metadataLag}` : undefined,
-    );
-    if (lag === undefined) return;
-    world.count(kind);
-    this.singleTree.lagBy(Number(lag));
+  /** A fault that ends when the cluster is healed. */
+  fault(name: ServiceFaultName): ServiceFault {
+    return new ServiceFault(this.world, name, () => this.isHealed);
   }
 
-  /**
-   * Occasionally partitions a machine from the metadata servers, often for longer than its session timeout.
-   */
-  private scheduleMetadataPartition(n: number): void {
-    const { world, draw } = this.world;
-    world.scheduler.call(
-      world.scheduler.now + 1 * second + (draw("metadata.cut.pause", n) % (7 * second)),
-      () => {
-        if (this.isHealed) return;
-        const kind = "metadata-cut";
-        const name = world.decisions.decide({ kind, key: `${kind}#${n}` }, () => {
-          const names = [...this.sessions.keys()];
-          return names[draw("metadata.cut", n) % names.length];
-        });
-        const session = this.sessions.get(name ?? "");
-        if (session !== undefined)
-          this.cut(name ?? "", session, draw("metadata.cut.lasts", n) % (12 * second));
-        this.scheduleMetadataPartition(n + 1);
-      },
-    );
-  }
-
-  /**
-   * How long a bookie hangs after confirming a fence; 0 for no hang. In half of the runs, no bookie hangs.
-   */
-  pickHangDuration(bookie: BookieId): Micros {
-    const { world, draw } = this.world;
-    if (this.isHealed || draw("bookie.mayHang", 0) % 2 === 0) return 0;
-    const kind = "bookie-hangs";
-    const n = this.fences++;
-    const drawn = draw(kind, n);
-    const span = world.decisions.decide({ kind, key: `${kind}#${n}` }, () =>
-      drawn % 4 === 0 ? `${hangMin + ((drawn >>> 2) % hangMin)}` : undefined,
-    );
-    if (span === undefined) return 0;
-    world.count(kind);
-    world.trace.fault(bookie, kind, "");
-    return Number(span);
+  /** Partitions one machine at a time from the metadata servers, often for longer than its session timeout. */
+  private partitionFromMetadata(fault: ServiceFault): void {
+    fault.repeat(({ choose, draw }) => {
+      const name = choose(this.sessions.keys()) ?? "";
+      const session = this.sessions.get(name);
+      if (session === undefined) return;
+      fault.struck();
+      this.cut(name, session, draw("lasts", 12 * second));
+    });
   }
 
   get areFaultsOver(): boolean {
@@ -270,13 +233,15 @@ export class LedgerCluster {
     const wrong = this.bookies.has(process.id as NodeId) ? this.wrongMetadata : undefined;
     const session = new SimMetadata(wrong ?? this.singleTree, process, clock, this.sessionTimeout);
     this.sessions.set(process.id, session);
-    process.cutOffMetadata = () => this.cut(process.id, session, 2 * sessionTimeout);
+    process.cutOffMetadata = () => {
+      this.world.world.count("metadata-cut");
+      this.cut(process.id, session, 2 * sessionTimeout);
+    };
     return session;
   }
 
   private cut(name: string, session: SimMetadata, span: Micros): void {
     const { world } = this.world;
-    world.count("metadata-cut");
     world.trace.fault(name, "metadata-cut", "");
     session.partitioned = true;
     world.scheduler.call(world.scheduler.now + span, () => {

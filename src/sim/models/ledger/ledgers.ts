@@ -6,6 +6,7 @@ import { ledgerPath } from "../../../core/ledger/metadata/ledger-path.ts";
 import { type Dice, processDice } from "../../engine/dice.ts";
 import type { MachinePorts, SimNode } from "../../engine/scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../../engine/service.ts";
+import type { NemesisFault } from "../../faults/catalogue.ts";
 import type { Competitor } from "../../faults/fault-controls.ts";
 import { bookies, journal } from "./bookies.ts";
 import { AnonymousBookies } from "./faults/anonymous-bookies.ts";
@@ -49,37 +50,6 @@ import { WriterWorkload } from "./workload/writer-workload.ts";
 const thinkTimeMax: Micros = 500 * millisecond;
 const retryAfter: Micros = 200 * millisecond;
 
-/** The faults of a scenario that the service injects itself, or must know of. */
-export interface LedgerFaults {
-  /** One start of a bookie in this many is read-only. */
-  readonly readOnlyOneIn?: number;
-  readonly hasWrongMetadata?: boolean;
-  /** The nemesis wipes disks, so ledgers need at least two copies. */
-  readonly losesDisks?: boolean;
-  /** An operator decommissions bookies, so ledgers leave one spare. */
-  readonly decommissions?: boolean;
-  /** Whether files are corrupted, lost and mixed up. Default: in two runs of three. */
-  readonly hasDiskAccidents?: boolean;
-  /** Some recoveries fail repeatedly while a bookie is absent. */
-  readonly failsRecoveries?: boolean;
-  /** Bookies refuse the adds of some ledgers as busy for longer than the add timeout. */
-  readonly hasBusyBookies?: boolean;
-  /** Some long polls reach their bookies so late that the reader no longer waits for the response. */
-  readonly hasLatePolls?: boolean;
-  /** Some ledgers are recovered while their writers force entries on restarted bookies. */
-  readonly recoversDuringForces?: boolean;
-  /** The journals of some bookies fail while they shut down. */
-  readonly failsShutdowns?: boolean;
-  /** Records and indexes of entry logs are corrupted permanently. */
-  readonly corruptsEntries?: boolean;
-  /** Files are destroyed and bookies are salvaged. Requires `losesDisks`. */
-  readonly salvages?: boolean;
-  /** Bookies fill their ledger directories with their own entries. */
-  readonly hasSmallVolumes?: boolean;
-  /** A second cluster has bookies that do not state their identity, and that move between addresses. */
-  readonly hasAnonymousBookies?: boolean;
-}
-
 class LedgerService implements SimService {
   /** Re-replication may have to time out on several dead connections in sequence, and garbage collection follows. */
   readonly restWithin: Micros = 45 * second;
@@ -100,9 +70,9 @@ class LedgerService implements SimService {
   private rival: { readonly client: SimLedgerClient; readonly dice: Dice } | undefined;
   private readonly startProbe: () => void;
 
-  constructor(world: ServiceWorld, faults: LedgerFaults) {
-    const { readOnlyOneIn = 0, hasWrongMetadata = false, losesDisks = false } = faults;
-    const { hasDiskAccidents = world.draw("disk-accidents", 0) % 3 !== 0 } = faults;
+  constructor(world: ServiceWorld) {
+    const has = (name: NemesisFault): boolean => world.world.settings[`nemesis.${name}`] > 0;
+    const losesDisks = has("wipe") || has("salvage");
     this.world = world;
     const hasLongIds = world.draw("long-ids", 0) % 4 === 0;
     const cluster = new LedgerCluster(
@@ -123,7 +93,7 @@ class LedgerService implements SimService {
     );
     const clientFaults = new ClientFaults(world);
     const limits = drawBookieLimits(world);
-    const corruption = new CorruptResponses(world, registry, () => cluster.areFaultsOver);
+    const corruption = new CorruptResponses(cluster.fault("corruptResponse"), registry);
     const crashes = new JournalCrashes(cluster);
     const { entryBytesMax } = limits;
     this.workload = {
@@ -133,9 +103,9 @@ class LedgerService implements SimService {
       limits: drawClientLimits(world),
       entryBytesMax,
       losesDisks,
-      hasLatePolls: faults.hasLatePolls === true,
-      recoversDuringForces: faults.recoversDuringForces === true,
-      spareBookies: faults.decommissions === true ? 1 : 0,
+      latePolls: cluster.fault("latePoll"),
+      recoveriesDuringForces: cluster.fault("recoveryDuringForce"),
+      spareBookies: has("decommission") ? 1 : 0,
       models: [],
       corrupted: corruption.affected,
       crashes,
@@ -145,23 +115,24 @@ class LedgerService implements SimService {
     this.finalState = new FinalState(cluster, registry, this.workload.models);
     this.replacements = new ReplacementMonitor(this.workload);
     this.protectedLedgers = new ProtectedLedgers(this.workload);
-    this.accidents = hasDiskAccidents ? new DiskAccidents(cluster, hasWrongMetadata) : undefined;
-    this.corruption = faults.corruptsEntries ? new EntryCorruption(cluster, registry) : undefined;
-    this.operator =
-      faults.decommissions === true ? new DecommissionOperator(this.workload, this.replacements) : undefined;
+    this.accidents = has("diskAccident") ? new DiskAccidents(cluster, has("wrongMetadata")) : undefined;
+    this.corruption = has("corruptEntryLog") ? new EntryCorruption(cluster, registry) : undefined;
+    this.operator = has("decommission")
+      ? new DecommissionOperator(this.workload, this.replacements)
+      : undefined;
     const isWhole = (): boolean =>
       (world.machines["bookie"] ?? []).every(({ node }) => cluster.hasRejoined(node)) &&
       this.underReplicatedEntry() === undefined;
-    this.salvages = faults.salvages ? new SalvageOperator(cluster, isWhole) : undefined;
-    this.volumes = faults.hasSmallVolumes ? new SmallVolumes(cluster, clientFaults) : undefined;
+    this.salvages = has("salvage") ? new SalvageOperator(cluster, isWhole) : undefined;
+    this.volumes = has("smallVolume") ? new SmallVolumes(cluster, clientFaults) : undefined;
     // Disk accidents know only the main ledger directory.
     const mayHaveExtras =
-      !hasDiskAccidents && (this.corruption ?? this.salvages ?? this.volumes) !== undefined;
+      !has("diskAccident") && (this.corruption ?? this.salvages ?? this.volumes) !== undefined;
     const extraDirectories = ["second", "third"].slice(
       0,
       mayHaveExtras ? world.draw("directories", 0) % 3 : 0,
     );
-    if (hasWrongMetadata) new MetadataAccidents(world, cluster);
+    if (has("wrongMetadata")) new MetadataAccidents(world, cluster);
     const observers = [
       new RepairMonitor(world, cluster, registry),
       corruption,
@@ -171,20 +142,18 @@ class LedgerService implements SimService {
       new StartupMetadata(this.workload),
       new BackgroundBugs(cluster),
       new FailedCopies(this.workload),
-      ...(faults.failsRecoveries ? [new FailedRecoveries(this.workload)] : []),
-      ...(faults.hasBusyBookies ? [new BusyBookies(this.workload)] : []),
-      ...(faults.failsShutdowns ? [new FailedShutdowns(cluster)] : []),
+      new FailedRecoveries(this.workload),
+      new BusyBookies(this.workload),
+      new FailedShutdowns(cluster),
       new LateAcknowledgements(this.workload),
       this.finalState,
       this.replacements,
       this.protectedLedgers,
-      ...(this.corruption ? [this.corruption] : []),
-      ...(this.operator ? [this.operator] : []),
-      ...(this.salvages ? [this.salvages] : []),
-      ...(this.volumes ? [this.volumes] : []),
-      ...(this.accidents ? [this.accidents] : []),
+      ...[this.corruption, this.operator, this.salvages, this.volumes, this.accidents].filter(
+        (one) => one !== undefined,
+      ),
     ];
-    this.anonymous = faults.hasAnonymousBookies ? new AnonymousBookies(cluster) : undefined;
+    this.anonymous = has("anonymousBookies") ? new AnonymousBookies(cluster) : undefined;
     this.startProbe = () => void new BookieProbe(cluster, limits);
     const segmentBytes = (world.draw("journal", 0) % 2 === 0 ? 64 : 256) * kibibyte;
     this.roles = {
@@ -192,7 +161,6 @@ class LedgerService implements SimService {
       // Another bookie may lose its disk only once every entry has its copies again.
       bookie: {
         ...bookies(cluster, {
-          readOnlyOneIn,
           limits,
           journal: { ...journal, segmentBytes },
           extraDirectories,
@@ -347,7 +315,7 @@ function startReader(client: SimLedgerClient): void {
  * protocol.
  * @param scenario its name. With it, one seed picks other limits and accidents in each scenario.
  */
-export function ledgers(scenario: string, faults: LedgerFaults = {}): CreateService {
+export function ledgers(scenario: string): CreateService {
   return (world) =>
-    new LedgerService({ ...world, draw: (stream, key) => world.draw(`${scenario}.${stream}`, key) }, faults);
+    new LedgerService({ ...world, draw: (stream, key) => world.draw(`${scenario}.${stream}`, key) });
 }

@@ -4,6 +4,7 @@ import { nonceBytes } from "../../../core/metadata/digest-md5.ts";
 import { Dice } from "../../engine/dice.ts";
 import type { ClientHost, CreateNode } from "../../engine/scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../../engine/service.ts";
+import { ServiceFault } from "../../engine/service-fault.ts";
 import { simulatedLimits } from "../log/core-node.ts";
 import type { ClientWorld } from "./clients/link.ts";
 import { Participant, type Temperament } from "./clients/participant.ts";
@@ -32,7 +33,6 @@ const temperaments: readonly Temperament[] = [
   "idle",
 ];
 const checkInterval: Micros = 250 * millisecond;
-const restoreStepsPerCrash = 32;
 /** Each chunk of a snapshot is then a disk read of its own, and other events come between them. */
 const snapshotReadBytes = 64;
 /** Entries that earlier versions accepted from any log client. The last has an unknown version, and must be refused. */
@@ -96,13 +96,14 @@ export const metadataClients: CreateService = (world): SimService => {
     client({ sendsOversized: true, subject: subjects[0] }),
   );
   const clients = [...participants, prober, new StrayLogClient(world.client(), peers, fail)];
+  const crashes = new ServiceFault(world, "crashDuringRestore", () => isFinishing);
   const cues: Cues = {
     expiryCheckIn: (span) => {
       for (const one of participants) one.expiryCheckIn(span);
     },
     recovering: (serverId) => prober.askStatus(servers[serverId - 1] ?? ""),
     restoring: (node) => {
-      if (isFinishing || !dice.oneIn(restoreStepsPerCrash)) return;
+      if (!crashes.strikes()) return;
       world.at(world.now(), () => world.restart(node, dice.oneIn(2) ? "kill" : "power"));
     },
   };

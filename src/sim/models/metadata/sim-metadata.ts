@@ -279,7 +279,7 @@ export class SimMetadata implements Metadata {
   /** Whether the connection breaks at this request: before it takes effect, or after. */
   private breakPointOf(request: number): string | undefined {
     const { faults, world } = this.ensemble;
-    const kind = "metadata.break";
+    const kind = "metadata-break";
     return world.decisions.decide({ kind, key: `${this.name}#${request}` }, () => {
       if (faults.breakEvery === 0) return undefined;
       const drawn = world.random.stream(`metadata(${this.name}).break`).draw(request);

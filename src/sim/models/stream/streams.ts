@@ -26,18 +26,6 @@ import {
 } from "./stream-settings.ts";
 import { StreamWriterClient } from "./stream-writers.ts";
 
-/** Streams fence so often that their bookies would hang for most of a run. */
-class SimStreamCluster extends LedgerCluster {
-  /** One fence in this many may make a bookie hang; 0 for none. */
-  hangsOneIn = 0;
-  private fenceCount = 0;
-
-  override pickHangDuration(bookie: string): Micros {
-    const mayHang = this.hangsOneIn > 0 && ++this.fenceCount % this.hangsOneIn === 0;
-    return mayHang ? super.pickHangDuration(bookie) : 0;
-  }
-}
-
 interface Waiting {
   readonly waitingFor: string | undefined;
 }
@@ -54,11 +42,10 @@ export class Streams implements SimService {
   private final: FinalChecks | undefined;
 
   constructor(world: ServiceWorld, checksProgress: boolean, settings: StreamSettings = drawSettings(world)) {
-    const cluster = new SimStreamCluster(world, function* (metadata) {
+    const cluster = new LedgerCluster(world, function* (metadata) {
       yield* prepareNamespace(metadata);
       yield* addRetiredBookie(metadata, "/ledgers");
     });
-    cluster.hangsOneIn = checksProgress ? 0 : 11;
     const models = new NamespaceModel(world, cluster, settings.config.retention);
     this.run = {
       world,

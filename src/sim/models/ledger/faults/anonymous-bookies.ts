@@ -69,9 +69,10 @@ export class AnonymousBookies {
 
   private *run(): Task<void> {
     yield* formatCluster(this.metadata, root, { layout: "hierarchical", instanceId: "anonymous" });
-    while (!this.cluster.areFaultsOver) {
+    const fault = this.cluster.fault("anonymousBookies");
+    while (fault.isActive) {
       const id = this.dice.pick(ids);
-      yield* this.running.has(id) ? this.stopBookie(id) : this.startBookie(id);
+      if (fault.strikes()) yield* this.running.has(id) ? this.stopBookie(id) : this.startBookie(id);
       yield* this.pause(settleTime);
       for (const other of ids) yield* this.check(other);
       if (this.isReachable(id) && this.dice.oneIn(8)) yield* this.checkWithoutMetadata(id);

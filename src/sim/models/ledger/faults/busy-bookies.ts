@@ -5,9 +5,6 @@ import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { Workload } from "../workload/ledger-client.ts";
 import { LedgerPeriods } from "./ledger-periods.ts";
 
-const kind = "busy-bookies";
-const busyOneIn = 6;
-
 /**
  * For some ledgers, all bookies refuse adds as busy for longer than the add timeout. The writer's replacements are
  * then busy too, and receive entries that have already waited.
@@ -19,9 +16,7 @@ export class BusyBookies implements BookieObserver {
   constructor(workload: Workload) {
     this.workload = workload;
     const { cluster, limits } = workload;
-    this.periods = new LedgerPeriods(cluster.world, kind, (n) =>
-      cluster.world.draw(kind, n) % busyOneIn === 0 ? 1.5 * limits.addTimeout : undefined,
-    );
+    this.periods = new LedgerPeriods(cluster.fault("busyBookies"), () => 1.5 * limits.addTimeout);
   }
 
   sending(
@@ -35,8 +30,8 @@ export class BusyBookies implements BookieObserver {
     const { ledgerId } = request;
     // The probe's ledgers have no model, and it expects exact responses.
     if (cluster.areFaultsOver || !models.some((one) => one.ledgerId === ledgerId)) return undefined;
-    this.periods.consider(ledgerId, machine);
-    if (!this.periods.affects(ledgerId)) return undefined;
+    this.periods.consider(ledgerId, machine, cluster.world.now());
+    if (!this.periods.affects(ledgerId, cluster.world.now())) return undefined;
     clientFaults.disturb(machine);
     return encodeResponse({ ...response, status: "ETOOMANYREQUESTS" });
   }

@@ -1,31 +1,24 @@
 import { sameBytes } from "../../../../core/base/bytes.ts";
 import type { BookieRequest } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
-import type { ServiceWorld } from "../../../engine/service.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { LedgerRegistry } from "../model/ledger-registry.ts";
 
-const kind = "corrupt-response";
-const corruptOneIn = 60;
-
 /**
- * In half of the runs, flips bits in the entries that bookies return, as faulty memory would. Only the digest
+ * Flips bits in the entries that bookies return, as faulty memory would. Only the digest
  * reveals that. Checks that no such entry spreads: all copies of an entry are identical.
  */
 export class CorruptResponses implements BookieObserver {
   /** The ledgers of which a corrupt entry was returned. */
   readonly affected: Set<bigint> = new Set();
-  private readonly world: ServiceWorld;
+  private readonly fault: ServiceFault;
   private readonly registry: LedgerRegistry;
-  private readonly isEnabled: () => boolean;
   private readonly originals = new Map<string, Uint8Array>();
-  private readonly counts = new Map<string, number>();
 
-  constructor(world: ServiceWorld, registry: LedgerRegistry, areFaultsOver: () => boolean) {
-    this.world = world;
+  constructor(fault: ServiceFault, registry: LedgerRegistry) {
+    this.fault = fault;
     this.registry = registry;
-    const isChosen = world.draw(kind, 0) % 2 === 0;
-    this.isEnabled = () => isChosen && !areFaultsOver();
   }
 
   sending(
@@ -45,21 +38,14 @@ export class CorruptResponses implements BookieObserver {
         : response.type === "read-lac"
           ? (response.lacBody ?? response.lastEntryBody)
           : undefined;
-    if (body === undefined || digestType === "DUMMY" || !this.isEnabled()) return undefined;
-    const { world, draw } = this.world;
-    const n = this.counts.get(bookie.machine) ?? 0;
-    this.counts.set(bookie.machine, n + 1);
-    const drawn = draw(`${kind}.${bookie.machine}`, n);
-    const bit = world.decisions.decide({ kind, key: `${bookie.machine}#${n}` }, () =>
-      drawn % corruptOneIn === 0 ? `${drawn >>> 8}` : undefined,
-    );
+    if (body === undefined || digestType === "DUMMY") return undefined;
+    const bit = this.fault.occurs()?.draw("bit", 8 * body.length);
     if (bit === undefined) return undefined;
-    world.count(kind);
-    world.trace.fault(bookie.machine, kind, `ledger ${ledgerId}`);
+    this.fault.struck(bookie.machine, `ledger ${ledgerId}`);
     this.affected.add(ledgerId);
     const corrupt = frame.slice();
-    const at = body.byteOffset - frame.byteOffset + ((Number(bit) >>> 3) % body.length);
-    corrupt[at] = (corrupt[at] ?? 0) ^ (1 << (Number(bit) & 7));
+    const at = body.byteOffset - frame.byteOffset + (bit >>> 3);
+    corrupt[at] = (corrupt[at] ?? 0) ^ (1 << (bit & 7));
     return corrupt;
   }
 

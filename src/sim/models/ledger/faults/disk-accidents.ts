@@ -2,6 +2,7 @@ import type { NodeId } from "../../../../core/base/brand.ts";
 import { ByteReader } from "../../../../core/base/bytes.ts";
 import { LogError } from "../../../../core/base/errors.ts";
 import { type Micros, second } from "../../../../core/base/units.ts";
+import type { Opportunity, ServiceFault } from "../../../engine/service-fault.ts";
 import type { DiskWorld } from "../../../world/disk.ts";
 import { SimDirectory } from "../../../world/sim-directory.ts";
 import { SimFile } from "../../../world/sim-file.ts";
@@ -9,7 +10,6 @@ import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 import { regionsOf } from "./entry-log-layout.ts";
 
-const kind = "disk-accident";
 const accidents = [
   "corrupt-entry-log",
   "corrupt-entry-log",
@@ -58,6 +58,7 @@ interface Backup {
  * missing: a refused start changes nothing.
  */
 export class DiskAccidents implements BookieObserver {
+  private readonly fault: ServiceFault;
   private readonly cluster: LedgerCluster;
   /** An old copy of a disk cannot be told from the current one by metadata that is old too. */
   private readonly hasWrongMetadata: boolean;
@@ -69,33 +70,28 @@ export class DiskAccidents implements BookieObserver {
   constructor(cluster: LedgerCluster, hasWrongMetadata: boolean) {
     this.cluster = cluster;
     this.hasWrongMetadata = hasWrongMetadata;
-    this.schedule(0);
+    this.fault = cluster.fault("diskAccident");
+    this.fault.repeat((opportunity) => this.begin(opportunity));
   }
 
-  private schedule(n: number): void {
-    const { world } = this.cluster;
-    world.at(world.now() + second + (world.draw(`${kind}.pause`, n) % (4 * second)), () => {
-      if (this.cluster.areFaultsOver) return;
-      this.schedule(n + 1);
-      if (this.current !== undefined) return;
-      const decided = world.world.decisions.decide({ kind, key: `${kind}#${n}` }, () => {
-        const ready = [...this.processes.values()].filter(isReady);
-        const outgrown = ready.find((bookie) => this.outgrownBackupOf(bookie) !== undefined);
-        if (outgrown !== undefined && world.draw(`${kind}.rollback`, n) % 2 === 0)
-          return `${outgrown.machine} ${rollbacks[0]}`;
-        const bookie = ready[world.draw(`${kind}.who`, n) % ready.length];
-        return bookie && `${bookie.machine} ${accidents[world.draw(kind, n) % accidents.length]}`;
-      });
-      const [machine = "", name] = decided?.split(" ") ?? [];
-      const [bookie, accident] = [
-        this.processes.get(machine),
-        [...accidents, ...rollbacks].find((accident) => accident === name),
-      ];
-      if (bookie === undefined || accident === undefined || !isReady(bookie)) return;
-      this.current = { kind: accident, machine: bookie.machine, drawn: world.draw(`${kind}.where`, n) };
-      if (accident === "corrupt-entry-log") this.strike(bookie, this.current);
-      else world.restart(bookie.machine);
+  private begin({ decide, draw }: Opportunity): void {
+    if (this.current !== undefined) return;
+    const decided = decide(() => {
+      const ready = [...this.processes.values()].filter(isReady);
+      const outgrown = ready.find((bookie) => this.outgrownBackupOf(bookie) !== undefined);
+      if (outgrown !== undefined && draw("rollback", 2) === 0) return `${outgrown.machine} ${rollbacks[0]}`;
+      const bookie = ready[draw("who", ready.length)];
+      return bookie && `${bookie.machine} ${accidents[draw("what", accidents.length)]}`;
     });
+    const [machine = "", name] = decided?.split(" ") ?? [];
+    const [bookie, accident] = [
+      this.processes.get(machine),
+      [...accidents, ...rollbacks].find((accident) => accident === name),
+    ];
+    if (bookie === undefined || accident === undefined || !isReady(bookie)) return;
+    this.current = { kind: accident, machine: bookie.machine, drawn: draw("where", 2 ** 32) };
+    if (accident === "corrupt-entry-log") this.strike(bookie, this.current);
+    else this.cluster.world.restart(bookie.machine);
   }
 
   booted(bookie: BookieProcess): void {
@@ -180,8 +176,7 @@ export class DiskAccidents implements BookieObserver {
       this.current = undefined;
       return;
     }
-    world.world.count(`${kind}.${accident.kind}`);
-    world.world.trace.fault(bookie.machine, kind, `${accident.kind} ${what}`);
+    this.fault.struck(bookie.machine, `${accident.kind} ${what}`);
     if (what === "watermark") {
       bookie.monitor.mayBeRestored = true;
       this.backups.delete(bookie.machine);

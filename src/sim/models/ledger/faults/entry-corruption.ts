@@ -1,14 +1,12 @@
-import { type Micros, millisecond } from "../../../../core/base/units.ts";
 import type { CorruptData } from "../../../../core/ledger/bookie/store/findings.ts";
 import type { BookieId } from "../../../../core/ledger/metadata/ledger-metadata.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import type { SimFile } from "../../../world/sim-file.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 import type { LedgerRegistry } from "../model/ledger-registry.ts";
 import { type Region, regionsOf } from "./entry-log-layout.ts";
 
-const kind = "corrupt-entry-log";
-const pauseMax: Micros = 500 * millisecond;
 const parts = ["record", "record", "record", "index"] as const;
 
 /** Corruption that its bookie has not reported yet. */
@@ -24,6 +22,7 @@ interface Hidden {
  * Each bookie must find its corruption, even if no client reads it.
  */
 export class EntryCorruption implements BookieObserver {
+  private readonly fault: ServiceFault;
   private readonly cluster: LedgerCluster;
   private readonly registry: LedgerRegistry;
   private readonly processes = new Map<string, BookieProcess>();
@@ -33,7 +32,11 @@ export class EntryCorruption implements BookieObserver {
   constructor(cluster: LedgerCluster, registry: LedgerRegistry) {
     this.cluster = cluster;
     this.registry = registry;
-    this.schedule(0);
+    this.fault = cluster.fault("corruptEntryLog");
+    this.fault.repeat(({ choose, draw }) => {
+      const bookie = this.processes.get(choose(this.processes.keys()) ?? "");
+      if (bookie !== undefined) this.strike(bookie, draw);
+    });
   }
 
   booted(bookie: BookieProcess): void {
@@ -77,22 +80,6 @@ export class EntryCorruption implements BookieObserver {
     return left && `bookie ${left.bookie.id} has not found the corrupt ${left.region.part} in ${left.path}`;
   }
 
-  private schedule(n: number): void {
-    const { world } = this.cluster;
-    world.at(world.now() + (world.draw(`${kind}.pause`, n) % pauseMax), () => {
-      if (this.cluster.areFaultsOver) return;
-      this.schedule(n + 1);
-      const machines = [...this.processes.keys()];
-      const machine = world.world.decisions.decide(
-        { kind, key: `${kind}#${n}` },
-        () => machines[world.draw(`${kind}.who`, n) % machines.length],
-      );
-      const bookie = this.processes.get(machine ?? "");
-      if (bookie !== undefined)
-        this.strike(bookie, (name, below) => world.draw(`${kind}.${name}`, n) % below);
-    });
-  }
-
   private strike(bookie: BookieProcess, draw: (name: string, below: number) => number): void {
     const { world } = this.cluster;
     const logs = bookie.node.entries?.entryLogs ?? [];
@@ -116,8 +103,7 @@ export class EntryCorruption implements BookieObserver {
     bookie.monitor.corrupted(ledgerId, [...entryIds, ...this.entriesHiddenBy(bookie.id, region)]);
     this.affected.add(bookie.id);
     this.hidden.push({ bookie, path, file, region });
-    world.world.count(`${kind}.${part}`);
-    world.world.trace.fault(bookie.machine, kind, `${part} of ledger ${ledgerId} in ${path}`);
+    this.fault.struck(bookie.machine, `${part} of ledger ${ledgerId} in ${path}`);
   }
 
   /** A corrupt index hides every entry between its first and its last, including copies in older logs. */

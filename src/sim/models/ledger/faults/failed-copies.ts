@@ -1,10 +1,10 @@
 import { encodeResponse } from "../../../../core/ledger/protocol/frames.ts";
 import type { BookieRequest } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { Workload } from "../workload/ledger-client.ts";
 
-const kind = "failed-copy";
 /** Few enough that the recovery still ends soon. */
 const writeBackFailuresMax = 4;
 
@@ -14,14 +14,15 @@ const writeBackFailuresMax = 4;
  * changes its ensemble repeatedly.
  */
 export class FailedCopies implements BookieObserver {
+  private readonly fault: ServiceFault;
   private readonly workload: Workload;
   private readonly seen = new Set<bigint>();
   /** By ledger in recovery: how many more of its copies may fail. */
   private readonly failuresLeft = new Map<bigint, number>();
-  private writeBacks = 0;
 
   constructor(workload: Workload) {
     this.workload = workload;
+    this.fault = workload.cluster.fault("failedCopy");
   }
 
   sending(
@@ -41,32 +42,24 @@ export class FailedCopies implements BookieObserver {
         ? this.failsRepair(ledgerId)
         : state === "IN_RECOVERY" && this.failsWriteBack(ledgerId);
     if (!fails) return undefined;
-    const { world } = cluster.world;
-    world.count(kind);
-    world.trace.fault(machine, kind, `ledger ${ledgerId}`);
+    this.fault.struck(machine, `ledger ${ledgerId}`);
     clientFaults.disturb(machine);
     return encodeResponse({ ...response, status: "EIO" });
   }
 
   private failsRepair(ledgerId: bigint): boolean {
-    return !this.seen.has(ledgerId) && this.decide(kind, this.seen.add(ledgerId).size);
+    if (this.seen.has(ledgerId)) return false;
+    this.seen.add(ledgerId);
+    return this.fault.occurs() !== undefined;
   }
 
   private failsWriteBack(ledgerId: bigint): boolean {
-    const { cluster, models } = this.workload;
+    const { models } = this.workload;
     // The probe's ledgers have no model, and it expects exact responses.
     if (!models.some((model) => model.ledgerId === ledgerId)) return false;
-    const left =
-      this.failuresLeft.get(ledgerId) ??
-      (cluster.world.draw(`${kind}.ledger`, this.failuresLeft.size) % 3 === 0 ? writeBackFailuresMax : 0);
-    const fails = left > 0 && this.decide(`${kind}.write-back`, this.writeBacks++);
+    const left = this.failuresLeft.get(ledgerId) ?? (this.fault.occurs() ? writeBackFailuresMax : 0);
+    const fails = left > 0 && this.fault.occurs() !== undefined;
     this.failuresLeft.set(ledgerId, left - Number(fails));
     return fails;
-  }
-
-  private decide(stream: string, n: number): boolean {
-    const { world, draw } = this.workload.cluster.world;
-    const pick = (): string | undefined => (draw(stream, n) % 3 === 0 ? "EIO" : undefined);
-    return world.decisions.decide({ kind, key: `${stream}#${n}` }, pick) !== undefined;
   }
 }

@@ -8,7 +8,6 @@ import { isFence } from "../model/bookie-refusals.ts";
 import type { Workload } from "../workload/ledger-client.ts";
 import { LedgerPeriods } from "./ledger-periods.ts";
 
-const kind = "failed-recovery";
 const durationMin: Micros = 1 * second;
 const durationMax: Micros = 6 * second;
 
@@ -22,11 +21,9 @@ export class FailedRecoveries implements BookieObserver {
 
   constructor(workload: Workload) {
     this.workload = workload;
-    const { world } = workload.cluster;
-    this.periods = new LedgerPeriods(world, kind, (n) =>
-      world.draw(kind, n) % 2 === 0
-        ? durationMin + (world.draw(`${kind}.lasts`, n) % (durationMax - durationMin))
-        : undefined,
+    this.periods = new LedgerPeriods(
+      workload.cluster.fault("failedRecovery"),
+      ({ draw }) => durationMin + draw("lasts", durationMax - durationMin),
     );
   }
 
@@ -41,8 +38,8 @@ export class FailedRecoveries implements BookieObserver {
     const { ledgerId } = request;
     const metadata = registry.of(ledgerId);
     if (metadata?.state !== "IN_RECOVERY") return undefined;
-    if (this.isExposed(ledgerId, metadata)) this.periods.consider(ledgerId, machine);
-    if (!this.periods.affects(ledgerId)) return undefined;
+    if (this.isExposed(ledgerId, metadata)) this.periods.consider(ledgerId, machine, cluster.world.now());
+    if (!this.periods.affects(ledgerId, cluster.world.now())) return undefined;
     clientFaults.disturb(machine);
     return encodeResponse({ ...response, status: "EIO", body: undefined });
   }

@@ -1,18 +1,17 @@
 import type { BookieRequest } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 
-const kind = "failed-shutdown";
-const failsOneIn = 100;
-
 /** Shuts a bookie down while a checkpoint waits for its journal, and fails the journal's sync. It must still exit. */
 export class FailedShutdowns implements BookieObserver {
+  private readonly fault: ServiceFault;
   private readonly cluster: LedgerCluster;
-  private count = 0;
 
   constructor(cluster: LedgerCluster) {
     this.cluster = cluster;
+    this.fault = cluster.fault("failedShutdown");
   }
 
   sending(
@@ -21,15 +20,9 @@ export class FailedShutdowns implements BookieObserver {
     request: BookieRequest,
     response: BookieResponse,
   ): undefined {
-    const { world, areFaultsOver } = this.cluster;
     // The shutdown first drains the adds in flight, so only one with deferred sync leaves the journal unsynced.
     const isUnsynced = request.type === "add" && response.status === "EOK" && (request.writeFlags ?? 0) !== 0;
-    if (!isUnsynced || areFaultsOver) return undefined;
-    const n = this.count++;
-    const decided = world.world.decisions.decide({ kind, key: `${kind}#${n}` }, () =>
-      world.draw(kind, n) % failsOneIn === 0 ? "sync" : undefined,
-    );
-    if (decided !== undefined) bookie.clock.soon(() => this.shutDown(bookie));
+    if (isUnsynced && this.fault.occurs()) bookie.clock.soon(() => this.shutDown(bookie));
     return undefined;
   }
 
@@ -38,7 +31,7 @@ export class FailedShutdowns implements BookieObserver {
     const { machine, node } = bookie;
     const store = node.entries;
     if (store === undefined || !bookie.isRunning || store.journal.durable === store.journal.lastIndex) return;
-    world.world.count(kind);
+    this.fault.struck();
     world.diskOf(machine).failNext = "sync";
     store.checkpoint();
     world.at(world.now(), () => {

@@ -2,24 +2,24 @@ import { entryBodyBytesMax } from "../../../../core/base/entry.ts";
 import type { BookieId } from "../../../../core/ledger/metadata/ledger-metadata.ts";
 import type { BookieRequest } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
-
-const kind = "journal-crash";
 
 /**
  * Crashes a bookie while only its journal has an entry that needs special care: one that spans several
  * records, or one that was acknowledged without a sync and is about to be forced.
  */
 export class JournalCrashes implements BookieObserver {
+  private readonly fault: ServiceFault;
   private readonly cluster: LedgerCluster;
   private readonly processes = new Map<BookieId, BookieProcess>();
   /** As `bookie ledgerId entryId`. */
   private readonly planned = new Set<string>();
-  private count = 0;
 
   constructor(cluster: LedgerCluster) {
     this.cluster = cluster;
+    this.fault = cluster.fault("journalCrash");
   }
 
   serving(bookie: BookieProcess): void {
@@ -44,11 +44,9 @@ export class JournalCrashes implements BookieObserver {
   }
 
   crash(id: BookieId): void {
-    const { world, areFaultsOver } = this.cluster;
+    const { world } = this.cluster;
     const bookie = this.processes.get(id);
-    if (bookie === undefined || areFaultsOver) return;
-    if (world.world.decisions.decide({ kind, key: `${kind}#${this.count++}` }, () => "power") === undefined)
-      return;
+    if (bookie === undefined || !this.fault.strikes()) return;
     world.at(world.now(), () => {
       if (bookie.isRunning) world.restart(bookie.machine, "power");
     });

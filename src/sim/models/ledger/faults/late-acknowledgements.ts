@@ -3,10 +3,10 @@ import { encodeResponse } from "../../../../core/ledger/protocol/frames.ts";
 import type { AddRequest, BookieRequest } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
 import { inject } from "../../../engine/hook.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { Workload } from "../workload/ledger-client.ts";
 
-const kind = "late-acknowledgement";
 const heldMax: Micros = 500 * millisecond;
 const pollInterval: Micros = 1 * millisecond;
 
@@ -25,6 +25,7 @@ interface Held {
  * - With deferred sync, another bookie fails, and then the held add does too, often while a force waits for it.
  */
 export class LateAcknowledgements implements BookieObserver {
+  private readonly fault: ServiceFault;
   private readonly workload: Workload;
   /** The entry at which the fault begins; Infinity if it never does, or is over. */
   private readonly firstIds = new Map<bigint, number>();
@@ -33,12 +34,13 @@ export class LateAcknowledgements implements BookieObserver {
 
   constructor(workload: Workload) {
     this.workload = workload;
+    this.fault = workload.cluster.fault("lateAcknowledgement");
   }
 
   serving(process: BookieProcess): void {
     const { bookie } = process.node;
     if (bookie === undefined) return;
-    inject(bookie, "handle", kind, (handle, request, respond, reads) => {
+    inject(bookie, "handle", this.fault.kind, (handle, request, respond, reads) => {
       if (request.type !== "add" || request.flag !== undefined) return handle(request, respond, reads);
       handle(
         request,
@@ -76,14 +78,9 @@ export class LateAcknowledgements implements BookieObserver {
   private firstIdOf({ ledgerId, writeFlags = 0 }: AddRequest): number {
     const known = this.firstIds.get(ledgerId);
     if (known !== undefined) return known;
-    const { cluster, registry } = this.workload;
-    if (registry.of(ledgerId) === undefined) return Number.POSITIVE_INFINITY;
-    const { world, draw } = cluster.world;
-    const n = this.firstIds.size;
-    const decided = world.decisions.decide({ kind, key: `${kind}#${n}` }, () =>
-      draw(kind, n) % (writeFlags === 0 ? 5 : 2) === 0 ? `${draw(`${kind}.entry`, n) % 10}` : undefined,
-    );
-    const firstId = Number(decided ?? Number.POSITIVE_INFINITY);
+    if (this.workload.registry.of(ledgerId) === undefined) return Number.POSITIVE_INFINITY;
+    const firstId =
+      this.fault.occurs(writeFlags === 0 ? 1 : 3)?.draw("entry", 10) ?? Number.POSITIVE_INFINITY;
     this.firstIds.set(ledgerId, firstId);
     return firstId;
   }
@@ -100,8 +97,7 @@ export class LateAcknowledgements implements BookieObserver {
       : (other, id) => other === bookie && id > entryId;
     this.firstIds.set(ledgerId, Number.POSITIVE_INFINITY);
     this.held.set(ledgerId, { bookie, fails, hasFailed: false });
-    world.world.count(kind);
-    world.world.trace.fault(machine, kind, `ledger ${ledgerId}`);
+    this.fault.struck(machine, `ledger ${ledgerId}`);
     const since = world.now();
     const release = (): void => {
       this.held.delete(ledgerId);

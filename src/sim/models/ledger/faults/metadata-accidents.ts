@@ -1,15 +1,14 @@
 import { type Micros, second } from "../../../../core/base/units.ts";
 import type { BookieId } from "../../../../core/ledger/metadata/ledger-metadata.ts";
 import type { ServiceWorld } from "../../../engine/service.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import { SimEnsemble } from "../../metadata/ensemble.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 
-const kind = "wrong-metadata";
 const accidents = ["empty", "other-cluster", "backup", "backup"] as const;
 /** Longer than a round of garbage collection in most cases. */
 const spanMin: Micros = 3 * second;
 const spanMax: Micros = 14 * second;
-const pauseMax: Micros = 4 * second;
 
 /**
  * Connects the bookies to the wrong metadata for a while: an empty server, another cluster that has the same
@@ -20,6 +19,7 @@ const pauseMax: Micros = 4 * second;
  * - `BookieMonitor` checks that none deletes a ledger.
  */
 export class MetadataAccidents {
+  private readonly fault: ServiceFault;
   private readonly service: ServiceWorld;
   private readonly cluster: LedgerCluster;
   private backups: SimEnsemble[] = [];
@@ -27,35 +27,33 @@ export class MetadataAccidents {
   constructor(service: ServiceWorld, cluster: LedgerCluster) {
     this.service = service;
     this.cluster = cluster;
-    this.scheduleAccident(0);
+    this.fault = cluster.fault("wrongMetadata");
+    this.scheduleAccident();
   }
 
   private after(span: Micros, run: () => void): void {
     const { scheduler } = this.service.world;
     scheduler.call(scheduler.now + span, () => {
-      if (!this.cluster.areFaultsOver) run();
+      if (this.fault.isActive) run();
     });
   }
 
-  private scheduleAccident(n: number): void {
-    const { world, draw } = this.service;
-    this.after(second + (draw(`${kind}.pause`, n) % pauseMax), () => {
+  private scheduleAccident(): void {
+    this.after(this.fault.pause, () => {
+      const { decide, draw } = this.fault.next();
       const { singleTree: ensemble, bookieIds } = this.cluster;
       // A bookie that has never served would join whichever cluster it finds.
       const haveServed = bookieIds.every((bookie) => this.cookieVersion(ensemble, bookie) > 1);
-      const accident = world.decisions.decide({ kind, key: `${kind}#${n}` }, () =>
-        haveServed ? accidents[draw(kind, n) % accidents.length] : undefined,
-      );
+      const accident = decide(() => (haveServed ? accidents[draw("what", accidents.length)] : undefined));
       const wrong = accident === undefined || !haveServed ? undefined : this.wrongMetadata(accident);
       this.backups.push(ensemble.copy());
-      if (wrong === undefined) return this.scheduleAccident(n + 1);
-      world.count(`${kind}.${accident}`);
-      world.trace.fault("metadata", kind, accident ?? "");
+      if (wrong === undefined) return this.scheduleAccident();
+      this.fault.struck("metadata", accident);
       this.watch(wrong);
       this.cluster.connectBookiesTo(wrong);
-      this.after(spanMin + (draw(`${kind}.span`, n) % (spanMax - spanMin)), () => {
+      this.after(spanMin + draw("span", spanMax - spanMin), () => {
         this.cluster.connectBookiesTo(ensemble);
-        this.scheduleAccident(n + 1);
+        this.scheduleAccident();
       });
     });
   }

@@ -1,10 +1,9 @@
 import { MetadataFault } from "../../../../core/io/metadata.ts";
 import { ledgerPath } from "../../../../core/ledger/metadata/ledger-path.ts";
 import { inject } from "../../../engine/hook.ts";
+import { ServiceFault } from "../../../engine/service-fault.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { Workload } from "../workload/ledger-client.ts";
-
-const kind = "protected-ledger";
 
 /**
  * Denies the garbage collector of some bookies access to the znode of their oldest ledger, also after the other
@@ -12,33 +11,29 @@ const kind = "protected-ledger";
  * has counted the fault.
  */
 export class ProtectedLedgers implements BookieObserver {
+  private readonly fault: ServiceFault;
   private readonly workload: Workload;
   private readonly denied = new Set<BookieProcess>();
-  private boots = 0;
 
   constructor(workload: Workload) {
     this.workload = workload;
+    this.fault = new ServiceFault(workload.cluster.world, "protectedLedger");
   }
 
   booted(bookie: BookieProcess): void {
-    const { cluster, registry } = this.workload;
-    const { world, draw } = cluster.world;
-    const { metadata, machine, clock } = bookie;
-    const n = this.boots++;
-    const target = world.decisions.decide({ kind, key: `${kind}#${n}` }, () =>
-      draw(kind, n) % 3 === 0 ? machine : undefined,
-    );
-    if (target === undefined) return;
+    if (!this.fault.occurs()) return;
+    const { registry } = this.workload;
+    const { metadata, clock } = bookie;
     const isProtected = (path: string): boolean => {
       for (const ledgerId of bookie.node.entries?.ledgers.keys() ?? [])
         if (registry.of(ledgerId) !== undefined) return path.endsWith(ledgerPath("hierarchical", ledgerId));
       return false;
     };
-    inject(metadata, "exists", kind, (exists, path, done, watch) => {
+    inject(metadata, "exists", this.fault.kind, (exists, path, done, watch) => {
       // A bookie on restored metadata surveys all of its ledgers, and cannot do without any.
       if (bookie.node.notReady.length > 0 || !isProtected(path)) return exists(path, done, watch);
       this.denied.add(bookie);
-      world.count(kind);
+      this.fault.struck();
       clock.soon(() => done(new MetadataFault("not-authorised", path), undefined));
     });
   }

@@ -1,12 +1,11 @@
 import { kibibyte, type Micros, second } from "../../../../core/base/units.ts";
 import type { EntryStore } from "../../../../core/ledger/bookie/store/entry-store.ts";
+import type { Opportunity, ServiceFault } from "../../../engine/service-fault.ts";
 import type { SimVolume } from "../../../world/disk.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 import type { ClientFaults } from "./client-faults.ts";
 
-const kind = "small-volume";
-const pauseMax: Micros = 4 * second;
 const spanMax: Micros = 8 * second;
 /** With the default threshold of 0.95, a volume is full when a twentieth of it is free. */
 const totalPerReserve = 20;
@@ -21,6 +20,7 @@ const slackBytes = 4 * kibibyte;
  *   become writable again although nothing else frees any space.
  */
 export class SmallVolumes implements BookieObserver {
+  private readonly fault: ServiceFault;
   private readonly cluster: LedgerCluster;
   private readonly clientFaults: ClientFaults;
   private readonly processes = new Map<string, BookieProcess>();
@@ -29,7 +29,8 @@ export class SmallVolumes implements BookieObserver {
   constructor(cluster: LedgerCluster, clientFaults: ClientFaults) {
     this.cluster = cluster;
     this.clientFaults = clientFaults;
-    this.schedule(0);
+    this.fault = cluster.fault("smallVolume");
+    this.fault.repeat((opportunity) => this.shrink(opportunity));
   }
 
   booted(bookie: BookieProcess): void {
@@ -56,7 +57,7 @@ export class SmallVolumes implements BookieObserver {
         if (volume === undefined) continue;
         this.lastTest.set(bookie, volume);
         this.mount(bookie, [volume]);
-        this.cluster.world.world.count(`${kind}.last`);
+        this.fault.struck();
       }
     }
     const [bookie] = this.lastTest.keys();
@@ -82,32 +83,21 @@ export class SmallVolumes implements BookieObserver {
     history.wasFull ||= history.isSmall;
   }
 
-  private schedule(n: number): void {
+  private shrink({ choose, draw }: Opportunity): void {
     const { world } = this.cluster;
-    const draw = (name: string, below: number): number => world.draw(`${kind}.${name}`, n) % below;
-    world.at(world.now() + draw("pause", pauseMax), () => {
-      if (this.cluster.areFaultsOver) return;
-      this.schedule(n + 1);
-      const machines = [...this.processes.keys()];
-      const machine = world.world.decisions.decide(
-        { kind, key: `${kind}#${n}` },
-        () => machines[draw("who", machines.length)],
-      );
-      const bookie = this.processes.get(machine ?? "");
-      const space = bookie?.node.entries?.space;
-      if (bookie === undefined || space === undefined) return;
-      const disk = world.diskOf(bookie.machine);
-      const shrunk = space.directories.slice(draw("first", space.directories.length));
-      const volumes = shrunk.map((directory) => {
-        const available = disk.usedIn([directory]) + draw(`free.${directory}`, 6 * space.logBytesMax);
-        return { directories: [directory], total: available + 1, available };
-      });
-      this.mount(bookie, volumes);
-      world.world.count(kind);
-      world.world.trace.fault(bookie.machine, kind, shrunk.join(" "));
-      world.at(world.now() + draw("span", spanMax), () => {
-        if (disk.volumes === volumes) this.mount(bookie, []);
-      });
+    const bookie = this.processes.get(choose(this.processes.keys()) ?? "");
+    const space = bookie?.node.entries?.space;
+    if (bookie === undefined || space === undefined) return;
+    const disk = world.diskOf(bookie.machine);
+    const shrunk = space.directories.slice(draw("first", space.directories.length));
+    const volumes = shrunk.map((directory) => {
+      const available = disk.usedIn([directory]) + draw(`free.${directory}`, 6 * space.logBytesMax);
+      return { directories: [directory], total: available + 1, available };
+    });
+    this.mount(bookie, volumes);
+    this.fault.struck(bookie.machine, shrunk.join(" "));
+    world.at(world.now() + draw("span", spanMax), () => {
+      if (disk.volumes === volumes) this.mount(bookie, []);
     });
   }
 }

@@ -1,10 +1,9 @@
 import { MetadataFault, type Znode } from "../../../../core/io/metadata.ts";
 import { ledgerPath } from "../../../../core/ledger/metadata/ledger-path.ts";
 import { inject, observe } from "../../../engine/hook.ts";
+import { ServiceFault } from "../../../engine/service-fault.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { Workload } from "../workload/ledger-client.ts";
-
-const kind = "startup-metadata";
 
 /**
  * Conditions of the metadata under which a bookie must still start:
@@ -13,32 +12,28 @@ const kind = "startup-metadata";
  * - It has lost its disk, and may not read the znode of one closed ledger.
  */
 export class StartupMetadata implements BookieObserver {
+  private readonly fault: ServiceFault;
   private readonly workload: Workload;
-  private boots = 0;
 
   constructor(workload: Workload) {
     this.workload = workload;
+    this.fault = new ServiceFault(workload.cluster.world, "startupMetadata");
   }
 
-  booted({ metadata, machine, monitor, clock }: BookieProcess): void {
-    const { cluster, registry } = this.workload;
-    const { world, draw } = cluster.world;
-    const n = this.boots++;
-    const target = world.decisions.decide({ kind, key: `${kind}#${n}` }, () =>
-      draw(kind, n) % 2 === 0 ? machine : undefined,
-    );
-    if (target === undefined) return;
+  booted({ metadata, monitor, clock }: BookieProcess): void {
+    if (!this.fault.occurs()) return;
+    const { registry } = this.workload;
     const closed = registry.ids.find((id) => registry.of(id)?.state === "CLOSED");
     let isSynced = false;
     observe(metadata, "sync", () => {
       isSynced = true;
     });
-    inject(metadata, "get", kind, (get, path, done, watch) => {
+    inject(metadata, "get", this.fault.kind, (get, path, done, watch) => {
       const isProtected =
         monitor.isLost && closed !== undefined && path.endsWith(ledgerPath("hierarchical", closed));
       if (!isProtected && (isSynced || !path.endsWith("/INSTANCEID"))) return get(path, done, watch);
       if (isProtected) monitor.protectedLedger = closed;
-      world.count(kind);
+      this.fault.struck();
       const fault = new MetadataFault(isProtected ? "not-authorised" : "no-node", path);
       clock.soon(() => done(fault, undefined as unknown as Znode));
     });

@@ -3,12 +3,11 @@ import { anyVersion } from "../../../../core/io/metadata.ts";
 import type { BookieId } from "../../../../core/ledger/metadata/ledger-metadata.ts";
 import type { BookieRequest } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import { dataOf } from "../../metadata/outcomes.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import type { EntryRef } from "../model/ledger-registry.ts";
 import type { Workload } from "../workload/ledger-client.ts";
-
-const kind = "lost-lock";
 
 /**
  * Checks each update of the metadata that moves a settled entry to another bookie. It also deletes some
@@ -18,6 +17,7 @@ const kind = "lost-lock";
  * - `copy-is-read-back`: the new bookie has served the entry since that lock was taken.
  */
 export class ReplacementMonitor implements BookieObserver {
+  private readonly fault: ServiceFault;
   private readonly workload: Workload;
   /** By `bookie ledgerId entryId`. */
   private readonly servedAt = new Map<string, Micros>();
@@ -28,6 +28,7 @@ export class ReplacementMonitor implements BookieObserver {
   constructor(workload: Workload) {
     const { cluster, registry } = workload;
     this.workload = workload;
+    this.fault = cluster.fault("lostLock");
     cluster.ensemble.observe((path) => {
       if (!path.startsWith(`${cluster.root}/underreplication/locks/`)) return;
       if (cluster.ensemble.view(path) === undefined) this.lockedAt.delete(path);
@@ -62,17 +63,12 @@ export class ReplacementMonitor implements BookieObserver {
   }
 
   private maybeLoseLock(ledgerId: bigint): void {
-    const { singleTree, areFaultsOver, root } = this.workload.cluster;
-    const { world, draw } = this.workload.cluster.world;
+    const { singleTree, root } = this.workload.cluster;
     const lock = singleTree.view(this.lockPath(ledgerId));
-    if (lock === undefined || areFaultsOver || this.considered.has(ledgerId)) return;
-    const n = this.considered.add(ledgerId).size;
-    const target = world.decisions.decide({ kind, key: `${kind}#${n}` }, () =>
-      draw(kind, n) % 4 === 0 ? `ledger ${ledgerId}` : undefined,
-    );
-    if (target === undefined) return;
-    world.count(kind);
-    world.trace.fault("metadata", kind, target);
+    if (lock === undefined || this.considered.has(ledgerId)) return;
+    this.considered.add(ledgerId);
+    if (!this.fault.occurs()) return;
+    this.fault.struck("metadata", `ledger ${ledgerId}`);
     const [, owner] = new TextDecoder().decode(dataOf(lock)).split('"');
     for (const path of [`${root}/underreplication/lock-owners/${owner}`, this.lockPath(ledgerId)])
       singleTree.write(0n, { op: "delete", path, version: anyVersion });

@@ -11,12 +11,12 @@ import type { ClientContext } from "../../../../core/ledger/client/context.ts";
 import { LedgerFault } from "../../../../core/ledger/fault.ts";
 import { LedgerStore } from "../../../../core/ledger/metadata/ledger-store.ts";
 import { decommissioningPath, setSwitch } from "../../../../core/ledger/metadata/switches.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import { type BookieObserver, type BookieProcess, repair } from "../bookies.ts";
 import { watchCopies } from "../monitor/copy-monitor.ts";
 import type { ReplacementMonitor } from "../monitor/replacement-monitor.ts";
 import type { Workload } from "./ledger-client.ts";
 
-const kind = "decommission";
 const patience: Micros = 4 * second;
 
 /** A share that the command has copied off the current bookie. */
@@ -36,6 +36,7 @@ interface Move {
  * - `copy-is-read-back`: before it succeeds, the command reads the copies of all its attempts once more.
  */
 export class DecommissionOperator implements BookieObserver {
+  private readonly fault: ServiceFault;
   private readonly workload: Workload;
   private readonly processes = new Map<string, BookieProcess>();
   /** The bookie that is being decommissioned, and whether its disk is to be erased. */
@@ -47,6 +48,7 @@ export class DecommissionOperator implements BookieObserver {
   constructor(workload: Workload, replacements: ReplacementMonitor) {
     this.replacements = replacements;
     this.workload = workload;
+    this.fault = workload.cluster.fault("decommission");
   }
 
   booted(bookie: BookieProcess): void {
@@ -88,26 +90,18 @@ export class DecommissionOperator implements BookieObserver {
 
   private *run(context: ClientContext): Task<void> {
     const { cluster } = this.workload;
-    const { world, draw } = cluster.world;
-    for (let n = 0; !cluster.areFaultsOver || this.current !== undefined; n++) {
-      yield* pause(context.clock, second + (draw(`${kind}.pause`, n) % (3 * second)));
-      if (this.current === undefined && !cluster.areFaultsOver) {
-        const ids = cluster.bookieIds;
-        const id = world.decisions.decide(
-          { kind, key: `${kind}#${n}` },
-          () => ids[draw(kind, n) % ids.length],
-        );
+    while (this.fault.isActive || this.current !== undefined) {
+      yield* pause(context.clock, this.fault.pause);
+      const { choose, draw } = this.fault.next();
+      if (this.current === undefined) {
+        const id = choose(cluster.bookieIds);
         const isEnrolled = id !== undefined && this.processes.get(id)?.node.bookie !== undefined;
         this.moves = [];
         this.current = isEnrolled ? { id, isGone: false } : undefined;
       }
       if (this.current === undefined || this.current.isGone) continue;
       try {
-        yield* this.attempt(
-          context,
-          this.current,
-          cluster.areFaultsOver || draw(`${kind}.cancel`, n) % 3 === 0,
-        );
+        yield* this.attempt(context, this.current, cluster.areFaultsOver || draw("cancel", 3) === 0);
       } catch (error) {
         if (!(error instanceof MetadataFault || error instanceof LedgerFault)) throw error;
       }
@@ -128,7 +122,6 @@ export class DecommissionOperator implements BookieObserver {
     if ((yield* enrolledBookies(context.store)).includes(id)) {
       if (cancels && monitor.isLeaving) {
         yield* setSwitch(context.store.port, cluster.root, decommissioningPath(id), false);
-        world.world.count(`${kind}.cancelled`);
         this.current = undefined;
         return;
       }
@@ -138,11 +131,11 @@ export class DecommissionOperator implements BookieObserver {
       this.checkReadBack();
     }
     this.checkHoldsNothing(id);
-    world.world.count(kind);
+    this.fault.struck();
     current.isGone = true;
     const { machine } = this.processes.get(id) as BookieProcess;
     // The bookie runs on for a while, and must take nothing new.
-    world.at(world.now() + (world.draw(`${kind}.stop`, world.now()) % (2 * second)), () => {
+    world.at(world.now() + (world.draw("decommission.stop", world.now()) % (2 * second)), () => {
       if (this.current !== current) return;
       this.checkHoldsNothing(id);
       world.restart(machine);

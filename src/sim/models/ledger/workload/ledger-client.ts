@@ -7,6 +7,7 @@ import type { LedgerClientLimits } from "../../../../core/ledger/client/limits.t
 import { ledgerEvent, ledgerName } from "../../../../core/ledger/events.ts";
 import { LedgerFault, type LedgerFaultCode } from "../../../../core/ledger/fault.ts";
 import { observe } from "../../../engine/hook.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import type { ClientFaults } from "../faults/client-faults.ts";
 import type { JournalCrashes } from "../faults/journal-crashes.ts";
 import { delayLongPolls } from "../faults/late-polls.ts";
@@ -38,10 +39,8 @@ export interface Workload {
   readonly entryBytesMax: number;
   /** Whether bookies may lose their disks. */
   readonly losesDisks: boolean;
-  /** Whether some long polls reach their bookies late. */
-  readonly hasLatePolls: boolean;
-  /** Whether some ledgers are recovered during a force. */
-  readonly recoversDuringForces: boolean;
+  readonly latePolls: ServiceFault;
+  readonly recoveriesDuringForces: ServiceFault;
   /** How many bookies every ensemble leaves unused. */
   readonly spareBookies: number;
   /** In the order of their creation. */
@@ -109,7 +108,7 @@ export class SimLedgerClient {
     this.forces = new ForceRules(this);
     this.endQueries = new EndQueryRules(this);
     this.reads = new ReadRules(this);
-    if (workload.hasLatePolls) delayLongPolls(this);
+    if (workload.latePolls.isActive) delayLongPolls(this);
     observeRequests(this.ledgers, [
       this.wakes,
       this.acknowledgements,

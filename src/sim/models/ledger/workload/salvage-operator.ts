@@ -1,19 +1,17 @@
 import { viewOf } from "../../../../core/base/bytes.ts";
 import type { Task } from "../../../../core/base/task.ts";
-import { type Micros, second } from "../../../../core/base/units.ts";
 import {
   type SalvageOptions,
   type SalvagePorts,
   salvage,
 } from "../../../../core/ledger/bookie/salvage/salvage.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import type { DiskWorld } from "../../../world/disk.ts";
 import type { SimFile } from "../../../world/sim-file.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import { regionsOf } from "../faults/entry-log-layout.ts";
 import type { LedgerCluster } from "../ledger-cluster.ts";
 
-const kind = "salvage";
-const pauseMax: Micros = 2 * second;
 const accidents = [
   "corrupt-journal",
   "lost-journal",
@@ -36,6 +34,7 @@ interface Accident {
  * start, and still have every entry that the accident has not touched.
  */
 export class SalvageOperator implements BookieObserver {
+  private readonly fault: ServiceFault;
   private readonly cluster: LedgerCluster;
   /** Whether every entry has its copies, so that one bookie may lose data. */
   private readonly isWhole: () => boolean;
@@ -47,26 +46,14 @@ export class SalvageOperator implements BookieObserver {
   constructor(cluster: LedgerCluster, isWhole: () => boolean) {
     this.cluster = cluster;
     this.isWhole = isWhole;
-    this.schedule(0);
-  }
-
-  private schedule(n: number): void {
-    const { world } = this.cluster;
-    const draw = (name: string, below: number): number => world.draw(`${kind}.${name}`, n) % below;
-    world.at(world.now() + second + draw("pause", pauseMax), () => {
-      if (this.cluster.areFaultsOver) return;
-      this.schedule(n + 1);
+    this.fault = cluster.fault("salvage");
+    this.fault.repeat(({ choose, draw }) => {
       if (this.current !== undefined) return;
-      const machines = [...this.processes.keys()];
-      const machine = world.world.decisions.decide(
-        { kind, key: `${kind}#${n}` },
-        () => machines[draw("who", machines.length)],
-      );
-      const bookie = this.processes.get(machine ?? "");
+      const bookie = this.processes.get(choose(this.processes.keys()) ?? "");
       if (bookie?.isRunning !== true || bookie.node.notReady.length > 0 || !this.isWhole()) return;
       const what = accidents[draw("what", accidents.length)] ?? "lost-journal";
       this.current = { kind: what, machine: bookie.machine, draw, hasHappened: false, salvages: 0 };
-      world.restart(bookie.machine, "power");
+      cluster.world.restart(bookie.machine, "power");
     });
   }
 
@@ -90,8 +77,7 @@ export class SalvageOperator implements BookieObserver {
     }
     this.cluster.onLostDisk(id);
     bookie.monitor.salvaged(survives);
-    world.world.count(`${kind}.${accident.kind}`);
-    world.world.trace.fault(machine, kind, accident.kind);
+    this.fault.struck(machine, accident.kind);
   }
 
   prepare(

@@ -54,7 +54,7 @@ export class WriterWorkload {
     const { client, dice } = this;
     // In the background, so that it takes no time from the other ledgers.
     if (this.model.options.deferredSync && dice.oneIn(4)) return client.spawn(this.forceAfterLoss());
-    if (this.model.options.deferredSync && client.workload.recoversDuringForces && dice.oneIn(2))
+    if (this.model.options.deferredSync && client.workload.recoveriesDuringForces.strikes())
       return client.spawn(this.forceDuringRecovery());
     const isAbandoned = dice.oneIn(3);
     this.model.isLeftOpen = isAbandoned && dice.oneIn(2);

@@ -17,6 +17,7 @@ import { StreamStore } from "../../../../core/stream/stream-store.ts";
 import { processDice } from "../../../engine/dice.ts";
 import type { MachinePorts } from "../../../engine/scenario.ts";
 import type { Role } from "../../../engine/service.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import { scratch } from "../../stream/stream-admin.ts";
 import { StreamProcess, type StreamRun } from "../../stream/stream-process.ts";
 import { namespace } from "../../stream/stream-settings.ts";
@@ -45,6 +46,8 @@ export class BackupOperator {
   readonly role: Role;
   /** The first id that the restored cluster issues. */
   restoredId: bigint | undefined;
+  private readonly cancellations: ServiceFault;
+  private readonly powerLosses: ServiceFault;
   private readonly run: StreamRun;
   private readonly target: TargetCluster;
   private readonly ledgers: readonly PlainLedger[];
@@ -55,6 +58,8 @@ export class BackupOperator {
 
   constructor(run: StreamRun, target: TargetCluster, ledgers: readonly PlainLedger[]) {
     this.run = run;
+    this.cancellations = run.cluster.fault("cancelledBackup");
+    this.powerLosses = run.cluster.fault("backupPowerLoss");
     this.target = target;
     this.ledgers = ledgers;
     this.role = {
@@ -80,7 +85,7 @@ export class BackupOperator {
     const dice = processDice(ports, "backup");
     const [source, target] = [new StreamProcess(run, ports), this.target.connect(ports)];
     const progress: BackupDirectory["progress"] = (step) => {
-      if (step === "copied" && !run.isFinished && dice.oneIn(this.target.isTouched ? 15 : 150))
+      if (step === "copied" && this.cancellations.strikes(this.target.isTouched ? 10 : 1))
         throw new LogError("cancelled", "interrupted");
     };
     const directory = { disk: ports.disk, path: "backup", progress };
@@ -91,7 +96,7 @@ export class BackupOperator {
       yield* source.sleep(dice.below(300 * millisecond));
       try {
         const backup = yield* this.checkDirectory(directory);
-        if (dice.oneIn(4)) world.at(world.now() + dice.below(600 * millisecond), cutPower);
+        if (this.powerLosses.strikes()) world.at(world.now() + dice.below(600 * millisecond), cutPower);
         if (backup?.manifest.generation === this.acknowledgedGeneration && world.now() > backupsUntil)
           yield* this.restore(ports, target, backup);
         else yield* this.backUp(source, directory);

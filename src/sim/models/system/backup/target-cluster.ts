@@ -35,13 +35,14 @@ export class TargetCluster {
 
   constructor(source: LedgerCluster) {
     const { world, client } = source.world;
-    const mayBreak = (): boolean => this.isFormatted && !source.areFaultsOver;
+    const breaks = source.fault("metadataBreak");
+    const mayBreak = (): boolean => this.isFormatted && breaks.isActive;
     this.source = source;
     this.ensemble = new SimEnsemble(world, {
       latencyMin: 0.2 * millisecond,
       latencyMax: 3 * millisecond,
       get breakEvery() {
-        return mayBreak() ? 200 : 0;
+        return mayBreak() ? breaks.rate : 0;
       },
     });
     const host = client();

@@ -44,13 +44,9 @@ export const measuredServices: CreateService = (world) => {
     capacity: defaultCapacity,
     createsGroups: true,
     legacy: undefined,
-    hasReadErrors: false,
-    hasSlowReaders: false,
     hasAcl: false,
     upgradeAt: 0,
     carriesFrom: 0,
-    clockError: 0,
-    diskLimitAt: undefined,
   });
   const log: Role = { createNode: (spec, ports) => coreNode(spec, ports), groups: [group] };
   const metadata = withDefaultMarkDelay(required(streams.roles["metadata"], "streams have metadata servers"));
