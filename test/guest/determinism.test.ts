@@ -74,6 +74,18 @@ describe("a simulation of Node.js programs @slow", () => {
     expect((await run({ ...options, request: { decisions: [] } })).faults).to.deep.equal({});
   });
 
+  it("gives the client the address that it had in 0.4, so that saved failures keep their traces", async () => {
+    const address = await returnedBy({
+      hosts: { a: "echo.cjs" },
+      client: async () => {
+        const socket = (await import("node:net")).connect(80, "a");
+        await new Promise((resolve) => socket.on("connect", resolve));
+        return socket.localAddress;
+      },
+    });
+    expect(address).to.equal("10.255.0.2");
+  });
+
   it("lets time pass for a process that polls", async () => {
     const elapsed = await returnedBy({
       client: async () => {

@@ -14,7 +14,7 @@ export async function beginRun(state: RunState, seed: number, options: RunOption
     const machines = new MachineKinds(run.world, run.report);
     state.machines = machines;
     const service = new ServiceRun(run, machines);
-    // The log's workload would be client 0. Saved failures depend on the number that the test's client gets.
+    // In place of the log's workload: the address of the test's client, and so every saved failure, depends on its index.
     machines.client();
     run.begin(new Nemesis(run.world, machines, service.nemesisOptions()), [service]);
     return run;
