@@ -1121,7 +1121,9 @@ type NemesisFault = keyof typeof faultDescriptions;
 type NemesisKnob = `nemesis.${Disturbance}`;
 
 type NemesisPlan = {
-  readonly [name in Disturbance]?: Pace & DetailsOf<name>;
+  readonly [name in Exclude<Disturbance, ServiceFaultName>]?: Pace & DetailsOf<name>;
+} & {
+  readonly [name in ServiceFaultName]?: Rate<name>;
 };
 
 type NemesisWorld = FaultControls;
@@ -1282,6 +1284,8 @@ interface PeerEvent extends At {
 
 type PeerLane = "control" | "bulk";
 
+type PeriodicFault = keyof typeof periodicFaults;
+
 type Permission = "read" | "append" | "admin" | "node";
 
 interface Plan {
@@ -1424,6 +1428,10 @@ interface Random {
 }
 
 type Ranged<T> = T | readonly [low: T, high: T];
+
+type Rate<Name extends ServiceFaultName> = {
+  readonly [key in Name extends PeriodicFault ? "every" : "oneIn"]: number | readonly number[];
+};
 
 interface ReadArrivedEvent extends At {
   readonly kind: "read-arrived";
@@ -1777,6 +1785,8 @@ interface ServiceEvent extends ObjectEvent, At {
   readonly kind: "service";
 }
 
+type ServiceFaultName = PeriodicFault | keyof typeof occasionalFaults;
+
 interface ServiceWorld extends WorkloadWorld {
   readonly machines: {
     readonly [kind: string]: readonly MachineAddress[];
@@ -1784,7 +1794,7 @@ interface ServiceWorld extends WorkloadWorld {
   readonly clients: number;
   readonly hasLargeState: boolean;
   isIdle(): boolean;
-  readonly world: World;
+  readonly world: World<FaultSettings>;
   undisturbedSince(processes: readonly string[]): Micros;
   diskOf(node: NodeId): DiskWorld;
   restart(node: NodeId, how?: "kill" | "power"): void;
@@ -2439,68 +2449,7 @@ declare const faultCodes: {
   readonly "program-failed": 37;
 };
 
-declare const faultDescriptions: {
-  readonly crashLeader: "the leader crashes";
-  readonly crashNode: "any node crashes";
-  readonly gracefulRestart: "a node is shut down gracefully and restarted";
-  readonly powerLoss: "all nodes lose power at almost the same time";
-  readonly aimedCrash: "a node crashes at an especially dangerous point";
-  readonly partition: "the network is partitioned";
-  readonly clog: "frames in one direction between two nodes are delayed";
-  readonly loneAppend: "a leader's first entry reaches only one slow disk, and the leader loses power";
-  readonly lateTransfer: "a request to campaign arrives after the leadership transfer was aborted";
-  readonly freezeLeader: "the leader is paused and isolated, then receives client calls before it learns of its successor";
-  readonly pause: "a process is paused";
-  readonly slowDisk: "a disk becomes many times slower";
-  readonly diskError: "a disk's next write or sync fails, often during a campaign, an append or a truncation";
-  readonly corruptLog: "part of a node's log is corrupted, usually as it crashes";
-  readonly wipe: "a voter's directory is wiped";
-  readonly clockJump: "a wall clock jumps";
-  readonly readOnly: "a node is made read-only";
-  readonly allReadOnly: "all nodes are made read-only";
-  readonly fullDisk: "disks fill up: one, a majority or all";
-  readonly delayVoteRequests: "a candidate's vote requests are delayed, so that a rival wins its term";
-  readonly repairError: "a sync fails just after corruption was repaired";
-  readonly crashDuringTruncation: "the power fails while an old leader truncates its unreplicated entries";
-  readonly rollCrash: "a process is killed while creating a segment, and loses power soon after its restart";
-  readonly corruptSuffix: "an old leader's unreplicated entries are corrupted as it crashes";
-  readonly laneLag: "entries between two nodes are delayed while heartbeats and responses pass, or vice versa";
-  readonly firstEntriesLag: "a new leader's entries to all followers are delayed";
-  readonly corruptAfterShutdown: "the last batch of a cleanly closed log is corrupted";
-  readonly delayHeartbeatResponses: "a paused leader receives responses to its last heartbeats after newer client calls";
-  readonly staleTermResponses: "a re-elected leader receives responses from its former term, about entries that it has since truncated";
-  readonly sessionStorm: "the leader crashes after a commit, and new clients open more sessions than the nodes retain";
-  readonly loseRepair: "a process exits before a repair is synced, and the power fails once the next process has recovered";
-  readonly divergentSuffixes: "two leaders take turns appending unreplicated entries; part of the first one's suffix, which spans several terms, is temporarily or permanently unreadable while the second one's entries replace it";
-  readonly loseTruncation: "a process exits before a truncation is synced, and the power fails once the next process has recovered";
-  readonly removalCrash: "a process crashes while a truncation deletes segments";
-  readonly loadError: "a leader's next read fails just as a lagging follower rejoins";
-  readonly hungDisk: "the leader's disk hangs during a burst of appends";
-  readonly snapshotCrash: "a process crashes while it writes or fetches a snapshot, or deletes the entries before it";
-  readonly crashDuringBootstrap: "processes crash up to three times while a new group bootstraps";
-  readonly isolateTransferee: "the target of a leadership transfer campaigns, but its messages are delayed";
-  readonly readOutage: "all reads from a disk fail for a while";
-  readonly nearlyFull: "the leader's disk fills up just after a segment roll, and clients make large appends";
-  readonly idleClients: "all clients are idle for a few seconds";
-  readonly duplicateProcess: "a second process starts with the id of a running node and a different directory";
-  readonly interruptHandOver: "after a step of a hand-over, a request is delayed or lost, or the process pauses or crashes";
-  readonly secondFault: "a machine fails again while it recovers from a crash or a pause";
-  readonly corruptSnapshots: "snapshots and checkpoints are corrupted or deleted, on one node or on all but one";
-  readonly interruptDownload: "a step of a snapshot transfer is held or fails, or the leader crashes or changes at it";
-  readonly reuseAddresses: "servers restart at each other's addresses, or a server of another cluster gets one";
-  readonly interleave: "a single disk operation or message is held while something else happens, or is interrupted";
-  readonly reelectLeader: "the leader is deposed during a step of its work, and then leads again";
-  readonly metadataOutage: "a process loses the metadata during one of its calls, for longer than its session";
-  readonly race: "a step on a ledger or a stream is held while a competing operation runs, or starts and stalls";
-  readonly stepError: "a disk operation at a rare call site fails";
-  readonly holdRead: "a leader's read of its log is held while replication continues or a follower restarts";
-  readonly lostDisk: "a voter loses its disk, which sometimes returns after it has been replaced";
-  readonly swapDisks: "a follower briefly runs on a new disk, and its old disk returns";
-  readonly changeMembers: "a group grows to all nodes, and shrinks again";
-  readonly interruptMembershipChange: "a leader crashes or is partitioned just after it appends a membership";
-  readonly strandEntry: "a leader is isolated as it appends an entry of its own, and later leads again";
-  readonly finalOutage: "once, this long before the faults end, a follower crashes and later needs a corrupt snapshot";
-};
+declare const faultDescriptions: typeof startedFaults & typeof periodicFaults & typeof occasionalFaults;
 
 declare function formatDlsn(dlsn: Dlsn): string;
 
@@ -2528,7 +2477,49 @@ declare const noOutcome: Uint8Array;
 
 declare const noWorkload: WorkloadOptions;
 
+declare const occasionalFaults: {
+  readonly metadataLag: "a run's reads of the single metadata tree are stale unless they are synced";
+  readonly metadataBreak: "a request to the single metadata tree breaks its connection";
+  readonly crashDuringRestore: "a step of a metadata server's restore from a snapshot ends in a crash";
+  readonly readOnlyBookie: "a bookie starts as read-only";
+  readonly startupMetadata: "a bookie starts with a lagging metadata server, or may not read one ledger's znode";
+  readonly protectedLedger: "a bookie starts, and its garbage collector may not read its oldest ledger's znode";
+  readonly backgroundBug: "a bookie starts, and its garbage collector throws a bug";
+  readonly lostRegistration: "a bookie starts, and its registration is deleted";
+  readonly anonymousBookies: "a check of bookies that state no identity follows a stop or a move of one";
+  readonly hangingBookie: "a fence is confirmed, and then the bookie hangs for longer than the read timeout";
+  readonly journalCrash: "a large or unforced entry is only in a bookie's journal, and the power fails";
+  readonly failedShutdown: "an add with deferred sync is followed by a shutdown, in which the journal's sync fails";
+  readonly corruptResponse: "an entry that a bookie returns has a flipped bit";
+  readonly latePoll: "a long poll is delayed by most of the read timeout";
+  readonly lateAcknowledgement: "a ledger has one acknowledgement delayed, and a later one replaced by an error";
+  readonly busyBookies: "a ledger's adds are refused as busy by all bookies, for longer than the add timeout";
+  readonly unreadableLedger: "a ledger is unreadable on all bookies for a moment";
+  readonly failedRecovery: "a ledger that is recovered while a bookie is absent fails all fencing reads for a while";
+  readonly recoveryDuringForce: "a ledger with deferred sync is recovered during a force on restarted bookies";
+  readonly failedCopy: "a copy that repair or recovery has stored is reported as failed";
+  readonly lostLock: "a ledger's repair loses its under-replication lock during a copy";
+  readonly cancelledBackup: "a ledger is copied, and the backup or the restore is cancelled";
+  readonly backupPowerLoss: "a backup or a restore is interrupted by a power loss";
+  readonly brokerClockError: "a run's brokers have wall clocks that are wrong for a moment every few seconds";
+  readonly brokerDiskLimit: "a run's brokers exceed their disk limit for a second";
+  readonly brokerReadError: "a broker's read of a message fails; that of a delayed message more often";
+  readonly brokerBufferFull: "a broker's response finds the send buffer full";
+  readonly brokerReset: "a broker begins a read or completes an append, and the client's connection is reset";
+};
+
 declare function parseDlsn(text: string): Dlsn;
+
+declare const periodicFaults: {
+  readonly metadataPartition: "a process is partitioned from the single metadata tree, for up to 12 s";
+  readonly wrongMetadata: "bookies are connected to empty, foreign or restored metadata";
+  readonly diskAccident: "a bookie's files are corrupted, lost, swapped or rolled back, and later restored";
+  readonly corruptEntryLog: "a record or an index of an entry log is corrupted permanently";
+  readonly smallVolume: "the volumes of a bookie's ledger directories shrink";
+  readonly salvage: "a bookie loses some of its files, and is salvaged";
+  readonly decommission: "a bookie is decommissioned, erased and added again";
+  readonly indexAccident: "a broker's index is corrupted, or deleted while the broker is down";
+};
 
 declare function postgres(options?: PostgresOptions): DatabaseHost;
 
@@ -2598,6 +2589,69 @@ declare const situations: {
 declare const sizes: readonly ["network.bufferBytes", "network.bytesPerSecond", "disk.capacityBytes"];
 
 declare function sometimes(condition: unknown, name: string): void;
+
+declare const startedFaults: {
+  readonly crashLeader: "the leader crashes";
+  readonly crashNode: "any node crashes";
+  readonly gracefulRestart: "a node is shut down gracefully and restarted";
+  readonly powerLoss: "all nodes lose power at almost the same time";
+  readonly aimedCrash: "a node crashes at an especially dangerous point";
+  readonly partition: "the network is partitioned";
+  readonly clog: "frames in one direction between two nodes are delayed";
+  readonly loneAppend: "a leader's first entry reaches only one slow disk, and the leader loses power";
+  readonly lateTransfer: "a request to campaign arrives after the leadership transfer was aborted";
+  readonly freezeLeader: "the leader is paused and isolated, then receives client calls before it learns of its successor";
+  readonly pause: "a process is paused";
+  readonly slowDisk: "a disk becomes many times slower";
+  readonly diskError: "a disk's next write or sync fails, often during a campaign, an append or a truncation";
+  readonly corruptLog: "part of a node's log is corrupted, usually as it crashes";
+  readonly wipe: "a voter's directory is wiped";
+  readonly clockJump: "a wall clock jumps";
+  readonly readOnly: "a node is made read-only";
+  readonly allReadOnly: "all nodes are made read-only";
+  readonly fullDisk: "disks fill up: one, a majority or all";
+  readonly delayVoteRequests: "a candidate's vote requests are delayed, so that a rival wins its term";
+  readonly repairError: "a sync fails just after corruption was repaired";
+  readonly crashDuringTruncation: "the power fails while an old leader truncates its unreplicated entries";
+  readonly rollCrash: "a process is killed while creating a segment, and loses power soon after its restart";
+  readonly corruptSuffix: "an old leader's unreplicated entries are corrupted as it crashes";
+  readonly laneLag: "entries between two nodes are delayed while heartbeats and responses pass, or vice versa";
+  readonly firstEntriesLag: "a new leader's entries to all followers are delayed";
+  readonly corruptAfterShutdown: "the last batch of a cleanly closed log is corrupted";
+  readonly delayHeartbeatResponses: "a paused leader receives responses to its last heartbeats after newer client calls";
+  readonly staleTermResponses: "a re-elected leader receives responses from its former term, about entries that it has since truncated";
+  readonly sessionStorm: "the leader crashes after a commit, and new clients open more sessions than the nodes retain";
+  readonly loseRepair: "a process exits before a repair is synced, and the power fails once the next process has recovered";
+  readonly divergentSuffixes: "two leaders take turns appending unreplicated entries; part of the first one's suffix, which spans several terms, is temporarily or permanently unreadable while the second one's entries replace it";
+  readonly loseTruncation: "a process exits before a truncation is synced, and the power fails once the next process has recovered";
+  readonly removalCrash: "a process crashes while a truncation deletes segments";
+  readonly loadError: "a leader's next read fails just as a lagging follower rejoins";
+  readonly hungDisk: "the leader's disk hangs during a burst of appends";
+  readonly snapshotCrash: "a process crashes while it writes or fetches a snapshot, or deletes the entries before it";
+  readonly crashDuringBootstrap: "processes crash up to three times while a new group bootstraps";
+  readonly isolateTransferee: "the target of a leadership transfer campaigns, but its messages are delayed";
+  readonly readOutage: "all reads from a disk fail for a while";
+  readonly nearlyFull: "the leader's disk fills up just after a segment roll, and clients make large appends";
+  readonly idleClients: "all clients are idle for a few seconds";
+  readonly duplicateProcess: "a second process starts with the id of a running node and a different directory";
+  readonly interruptHandOver: "after a step of a hand-over, a request is delayed or lost, or the process pauses or crashes";
+  readonly secondFault: "a machine fails again while it recovers from a crash or a pause";
+  readonly corruptSnapshots: "snapshots and checkpoints are corrupted or deleted, on one node or on all but one";
+  readonly interruptDownload: "a step of a snapshot transfer is held or fails, or the leader crashes or changes at it";
+  readonly reuseAddresses: "servers restart at each other's addresses, or a server of another cluster gets one";
+  readonly interleave: "a single disk operation or message is held while something else happens, or is interrupted";
+  readonly reelectLeader: "the leader is deposed during a step of its work, and then leads again";
+  readonly metadataOutage: "a process loses the metadata during one of its calls, for longer than its session";
+  readonly race: "a step on a ledger or a stream is held while a competing operation runs, or starts and stalls";
+  readonly stepError: "a disk operation at a rare call site fails";
+  readonly holdRead: "a leader's read of its log is held while replication continues or a follower restarts";
+  readonly lostDisk: "a voter loses its disk, which sometimes returns after it has been replaced";
+  readonly swapDisks: "a follower briefly runs on a new disk, and its old disk returns";
+  readonly changeMembers: "a group grows to all nodes, and shrinks again";
+  readonly interruptMembershipChange: "a leader crashes or is partitioned just after it appends a membership";
+  readonly strandEntry: "a leader is isolated as it appends an entry of its own, and later leads again";
+  readonly finalOutage: "once, this long before the faults end, a follower crashes and later needs a corrupt snapshot";
+};
 
 declare const times: readonly ["network.latencyMin", "network.latencyMax", "network.slowMax", "network.stallMax", "network.timeout", "disk.writeMin", "disk.writeMax", "disk.readMin", "disk.readMax", "disk.syncMin", "disk.syncMax", "disk.slowMax", "disk.stallMax", "clock.skewMax", "clock.jumpMax", "process.downMin", "process.downMax", "process.pauseMax"];
 
