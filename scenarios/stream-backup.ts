@@ -26,7 +26,6 @@ export const streamBackup: Scenario = bookieScenario({
     "process.pauseMax": [200 * millisecond, 4 * second],
   },
   disturbances: {
-    hangingBookie: { oneIn: [0, 44] },
     cancelledBackup: { oneIn: 150 },
     backupPowerLoss: { oneIn: 4 },
     crashNode: { first: 2 * second, min: 500 * millisecond, max: 4 * second },

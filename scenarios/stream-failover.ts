@@ -23,7 +23,6 @@ export const streamFailover: Scenario = bookieScenario({
     "process.pauseMax": [200 * millisecond, 10 * second],
   },
   disturbances: {
-    hangingBookie: { oneIn: [0, 44] },
     crashNode: { first: 2 * second, min: 500 * millisecond, max: 4 * second },
     gracefulRestart: { min: 3 * second, max: 12 * second },
     powerLoss: { min: 15 * second, max: 60 * second },

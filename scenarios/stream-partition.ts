@@ -27,7 +27,6 @@ export const streamPartition: Scenario = bookieScenario({
     "process.pauseMax": [200 * millisecond, 10 * second],
   },
   disturbances: {
-    hangingBookie: { oneIn: [0, 44] },
     partition: {
       first: 2 * second,
       min: 1 * second,

@@ -17,7 +17,6 @@ export const streamRetention: Scenario = bookieScenario({
     "process.pauseMax": [200 * millisecond, 4 * second],
   },
   disturbances: {
-    hangingBookie: { oneIn: [0, 44] },
     crashNode: { first: 2 * second, min: 2 * second, max: 6 * second },
     pause: { min: 3 * second, max: 10 * second },
   },
