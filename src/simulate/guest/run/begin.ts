@@ -14,7 +14,7 @@ export async function beginRun(state: RunState, seed: number, options: RunOption
     const machines = new MachineKinds(run.world, run.report);
     state.machines = machines;
     const service = new ServiceRun(run, machines);
-    // In place of the log's workload: the address of the test's client, and so every saved failure, depends on its index.
+    // In place of the log's workload: the hashes in saved failures include the indexes of later processes.
     machines.client();
     run.begin(new Nemesis(run.world, machines, service.nemesisOptions()), [service]);
     return run;
