@@ -1,6 +1,6 @@
 import type { NodeId } from "../../../core/base/brand.ts";
 import { LogError } from "../../../core/base/errors.ts";
-import { type Done, runTask, type Task } from "../../../core/base/task.ts";
+import { runTask, type Task } from "../../../core/base/task.ts";
 import { kibibyte, type Micros, mebibyte, millisecond, second } from "../../../core/base/units.ts";
 import { DiskFault } from "../../../core/io/disk.ts";
 import { drain } from "../../../core/io/drain.ts";
@@ -17,9 +17,11 @@ import type { BookieId } from "../../../core/ledger/metadata/ledger-metadata.ts"
 import type { BookieRequest } from "../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../core/ledger/protocol/response.ts";
 import type { StoreLimits } from "../../../core/storage/options.ts";
+import { observe } from "../../engine/hook.ts";
 import { brokenPrecondition, type Mismatch } from "../../engine/precondition.ts";
 import type { MachinePorts, NodeSpec, SimNode } from "../../engine/scenario.ts";
 import type { Role } from "../../engine/service.ts";
+import { ServiceFault } from "../../engine/service-fault.ts";
 import { inheritedNames } from "../log/checker/files/file-rules.ts";
 import { ClientFaults } from "./faults/client-faults.ts";
 import { foreignBookie } from "./faults/foreign-bookie.ts";
@@ -121,13 +123,16 @@ export interface BookieObserver {
 }
 
 export interface BookieRoleOptions {
-  /** One start in this many is read-only; 0 for none. */
-  readonly readOnlyOneIn?: number;
   readonly limits?: BookieLimits;
   readonly journal?: StoreLimits;
   readonly extraDirectories?: readonly string[];
   readonly observers?: readonly BookieObserver[];
   readonly clientFaults?: ClientFaults;
+}
+
+interface MachineOptions extends Required<BookieRoleOptions> {
+  readonly readOnlyStarts: ServiceFault;
+  readonly hangs: ServiceFault;
 }
 
 /**
@@ -156,7 +161,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   readonly files: BookieFiles;
   private readonly host: string;
   private readonly ports: MachinePorts;
-  private readonly options: Required<BookieRoleOptions>;
+  private readonly options: MachineOptions;
   private readonly life: number;
   private readonly checkInherited: () => Mismatch | undefined;
   private connections: BookieConnectionMonitor[] = [];
@@ -172,10 +177,10 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     cluster: LedgerCluster,
     { address, node, varyLimits }: NodeSpec,
     ports: MachinePorts,
-    options: Required<BookieRoleOptions>,
+    options: MachineOptions,
   ) {
-    const { readOnlyOneIn, limits, clientFaults, observers } = options;
-    this.isReadOnly = readOnlyOneIn > 0 && ports.random.draw("bookie.readOnly", 0) % readOnlyOneIn === 0;
+    const { readOnlyStarts, limits, clientFaults, observers } = options;
+    this.isReadOnly = readOnlyStarts.strikes();
     this.cluster = cluster;
     this.host = address.replace(/:\d+$/, "");
     this.id = `${this.host}:${port}`;
@@ -199,27 +204,20 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
 
   private watchLookups(): void {
     const { metadata } = this;
-    const [get, sync] = [metadata.get.bind(metadata), metadata.sync.bind(metadata)];
-    const noting =
-      <T>(done: Done<T>): Done<T> =>
-      (error, value) => {
-        if (error !== undefined && !(isMetadataFault(error, "no-node") && this.node.isMetadataVerified))
-          this.lookupFailedAt = this.cluster.world.now();
-        done(error, value);
-      };
-    const exists = metadata.exists.bind(metadata);
-    metadata.exists = (path, done, watch) => {
-      const answered: typeof done = (error, stat) => {
+    const noteFailure = (error: Error | undefined): void => {
+      if (error !== undefined && !(isMetadataFault(error, "no-node") && this.node.isMetadataVerified))
+        this.lookupFailedAt = this.cluster.world.now();
+    };
+    observe(metadata, "exists", (call, path, done) =>
+      call.before(done, (error, stat) => {
         if (error === undefined && stat === undefined) this.monitor.foundMissing(this.cluster.ledgerAt(path));
-        done(error, stat);
-      };
-      exists(path, answered, watch);
-    };
-    metadata.get = (path, done, watch) => {
+      }),
+    );
+    observe(metadata, "get", (call, path, done) => {
       if (path.endsWith("/INSTANCEID")) this.monitor.checksInstanceId();
-      get(path, noting(done), watch);
-    };
-    metadata.sync = (path, done) => sync(path, noting(done));
+      call.before(done, noteFailure);
+    });
+    observe(metadata, "sync", (call, _path, done) => call.before(done, noteFailure));
   }
 
   get isRunning(): boolean {
@@ -302,12 +300,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
         brokenPrecondition("honest-sync", `${this.machine} starts`, unsynced, [`bookie ${id}`]),
       );
     if (node.bookie !== undefined)
-      this.isHanging = hangAfterFence(
-        node.bookie,
-        this.clock,
-        () => cluster.pickHangDuration(id),
-        () => cluster.areFaultsOver,
-      );
+      this.isHanging = hangAfterFence(node.bookie, this.clock, this.options.hangs, id);
     const monitored: typeof accept = (connection) => {
       // Some of the probe's connections have a certificate with the role `read`.
       const { host, port } = connection.remote;
@@ -325,16 +318,14 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
 
   /** Few trims reach the end of a segment, so the rules for files see few of them. */
   private checkTrims(journal: Journal): void {
-    const trim = journal.trim.bind(journal);
-    journal.trim = (index) => {
+    observe(journal, "trim", (_call, index) => {
       const mismatch = this.files.checkMark(index);
       const action = `${this.machine} trims its journal`;
       if (mismatch !== undefined)
         this.cluster.world.fail(
           brokenPrecondition("removes-only-obsolete", action, mismatch, [`bookie ${this.id}`]),
         );
-      trim(index);
-    };
+    });
   }
 
   private get directories(): BookieDirectories {
@@ -496,13 +487,14 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
 export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {}): Role {
   const clientFaults = options.clientFaults ?? new ClientFaults(cluster.world);
   const all = {
-    readOnlyOneIn: 0,
     limits: smallLimits,
     journal,
     observers: [],
     extraDirectories: [],
     ...options,
     clientFaults,
+    readOnlyStarts: new ServiceFault(cluster.world, "readOnlyBookie"),
+    hangs: cluster.fault("hangingBookie"),
   };
   return {
     createNode: (spec, ports) => new BookieMachine(cluster, spec, ports, all),
