@@ -1,7 +1,6 @@
 import type { Backlog, BacklogEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
 import { simulatedLimits } from "../../core-node.ts";
-import type { ClusterModel } from "../model/cluster-model.ts";
+import { ClusterChecker } from "../base.ts";
 
 const limits = simulatedLimits;
 
@@ -23,16 +22,9 @@ const bounds: { readonly [what in Backlog]: number } = {
  * covers a leader's uncommitted and unsynced entries, pending reads and tails, data in flight to a follower,
  * and responses that a client has not read.
  */
-export class BoundedBacklog implements Checker {
+export class BoundedBacklog extends ClusterChecker {
   readonly name = "bounded-backlog";
   readonly kinds: readonly TraceKind[] = ["append", "backlog"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent): void {
     if (event.kind === "backlog") return this.onBacklog(event);
@@ -41,12 +33,10 @@ export class BoundedBacklog implements Checker {
     const { uncommittedEntriesMax } = simulatedLimits;
     if (role !== "leader" || lastIndex - commitIndex <= uncommittedEntriesMax) return;
     if (event.entries.every(({ kind }) => kind === "no-op" || kind === "configuration")) return;
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `the leader ${event.node} of ${event.group} accepted an entry with ${uncommittedEntriesMax} already uncommitted`,
-      explanation: `Its log ends at ${lastIndex}; it has committed up to ${commitIndex}.`,
-    });
+    this.failSafety(
+      `the leader ${event.node} of ${event.group} accepted an entry with ${uncommittedEntriesMax} already uncommitted`,
+      `Its log ends at ${lastIndex}; it has committed up to ${commitIndex}.`,
+    );
   }
 
   private onBacklog({ node, group, what, size, last }: BacklogEvent): void {
@@ -54,11 +44,9 @@ export class BoundedBacklog implements Checker {
     if (size <= bound) return;
     // An entry's size is unknown until it has been read from disk, so an oversized entry is sent alone.
     if (what === "in-flight-bytes" && last > limits.messageBytesMax) return;
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `the backlog of ${what} on ${node} for ${group} is ${size}; its bound is ${bound}`,
-      explanation: `The last addition was ${last}.`,
-    });
+    this.failSafety(
+      `the backlog of ${what} on ${node} for ${group} is ${size}; its bound is ${bound}`,
+      `The last addition was ${last}.`,
+    );
   }
 }

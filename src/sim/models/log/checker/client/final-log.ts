@@ -1,14 +1,14 @@
 import type { TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, EndOfRun, Flaw, Report } from "../../../../engine/checker.ts";
+import type { EndOfRun, Flaw, Report } from "../../../../engine/checker.ts";
 import type { History, KeyedLog } from "../../../../engine/history.ts";
+import { PropertyChecker } from "../base.ts";
 import type { AppliedLog } from "../raft/applied-log.ts";
 
 /** At the end of the run, compares the responses that each group's clients received with its final log. */
-export class AgainstFinalLog implements Checker {
+export class AgainstFinalLog extends PropertyChecker {
   readonly name: string;
   readonly kinds: readonly TraceKind[] = [];
   private readonly flawOf: (history: History, log: KeyedLog) => Flaw | undefined;
-  private readonly report: Report;
   private readonly applied: AppliedLog;
 
   constructor(
@@ -17,9 +17,9 @@ export class AgainstFinalLog implements Checker {
     report: Report,
     applied: AppliedLog,
   ) {
+    super(report);
     this.name = name;
     this.flawOf = flawOf;
-    this.report = report;
     this.applied = applied;
   }
 

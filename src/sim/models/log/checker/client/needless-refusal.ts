@@ -1,6 +1,7 @@
 import { type Micros, millisecond, second } from "../../../../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 import type { Watched, WriteModes } from "../model/write-modes.ts";
 
@@ -13,11 +14,9 @@ const refusesFor: Micros = 3_500 * millisecond;
  * Clients get a disk-full error only while some node reports a full disk. A leader that rejects every append
  * for lack of space, but reports itself as writable, would never transfer leadership.
  */
-export class NeedlessRefusal implements Checker {
+export class NeedlessRefusal extends ClusterChecker {
   readonly name = "needless-refusal";
   readonly kinds: readonly TraceKind[] = ["refuse", "append", "intake", "recovered", "role"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly intakes: WriteModes;
   /** Until when each member's disk may be considered full. Infinity while it is. */
   private readonly full = new Map<Member, Micros>();
@@ -25,8 +24,7 @@ export class NeedlessRefusal implements Checker {
   private readonly refusing = new Map<Member, Micros>();
 
   constructor(report: Report, model: ClusterModel, { intakes }: Watched) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     this.intakes = intakes;
   }
 
@@ -57,11 +55,9 @@ export class NeedlessRefusal implements Checker {
     const since = this.refusing.get(member) ?? at;
     this.refusing.set(member, since);
     if (at - since < refusesFor) return;
-    this.report.fail({
-      checker: this.name,
-      kind: "liveness",
-      message: `${member.node} rejects every append to ${group} as disk-full, but no member reports a full disk`,
-      explanation: `It has done so from ${since} us to ${at} us.`,
-    });
+    this.failLiveness(
+      `${member.node} rejects every append to ${group} as disk-full, but no member reports a full disk`,
+      `It has done so from ${since} us to ${at} us.`,
+    );
   }
 }

@@ -2,8 +2,9 @@ import type { GroupId } from "../../../../../core/base/brand.ts";
 import { bodyOf, type Entry, sequenceOf, sessionOf } from "../../../../../core/base/entry.ts";
 import { SessionKey } from "../../../../../core/commitlog/session-key.ts";
 import type { SessionEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
 import { simulatedLimits } from "../../core-node.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 const noSessions: readonly number[] = [];
@@ -70,18 +71,15 @@ class Sessions {
  * one is chosen. The limit comes from the entry, not from a node's configuration.
  * Source: dissertation §6.3, "all servers must agree on when to expire a client's session".
  */
-export class SessionOrder implements Checker {
+export class SessionOrder extends ClusterChecker {
   readonly name = "session-order";
   readonly kinds: readonly TraceKind[] = ["session", "apply", "recovered"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly groups = new Map<GroupId, Sessions>();
   /** The session events of each member since its last apply event. */
   private readonly reported = new Map<Member, SessionEvent[]>();
 
   constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     for (const { group } of model.groups) this.groups.set(group, new Sessions());
   }
 
@@ -117,11 +115,6 @@ export class SessionOrder implements Checker {
   }
 
   private fail({ node, group }: Member, action: string, explanation: string): void {
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${node} ${action} in ${group.group}`,
-      explanation,
-    });
+    this.failSafety(`${node} ${action} in ${group.group}`, explanation);
   }
 }

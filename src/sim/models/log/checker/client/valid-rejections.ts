@@ -1,7 +1,8 @@
 import { type Micros, second } from "../../../../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, EndOfRun, Flaw, Report } from "../../../../engine/checker.ts";
+import type { EndOfRun, Flaw } from "../../../../engine/checker.ts";
 import type { AppendOperation, History } from "../../../../engine/history.ts";
+import { PropertyChecker } from "../base.ts";
 
 /**
  * After healing, once one append has succeeded, every other must succeed within this time: twice a client's
@@ -76,15 +77,10 @@ function appendFlaw(operation: AppendOperation, group: string, progressedAt: Mic
  *   space again.
  * - After healing, the appends of every client succeed, not only those of some.
  */
-export class ValidRejections implements Checker {
+export class ValidRejections extends PropertyChecker {
   readonly name = "valid-rejections";
   readonly kinds: readonly TraceKind[] = ["fault"];
-  private readonly report: Report;
   private healedAt: Micros = Number.POSITIVE_INFINITY;
-
-  constructor(report: Report) {
-    this.report = report;
-  }
 
   onEvent(event: TraceEvent, at: Micros): void {
     if (event.kind === "fault" && event.fault === "healed") this.healedAt = at;

@@ -8,8 +8,8 @@ import type {
   TraceKind,
   VoteEvent,
 } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
-import type { ClusterModel, Member } from "../model/cluster-model.ts";
+import { ClusterChecker } from "../base.ts";
+import type { Member } from "../model/cluster-model.ts";
 
 interface KnownCorruption {
   /** Records that the node knows to be unreadable. */
@@ -26,7 +26,7 @@ interface KnownCorruption {
  * A node that knows its log is corrupt neither votes nor leads, and acknowledges nothing from the first
  * corrupt record on: it may need another node's copy to repair the log.
  */
-export class CorruptNodeDoesNotAck implements Checker {
+export class CorruptNodeDoesNotAck extends ClusterChecker {
   readonly name = "corrupt-node-does-not-ack";
   readonly kinds: readonly TraceKind[] = [
     "damage",
@@ -40,14 +40,7 @@ export class CorruptNodeDoesNotAck implements Checker {
     "append",
     "commit",
   ];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly known = new Map<Member, KnownCorruption>();
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent, at: Micros): void {
     switch (event.kind) {
@@ -84,7 +77,7 @@ export class CorruptNodeDoesNotAck implements Checker {
         break;
       case "role":
         if (event.role === "leader" && this.known.has(this.model.of(event)))
-          this.fail(
+          this.failSafety(
             `${event.node} leads ${event.group} in term ${event.term} with a corrupt log`,
             "It knew of the corruption.",
           );
@@ -103,7 +96,7 @@ export class CorruptNodeDoesNotAck implements Checker {
     const member = this.model.of(event);
     const known = this.known.get(member);
     if (member.role !== "leader" || known === undefined || known.since === at) return;
-    this.fail(
+    this.failSafety(
       `${event.node} keeps leading ${event.group} in term ${event.term} with a corrupt log`,
       `It has known of the corruption since ${known.since} us.`,
     );
@@ -126,7 +119,7 @@ export class CorruptNodeDoesNotAck implements Checker {
     let first = Number.POSITIVE_INFINITY;
     for (const index of known.corrupt) first = Math.min(first, index);
     if (event.index < first) return;
-    this.fail(
+    this.failSafety(
       `${event.node} acknowledged index ${event.index} of ${event.group}, after a record that it cannot read`,
       `It knows that record ${first} is corrupt.`,
     );
@@ -135,13 +128,9 @@ export class CorruptNodeDoesNotAck implements Checker {
   private onVote(event: VoteEvent): void {
     const known = this.known.get(this.model.of(event));
     if (known === undefined || (event.term <= known.term && !known.atStart)) return;
-    this.fail(
+    this.failSafety(
       `${event.node} voted for ${event.candidate} in term ${event.term} of ${event.group} with a corrupt log`,
       `It was in term ${known.term} when it found the corruption.`,
     );
-  }
-
-  private fail(message: string, explanation: string): void {
-    this.report.fail({ checker: this.name, kind: "safety", message, explanation });
   }
 }

@@ -1,6 +1,7 @@
 import type { GroupId, NodeId } from "../../../../../core/base/brand.ts";
 import type { FaultEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import { type Checker, groupsOf, type Report, type Topology } from "../../../../engine/checker.ts";
+import { groupsOf, type Report, type Topology } from "../../../../engine/checker.ts";
+import { PropertyChecker } from "../base.ts";
 
 /** Matches a failed write or sync, of a file or a directory. */
 const failurePattern = /^(write|sync) ([^/ ]+)/;
@@ -12,7 +13,7 @@ const derivedPattern = /\/checkpoint$|\/index(\/|$)/;
  * lost pages clean, so a retried sync succeeds and proves nothing.
  * Source: Rebello et al., "Can Applications Recover from fsync Failures?" (USENIX ATC 2020).
  */
-export class FailedIsSilent implements Checker {
+export class FailedIsSilent extends PropertyChecker {
   readonly name = "failed-is-silent";
   readonly kinds: readonly TraceKind[] = [
     "fault",
@@ -23,13 +24,12 @@ export class FailedIsSilent implements Checker {
     "commit",
     "recovered",
   ];
-  private readonly report: Report;
   private readonly groups: ReadonlySet<GroupId>;
   /** The operation that failed since the last restart, by node and group. */
   private readonly failed = new Map<NodeId | "", Map<GroupId, string>>();
 
   constructor(report: Report, topology: Topology) {
-    this.report = report;
+    super(report);
     this.groups = new Set(groupsOf(topology));
   }
 
@@ -60,11 +60,9 @@ export class FailedIsSilent implements Checker {
   }
 
   private fail(node: NodeId, group: GroupId, action: string, failure: string): void {
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${node} ${action} in ${group} after a disk operation had failed, without a restart`,
-      explanation: `Failed operation: ${failure}. Its effect on the disk is unknown.`,
-    });
+    this.failSafety(
+      `${node} ${action} in ${group} after a disk operation had failed, without a restart`,
+      `Failed operation: ${failure}. Its effect on the disk is unknown.`,
+    );
   }
 }

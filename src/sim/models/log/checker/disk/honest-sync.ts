@@ -7,8 +7,9 @@ import type {
   TraceEvent,
   TraceKind,
 } from "../../../../../core/io/trace.ts";
-import type { Checker, EndOfRun, Report } from "../../../../engine/checker.ts";
+import type { EndOfRun, Report } from "../../../../engine/checker.ts";
 import { snapshotFault } from "../../snapshot-corruption.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 /** A record as a disk holds it. */
@@ -60,11 +61,9 @@ const sampleEvery = 128;
  * Source: Raft figure 2, persistent state; a flush position that a truncation did not move back, as in an
  * early DLedger.
  */
-export class HonestSync implements Checker {
+export class HonestSync extends ClusterChecker {
   readonly name = "honest-sync";
   readonly kinds: readonly TraceKind[] = ["sync", "truncate", "restored", "fault", "recovered", "standing"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly disks: SyncedRecords;
   /** How many more syncs of each member to inspect. */
   private readonly wanted = new Map<Member, number>();
@@ -75,8 +74,7 @@ export class HonestSync implements Checker {
   private syncs = 0;
 
   constructor(report: Report, model: ClusterModel, disks: SyncedRecords) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     this.disks = disks;
   }
 
@@ -97,7 +95,7 @@ export class HonestSync implements Checker {
 
   private checkTwoVoteCopies(node: NodeId, group: GroupId): void {
     if (this.disks.hasTwoVoteCopies(node, group)) return;
-    this.fail(
+    this.failSafety(
       `${node} has only one copy of its term and vote in ${group}`,
       "No write is in flight, and a single copy is lost if it is corrupted.",
     );
@@ -114,13 +112,13 @@ export class HonestSync implements Checker {
     if (index < 0) return;
     const { hasTruncatedData, record } = this.disks.inspect(event.node, event.group, index);
     if (hasTruncatedData) {
-      this.fail(
+      this.failSafety(
         `${event.node} appends after a truncation of ${event.group} while truncated data is still on its disk`,
         `It reports index ${index} as synced, but may write it only after the truncation is complete.`,
       );
     } else if (record?.settled !== true || record.term !== member.termAt(index)) {
       const onDisk = record === undefined ? "none" : `one of term ${record.term}`;
-      this.fail(
+      this.failSafety(
         `${event.node} reports index ${index} of ${event.group} as synced, but it is not durable on its disk`,
         `Its log has an entry of term ${member.termAt(index)} there; the disk has ${onDisk}${record?.settled === false ? ", not synced" : ""}.`,
       );
@@ -131,10 +129,6 @@ export class HonestSync implements Checker {
     for (const { node, group, live, standing } of end.nodes) {
       if (live && standing === "member" && !this.corrupted.has(node)) this.checkTwoVoteCopies(node, group);
     }
-  }
-
-  private fail(message: string, explanation: string): void {
-    this.report.fail({ checker: this.name, kind: "safety", message, explanation });
   }
 }
 

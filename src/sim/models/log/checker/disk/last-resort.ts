@@ -2,7 +2,8 @@ import type { NodeId } from "../../../../../core/base/brand.ts";
 import { type Micros, millisecond, second } from "../../../../../core/base/units.ts";
 import type { FaultEvent, RoleEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
 import type { ActiveFaults } from "../../../../engine/active-faults.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 import type { Watched, WriteModes } from "../model/write-modes.ts";
 
@@ -46,11 +47,9 @@ type StallCause = (typeof stallCauses)[number];
  *   with a log at least as up to date.
  * - If it waited longer, no such writable voter received its pre-vote under fault-free conditions.
  */
-export class LastResort implements Checker {
+export class LastResort extends ClusterChecker {
   readonly name = "last-resort";
   readonly kinds: readonly TraceKind[] = ["role", "intake", "recovered", "fault"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly intakes: WriteModes;
   private readonly troubles: ActiveFaults;
   private readonly preVotes = new Map<Member, PreVote>();
@@ -63,8 +62,7 @@ export class LastResort implements Checker {
   private readonly stalls = new Map<string, Stall>();
 
   constructor(report: Report, model: ClusterModel, { intakes, troubles }: Watched) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     this.intakes = intakes;
     this.troubles = troubles;
   }
@@ -212,11 +210,9 @@ export class LastResort implements Checker {
   }
 
   private fail(leader: Member, preVote: PreVote, at: Micros, why: string): void {
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${leader.node} leads ${leader.group.group} though it is ${this.intakes.of(leader)?.intake}: ${why}`,
-      explanation: `It sent its pre-vote at ${preVote.at} us and became leader at ${at} us; no fault blocked the request or the responses.`,
-    });
+    this.failSafety(
+      `${leader.node} leads ${leader.group.group} though it is ${this.intakes.of(leader)?.intake}: ${why}`,
+      `It sent its pre-vote at ${preVote.at} us and became leader at ${at} us; no fault blocked the request or the responses.`,
+    );
   }
 }

@@ -8,7 +8,8 @@ import type {
   TraceEvent,
   TraceKind,
 } from "../../../../../core/io/trace.ts";
-import type { Checker, EndOfRun, Report } from "../../../../engine/checker.ts";
+import type { EndOfRun, Report } from "../../../../engine/checker.ts";
+import { PropertyChecker } from "../base.ts";
 import type { CorruptedRecords } from "./corrupted-records.ts";
 
 /**
@@ -17,10 +18,9 @@ import type { CorruptedRecords } from "./corrupted-records.ts";
  * the leader's, or unreadable records on an intact disk, indicate a bug, even if the other nodes continue
  * without it. After healing, every live node is a member again, even if its directory was wiped.
  */
-export class NoFalseCorruption implements Checker {
+export class NoFalseCorruption extends PropertyChecker {
   readonly name = "no-false-corruption";
   readonly kinds: readonly TraceKind[] = ["fault", "disk", "damage", "standing", "recovered"];
-  private readonly report: Report;
   private readonly corrupted: CorruptedRecords;
   /** Nodes that have reported a state at least once. */
   private readonly standing = new Set<NodeId>();
@@ -31,7 +31,7 @@ export class NoFalseCorruption implements Checker {
   private readonly diskErrors = new Map<NodeId, Set<GroupId>>();
 
   constructor(report: Report, corrupted: CorruptedRecords) {
-    this.report = report;
+    super(report);
     this.corrupted = corrupted;
   }
 
@@ -111,12 +111,7 @@ export class NoFalseCorruption implements Checker {
   }
 
   private fail(message: string, reason: string): void {
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message,
-      explanation: `Its reason: ${reason}.`,
-    });
+    this.failSafety(message, `Its reason: ${reason}.`);
   }
 
   /** After healing, every running node is a member again, with all corruption repaired. */
@@ -129,12 +124,10 @@ export class NoFalseCorruption implements Checker {
         !this.standing.has(node)
       )
         continue;
-      this.report.fail({
-        checker: this.name,
-        kind: "liveness",
-        message: `${node} is running but is not a member of ${group}, after healing and without load`,
-        explanation: `Its state is ${standing}, although every other voter is available.`,
-      });
+      this.failLiveness(
+        `${node} is running but is not a member of ${group}, after healing and without load`,
+        `Its state is ${standing}, although every other voter is available.`,
+      );
     }
   }
 }

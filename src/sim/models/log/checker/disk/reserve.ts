@@ -1,5 +1,6 @@
 import type { AppendEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
+import { ClusterChecker } from "../base.ts";
 import { type ClusterModel, forgetNode, type Member } from "../model/cluster-model.ts";
 import type { DiskSpaceView } from "./honest-sync.ts";
 
@@ -8,7 +9,7 @@ import type { DiskSpaceView } from "./honest-sync.ts";
  * terms. Once a node has reported how much space is left for clients, or has learned it from its disk, it
  * stores no more client data of the current term than that.
  */
-export class Reserve implements Checker {
+export class Reserve extends ClusterChecker {
   readonly name = "reserve";
   readonly kinds: readonly TraceKind[] = [
     "intake",
@@ -19,8 +20,6 @@ export class Reserve implements Checker {
     "recovered",
     "fault",
   ];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly disks: DiskSpaceView | undefined;
   /** Bytes that are left for clients on a full disk. */
   private readonly left = new Map<Member, number>();
@@ -28,8 +27,7 @@ export class Reserve implements Checker {
   private readonly truncating = new Set<Member>();
 
   constructor(report: Report, model: ClusterModel, disks?: DiskSpaceView) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     this.disks = disks;
   }
 
@@ -88,11 +86,9 @@ export class Reserve implements Checker {
       if (its === term && kind !== "no-op" && kind !== "configuration") bytes += size;
     if (reported !== undefined) this.left.set(member, reported - bytes);
     if (bytes === 0 || bytes <= left) return;
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${node} is full and stored a client's entry of ${group} in its reserved space`,
-      explanation: `Up to index ${entries[entries.length - 1]?.index} it stored ${bytes} bytes of client data, with space for ${left}.`,
-    });
+    this.failSafety(
+      `${node} is full and stored a client's entry of ${group} in its reserved space`,
+      `Up to index ${entries[entries.length - 1]?.index} it stored ${bytes} bytes of client data, with space for ${left}.`,
+    );
   }
 }

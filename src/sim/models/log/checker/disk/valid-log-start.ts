@@ -1,24 +1,24 @@
 import type { GroupId } from "../../../../../core/base/brand.ts";
 import type { RecoveredEvent, SnapshotEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, EndOfRun, Report } from "../../../../engine/checker.ts";
+import type { EndOfRun, Report } from "../../../../engine/checker.ts";
 import { deletedKey } from "../../../../engine/history.ts";
+import { PropertyChecker } from "../base.ts";
 import type { LogStarts } from "../raft/log-starts.ts";
 
 /**
  * A log's first index advances only past an entry for which some node has a durable snapshot. No client is
  * informed that an entry was deleted while the log still retains it.
  */
-export class ValidLogStart implements Checker {
+export class ValidLogStart extends PropertyChecker {
   readonly name = "valid-log-start";
   readonly kinds: readonly TraceKind[] = ["snapshot", "start", "recovered"];
-  private readonly report: Report;
   private readonly starts: LogStarts;
   private readonly written = new Map<GroupId, Set<number>>();
   /** The index of the snapshot in progress, by node and group. */
   private readonly snapshotInProgress = new Map<string, number>();
 
   constructor(report: Report, starts: LogStarts) {
-    this.report = report;
+    super(report);
     this.starts = starts;
   }
 
@@ -26,7 +26,7 @@ export class ValidLogStart implements Checker {
     if (event.kind === "snapshot") this.onSnapshot(event);
     else if (event.kind === "recovered") this.onRecovered(event);
     if (event.kind !== "start" || event.first === 0 || this.of(event.group).has(event.first - 1)) return;
-    this.fail(
+    this.failSafety(
       `the log of ${event.group} begins at ${event.first}, but no snapshot covers the entries before that`,
       `${event.node} applied it. Snapshots end with the entries ${[...this.of(event.group)].slice(-8).join(", ")}.`,
     );
@@ -58,15 +58,11 @@ export class ValidLogStart implements Checker {
         const { index, client, returnedAt } = operation;
         const first = this.starts.firstAt(group, returnedAt);
         if (index < first) continue;
-        this.fail(
+        this.failSafety(
           `a client's read of index ${index} of ${group} failed as deleted, but the log begins at ${first}`,
           `Client ${client} received the error at ${returnedAt} us.`,
         );
       }
     }
-  }
-
-  private fail(message: string, explanation: string): void {
-    this.report.fail({ checker: this.name, kind: "safety", message, explanation });
   }
 }

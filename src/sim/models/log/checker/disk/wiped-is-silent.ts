@@ -1,6 +1,6 @@
 import type { TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
-import type { ClusterModel, Member } from "../model/cluster-model.ts";
+import { ClusterChecker } from "../base.ts";
+import type { Member } from "../model/cluster-model.ts";
 
 /**
  * A vote belongs to a directory. A directory that replaced another, or that the log no longer lists, never
@@ -8,16 +8,9 @@ import type { ClusterModel, Member } from "../model/cluster-model.ts";
  * votes only once a log contains a membership entry. Before that, its vote would be mistaken for that of the
  * lost directory, which may have voted differently. An observer is a member without a vote.
  */
-export class WipedIsSilent implements Checker {
+export class WipedIsSilent extends ClusterChecker {
   readonly name = "wiped-is-silent";
   readonly kinds: readonly TraceKind[] = ["vote", "role", "recovered", "standing"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent): void {
     if (event.kind === "vote") {
@@ -38,12 +31,9 @@ export class WipedIsSilent implements Checker {
   private requireVote(member: Member, action: string): void {
     const { node, group } = member;
     if (group.lists.hasVote(member)) return;
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${node} ${action} of ${group.group}, but its directory has no vote`,
-      explanation:
-        "The vote belonged to another directory, which may have voted differently in that term or acknowledged entries that this one lacks.",
-    });
+    this.failSafety(
+      `${node} ${action} of ${group.group}, but its directory has no vote`,
+      "The vote belonged to another directory, which may have voted differently in that term or acknowledged entries that this one lacks.",
+    );
   }
 }

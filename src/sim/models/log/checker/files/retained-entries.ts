@@ -1,8 +1,9 @@
 import type { Micros } from "../../../../../core/base/units.ts";
 import type { RestoredEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
 import { brokenPrecondition } from "../../../../engine/precondition.ts";
 import { parseSnapshotFault, snapshotFault } from "../../snapshot-corruption.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, GroupModel, Member } from "../model/cluster-model.ts";
 import { type DurableLog, numberInName } from "./durable-log.ts";
 
@@ -20,11 +21,9 @@ interface GroupFacts {
  * corrupt. Other faults can keep the leader from a peer's copy, so this applies only to followers that were
  * down from that corruption until all faults ended.
  */
-export class RetainedEntries implements Checker {
+export class RetainedEntries extends ClusterChecker {
   readonly name = "retained-entries";
   readonly kinds: readonly TraceKind[] = ["fault", "recovered", "start", "restored"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly logs: ReadonlyMap<Member, DurableLog>;
   private readonly groups = new Map<GroupModel, GroupFacts>();
   /** The members that have not opened their log since a crash. */
@@ -33,8 +32,7 @@ export class RetainedEntries implements Checker {
   private readonly sources = new Map<Member, Member>();
 
   constructor(report: Report, model: ClusterModel, logs: ReadonlyMap<Member, DurableLog>) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     this.logs = logs;
   }
 

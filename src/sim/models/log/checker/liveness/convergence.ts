@@ -1,21 +1,14 @@
 import type { TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, EndOfRun, NodeAtEnd, Report } from "../../../../engine/checker.ts";
-import type { ClusterModel } from "../model/cluster-model.ts";
+import type { EndOfRun, NodeAtEnd } from "../../../../engine/checker.ts";
+import { ClusterChecker } from "../base.ts";
 
 /**
  * After the faults are healed and the workload has stopped, all live members of a group have the same commit
  * index, have applied up to it, and have identical logs up to it.
  */
-export class Convergence implements Checker {
+export class Convergence extends ClusterChecker {
   readonly name = "convergence";
   readonly kinds: readonly TraceKind[] = [];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(): void {}
 
@@ -33,12 +26,10 @@ export class Convergence implements Checker {
   }
 
   private failUnapplied({ node, group, commitIndex }: NodeAtEnd, appliedIndex: number): void {
-    this.report.fail({
-      checker: this.name,
-      kind: "liveness",
-      message: `${node} does not apply what it has committed in ${group}`,
-      explanation: `After healing and without load, it has committed up to ${commitIndex} and applied up to ${appliedIndex}.`,
-    });
+    this.failLiveness(
+      `${node} does not apply what it has committed in ${group}`,
+      `After healing and without load, it has committed up to ${commitIndex} and applied up to ${appliedIndex}.`,
+    );
   }
 
   private compare(one: NodeAtEnd, other: NodeAtEnd): void {
@@ -46,19 +37,15 @@ export class Convergence implements Checker {
     const common = Math.min(one.commitIndex, other.commitIndex);
     const [crcOne, crcOther] = [one, other].map(({ node }) => group.member(node).chainCrcAt(common));
     if (crcOne !== crcOther) {
-      this.report.fail({
-        checker: this.name,
-        kind: "safety",
-        message: `${one.node} and ${other.node} ended with different logs in ${one.group}`,
-        explanation: `Both have committed index ${common}, with chainCrc ${crcOne} and ${crcOther}.`,
-      });
+      this.failSafety(
+        `${one.node} and ${other.node} ended with different logs in ${one.group}`,
+        `Both have committed index ${common}, with chainCrc ${crcOne} and ${crcOther}.`,
+      );
     } else if (one.commitIndex !== other.commitIndex) {
-      this.report.fail({
-        checker: this.name,
-        kind: "liveness",
-        message: `${one.node} and ${other.node} did not converge in ${one.group}`,
-        explanation: `After healing and without load, they have committed up to ${one.commitIndex} and ${other.commitIndex}.`,
-      });
+      this.failLiveness(
+        `${one.node} and ${other.node} did not converge in ${one.group}`,
+        `After healing and without load, they have committed up to ${one.commitIndex} and ${other.commitIndex}.`,
+      );
     }
   }
 }

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../../../../core/base/brand.ts";
 import { type Micros, second } from "../../../../../core/base/units.ts";
 import type { FaultEvent, StandingEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import { PropertyChecker } from "../base.ts";
 
 /** How long reads must fail before a node may give up, on the fastest clock of any scenario. */
 const unreadableMin: Micros = 4.5 * second;
@@ -29,15 +29,10 @@ const noErrors: Readonly<DiskErrors> = { permanent: false, readsSince: 0, readAt
  * time. A transient read error is not a reason: a disk reset would take the node out of every group, and each
  * would need an operator.
  */
-export class FailsOnlyWithCause implements Checker {
+export class FailsOnlyWithCause extends PropertyChecker {
   readonly name = "fails-only-with-cause";
   readonly kinds: readonly TraceKind[] = ["standing", "fault", "disk"];
-  private readonly report: Report;
   private readonly errors = new Map<NodeId | "", DiskErrors>();
-
-  constructor(report: Report) {
-    this.report = report;
-  }
 
   onEvent(event: TraceEvent, at: Micros): void {
     if (event.kind === "fault") this.onFault(event, at);
@@ -68,11 +63,9 @@ export class FailsOnlyWithCause implements Checker {
     // Without a disk error, it failed for another reason, such as a log that differs from its leader's.
     if (errors === undefined || errors.permanent || at - errors.readAt > retriesWithin) return;
     if (errors.readAt - errors.readsSince >= unreadableMin) return;
-    this.report.fail({
-      checker: this.name,
-      kind: "liveness",
-      message: `${node} gave up on ${group} after reads had failed for only ${errors.readAt - errors.readsSince} us`,
-      explanation: `No write or sync has failed since it started. Its reason: ${reason}.`,
-    });
+    this.failLiveness(
+      `${node} gave up on ${group} after reads had failed for only ${errors.readAt - errors.readsSince} us`,
+      `No write or sync has failed since it started. Its reason: ${reason}.`,
+    );
   }
 }

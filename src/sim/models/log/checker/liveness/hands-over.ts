@@ -8,7 +8,8 @@ import type {
   TransferEvent,
 } from "../../../../../core/io/trace.ts";
 import type { ActiveFaults } from "../../../../engine/active-faults.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
+import { ClusterChecker } from "../base.ts";
 import { type ClusterModel, forgetNode, type Member } from "../model/cluster-model.ts";
 import type { Watched, WriteModes } from "../model/write-modes.ts";
 
@@ -32,7 +33,7 @@ interface UnwritableLeader {
  * separates the two, a transfer starts, and one eventually succeeds. Faults on other voters do not excuse a
  * late start.
  */
-export class HandsOver implements Checker {
+export class HandsOver extends ClusterChecker {
   readonly name = "hands-over";
   readonly kinds: readonly TraceKind[] = [
     "intake",
@@ -44,8 +45,6 @@ export class HandsOver implements Checker {
     "fault",
     "match",
   ];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly intakes: WriteModes;
   private readonly troubles: ActiveFaults;
   private readonly unwritable = new Map<Member, UnwritableLeader>();
@@ -55,8 +54,7 @@ export class HandsOver implements Checker {
   private readonly known = new Map<Member, Map<NodeId, Micros>>();
 
   constructor(report: Report, model: ClusterModel, { intakes, troubles }: Watched) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     this.intakes = intakes;
     this.troubles = troubles;
   }
@@ -158,11 +156,9 @@ export class HandsOver implements Checker {
     const transferees = this.transferees(leader).map(
       (transferee) => `${transferee.node} since ${this.availableSince(leader, transferee)} us`,
     );
-    this.report.fail({
-      checker: this.name,
-      kind: "liveness",
-      message: `${leader.node} leads ${leader.group.group}, is ${this.intakes.of(leader)?.intake}, and ${action}`,
-      explanation: `At ${at} us, these were writable and reachable: ${transferees.join(", ")}.`,
-    });
+    this.failLiveness(
+      `${leader.node} leads ${leader.group.group}, is ${this.intakes.of(leader)?.intake}, and ${action}`,
+      `At ${at} us, these were writable and reachable: ${transferees.join(", ")}.`,
+    );
   }
 }

@@ -1,7 +1,8 @@
 import { type Micros, millisecond, second } from "../../../../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
 import type { ActiveFaults } from "../../../../engine/active-faults.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 /** A follower that responded to a heartbeat within this time is in contact with its leader. */
@@ -14,16 +15,13 @@ const quietFor: Micros = 2 * second;
  * quorum. Every unnecessary leader change fails the reads and appends in flight.
  * Source: dissertation §6.2.
  */
-export class KeepsLeading implements Checker {
+export class KeepsLeading extends ClusterChecker {
   readonly name = "keeps-leading";
   readonly kinds: readonly TraceKind[] = ["role"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly troubles: ActiveFaults;
 
   constructor(report: Report, model: ClusterModel, troubles: ActiveFaults) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     this.troubles = troubles;
   }
 
@@ -34,12 +32,10 @@ export class KeepsLeading implements Checker {
     const { voters, majority } = lists.votersBy(leader);
     const heard = voters.filter((member) => member !== leader && this.hears(member, leader, at));
     if (heard.length + 1 < majority) return;
-    this.report.fail({
-      checker: this.name,
-      kind: "liveness",
-      message: `${leader.node} stepped down in ${group} for lack of a quorum, although it had one`,
-      explanation: `In term ${event.term} at ${at} us, ${heard.map(({ node }) => node).join(", ")} followed it and responded, with no fault in between.`,
-    });
+    this.failLiveness(
+      `${leader.node} stepped down in ${group} for lack of a quorum, although it had one`,
+      `In term ${event.term} at ${at} us, ${heard.map(({ node }) => node).join(", ")} followed it and responded, with no fault in between.`,
+    );
   }
 
   private hears(member: Member, leader: Member, at: Micros): boolean {

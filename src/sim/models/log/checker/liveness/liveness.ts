@@ -1,8 +1,9 @@
 import type { GroupId } from "../../../../../core/base/brand.ts";
 import { type Micros, second } from "../../../../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report, Topology } from "../../../../engine/checker.ts";
+import type { Report, Topology } from "../../../../engine/checker.ts";
 import { type History, operationsSince } from "../../../../engine/history.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 /** The time limit for a healed group to acknowledge an append that was invoked after healing. */
@@ -13,19 +14,16 @@ export const progressWithin: Micros = 10 * second;
  * after healing. The runner calls `healed`, keeps the workload running, polls `progressed` and calls
  * `overdue` at the deadline.
  */
-export class Liveness implements Checker {
+export class Liveness extends ClusterChecker {
   readonly name = "liveness";
   readonly kinds: readonly TraceKind[] = ["fault", "role"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly topology: Topology;
   private healedAt: Micros = Number.POSITIVE_INFINITY;
   private readonly down = new Set<string>();
   private readonly lastRole = new Map<Member, string>();
 
   constructor(report: Report, model: ClusterModel, topology: Topology) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     this.topology = topology;
   }
 
@@ -53,12 +51,10 @@ export class Liveness implements Checker {
     const stuck = this.topology.groups.find((group) => !this.groupProgressed(group, histories));
     if (stuck === undefined) return;
     const members = this.model.group(stuck).members.map((member) => this.describe(member));
-    this.report.fail({
-      checker: this.name,
-      kind: "liveness",
-      message: `no append to ${stuck} was acknowledged within ${(at - this.healedAt) / second} s of healing`,
-      explanation: `At ${at} us: ${members.join("; ")}.`,
-    });
+    this.failLiveness(
+      `no append to ${stuck} was acknowledged within ${(at - this.healedAt) / second} s of healing`,
+      `At ${at} us: ${members.join("; ")}.`,
+    );
   }
 
   private groupProgressed(group: GroupId, histories: readonly History[]): boolean {

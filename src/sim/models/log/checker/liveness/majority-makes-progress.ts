@@ -1,8 +1,8 @@
 import type { NodeId } from "../../../../../core/base/brand.ts";
 import { type Micros, second } from "../../../../../core/base/units.ts";
 import type { TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
 import { type History, operationsSince } from "../../../../engine/history.ts";
+import { PropertyChecker } from "../base.ts";
 
 /** The phase lasts at least this long, so that most clients make a call. */
 const phaseMin: Micros = 2 * second;
@@ -45,18 +45,13 @@ interface Waiting {
  * the deadline, none of these calls may take long. The runner calls `begins`, polls `isOver` and calls
  * `overdue` at the deadline.
  */
-export class MajorityMakesProgress implements Checker {
+export class MajorityMakesProgress extends PropertyChecker {
   readonly name = "majority-makes-progress";
   readonly kinds: readonly TraceKind[] = [];
-  private readonly report: Report;
   private since: Micros = Number.POSITIVE_INFINITY;
   private requiredCalls: readonly CallKind[] = [];
   private lasts: Micros = phaseMin;
   private answeredWithin: Micros = 0;
-
-  constructor(report: Report) {
-    this.report = report;
-  }
 
   onEvent(): void {}
 
@@ -85,15 +80,12 @@ export class MajorityMakesProgress implements Checker {
     if (found === undefined) return this.checkLatencies(at, histories);
     const { group, client, kind, since } = found;
     const what = names[kind];
-    this.report.fail({
-      checker: this.name,
-      kind: "liveness",
-      message:
-        since === undefined
-          ? `no ${what} on ${group} succeeded, although a majority is healthy`
-          : `no ${what} of client ${client} on ${group} succeeded, although a majority is healthy`,
-      explanation: `A minority has been unavailable since ${this.since} us, and it is now ${at} us.${since === undefined ? "" : ` The client has been waiting since ${since} us.`}`,
-    });
+    this.failLiveness(
+      since === undefined
+        ? `no ${what} on ${group} succeeded, although a majority is healthy`
+        : `no ${what} of client ${client} on ${group} succeeded, although a majority is healthy`,
+      `A minority has been unavailable since ${this.since} us, and it is now ${at} us.${since === undefined ? "" : ` The client has been waiting since ${since} us.`}`,
+    );
   }
 
   private checkLatencies(at: Micros, histories: readonly History[]): void {
@@ -104,12 +96,10 @@ export class MajorityMakesProgress implements Checker {
         const ended = kind === "append" ? operation.refusal?.at : undefined;
         const took = (ended ?? Math.min(at, operation.returnedAt)) - invokedAt;
         if (took <= this.answeredWithin) continue;
-        this.report.fail({
-          checker: this.name,
-          kind: "liveness",
-          message: `a call of client ${client} (${names[kind]}) on ${history.group} waited for ${took} us, although a majority is healthy`,
-          explanation: `It was made at ${invokedAt} us, and a minority has been unavailable since ${this.since} us.`,
-        });
+        this.failLiveness(
+          `a call of client ${client} (${names[kind]}) on ${history.group} waited for ${took} us, although a majority is healthy`,
+          `It was made at ${invokedAt} us, and a minority has been unavailable since ${this.since} us.`,
+        );
         return;
       }
     }

@@ -2,7 +2,8 @@ import type { NodeId } from "../../../../../core/base/brand.ts";
 import { type Micros, second } from "../../../../../core/base/units.ts";
 import type { FaultEvent, RoleEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
 import type { ActiveFaults } from "../../../../engine/active-faults.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 /** How long the two must have had no fault between them and no lost frame. */
@@ -24,19 +25,16 @@ const delayFaults: ReadonlySet<string> = new Set(["stall", "queue-full"]);
  * Source: Raft §5.2: a leader maintains its authority with heartbeats, even when there is nothing to
  * replicate.
  */
-export class NoNeedlessElection implements Checker {
+export class NoNeedlessElection extends ClusterChecker {
   readonly name = "no-needless-election";
   readonly kinds: readonly TraceKind[] = ["role", "recovered", "fault"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly troubles: ActiveFaults;
   private readonly followed = new Map<Member, Following>();
   /** When frames from or to each node were last delayed. */
   private readonly delayedAt = new Map<string, Micros>();
 
   constructor(report: Report, model: ClusterModel, troubles: ActiveFaults) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     this.troubles = troubles;
   }
 
@@ -62,12 +60,10 @@ export class NoNeedlessElection implements Checker {
     if (leader.role !== "leader" || leader.term !== before.term || at - leader.roleSince < quietFor) return;
     if (leader.standing !== "member" || member.standing !== "member") return;
     if (!this.wasQuiet(leader.node, member.node, at)) return;
-    this.report.fail({
-      checker: this.name,
-      kind: "liveness",
-      message: `${member.node} campaigns in ${event.group} although ${leader.node} leads, with no fault between them`,
-      explanation: `It had followed ${leader.node} in term ${before.term} since ${before.since} us. Its reason: ${event.reason}.`,
-    });
+    this.failLiveness(
+      `${member.node} campaigns in ${event.group} although ${leader.node} leads, with no fault between them`,
+      `It had followed ${leader.node} in term ${before.term} since ${before.since} us. Its reason: ${event.reason}.`,
+    );
   }
 
   private wasQuiet(leader: NodeId, follower: NodeId, at: Micros): boolean {

@@ -1,7 +1,7 @@
 import { type Micros, second } from "../../../../../core/base/units.ts";
 import type { TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
 import type { History } from "../../../../engine/history.ts";
+import { PropertyChecker } from "../base.ts";
 
 /** The time limit for a tail to catch up with the final read. */
 export const tailsWithin: Micros = 10 * second;
@@ -22,14 +22,9 @@ interface Laggard {
  * restarted. Each watched tail receives everything that the final read returned, within `tailsWithin` of that
  * read. The runner polls `isBehind` after the final read, and calls `overdue` at the deadline.
  */
-export class TailsCatchUp implements Checker {
+export class TailsCatchUp extends PropertyChecker {
   readonly name = "tails-catch-up";
   readonly kinds: readonly TraceKind[] = [];
-  private readonly report: Report;
-
-  constructor(report: Report) {
-    this.report = report;
-  }
 
   onEvent(): void {}
 
@@ -43,12 +38,10 @@ export class TailsCatchUp implements Checker {
       if (found === undefined) continue;
       const last =
         found.at === undefined ? "It received no response" : `Its last response arrived at ${found.at} us`;
-      this.report.fail({
-        checker: this.name,
-        kind: "liveness",
-        message: `tail ${found.tail} of client ${found.client} on ${history.group} is stuck at index ${found.next}, but the log extends to ${history.end}`,
-        explanation: `${last}; at ${at} us, ${tailsWithin / second} s after the final read, it has made no further progress.`,
-      });
+      this.failLiveness(
+        `tail ${found.tail} of client ${found.client} on ${history.group} is stuck at index ${found.next}, but the log extends to ${history.end}`,
+        `${last}; at ${at} us, ${tailsWithin / second} s after the final read, it has made no further progress.`,
+      );
     }
   }
 }

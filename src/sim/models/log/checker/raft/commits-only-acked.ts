@@ -1,6 +1,6 @@
 import type { CommitEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
-import type { ClusterModel, Member } from "../model/cluster-model.ts";
+import { ClusterChecker } from "../base.ts";
+import type { Member } from "../model/cluster-model.ts";
 import type { Vote } from "../model/voter-lists.ts";
 
 function innerMap<Outer, Key, Value>(maps: Map<Outer, Map<Key, Value>>, key: Outer): Map<Key, Value> {
@@ -17,21 +17,14 @@ function innerMap<Outer, Key, Value>(maps: Map<Outer, Map<Key, Value>>, key: Out
  * is not enough: a follower may hold entries that it cannot acknowledge, and truncate them later. Source:
  * Raft §5.3, §5.4.2.
  */
-export class CommitsOnlyAcked implements Checker {
+export class CommitsOnlyAcked extends ClusterChecker {
   readonly name = "commits-only-acked";
   readonly kinds: readonly TraceKind[] = ["match", "commit"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   /**
    * The highest index that each member acknowledged, by directory and term. An acknowledgement may arrive after the
    * member has left that term.
    */
   private readonly acked = new Map<Member, Map<string, Map<number, number>>>();
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent): void {
     if (event.kind === "match") {
@@ -54,11 +47,9 @@ export class CommitsOnlyAcked implements Checker {
     if (lacking === undefined) return;
     const { votes, majority, by } = lacking;
     const names = by.map(({ member }) => member.node).join(" and ") || "no node";
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${event.node} committed index ${event.index} of ${event.group}, which ${by.length} of ${votes.length} voters had acknowledged`,
-      explanation: `In term ${event.term} it was acknowledged by ${names}; a majority is ${majority}.`,
-    });
+    this.failSafety(
+      `${event.node} committed index ${event.index} of ${event.group}, which ${by.length} of ${votes.length} voters had acknowledged`,
+      `In term ${event.term} it was acknowledged by ${names}; a majority is ${majority}.`,
+    );
   }
 }

@@ -5,8 +5,8 @@ import type {
   TraceEvent,
   TraceKind,
 } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
-import type { ClusterModel, Member } from "../model/cluster-model.ts";
+import { ClusterChecker } from "../base.ts";
+import type { Member } from "../model/cluster-model.ts";
 
 /**
  * Committed entries are synced on a quorum, and acknowledged entries survive a restart.
@@ -16,16 +16,9 @@ import type { ClusterModel, Member } from "../model/cluster-model.ts";
  * - After a restart, a node still has everything that it acknowledged and did not truncate, or knows which
  *   part is unreadable.
  */
-export class CommittedDurable implements Checker {
+export class CommittedDurable extends ClusterChecker {
   readonly name = "committed-durable-on-quorum";
   readonly kinds: readonly TraceKind[] = ["commit", "match", "recovered"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent): void {
     if (event.kind === "commit") {
@@ -38,7 +31,7 @@ export class CommittedDurable implements Checker {
     const { group, terms } = this.model.of(event);
     const term = terms[event.index];
     if (term !== event.term) {
-      this.fail(
+      this.failSafety(
         `the leader ${event.node} of term ${event.term} committed by counting an entry of term ${term}`,
         `Index ${event.index} of ${event.group} is not from the leader's own term; such entries commit only together with a later one that is.`,
       );
@@ -61,7 +54,7 @@ export class CommittedDurable implements Checker {
         ? `${member.node} holds it and has synced up to ${member.syncedIndex}`
         : `${member.node} does not hold it`,
     );
-    this.fail(
+    this.failSafety(
       `${event.node} committed index ${event.index} of ${event.group}, synced on ${holders} of ${voters} voters`,
       `A majority is ${majority}. The entry is of term ${term}: ${states.join("; ")}.`,
     );
@@ -70,7 +63,7 @@ export class CommittedDurable implements Checker {
   private onMatch(event: MatchEvent): void {
     const member = this.model.of(event);
     if (event.index <= member.syncedIndex) return;
-    this.fail(
+    this.failSafety(
       `${event.node} acknowledged index ${event.index} of ${event.group} before syncing it`,
       `Its disk has synced up to ${member.syncedIndex}; its log ends at ${member.lastIndex}.`,
     );
@@ -84,7 +77,7 @@ export class CommittedDurable implements Checker {
     // count.
     if (member.requiredIndex <= (event.restoredIndex ?? -1) || this.isContradicted(event, member)) return;
     const has = member.termAt(member.requiredIndex);
-    this.fail(
+    this.failSafety(
       `${event.node} lost entries of ${event.group} that it had reported as durable`,
       `It had acknowledged everything up to index ${member.requiredIndex} (term ${member.requiredTerm}); after the restart its log ${has === -1 ? `ends at ${event.lastIndex}` : `has term ${has} there`}${event.standing === "wiped" ? ", and it considers its directory empty" : ""}.`,
     );
@@ -100,9 +93,5 @@ export class CommittedDurable implements Checker {
     for (let index = member.requiredIndex; index > restoredIndex; index--)
       term = member.group.entries.previousTermAt(index, term);
     return term !== lastTerm;
-  }
-
-  private fail(message: string, explanation: string): void {
-    this.report.fail({ checker: this.name, kind: "safety", message, explanation });
   }
 }

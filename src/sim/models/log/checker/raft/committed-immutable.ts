@@ -1,6 +1,7 @@
 import type { GroupId } from "../../../../../core/base/brand.ts";
 import type { CommitEvent, TraceEvent, TraceKind, TruncateEvent } from "../../../../../core/io/trace.ts";
-import { type Checker, groupsOf, type Report, type Topology } from "../../../../engine/checker.ts";
+import { groupsOf, type Report, type Topology } from "../../../../engine/checker.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel } from "../model/cluster-model.ts";
 
 /**
@@ -8,17 +9,14 @@ import type { ClusterModel } from "../model/cluster-model.ts";
  * entries that it knows are committed. chainCrc covers the whole prefix, so one comparison per commit is
  * enough.
  */
-export class CommittedImmutable implements Checker {
+export class CommittedImmutable extends ClusterChecker {
   readonly name = "committed-immutable";
   readonly kinds: readonly TraceKind[] = ["commit", "truncate"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   /** For each group the chainCrc of each committed index. */
   private readonly committed = new Map<GroupId, number[]>();
 
   constructor(report: Report, model: ClusterModel, topology: Topology) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     for (const group of groupsOf(topology)) this.committed.set(group, []);
   }
 
@@ -31,7 +29,7 @@ export class CommittedImmutable implements Checker {
     const member = this.model.of(event);
     const committed = this.committed.get(event.group) as number[];
     if (event.index > member.lastIndex) {
-      this.fail(
+      this.failSafety(
         `${event.node} committed index ${event.index} of ${event.group}, which its log does not hold`,
         `Its log ends at ${member.lastIndex}.`,
       );
@@ -39,7 +37,7 @@ export class CommittedImmutable implements Checker {
     }
     const known = Math.min(event.index, committed.length - 1);
     if (known >= 0 && committed[known] !== member.chainCrcs[known]) {
-      this.fail(
+      this.failSafety(
         `${event.node} committed a different entry than was committed earlier at or below index ${known} of ${event.group}`,
         `Its log has term ${member.terms[known]} at index ${known}; the first difference is at index ${this.firstDifference(committed, member.chainCrcs)}.`,
       );
@@ -52,7 +50,7 @@ export class CommittedImmutable implements Checker {
   private onTruncate(event: TruncateEvent): void {
     const { commitIndex } = this.model.of(event);
     if (event.from > commitIndex) return;
-    this.fail(
+    this.failSafety(
       `${event.node} truncated committed entries of ${event.group}`,
       `It truncated its log from index ${event.from}, although its commit index was ${commitIndex}.`,
     );
@@ -62,9 +60,5 @@ export class CommittedImmutable implements Checker {
     let index = 0;
     while (one[index] === other[index]) index += 1;
     return index;
-  }
-
-  private fail(message: string, explanation: string): void {
-    this.report.fail({ checker: this.name, kind: "safety", message, explanation });
   }
 }

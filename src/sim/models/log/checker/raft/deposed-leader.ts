@@ -1,9 +1,9 @@
 import type { NodeId } from "../../../../../core/base/brand.ts";
 import { type Micros, second } from "../../../../../core/base/units.ts";
 import type { TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
 import { longerTimeouts } from "../../../../engine/unequal-limits.ts";
-import type { ClusterModel, Member } from "../model/cluster-model.ts";
+import { ClusterChecker } from "../base.ts";
+import type { Member } from "../model/cluster-model.ts";
 
 /**
  * Longer than the maximum election timeout on the slowest clock, and than any message of the old term can be
@@ -18,11 +18,9 @@ const extensionMax: Micros = 3 * second;
  * nothing from them. Until then, its clients wait for responses that cannot come.
  * Source: dissertation §6.2.
  */
-export class DeposedStepsDown implements Checker {
+export class DeposedStepsDown extends ClusterChecker {
   readonly name = "deposed-steps-down";
   readonly kinds: readonly TraceKind[] = ["role", "recovered", "fault", "sync", "timeouts", "refuse"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   /** Running leaders whose majority has moved to newer terms, and since when. */
   private readonly deposed = new Map<Member, Micros>();
   private readonly paused = new Set<NodeId | "">();
@@ -37,11 +35,6 @@ export class DeposedStepsDown implements Checker {
   private readonly configured = new Map<NodeId | "", Micros>();
   /** When the first deposed leader becomes overdue. */
   private overdueAt: Micros = Number.POSITIVE_INFINITY;
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent, at: Micros): void {
     if (at > this.overdueAt) this.failOverdue(at);
@@ -90,12 +83,10 @@ export class DeposedStepsDown implements Checker {
       const extra =
         Math.min(this.extensions.get(member) ?? 0, extensionMax) + (this.configured.get(node) ?? 0);
       if (at - since <= deposedWithin + extra) continue;
-      this.report.fail({
-        checker: this.name,
-        kind: "liveness",
-        message: `${node} leads ${group.group} in term ${term} long after a majority has left that term`,
-        explanation: `The majority moved to newer terms at ${since} us; it is now ${at} us, and the node has been running.`,
-      });
+      this.failLiveness(
+        `${node} leads ${group.group} in term ${term} long after a majority has left that term`,
+        `The majority moved to newer terms at ${since} us; it is now ${at} us, and the node has been running.`,
+      );
     }
   }
 }

@@ -3,8 +3,8 @@ import { type Micros, second } from "../../../../../core/base/units.ts";
 import type { PeerEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
 import { membersOf } from "../../../../../core/raft/members.ts";
 import { ActiveFaults } from "../../../../engine/active-faults.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
 import { duplicateProcessFaults } from "../../../../faults/fault-controls.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 /**
@@ -28,11 +28,9 @@ interface Heard {
  * While two directories respond under one node id, the leader neither removes nor grants that node's vote: it
  * cannot know which one is meant to stay.
  */
-export class DuplicateNodeId implements Checker {
+export class DuplicateNodeId extends ClusterChecker {
   readonly name = "duplicate-node-id";
   readonly kinds: readonly TraceKind[] = ["append", "fault", "peer", "role"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   /** The faults between the original processes and their peers. */
   private readonly troubles = new ActiveFaults();
   /** Nodes whose id two processes use, and since when. */
@@ -41,11 +39,6 @@ export class DuplicateNodeId implements Checker {
   private readonly heard = new Map<Member, Map<NodeId | "", Heard>>();
   /** When each member last re-evaluated its peers. Peer events at that instant do not mean contact. */
   private readonly resetAt = new Map<Member, Micros>();
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent, at: Micros): void {
     if (event.kind === "fault") {
@@ -97,12 +90,10 @@ export class DuplicateNodeId implements Checker {
         one?.votes.find(({ member }) => member.node === node)?.directory;
       if (vote(list) === vote(before)) continue;
       if (!this.knows(leader, node, at)) continue;
-      this.report.fail({
-        checker: this.name,
-        kind: "safety",
-        message: `${leader.node} changed the vote of ${node} in ${leader.group.group} while two directories responded under that id`,
-        explanation: `The vote moved from ${vote(before) ?? "no directory"} to ${vote(list) ?? "no directory"}.`,
-      });
+      this.failSafety(
+        `${leader.node} changed the vote of ${node} in ${leader.group.group} while two directories responded under that id`,
+        `The vote moved from ${vote(before) ?? "no directory"} to ${vote(list) ?? "no directory"}.`,
+      );
     }
   }
 }

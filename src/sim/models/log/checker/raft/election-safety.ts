@@ -1,8 +1,8 @@
 import type { GroupId, NodeId } from "../../../../../core/base/brand.ts";
 import type { RoleEvent, TraceEvent, TraceKind, VoteEvent } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
 import { duplicateProcessFaults } from "../../../../faults/fault-controls.ts";
-import type { ClusterModel, Member } from "../model/cluster-model.ts";
+import { ClusterChecker } from "../base.ts";
+import type { Member } from "../model/cluster-model.ts";
 
 /** The leader and the votes of one term of one group. */
 interface Ballot {
@@ -16,19 +16,12 @@ interface Ballot {
  * voter list in its log.
  * Source: Raft §5.2, figure 3 "Election Safety".
  */
-export class ElectionSafety implements Checker {
+export class ElectionSafety extends ClusterChecker {
   readonly name = "election-safety";
   readonly kinds: readonly TraceKind[] = ["vote", "role", "fault"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly ballots = new Map<GroupId, Map<number, Ballot>>();
   /** Nodes that have had a duplicate process, which may hold the vote and whose votes are not traced. */
   private readonly duplicated = new Set<NodeId | "">();
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent): void {
     if (event.kind === "vote") this.onVote(event);
@@ -48,7 +41,7 @@ export class ElectionSafety implements Checker {
   private onLeader(event: RoleEvent): void {
     const ballot = this.ballot(event.group, event.term);
     if (ballot.leader !== "" && ballot.leader !== event.node) {
-      this.fail(
+      this.failSafety(
         `term ${event.term} of ${event.group} has two leaders: ${ballot.leader} and ${event.node}`,
         `${ballot.leader} became leader of term ${event.term} first, and ${event.node} after it. ${this.describe(ballot)}`,
       );
@@ -63,7 +56,7 @@ export class ElectionSafety implements Checker {
       return describe === undefined ? this.duplicated.has(member.node) : describe.candidate === event.node;
     }).length;
     if (votes < majority) {
-      this.fail(
+      this.failSafety(
         `${event.node} leads term ${event.term} of ${event.group} without a majority`,
         `${votes} of the ${majority} votes that it needs were granted. ${this.describe(ballot)}`,
       );
@@ -81,9 +74,5 @@ export class ElectionSafety implements Checker {
     this.ballots.set(group, terms);
     terms.set(term, ballot);
     return ballot;
-  }
-
-  private fail(message: string, explanation: string): void {
-    this.report.fail({ checker: this.name, kind: "safety", message, explanation });
   }
 }

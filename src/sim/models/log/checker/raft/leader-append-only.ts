@@ -1,21 +1,13 @@
 import type { AppendEvent, TraceEvent, TraceKind, TruncateEvent } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
-import type { ClusterModel } from "../model/cluster-model.ts";
+import { ClusterChecker } from "../base.ts";
 
 /**
  * A leader never overwrites or deletes entries in its log. It only appends entries of its own term.
  * Source: Raft §5.3, figure 3 "Leader Append-Only".
  */
-export class LeaderAppendOnly implements Checker {
+export class LeaderAppendOnly extends ClusterChecker {
   readonly name = "leader-append-only";
   readonly kinds: readonly TraceKind[] = ["append", "truncate"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent): void {
     if (event.kind === "append") this.onAppend(event);
@@ -28,7 +20,7 @@ export class LeaderAppendOnly implements Checker {
     const first = event.entries[0];
     if (member.role !== "leader" || last === undefined || first === undefined) return;
     if (first.term === member.term && last.term === member.term) return;
-    this.fail(
+    this.failSafety(
       `the leader ${event.node} of term ${member.term} appended an entry of term ${first.term === member.term ? last.term : first.term}`,
       `A leader creates entries in its own term only; these are ${first.index} to ${last.index} of ${event.group}.`,
     );
@@ -37,13 +29,9 @@ export class LeaderAppendOnly implements Checker {
   private onTruncate(event: TruncateEvent): void {
     const member = this.model.of(event);
     if (member.role !== "leader") return;
-    this.fail(
+    this.failSafety(
       `the leader ${event.node} of term ${member.term} truncated its own log from index ${event.from}`,
       `Its log in ${event.group} now ends at ${member.lastIndex}.`,
     );
-  }
-
-  private fail(message: string, explanation: string): void {
-    this.report.fail({ checker: this.name, kind: "safety", message, explanation });
   }
 }

@@ -1,7 +1,7 @@
 import type { GroupId } from "../../../../../core/base/brand.ts";
 import type { CommitEvent, RoleEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
-import type { ClusterModel, Member } from "../model/cluster-model.ts";
+import { ClusterChecker } from "../base.ts";
+import type { Member } from "../model/cluster-model.ts";
 
 /** The last entry that was committed in one term. */
 interface Decided {
@@ -15,18 +15,11 @@ interface Decided {
  * last one is enough.
  * Source: Raft §5.4, figure 3 "Leader Completeness".
  */
-export class LeaderCompleteness implements Checker {
+export class LeaderCompleteness extends ClusterChecker {
   readonly name = "leader-completeness";
   readonly kinds: readonly TraceKind[] = ["role", "commit"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   /** For each group, what each term committed, newest term last. */
   private readonly decided = new Map<GroupId, Decided[]>();
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent): void {
     if (event.kind === "commit") {
@@ -72,13 +65,11 @@ export class LeaderCompleteness implements Checker {
   private check(leader: Member, decided: Decided): void {
     if (leader.holds(decided.index, decided.entryTerm)) return;
     const has = leader.termAt(decided.index);
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `the leader ${leader.node} of term ${leader.term} lacks an entry that was committed in term ${decided.inTerm}`,
-      explanation: `Index ${decided.index} of ${leader.group.group} was committed with term ${decided.entryTerm}; the leader's log ${
+    this.failSafety(
+      `the leader ${leader.node} of term ${leader.term} lacks an entry that was committed in term ${decided.inTerm}`,
+      `Index ${decided.index} of ${leader.group.group} was committed with term ${decided.entryTerm}; the leader's log ${
         has === -1 ? `ends at ${leader.lastIndex}` : `has term ${has} there`
       }.`,
-    });
+    );
   }
 }

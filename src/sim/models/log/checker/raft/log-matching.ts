@@ -1,6 +1,5 @@
 import type { AppendEvent, RecoveredEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
-import type { ClusterModel } from "../model/cluster-model.ts";
+import { ClusterChecker } from "../base.ts";
 
 /**
  * If two logs hold an entry with the same index and term, they are identical up to it. chainCrc covers
@@ -8,16 +7,9 @@ import type { ClusterModel } from "../model/cluster-model.ts";
  * enough.
  * Source: Raft §5.3, figure 3 "Log Matching".
  */
-export class LogMatching implements Checker {
+export class LogMatching extends ClusterChecker {
   readonly name = "log-matching";
   readonly kinds: readonly TraceKind[] = ["append", "recovered"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent): void {
     if (event.kind === "append") this.onAppend(event);
@@ -28,7 +20,7 @@ export class LogMatching implements Checker {
     const member = this.model.of(event);
     if (!member.appendFits) {
       const last = event.entries[event.entries.length - 1];
-      this.fail(
+      this.failSafety(
         `${event.node} appended entries that do not continue its log`,
         `The entries ${event.entries[0]?.index} to ${last?.index} of ${event.group} were appended when its log ended at ${member.lastIndex}.`,
       );
@@ -47,7 +39,7 @@ export class LogMatching implements Checker {
     const known = this.model.of(event).group.entries.chainCrcAt(event.lastIndex, event.lastTerm);
     if (known === event.chainCrc) return;
     if (known === -1) {
-      this.fail(
+      this.failSafety(
         `${event.node} recovered an entry that no node ever appended`,
         `Its log in ${event.group} ends at index ${event.lastIndex} with term ${event.lastTerm}.`,
       );
@@ -63,14 +55,10 @@ export class LogMatching implements Checker {
     chainCrc: number,
     known: number,
   ): void {
-    this.fail(
+    this.failSafety(
       `two logs of ${event.group} hold index ${index} in term ${term} and differ there or before`,
       `${event.node} ${event.kind === "append" ? "appended" : "recovered"} it with chainCrc ${hex(chainCrc)}, the first node that had it with ${hex(known)}.`,
     );
-  }
-
-  private fail(message: string, explanation: string): void {
-    this.report.fail({ checker: this.name, kind: "safety", message, explanation });
   }
 }
 

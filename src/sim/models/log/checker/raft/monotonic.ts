@@ -1,5 +1,6 @@
 import type { TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 /** The highest values that a member has reached since its last restart. */
@@ -13,7 +14,7 @@ interface Reached {
  * Between restarts, the term and the commit index never decrease. Entries are applied in order, without gaps,
  * and only after they are committed. Nothing is synced beyond the end of the log.
  */
-export class Monotonic implements Checker {
+export class Monotonic extends ClusterChecker {
   readonly name = "monotonic";
   readonly kinds: readonly TraceKind[] = [
     "recovered",
@@ -25,13 +26,10 @@ export class Monotonic implements Checker {
     "commit",
     "apply",
   ];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly reached = new Map<Member, Reached>();
 
   constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     for (const group of model.groups)
       for (const member of group.members)
         this.reached.set(member, { term: 0, commitIndex: -1, appliedIndex: -1 });
@@ -102,11 +100,9 @@ export class Monotonic implements Checker {
   }
 
   private fail(member: Member, what: string): void {
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${member.node} ${what} in ${member.group.group}`,
-      explanation: `It was ${member.role} in term ${member.term}; between restarts, these values must only increase.`,
-    });
+    this.failSafety(
+      `${member.node} ${what} in ${member.group.group}`,
+      `It was ${member.role} in term ${member.term}; between restarts, these values must only increase.`,
+    );
   }
 }

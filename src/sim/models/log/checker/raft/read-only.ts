@@ -1,7 +1,8 @@
 import { type Micros, second } from "../../../../../core/base/units.ts";
 import type { AppendEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
 import type { ActiveFaults } from "../../../../engine/active-faults.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 import type { Watched, WriteModes } from "../model/write-modes.ts";
 
@@ -13,17 +14,14 @@ const heardWithin: Micros = 2 * second;
  * - A leader that is read-only, or whose own disk is full, appends no client entry.
  * - No leader appends one while it knows that a majority's disks are full.
  */
-export class ReadOnlyNodes implements Checker {
+export class ReadOnlyNodes extends ClusterChecker {
   readonly name = "read-only";
   readonly kinds: readonly TraceKind[] = ["append"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly intakes: WriteModes;
   private readonly troubles: ActiveFaults;
 
   constructor(report: Report, model: ClusterModel, { intakes, troubles }: Watched) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     this.intakes = intakes;
     this.troubles = troubles;
   }
@@ -41,12 +39,10 @@ export class ReadOnlyNodes implements Checker {
     if (taken === undefined) return;
     const intake = this.intakes.of(member)?.intake ?? "open";
     if (intake === "open") return this.checkMajoritySpace(member, taken.index, at);
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${event.node} leads ${event.group}, is ${intake}, and accepted a client's entry`,
-      explanation: `Index ${taken.index} of term ${taken.term} is of kind ${taken.kind}.`,
-    });
+    this.failSafety(
+      `${event.node} leads ${event.group}, is ${intake}, and accepted a client's entry`,
+      `Index ${taken.index} of term ${taken.term} is of kind ${taken.kind}.`,
+    );
   }
 
   /** A leader that knows a majority is full accepts nothing, because it could not be committed. */
@@ -54,12 +50,10 @@ export class ReadOnlyNodes implements Checker {
     const { voters, majority } = leader.group.lists.votersBy(leader);
     const full = voters.filter((member) => this.knownFullSince(leader, member) <= at - heardWithin);
     if (voters.length - full.length >= majority) return;
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${leader.node} accepted a client's entry at index ${index} of ${leader.group.group}, although a majority has no space for it`,
-      explanation: `Full and reachable for at least ${heardWithin / second} s: ${full.map(({ node }) => node).join(", ")}.`,
-    });
+    this.failSafety(
+      `${leader.node} accepted a client's entry at index ${index} of ${leader.group.group}, although a majority has no space for it`,
+      `Full and reachable for at least ${heardWithin / second} s: ${full.map(({ node }) => node).join(", ")}.`,
+    );
   }
 
   private knownFullSince(leader: Member, member: Member): Micros {

@@ -1,5 +1,6 @@
 import type { RestoredEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
+import { PropertyChecker } from "../base.ts";
 import type { AppliedLog } from "./applied-log.ts";
 
 /**
@@ -7,14 +8,13 @@ import type { AppliedLog } from "./applied-log.ts";
  * snapshot that contains a different one.
  * Source: Raft §5.4.3, figure 3 "State Machine Safety".
  */
-export class StateMachineSafety implements Checker {
+export class StateMachineSafety extends PropertyChecker {
   readonly name = "state-machine-safety";
   readonly kinds: readonly TraceKind[] = ["apply", "restored"];
-  private readonly report: Report;
   private readonly applied: AppliedLog;
 
   constructor(report: Report, applied: AppliedLog) {
-    this.report = report;
+    super(report);
     this.applied = applied;
   }
 
@@ -25,15 +25,12 @@ export class StateMachineSafety implements Checker {
     for (const entry of event.entries) {
       const first = chainCrcs[entry.index];
       if (first === entry.chainCrc) continue;
-      this.report.fail({
-        checker: this.name,
-        kind: "safety",
-        message: `${event.node} applied a different entry at index ${entry.index} of ${event.group} than was applied before`,
-        explanation:
-          first === undefined
-            ? `No node has applied index ${chainCrcs.length} yet, and entries must be applied in order.`
-            : `${firstNodes[entry.index]} applied it first; ${event.node} has term ${entry.term} there, and the logs differ there or before.`,
-      });
+      this.failSafety(
+        `${event.node} applied a different entry at index ${entry.index} of ${event.group} than was applied before`,
+        first === undefined
+          ? `No node has applied index ${chainCrcs.length} yet, and entries must be applied in order.`
+          : `${firstNodes[entry.index]} applied it first; ${event.node} has term ${entry.term} there, and the logs differ there or before.`,
+      );
       return;
     }
   }
@@ -41,11 +38,9 @@ export class StateMachineSafety implements Checker {
   private onRestored({ node, group, index, chainCrc }: RestoredEvent): void {
     const { chainCrcs, firstNodes } = this.applied.of(group);
     if (chainCrcs[index] === chainCrc) return;
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${node} restored a snapshot of ${group} that differs from the applied log`,
-      explanation: `It ends with index ${index}, which ${firstNodes[index] ?? "no node"} applied first.`,
-    });
+    this.failSafety(
+      `${node} restored a snapshot of ${group} that differs from the applied log`,
+      `It ends with index ${index}, which ${firstNodes[index] ?? "no node"} applied first.`,
+    );
   }
 }

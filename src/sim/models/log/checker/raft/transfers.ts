@@ -7,9 +7,9 @@ import type {
   TraceKind,
   TransferEvent,
 } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
 import { simulatedLimits } from "../../core-node.ts";
-import type { ClusterModel, Member } from "../model/cluster-model.ts";
+import { ClusterChecker } from "../base.ts";
+import type { Member } from "../model/cluster-model.ts";
 
 /** A node extends its transfer timeout for slow syncs, but never beyond this. */
 const timeoutMax: Micros = 20 * second;
@@ -37,22 +37,15 @@ interface OpenTransfer {
  * reports success only if the transferee leads.
  * Source: dissertation §3.10.
  */
-export class ValidTransfer implements Checker {
+export class ValidTransfer extends ClusterChecker {
   readonly name = "valid-transfer";
   readonly kinds: readonly TraceKind[] = ["transfer", "role", "append", "recovered", "fault"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly open = new Map<Member, OpenTransfer>();
   /** The last term whose leadership each node reported as transferred. */
   private readonly transferred = new Map<Member, number>();
   /** The latest term that each member led. */
   private readonly led = new Map<Member, number>();
   private now: Micros = 0;
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent, at: Micros): void {
     this.now = at;
@@ -166,12 +159,7 @@ export class ValidTransfer implements Checker {
   }
 
   private fail({ node, group }: Member, action: string, explanation: string): void {
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${node} ${action} in ${group.group}`,
-      explanation,
-    });
+    this.failSafety(`${node} ${action} in ${group.group}`, explanation);
   }
 }
 

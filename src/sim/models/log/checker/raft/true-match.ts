@@ -1,22 +1,14 @@
 import type { MatchEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
-import type { ClusterModel } from "../model/cluster-model.ts";
+import { ClusterChecker } from "../base.ts";
 
 /**
  * A node that acknowledges an index to the leader of a term has that leader's log up to that index, whether
  * or not the acknowledgement leads to a commit. Source: Raft §5.3; equal terms at one index imply equal logs
  * up to it.
  */
-export class TrueMatch implements Checker {
+export class TrueMatch extends ClusterChecker {
   readonly name = "true-match";
   readonly kinds: readonly TraceKind[] = ["match"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent): void {
     if (event.kind === "match" && event.index >= 0) this.onMatch(event);
@@ -28,11 +20,9 @@ export class TrueMatch implements Checker {
     // A former leader's log may have changed since, so compare only with a current one.
     const leader = member.group.members.find((one) => one.role === "leader" && one.term === term);
     if (leader === undefined || leader === member || leader.termAt(index) === member.termAt(index)) return;
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${event.node} acknowledged index ${index} of ${event.group} to ${leader.node}, whose log differs there`,
-      explanation: `In term ${term}; its entry is of term ${member.termAt(index)}, the leader's of term ${leader.termAt(index)} (-1 for none).`,
-    });
+    this.failSafety(
+      `${event.node} acknowledged index ${index} of ${event.group} to ${leader.node}, whose log differs there`,
+      `In term ${term}; its entry is of term ${member.termAt(index)}, the leader's of term ${leader.termAt(index)} (-1 for none).`,
+    );
   }
 }

@@ -1,25 +1,18 @@
 import type { TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
-import { type ClusterModel, forgetNode, type Member } from "../model/cluster-model.ts";
+import { ClusterChecker } from "../base.ts";
+import { forgetNode, type Member } from "../model/cluster-model.ts";
 
 /**
  * A node always uses the latest membership in its own log, committed or not. If that entry is truncated, the
  * previous membership applies again. A node with a corrupt log may not see the latest membership: it neither
  * votes nor leads, and must use it once the log is repaired. Source: dissertation §4.1.
  */
-export class UsesLatestMembership implements Checker {
+export class UsesLatestMembership extends ClusterChecker {
   readonly name = "uses-latest-membership";
   readonly kinds: readonly TraceKind[] = ["members", "role", "commit", "fault", "recovered", "standing"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   /** The index of the membership entry that each member reports using. */
   private readonly reported = new Map<Member, number>();
   private readonly corrupt = new Set<Member>();
-
-  constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
-  }
 
   onEvent(event: TraceEvent): void {
     if (event.kind === "fault") {
@@ -38,11 +31,9 @@ export class UsesLatestMembership implements Checker {
     const latest = member.group.lists.in(member)[0]?.index ?? -1;
     if (used === latest) return;
     const describe = (index: number): string => (index === -1 ? "the configuration" : `index ${index}`);
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${member.node} does not use the latest membership of ${member.group.group} in its log`,
-      explanation: `It uses the membership from ${describe(used)}, but the latest is from ${describe(latest)}.`,
-    });
+    this.failSafety(
+      `${member.node} does not use the latest membership of ${member.group.group} in its log`,
+      `It uses the membership from ${describe(used)}, but the latest is from ${describe(latest)}.`,
+    );
   }
 }

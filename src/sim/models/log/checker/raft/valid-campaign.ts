@@ -1,9 +1,10 @@
 import type { GroupId, NodeId } from "../../../../../core/base/brand.ts";
 import type { Micros } from "../../../../../core/base/units.ts";
 import type { RecoveredEvent, RoleEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
 import { duplicateProcessFaults } from "../../../../faults/fault-controls.ts";
 import { simulatedLimits } from "../../core-node.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 
 /** The minimum election timeout on the fastest clock of any scenario, which runs 10 % fast. */
@@ -34,19 +35,16 @@ interface Seen {
  * election. A node that campaigns names no leader.
  * Source: Raft §5.2; dissertation §3.10, §4.2.3 and §9.6.
  */
-export class ValidCampaign implements Checker {
+export class ValidCampaign extends ClusterChecker {
   readonly name = "valid-campaign";
   readonly kinds: readonly TraceKind[] = ["role", "recovered", "transfer", "match", "sync", "vote", "fault"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly groups = new Map<GroupId, Campaigns>();
   private readonly seen = new Map<Member, Seen>();
   /** Some node has had a duplicate process, whose campaigns and transfer requests are not traced. */
   private hasDuplicate = false;
 
   constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     for (const { group, members } of model.groups) {
       this.groups.set(group, { highestTerm: 0, transferees: new Map() });
       for (const member of members) this.seen.set(member, unseen());
@@ -158,12 +156,7 @@ export class ValidCampaign implements Checker {
   }
 
   private fail(event: RoleEvent | RecoveredEvent, action: string, explanation: string): void {
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${event.node} ${action} in ${event.group}`,
-      explanation,
-    });
+    this.failSafety(`${event.node} ${action} in ${event.group}`, explanation);
   }
 }
 

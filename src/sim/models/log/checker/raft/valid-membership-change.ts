@@ -3,7 +3,8 @@ import { type Micros, second } from "../../../../../core/base/units.ts";
 import type { AppendEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
 import { membersOf } from "../../../../../core/raft/members.ts";
 import type { ActiveFaults } from "../../../../engine/active-faults.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 import type { VoterList } from "../model/voter-lists.ts";
 
@@ -19,18 +20,15 @@ const undisturbedFor: Micros = 2 * second;
  *
  * It also refuses a change that leaves no majority of running voters, however an operator asks for it.
  */
-export class ValidMembershipChange implements Checker {
+export class ValidMembershipChange extends ClusterChecker {
   readonly name = "valid-membership-change";
   readonly kinds: readonly TraceKind[] = ["append", "fault"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly faults: ActiveFaults;
   private readonly crashedAt = new Map<NodeId | "", Micros>();
 
   constructor(report: Report, model: ClusterModel, faults: ActiveFaults) {
+    super(report, model);
     this.faults = faults;
-    this.report = report;
-    this.model = model;
   }
 
   onEvent(event: TraceEvent, at: Micros): void {
@@ -76,12 +74,10 @@ export class ValidMembershipChange implements Checker {
   }
 
   private fail({ node, group, term }: AppendEvent, how: string, explanation: string): void {
-    this.report.fail({
-      checker: this.name,
-      kind: "safety",
-      message: `${node}, the leader of term ${term}, changed the members of ${group} ${how}`,
+    this.failSafety(
+      `${node}, the leader of term ${term}, changed the members of ${group} ${how}`,
       explanation,
-    });
+    );
   }
 }
 

@@ -7,7 +7,8 @@ import type {
   TraceKind,
   VoteEvent,
 } from "../../../../../core/io/trace.ts";
-import type { Checker, Report } from "../../../../engine/checker.ts";
+import type { Report } from "../../../../engine/checker.ts";
+import { ClusterChecker } from "../base.ts";
 import type { ClusterModel, Member } from "../model/cluster-model.ts";
 import type { Vote } from "../model/voter-lists.ts";
 
@@ -27,16 +28,13 @@ interface VoteState {
  * state. A leader's commit relies only on nodes that have saved its term.
  * Source: Raft §5.2 and figure 2, "persistent state ... updated on stable storage before responding to RPCs".
  */
-export class VoteDurability implements Checker {
+export class VoteDurability extends ClusterChecker {
   readonly name = "vote-durability";
   readonly kinds: readonly TraceKind[] = ["vote", "hard-state", "role", "commit", "recovered"];
-  private readonly report: Report;
-  private readonly model: ClusterModel;
   private readonly state = new Map<Member, VoteState>();
 
   constructor(report: Report, model: ClusterModel) {
-    this.report = report;
-    this.model = model;
+    super(report, model);
     for (const group of model.groups)
       for (const member of group.members) {
         this.state.set(member, { term: 0, candidate: "", voteTerm: 0, durableTerm: 0, durableVote: "" });
@@ -76,7 +74,7 @@ export class VoteDurability implements Checker {
   private onHardState({ node, group, term, votedFor }: HardStateEvent): void {
     const state = this.of(node, group);
     if (term < state.durableTerm) {
-      this.fail(
+      this.failSafety(
         `${node} saved term ${term} of ${group} after it had saved term ${state.durableTerm}`,
         "Saves happen in order, and terms only increase.",
       );
@@ -90,7 +88,7 @@ export class VoteDurability implements Checker {
   private onVote({ node, group, term, candidate }: VoteEvent): void {
     const state = this.of(node, group);
     if (term < state.voteTerm || (term === state.voteTerm && candidate !== state.candidate)) {
-      this.fail(
+      this.failSafety(
         term < state.voteTerm
           ? `${node} voted in term ${term} of ${group} after it had voted in term ${state.voteTerm}`
           : `${node} voted twice in term ${term} of ${group}: for ${state.candidate} and for ${candidate}`,
@@ -99,7 +97,7 @@ export class VoteDurability implements Checker {
       return;
     }
     if (term > state.durableTerm || (term === state.durableTerm && candidate !== state.durableVote)) {
-      this.fail(
+      this.failSafety(
         `${node} voted for ${candidate} in term ${term} of ${group} before that was synced`,
         `Its disk has synced term ${state.durableTerm} with ${state.durableVote === "" ? "no vote" : `a vote for ${state.durableVote}`}; after a crash it could vote again.`,
       );
@@ -124,7 +122,7 @@ export class VoteDurability implements Checker {
       .find(({ savers, majority }) => savers < majority);
     if (lacking === undefined) return;
     const { savers, majority } = lacking;
-    this.fail(
+    this.failSafety(
       `${node} committed index ${index} of ${id} on acknowledgements in term ${term}, which only ${savers} of those nodes have saved`,
       `A majority is ${majority}; a node that acknowledges in an unsaved term may act in an older one after a crash.`,
     );
@@ -142,7 +140,7 @@ export class VoteDurability implements Checker {
       return;
     }
     if (event.term < state.term) {
-      this.fail(
+      this.failSafety(
         `${event.node} restarted with term ${event.term} in ${event.group} after it had acted in term ${state.term}`,
         "Term and vote must be synced before any message is sent in that term.",
       );
@@ -152,13 +150,9 @@ export class VoteDurability implements Checker {
     const candidate = event.term === required.voteTerm ? required.candidate : required.durableVote;
     const known = event.term === required.voteTerm || event.term === required.durableTerm;
     if (!known || candidate === "" || event.votedFor === candidate) return;
-    this.fail(
+    this.failSafety(
       `${event.node} restarted without its vote in term ${event.term} of ${event.group}`,
       `It had voted for ${candidate} and now has ${event.votedFor === "" ? "no vote" : `voted for ${event.votedFor}`}.`,
     );
-  }
-
-  private fail(message: string, explanation: string): void {
-    this.report.fail({ checker: this.name, kind: "safety", message, explanation });
   }
 }
