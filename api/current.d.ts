@@ -2599,7 +2599,7 @@ declare const startedFaults: {
   readonly partition: "the network is partitioned";
   readonly clog: "frames in one direction between two nodes are delayed";
   readonly loneAppend: "a leader's first entry reaches only one slow disk, and the leader loses power";
-  readonly lateTransfer: "a request to campaign arrives after the leadership transfer was aborted";
+  readonly lateTransfer: "a leader's request to campaign is delayed, sometimes until it has aborted the transfer";
   readonly freezeLeader: "the leader is paused and isolated, then receives client calls before it learns of its successor";
   readonly pause: "a process is paused";
   readonly slowDisk: "a disk becomes many times slower";
@@ -2611,12 +2611,12 @@ declare const startedFaults: {
   readonly allReadOnly: "all nodes are made read-only";
   readonly fullDisk: "disks fill up: one, a majority or all";
   readonly delayVoteRequests: "a candidate's vote requests are delayed, so that a rival wins its term";
-  readonly repairError: "a sync fails just after corruption was repaired";
-  readonly crashDuringTruncation: "the power fails while an old leader truncates its unreplicated entries";
+  readonly repairError: "a write or a sync fails just after corruption was repaired";
+  readonly crashDuringTruncation: "a node crashes while it truncates its unreplicated entries";
   readonly rollCrash: "a process is killed while creating a segment, and loses power soon after its restart";
   readonly corruptSuffix: "an old leader's unreplicated entries are corrupted as it crashes";
   readonly laneLag: "entries between two nodes are delayed while heartbeats and responses pass, or vice versa";
-  readonly firstEntriesLag: "a new leader's entries to all followers are delayed";
+  readonly firstEntriesLag: "a new leader's first entries to a follower are delayed";
   readonly corruptAfterShutdown: "the last batch of a cleanly closed log is corrupted";
   readonly delayHeartbeatResponses: "a paused leader receives responses to its last heartbeats after newer client calls";
   readonly staleTermResponses: "a re-elected leader receives responses from its former term, about entries that it has since truncated";

@@ -7,8 +7,7 @@ import { churningLoad } from "#sim/models/log/workload/loads";
  * Corrupts synced data on a minority of the voters at a time: bit flips on running and stopped nodes, loss of
  * whole batches (also across a term change), misdirected writes and stale reads. Recovery, reads and
  * catching-up peers find the corruption, and it is repaired from other nodes without losing anything
- * acknowledged. Leadership changes and crashes make the logs diverge where they are corrupt, and sometimes a
- * disk fails during a repair.
+ * acknowledged. Leadership changes and crashes make the logs diverge where they are corrupt.
  */
 export const bitRot: Scenario = {
   name: "bit-rot",
@@ -64,8 +63,6 @@ export const bitRot: Scenario = {
     loneAppend: { first: 2 * second, min: 2 * second, max: 8 * second },
     corruptSuffix: { first: 3 * second, min: 3 * second, max: 10 * second },
     corruptAfterShutdown: { first: 2 * second, min: 2 * second, max: 8 * second },
-    repairError: { first: 4 * second, min: 6 * second, max: 20 * second },
-    loseRepair: { first: 2 * second, min: 3 * second, max: 10 * second },
     divergentSuffixes: { first: 3 * second, min: 4 * second, max: 10 * second },
   },
 };

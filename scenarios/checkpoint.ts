@@ -2,7 +2,6 @@ import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { regimeNames } from "#sim/faults/regimes";
 import { churningLoad } from "#sim/models/log/workload/loads";
-import { crashDuringFetch } from "./support/crash-during-fetch.ts";
 
 /**
  * Nodes write checkpoints constantly and start from them, so they participate before they have read their
@@ -41,7 +40,6 @@ export const checkpoint: Scenario = {
     "crash-in-snapshot",
   ],
   regimes: regimeNames,
-  nemesis: crashDuringFetch,
   disturbances: {
     interleave: { about: 3 * second },
     crashNode: { first: 2 * second, min: 1 * second, max: 5 * second },
@@ -52,7 +50,6 @@ export const checkpoint: Scenario = {
     removalCrash: { first: 2 * second, min: 3 * second, max: 12 * second },
     snapshotCrash: { first: 2 * second, min: 3 * second, max: 12 * second },
     corruptLog: { first: 2 * second, min: 1 * second, max: 6 * second },
-    loseRepair: { first: 2 * second, min: 4 * second, max: 12 * second },
     divergentSuffixes: { first: 3 * second, min: 5 * second, max: 15 * second },
     diskError: { first: 4 * second, min: 8 * second, max: 30 * second },
     nearlyFull: { first: 4 * second, min: 8 * second, max: 30 * second },

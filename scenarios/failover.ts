@@ -49,7 +49,6 @@ export const failover: Scenario = {
     crashLeader: { first: 2 * second, min: 2 * second, max: 7 * second },
     crashNode: { first: 5 * second, min: 5 * second, max: 20 * second },
     aimedCrash: { first: 2 * second, min: 2 * second, max: 8 * second },
-    lateTransfer: { first: 1 * second, min: 1 * second, max: 8 * second },
     pause: { min: 5 * second, max: 20 * second },
     reuseAddresses: { first: 2 * second, min: 8 * second, max: 20 * second },
     slowDisk: { min: 5 * second, max: 20 * second },

@@ -27,7 +27,6 @@ export const idle: Scenario = {
   disturbances: {
     crashDuringBootstrap: { min: 5 * millisecond, max: 80 * millisecond },
     idleClients: { first: 1 * second, min: 2 * second, max: 10 * second },
-    isolateTransferee: { first: 1 * second, min: 1 * second, max: 8 * second },
     nearlyFull: { first: 2 * second, min: 2 * second, max: 10 * second },
     readOutage: { first: 2 * second, min: 2 * second, max: 8 * second },
     crashNode: { first: 5 * second, min: 5 * second, max: 20 * second },

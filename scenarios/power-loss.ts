@@ -56,7 +56,6 @@ export const powerLoss: Scenario = {
       kinds: ["old-leader", "halves"],
     },
     slowDisk: { min: 4 * second, max: 15 * second },
-    crashDuringTruncation: { first: 2 * second, min: 2 * second, max: 7 * second },
     rollCrash: { first: 1 * second, min: 500 * millisecond, max: 4 * second },
     delayVoteRequests: { first: 2 * second, min: 2 * second, max: 10 * second },
     loneAppend: { first: 1 * second, min: 2 * second, max: 6 * second },

@@ -35,6 +35,5 @@ export const rivalTails: Scenario = {
       dangers: ["truncation", "committed"],
     },
     removalCrash: { first: 2 * second, min: 1 * second, max: 5 * second },
-    repairError: { first: 5 * second, min: 8 * second, max: 25 * second },
   },
 };

@@ -59,7 +59,6 @@ const commonFaults: NemesisPlan = {
   reelectLeader: sometimes(2),
   aimedCrash: sometimes(25),
   freezeLeader: sometimes(25),
-  firstEntriesLag: sometimes(10),
   snapshotCrash: sometimes(12),
   diskError: sometimes(30),
   corruptSnapshots: sometimes(12),

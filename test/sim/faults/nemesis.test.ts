@@ -11,7 +11,6 @@ import { type PartitionKind, partition } from "#sim/faults/machine/partition";
 import { pause } from "#sim/faults/machine/pause";
 import { powerLoss } from "#sim/faults/machine/power-loss";
 import { slowDisk } from "#sim/faults/machine/slow-disk";
-import { firstEntriesLag } from "#sim/models/log/faults/first-entries-lag";
 import { runSeed } from "#sim/run-seed";
 import type { TimedTraceEvent } from "#sim/world/trace-sink";
 import { noLoad, toyNodes, toyScenario } from "../support/toy.ts";
@@ -101,10 +100,7 @@ describe("nemesis", () => {
   });
 
   it("delays entries while votes and heartbeats pass, and occasionally the reverse", () => {
-    const rehearsed = simulate((world) => {
-      laneLag(world, every);
-      firstEntriesLag(world, every);
-    });
+    const rehearsed = simulate((world) => laneLag(world, every));
     const { faults } = rehearsed.result;
     for (const fault of ["clog-bulk", "clog-control"]) expect(faults[fault], fault).to.be.greaterThan(0);
     expect(faults["clog-bulk"]).to.be.greaterThan(faults["clog-control"] as number);

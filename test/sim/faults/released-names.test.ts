@@ -4,6 +4,7 @@ import { propertyOf } from "#explain/story/properties";
 import { parseOverrides } from "#sim/faults/overrides";
 import { checkerAliases, faultAliases } from "#sim/faults/released-names";
 import { checkerName, knobs, noWorkload, runSeed, second } from "#sim/index";
+import { standardLoad } from "#sim/models/log/workload/loads";
 
 const calm = {
   name: "calm",
@@ -62,4 +63,24 @@ describe("the names that faults and checkers had in 0.3", () => {
     for (const checker of checkerAliases.keys())
       expect(propertyOf({ checker, message: "" }).sentence).to.not.equal(checker);
   });
+});
+
+describe("the released faults that only swarm uses @slow", () => {
+  const often = { min: second / 2, max: second };
+  const situations = {
+    lateTransfer: {},
+    isolateTransferee: {},
+    firstEntriesLag: {},
+    crashDuringTruncation: { partition: { ...often, kinds: ["old-leader"] } },
+    repairError: { corruptLog: often },
+    loseRepair: { corruptLog: often },
+  };
+  for (const [name, others] of Object.entries(situations))
+    it(`${name} is injected`, () => {
+      const disturbances = { ...others, [name]: often };
+      const workload = { ...standardLoad, transferEvery: 2 * second };
+      const result = runSeed({ ...calm, duration: 20 * second, workload, disturbances }, 1);
+      expect(result.violation).to.equal(undefined);
+      expect(result.disturbances[name]).to.be.greaterThan(0);
+    });
 });

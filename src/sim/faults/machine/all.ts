@@ -16,22 +16,12 @@ import { readOutage } from "./read-outage.ts";
 import { reuseAddresses } from "./reuse-addresses.ts";
 import { secondFault } from "./second-fault.ts";
 import { slowDisk } from "./slow-disk.ts";
-import {
-  holdRead,
-  interruptDownload,
-  interruptHandOver,
-  metadataOutage,
-  race,
-  reelectLeader,
-  removalCrash,
-  rollCrash,
-  snapshotCrash,
-  stepError,
-} from "./step-faults.ts";
+import * as stepFaults from "./step-faults.ts";
 import { wipe } from "./wipe.ts";
 
 /** The faults that need no model of a service. */
 export const machineFaults: FaultStarts = {
+  ...stepFaults,
   clockJump,
   clog,
   corruptLog,
@@ -39,25 +29,15 @@ export const machineFaults: FaultStarts = {
   crashNode,
   fullDisk,
   gracefulRestart,
-  holdRead,
   idleClients,
   interleave,
-  interruptDownload,
-  interruptHandOver,
   laneLag,
-  metadataOutage,
   partition,
   pause,
   powerLoss,
-  race,
   readOutage,
-  reelectLeader,
-  removalCrash,
   reuseAddresses,
-  rollCrash,
   secondFault,
   slowDisk,
-  snapshotCrash,
-  stepError,
   wipe,
 };

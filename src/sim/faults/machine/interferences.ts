@@ -54,6 +54,7 @@ const interferences: Readonly<Record<InterferenceName, Interference>> = {
     if (medium === "message" || machine === undefined) return undefined;
     const hasNemesis =
       world.settings["nemesis.stepError"] > 0 ||
+      world.settings["nemesis.repairError"] > 0 ||
       (world.settings["nemesis.diskError"] > 0 && world.nodes.includes(machine));
     if (!hasNemesis && world.settings[errorKnobs[medium]] === 0) return undefined;
     return () => world.failDisk(machine, medium);

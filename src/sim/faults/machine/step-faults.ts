@@ -43,6 +43,34 @@ export const rollCrash: StartFault = at(/^(create|rename) \S*segment-/, 2, {
   interferences: ["kill-then-lose-power"],
 });
 
+export const lateTransfer: StartFault = at(/^send timeout-now/, 1, {
+  kind: "late-transfer",
+  interferences: ["delay"],
+});
+
+export const firstEntriesLag: StartFault = at(/^send append-entries after it becomes leader/, 1, {
+  kind: "first-lag",
+  interferences: ["delay"],
+});
+
+/** A candidate sends nothing before its vote is synced. A transferee campaigns while the leader still leads. */
+export const isolateTransferee: StartFault = (world, every) =>
+  at(/^write \S*meta after it becomes candidate/, 1, {
+    kind: "mute-heir",
+    ignores: () => world.leader() === undefined,
+    interferences: ["delay"],
+  })(world, every);
+
+export const repairError: StartFault = at(/^(write|sync) .* after damage mended/, 1, {
+  kind: "mending-error",
+  interferences: ["fail"],
+});
+
+export const loseRepair: StartFault = at(/^write \S*segment-# after (read|receive records)/, 1, {
+  kind: "lost-mending",
+  interferences: ["kill-then-lose-power"],
+});
+
 /** What a leader's interrupted work leaves in memory matters only if the same process leads again. */
 export const reelectLeader: StartFault = (world, every) =>
   at(/ after it (?!becomes)|^read /, 3, {

@@ -34,6 +34,7 @@ export function aimedCrash(
   world: FaultControls,
   every: Every,
   { dangers = crashPoints }: { readonly dangers?: readonly CrashPoint[] },
+  kind = "aimed-crash",
 ): void {
   let wanted: { readonly danger: CrashPoint; readonly n: number } | undefined;
   world.repeat("aim", every, (n) => {
@@ -47,8 +48,12 @@ export function aimedCrash(
     if (victim === undefined) return;
     const { n } = wanted;
     wanted = undefined;
-    inject(world, victim, n);
+    inject(world, victim, kind, n);
   });
+}
+
+export function crashDuringTruncation(world: FaultControls, every: Every): void {
+  aimedCrash(world, every, { dangers: ["truncation"] }, "cut-tail");
 }
 
 /** Returns the node to crash if the event is the armed crash point. */
@@ -76,8 +81,8 @@ function victimOf(
   }
 }
 
-function inject(world: FaultControls, victim: NodeId, n: number): void {
-  const value = world.decide({ kind: "aimed-crash", key: `aimed-crash#${n}` }, () => {
+function inject(world: FaultControls, victim: NodeId, kind: string, n: number): void {
+  const value = world.decide({ kind, key: `${kind}#${n}` }, () => {
     if (!world.isUp(victim)) return undefined;
     const how = world.draw("aim.how", n) % 2 === 0 ? "power" : "kill";
     return `${victim} ${how} ${within(world, { stream: "aim.turns", key: n }, { low: 1, high: turnsMax })}`;

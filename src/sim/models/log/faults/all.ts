@@ -1,11 +1,10 @@
 import type { FaultStarts } from "../../../faults/plan.ts";
-import { aimedCrash } from "./aimed-crash.ts";
+import { aimedCrash, crashDuringTruncation } from "./aimed-crash.ts";
 import { allReadOnly } from "./all-read-only.ts";
 import { changeMembers } from "./change-members.ts";
 import { corruptAfterShutdown } from "./corrupt-after-shutdown.ts";
 import { corruptSnapshots } from "./corrupt-snapshots.ts";
 import { corruptSuffix } from "./corrupt-suffix.ts";
-import { crashDuringTruncation } from "./crash-during-truncation.ts";
 import { crashLeader } from "./crash-leader.ts";
 import { delayHeartbeatResponses } from "./delay-heartbeat-responses.ts";
 import { delayVoteRequests } from "./delay-vote-requests.ts";
@@ -13,19 +12,14 @@ import { diskError } from "./disk-error.ts";
 import { divergentSuffixes } from "./divergent-suffixes.ts";
 import { duplicateProcess } from "./duplicate-process.ts";
 import { finalOutage } from "./final-outage.ts";
-import { firstEntriesLag } from "./first-entries-lag.ts";
 import { freezeLeader } from "./freeze-leader.ts";
 import { hungDisk } from "./hung-disk.ts";
-import { isolateTransferee } from "./isolate-transferee.ts";
-import { lateTransfer } from "./late-transfer.ts";
 import { loadError } from "./load-error.ts";
 import { loneAppend } from "./lone-append.ts";
-import { loseRepair } from "./lose-repair.ts";
 import { loseTruncation } from "./lose-truncation.ts";
 import { interruptMembershipChange, lostDisk } from "./lost-disk.ts";
 import { nearlyFull } from "./nearly-full.ts";
 import { readOnly } from "./read-only.ts";
-import { repairError } from "./repair-error.ts";
 import { sessionStorm } from "./session-storm.ts";
 import { staleTermResponses } from "./stale-term-responses.ts";
 import { strandEntry } from "./strand-entry.ts";
@@ -47,20 +41,15 @@ export const logFaults: FaultStarts = {
   divergentSuffixes,
   duplicateProcess,
   finalOutage,
-  firstEntriesLag,
   freezeLeader,
   hungDisk,
   interruptMembershipChange,
-  isolateTransferee,
-  lateTransfer,
   loadError,
   loneAppend,
-  loseRepair,
   loseTruncation,
   lostDisk,
   nearlyFull,
   readOnly,
-  repairError,
   sessionStorm,
   staleTermResponses,
   strandEntry,

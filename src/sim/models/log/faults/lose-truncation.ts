@@ -25,7 +25,7 @@ export function loseTruncation(world: FaultControls, every: Every): void {
   const name = "lost-cut";
   let wanted: number | undefined;
   let truncating: { readonly node: NodeId; readonly group: GroupId } | undefined;
-  const inject = loseUnsyncedWrite(world, name, { opensOnceMore: true });
+  const inject = loseUnsyncedWrite(world, name);
   world.repeat(name, every, (n) => {
     wanted = n;
     if (world.nodes.length > 2) leaveHalfSent(world, "lost-cut-leader", n);

@@ -16,14 +16,12 @@ const againMax = 1_500 * millisecond;
 /**
  * Loses a write that is in progress. The process exits before the write is synced, because it is killed or
  * the sync fails. The next process starts immediately, reads the data from the page cache and builds on it.
- * Soon after that, the power fails.
- * @param opensOnceMore also kill the process that starts after the power loss.
+ * Soon after that, the power fails, and the process that starts then is killed too.
  * @returns a function that injects occurrence `n`.
  */
 export function loseUnsyncedWrite(
   world: FaultControls,
   name: string,
-  { opensOnceMore = false }: { readonly opensOnceMore?: boolean } = {},
 ): (n: number, at: NodeId, path: string) => void {
   /** Nodes whose sync is set to fail, and nodes that were restarted with an unsynced write. */
   const failing = new Map<NodeId, number>();
@@ -49,7 +47,6 @@ export function loseUnsyncedWrite(
       const downFor = range("dark", n, 0, downMax);
       const alive = range("alive", n, aliveMin, aliveMax);
       world.after(alive, () => world.crash(node, { how: "power", downFor }));
-      if (!opensOnceMore) return;
       const again = alive + range("again", n, againMin, againMax);
       world.after(again, () => world.crash(node, { how: "kill", downFor: range("down", n, 0, downMax) }));
     }
