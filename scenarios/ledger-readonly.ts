@@ -4,7 +4,7 @@ import { ledgerScenario } from "./support/ledger-scenario.ts";
 
 /**
  * Operators restart bookies as read-only and later as writable. Writers switch to other bookies, while reads
- * and recovery continue. At times, all bookies are busy.
+ * and recovery continue.
  */
 export const ledgerReadonly: Scenario = ledgerScenario({
   name: "ledger-readonly",
@@ -20,6 +20,5 @@ export const ledgerReadonly: Scenario = ledgerScenario({
     crashNode: { first: 2 * second, min: 1 * second, max: 5 * second },
     fullDisk: { min: 8 * second, max: 25 * second, last: { min: 1 * second, max: 6 * second } },
     readOnlyBookie: { oneIn: 4 },
-    busyBookies: { oneIn: 6 },
   },
 });

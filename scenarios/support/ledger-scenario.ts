@@ -25,7 +25,6 @@ const ledgerFaults: NemesisPlan = {
   backgroundBug: { oneIn: 6 },
   corruptResponse: { oneIn: [0, 60] },
   failedCopy: { oneIn: 3 },
-  hangingBookie: { oneIn: [0, 4] },
   journalCrash: { oneIn: 1 },
   lateAcknowledgement: { oneIn: 5 },
   lostLock: { oneIn: 4 },

@@ -25,7 +25,6 @@ import { ServiceFault } from "../../engine/service-fault.ts";
 import { inheritedNames } from "../log/checker/files/file-rules.ts";
 import { ClientFaults } from "./faults/client-faults.ts";
 import { foreignBookie } from "./faults/foreign-bookie.ts";
-import { hangAfterFence } from "./faults/hanging-bookie.ts";
 import { limits as clientLimits, type LedgerCluster } from "./ledger-cluster.ts";
 import { measureVolume } from "./measure-volume.ts";
 import { diskCapacity } from "./model/bookie-model.ts";
@@ -132,7 +131,6 @@ export interface BookieRoleOptions {
 
 interface MachineOptions extends Required<BookieRoleOptions> {
   readonly readOnlyStarts: ServiceFault;
-  readonly hangs: ServiceFault;
 }
 
 /**
@@ -165,7 +163,6 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
   private readonly life: number;
   private readonly checkInherited: () => Mismatch | undefined;
   private connections: BookieConnectionMonitor[] = [];
-  private isHanging = (): boolean => false;
   private slowedAt: Micros = 0;
   private lookupFailedAt: Micros = -1;
   private hasFailed = false;
@@ -238,7 +235,7 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     const { world } = this.cluster;
     const { clientFaults, observers } = this.options;
     const { isFull, isSmall } = clientFaults.diskOf(machine);
-    const isSlowed = this.isLookingUp || this.isHanging() || this.hasFailed || isFull || isSmall;
+    const isSlowed = this.isLookingUp || this.hasFailed || isFull || isSmall;
     if (isSlowed) this.slowedAt = world.now();
     if (isSlowed || node.notReady.length > 0 || this.isReadOnly || node.isLeaving)
       clientFaults.disturb(machine);
@@ -268,7 +265,6 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
         (node.entries?.journal.unsyncedBytes ?? 0) > limits.unsyncedBytesMax ||
         (node.entries?.memoryBytes ?? 0) > 3 * limits.memtableBytesMax,
       hasPollsMax: (node.bookie?.waitingReaders ?? 0) >= limits.longPollsMax,
-      isHanging: this.isHanging(),
       isStopping: this.isStopping,
     };
   }
@@ -299,8 +295,6 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
       cluster.world.fail(
         brokenPrecondition("honest-sync", `${this.machine} starts`, unsynced, [`bookie ${id}`]),
       );
-    if (node.bookie !== undefined)
-      this.isHanging = hangAfterFence(node.bookie, this.clock, this.options.hangs, id);
     const monitored: typeof accept = (connection) => {
       // Some of the probe's connections have a certificate with the role `read`.
       const { host, port } = connection.remote;
@@ -494,7 +488,6 @@ export function bookies(cluster: LedgerCluster, options: BookieRoleOptions = {})
     ...options,
     clientFaults,
     readOnlyStarts: new ServiceFault(cluster.world, "readOnlyBookie"),
-    hangs: cluster.fault("hangingBookie"),
   };
   return {
     createNode: (spec, ports) => new BookieMachine(cluster, spec, ports, all),

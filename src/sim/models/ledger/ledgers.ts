@@ -11,7 +11,6 @@ import type { Competitor } from "../../faults/fault-controls.ts";
 import { bookies, journal } from "./bookies.ts";
 import { AnonymousBookies } from "./faults/anonymous-bookies.ts";
 import { BackgroundBugs } from "./faults/background-bugs.ts";
-import { BusyBookies } from "./faults/busy-bookies.ts";
 import { ClientFaults } from "./faults/client-faults.ts";
 import { CorruptResponses } from "./faults/corrupt-responses.ts";
 import { DiskAccidents } from "./faults/disk-accidents.ts";
@@ -143,7 +142,6 @@ class LedgerService implements SimService {
       new BackgroundBugs(cluster),
       new FailedCopies(this.workload),
       new FailedRecoveries(this.workload),
-      new BusyBookies(this.workload),
       new FailedShutdowns(cluster),
       new LateAcknowledgements(this.workload),
       this.finalState,

@@ -1,3 +1,4 @@
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import { type Micros, second } from "../../../../core/base/units.ts";
 import { type LedgerMetadata, lastFragment } from "../../../../core/ledger/metadata/ledger-metadata.ts";
 import { encodeResponse } from "../../../../core/ledger/protocol/frames.ts";
@@ -6,7 +7,6 @@ import type { BookieResponse } from "../../../../core/ledger/protocol/response.t
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import { isFence } from "../model/bookie-refusals.ts";
 import type { Workload } from "../workload/ledger-client.ts";
-import { LedgerPeriods } from "./ledger-periods.ts";
 
 const durationMin: Micros = 1 * second;
 const durationMax: Micros = 6 * second;
@@ -17,14 +17,13 @@ const durationMax: Micros = 6 * second;
  */
 export class FailedRecoveries implements BookieObserver {
   private readonly workload: Workload;
-  private readonly periods: LedgerPeriods;
+  private readonly fault: ServiceFault;
+  /** By each ledger that has been considered. */
+  private readonly endsAt = new Map<bigint, Micros>();
 
   constructor(workload: Workload) {
     this.workload = workload;
-    this.periods = new LedgerPeriods(
-      workload.cluster.fault("failedRecovery"),
-      ({ draw }) => durationMin + draw("lasts", durationMax - durationMin),
-    );
+    this.fault = workload.cluster.fault("failedRecovery");
   }
 
   sending(
@@ -38,8 +37,16 @@ export class FailedRecoveries implements BookieObserver {
     const { ledgerId } = request;
     const metadata = registry.of(ledgerId);
     if (metadata?.state !== "IN_RECOVERY") return undefined;
-    if (this.isExposed(ledgerId, metadata)) this.periods.consider(ledgerId, machine, cluster.world.now());
-    if (!this.periods.affects(ledgerId, cluster.world.now())) return undefined;
+    const now = cluster.world.now();
+    if (!this.endsAt.has(ledgerId) && this.isExposed(ledgerId, metadata)) {
+      const taken = this.fault.occurs();
+      this.endsAt.set(
+        ledgerId,
+        taken ? now + durationMin + taken.draw("lasts", durationMax - durationMin) : 0,
+      );
+      if (taken) this.fault.struck(machine, `ledger ${ledgerId}`);
+    }
+    if (now >= (this.endsAt.get(ledgerId) ?? 0)) return undefined;
     clientFaults.disturb(machine);
     return encodeResponse({ ...response, status: "EIO", body: undefined });
   }

@@ -31,8 +31,8 @@ export interface Conditions {
   readonly hasLookupFailed: boolean;
   readonly isOverloaded: boolean;
   readonly hasPollsMax: boolean;
-  /** Requests are held back, so they are executed under other conditions than those at their arrival. */
-  readonly isHanging: boolean;
+  /** The request may have waited for a lookup, and been executed under other conditions. */
+  readonly mayHaveWaited?: boolean;
   readonly isStopping: boolean;
 }
 
@@ -104,7 +104,7 @@ export function reasonToRefuse(
   conditions: Conditions,
   isNew: boolean,
 ): string | undefined {
-  if (conditions.isHanging || !isWrite(request)) return undefined;
+  if (conditions.mayHaveWaited || !isWrite(request)) return undefined;
   if (conditions.hasFailed) return "its disk has failed";
   if (conditions.metadata === "foreign") return "its metadata is foreign";
   if (conditions.metadata === "restored" && isNew) return "its metadata was restored and the ledger is new";

@@ -200,13 +200,12 @@ export class BookieConnectionMonitor {
       };
       const flaw = monitor.model.respond(
         pending.mayHaveWaited === true
-          ? { ...exchange, conditions: { ...exchange.conditions, isHanging: true } }
+          ? { ...exchange, conditions: { ...exchange.conditions, mayHaveWaited: true } }
           : exchange,
         batch ? { ...outcome, batch: { ...batch, entries } } : outcome,
       );
-      // Conditions may have changed twice while the request or the response was waiting.
-      const isStale =
-        flaw?.[0] === "bookie-refuses-with-cause" && (this.wasBlocked || exchange.conditions.isHanging);
+      // Conditions may have changed twice while the response was waiting.
+      const isStale = flaw?.[0] === "bookie-refuses-with-cause" && this.wasBlocked;
       if (flaw !== undefined && !isStale)
         return this.fail(pending, flaw[0], `with ${status}, but ${flaw[1]}`);
     }
@@ -239,8 +238,6 @@ export class BookieConnectionMonitor {
   checkProgress(calmFor: Micros): void {
     const now = this.bookie.clock.monotonic();
     for (const pending of this.pending.values()) {
-      // A long poll that was held back starts to wait only afterwards.
-      if (pending.exchange.conditions.isHanging) continue;
       if (pending.dueAt > now && this.bookie.monitor.model.isReady(pending.exchange)) pending.dueAt = now;
       if (Math.min(calmFor, now - pending.dueAt, now - this.writableSince) > respondsWithin)
         this.fail(pending, "bookie-responds", "too late, although nothing disturbs it");
