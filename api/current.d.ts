@@ -2487,13 +2487,11 @@ declare const occasionalFaults: {
   readonly backgroundBug: "a bookie starts, and its garbage collector throws a bug";
   readonly lostRegistration: "a bookie starts, and its registration is deleted";
   readonly anonymousBookies: "a check of bookies that state no identity follows a stop or a move of one";
-  readonly hangingBookie: "a fence is confirmed, and then the bookie hangs for longer than the read timeout";
   readonly journalCrash: "a large or unforced entry is only in a bookie's journal, and the power fails";
   readonly failedShutdown: "an add with deferred sync is followed by a shutdown, in which the journal's sync fails";
   readonly corruptResponse: "an entry that a bookie returns has a flipped bit";
   readonly latePoll: "a long poll is delayed by most of the read timeout";
   readonly lateAcknowledgement: "a ledger has one acknowledgement delayed, and a later one replaced by an error";
-  readonly busyBookies: "a ledger's adds are refused as busy by all bookies, for longer than the add timeout";
   readonly unreadableLedger: "a ledger is unreadable on all bookies for a moment";
   readonly failedRecovery: "a ledger that is recovered while a bookie is absent fails all fencing reads for a while";
   readonly recoveryDuringForce: "a ledger with deferred sync is recovered during a force on restarted bookies";
