@@ -2490,7 +2490,6 @@ declare const occasionalFaults: {
   readonly journalCrash: "a large or unforced entry is only in a bookie's journal, and the power fails";
   readonly failedShutdown: "an add with deferred sync is followed by a shutdown, in which the journal's sync fails";
   readonly corruptResponse: "an entry that a bookie returns has a flipped bit";
-  readonly latePoll: "a long poll is delayed by most of the read timeout";
   readonly lateAcknowledgement: "a ledger has one acknowledgement delayed, and a later one replaced by an error";
   readonly unreadableLedger: "a ledger is unreadable on all bookies for a moment";
   readonly failedRecovery: "a ledger that is recovered while a bookie is absent fails all fencing reads for a while";

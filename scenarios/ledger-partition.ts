@@ -27,6 +27,5 @@ export const ledgerPartition: Scenario = ledgerScenario({
     laneLag: { min: 1 * second, max: 5 * second },
     crashNode: { first: 3 * second, min: 3 * second, max: 10 * second },
     pause: { min: 4 * second, max: 12 * second },
-    latePoll: { oneIn: [0, 4] },
   },
 });

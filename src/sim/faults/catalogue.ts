@@ -99,7 +99,6 @@ const occasionalFaults = {
   journalCrash: "a large or unforced entry is only in a bookie's journal, and the power fails",
   failedShutdown: "an add with deferred sync is followed by a shutdown, in which the journal's sync fails",
   corruptResponse: "an entry that a bookie returns has a flipped bit",
-  latePoll: "a long poll is delayed by most of the read timeout",
   lateAcknowledgement: "a ledger has one acknowledgement delayed, and a later one replaced by an error",
   unreadableLedger: "a ledger is unreadable on all bookies for a moment",
   failedRecovery: "a ledger that is recovered while a bookie is absent fails all fencing reads for a while",

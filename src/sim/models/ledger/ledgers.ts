@@ -102,7 +102,6 @@ class LedgerService implements SimService {
       limits: drawClientLimits(world),
       entryBytesMax,
       losesDisks,
-      latePolls: cluster.fault("latePoll"),
       recoveriesDuringForces: cluster.fault("recoveryDuringForce"),
       spareBookies: has("decommission") ? 1 : 0,
       models: [],

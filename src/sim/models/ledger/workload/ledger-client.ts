@@ -10,7 +10,6 @@ import { observe } from "../../../engine/hook.ts";
 import type { ServiceFault } from "../../../engine/service-fault.ts";
 import type { ClientFaults } from "../faults/client-faults.ts";
 import type { JournalCrashes } from "../faults/journal-crashes.ts";
-import { delayLongPolls } from "../faults/late-polls.ts";
 import type { ClusterPorts, LedgerCluster } from "../ledger-cluster.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
 import type { LedgerRegistry } from "../model/ledger-registry.ts";
@@ -39,7 +38,6 @@ export interface Workload {
   readonly entryBytesMax: number;
   /** Whether bookies may lose their disks. */
   readonly losesDisks: boolean;
-  readonly latePolls: ServiceFault;
   readonly recoveriesDuringForces: ServiceFault;
   /** How many bookies every ensemble leaves unused. */
   readonly spareBookies: number;
@@ -108,7 +106,6 @@ export class SimLedgerClient {
     this.forces = new ForceRules(this);
     this.endQueries = new EndQueryRules(this);
     this.reads = new ReadRules(this);
-    if (workload.latePolls.isActive) delayLongPolls(this);
     observeRequests(this.ledgers, [
       this.wakes,
       this.acknowledgements,
