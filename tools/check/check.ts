@@ -12,7 +12,7 @@ import { runSteps } from "./schedule.ts";
 import { type Decision, decide, newPass } from "./selection.ts";
 import { type Counts, groupName, type Outcome, type Step } from "./step.ts";
 import { differingTraces, isCoveredByTraces } from "./traces.ts";
-import { inputPath } from "./tree.ts";
+import { type Input, inputPath } from "./tree.ts";
 
 /** The folders of tests that have packages of their own, and where those are installed. */
 const packageFolders = { "test/simulate": "test/simulate/packages", "test/backends": "test/backends" };
@@ -48,8 +48,8 @@ export class Check {
     this.base = this.baseCommit();
     const trees = { tree: this.checkout.tree, base: this.checkout.treeAt(this.base) };
     for (const step of filtered(new Plan(this.checkout, level).steps(filters), filters)) {
-      const isAlwaysNeeded = ["lint", "api", "quick"].includes(groupName(step));
-      const isProved = sameTraces === undefined || isAlwaysNeeded ? undefined : isCoveredByTraces;
+      const isProved = (input: Input): boolean =>
+        sameTraces !== undefined && isCoveredByTraces(groupName(step), input);
       let decision = decide(step, this.cache.passes(step.name), trees, isProved);
       if (decision.type === "passed" && this.forbiddenSkips(decision.counts).length > 0)
         decision = { type: "due", reason: "it skipped tests" };

@@ -16,8 +16,11 @@ const seeds = ["1", "2", "3"];
 type Traces = Readonly<Record<string, string>>;
 type Options = Pick<CheckOptions, "root" | "jobs" | "signal">;
 
-/** Whether equal traces count as proof for a change of this input. */
-export function isCoveredByTraces(input: Input): boolean {
+/** Whether equal traces count as proof that a change of this input does not affect the steps of a group. */
+export function isCoveredByTraces(group: string, input: Input): boolean {
+  if (["lint", "api", "quick"].includes(group)) return false;
+  // No compared scenario runs the engine without the log, as `quorumlog/simulate` does.
+  if (group === "simulate" && input.includes(":src/sim/engine/")) return false;
   return /:(src\/(core|sim)\/|scenarios\/(?!prod\/))/.test(input);
 }
 
