@@ -2647,7 +2647,8 @@ declare const startedFaults: {
   readonly changeMembers: "a group grows to all nodes, and shrinks again";
   readonly interruptMembershipChange: "a leader crashes or is partitioned just after it appends a membership";
   readonly strandEntry: "a leader is isolated as it appends an entry of its own, and later leads again";
-  readonly finalOutage: "once, this long before the faults end, a follower crashes and later needs a corrupt snapshot";
+  readonly finalOutage: "about this long before the faults end, a follower crashes and later needs a corrupt snapshot";
+  readonly crashDuringFetch: "a node restarts just after it has requested copies of its corrupt records";
 };
 
 declare const times: readonly ["network.latencyMin", "network.latencyMax", "network.slowMax", "network.stallMax", "network.timeout", "disk.writeMin", "disk.writeMax", "disk.readMin", "disk.readMax", "disk.syncMin", "disk.syncMax", "disk.slowMax", "disk.stallMax", "clock.skewMax", "clock.jumpMax", "process.downMin", "process.downMax", "process.pauseMax"];

@@ -41,6 +41,7 @@ export const checkpoint: Scenario = {
   ],
   regimes: regimeNames,
   disturbances: {
+    crashDuringFetch: { min: 500 * millisecond, max: 3 * second },
     interleave: { about: 3 * second },
     crashNode: { first: 2 * second, min: 1 * second, max: 5 * second },
     crashLeader: { first: 2 * second, min: 4 * second, max: 14 * second },

@@ -146,5 +146,6 @@ export const swarm: Scenario = {
     corruptSnapshots: sometimes(6),
     stepError: sometimes(6),
     holdRead: sometimes(6),
+    crashDuringFetch: sometimes(4),
   },
 };

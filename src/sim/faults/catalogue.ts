@@ -70,7 +70,8 @@ const startedFaults = {
   changeMembers: "a group grows to all nodes, and shrinks again",
   interruptMembershipChange: "a leader crashes or is partitioned just after it appends a membership",
   strandEntry: "a leader is isolated as it appends an entry of its own, and later leads again",
-  finalOutage: "once, this long before the faults end, a follower crashes and later needs a corrupt snapshot",
+  finalOutage: "about this long before the faults end, a follower crashes and later needs a corrupt snapshot",
+  crashDuringFetch: "a node restarts just after it has requested copies of its corrupt records",
 } as const;
 
 /** Faults that a service injects itself, with a `ServiceFault`. The knob holds the mean interval. */

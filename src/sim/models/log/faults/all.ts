@@ -5,6 +5,7 @@ import { changeMembers } from "./change-members.ts";
 import { corruptAfterShutdown } from "./corrupt-after-shutdown.ts";
 import { corruptSnapshots } from "./corrupt-snapshots.ts";
 import { corruptSuffix } from "./corrupt-suffix.ts";
+import { crashDuringFetch } from "./crash-during-fetch.ts";
 import { crashLeader } from "./crash-leader.ts";
 import { delayHeartbeatResponses } from "./delay-heartbeat-responses.ts";
 import { delayVoteRequests } from "./delay-vote-requests.ts";
@@ -33,6 +34,7 @@ export const logFaults: FaultStarts = {
   corruptAfterShutdown,
   corruptSnapshots,
   corruptSuffix,
+  crashDuringFetch,
   crashDuringTruncation,
   crashLeader,
   delayHeartbeatResponses,

@@ -1,4 +1,3 @@
-import { inject } from "../../../engine/hook.ts";
 // Steady clients with their default settings. Each makes one call at a time.
 
 import type { GroupId } from "../../../../core/base/brand.ts";
@@ -18,6 +17,7 @@ import { defaultStreamConfig } from "../../../../core/stream/stream-ports.ts";
 import { deleteStream, truncateStream } from "../../../../core/stream/stream-removal.ts";
 import { StreamStore } from "../../../../core/stream/stream-store.ts";
 import { StreamWriter } from "../../../../core/stream/stream-writer.ts";
+import { inject } from "../../../engine/hook.ts";
 import type { ClientHost } from "../../../engine/scenario.ts";
 import type { ServiceWorld } from "../../../engine/service.ts";
 import type { LedgerCluster } from "../../ledger/ledger-cluster.ts";

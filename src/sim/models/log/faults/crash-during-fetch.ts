@@ -1,6 +1,6 @@
-import { millisecond } from "#core/base/units";
-import type { FaultControls } from "#sim/faults/fault-controls";
-import { dueOf, nodeNamed, within } from "#sim/faults/helpers";
+import { millisecond } from "../../../../core/base/units.ts";
+import type { FaultControls } from "../../../faults/fault-controls.ts";
+import { dueOf, type Every, nodeNamed, within } from "../../../faults/helpers.ts";
 
 /** By then the node has sent its first request for copies. */
 const requestedWithin = 30 * millisecond;
@@ -11,9 +11,9 @@ const stallSpan = { low: 40 * millisecond, high: 120 * millisecond };
  * Restarts a node that has just requested copies of its corrupt records, while the disks of its peers stall. Their
  * responses then reach the next process, at times before it has made a request itself.
  */
-export function crashDuringFetch(world: FaultControls): void {
+export function crashDuringFetch(world: FaultControls, every: Every): void {
   const name = "crash-during-fetch";
-  const takeDue = dueOf(world, name, { min: 500 * millisecond, max: 3_000 * millisecond });
+  const takeDue = dueOf(world, name, every);
   world.watch(["damage"], (event) => {
     if (event.kind !== "damage" || event.change !== "found") return;
     const n = takeDue();
