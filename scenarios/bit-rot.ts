@@ -1,7 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { regimeNames } from "#sim/faults/regimes";
-import { churningLoad } from "#sim/models/log/workload/loads";
+import { logScenario, replicationPoints } from "./support/log-scenario.ts";
 
 /**
  * Corrupts synced data on a minority of the voters at a time: bit flips on running and stopped nodes, loss of
@@ -9,13 +8,10 @@ import { churningLoad } from "#sim/models/log/workload/loads";
  * catching-up peers find the corruption, and it is repaired from other nodes without losing anything
  * acknowledged. Leadership changes and crashes make the logs diverge where they are corrupt.
  */
-export const bitRot: Scenario = {
+export const bitRot: Scenario = logScenario({
   name: "bit-rot",
   summary: "disks corrupt, misdirect and misread data; peers repair it",
   nodes: [3, 5, 7],
-  duration: 60 * second,
-  budget: "recoverable",
-  workload: churningLoad,
   faults: {
     "network.loss": [0, 0.01],
     "network.slow": [0, 0.02],
@@ -42,17 +38,10 @@ export const bitRot: Scenario = {
     "torn-tail-cut",
     "two-leaders",
   ],
-  regimes: regimeNames,
   disturbances: {
-    interleave: { about: 3 * second },
     corruptLog: { first: 2 * second, min: 800 * millisecond, max: 4 * second },
     crashNode: { first: 3 * second, min: 2 * second, max: 8 * second },
-    aimedCrash: {
-      first: 2 * second,
-      min: 2 * second,
-      max: 8 * second,
-      dangers: ["campaign", "first-append", "acknowledged", "committed", "truncation"],
-    },
+    aimedCrash: { first: 2 * second, min: 2 * second, max: 8 * second, dangers: replicationPoints },
     partition: {
       first: 2 * second,
       min: 2 * second,
@@ -65,4 +54,4 @@ export const bitRot: Scenario = {
     corruptAfterShutdown: { first: 2 * second, min: 2 * second, max: 8 * second },
     divergentSuffixes: { first: 3 * second, min: 4 * second, max: 10 * second },
   },
-};
+});

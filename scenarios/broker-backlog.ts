@@ -2,23 +2,18 @@ import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { interfereWithSteps } from "#sim/faults/machine/interleave";
 import { brokersWithBacklog } from "#sim/models/broker/brokers";
-import { brokerFaults, mildFaults, serviceScenario } from "./support/service-scenario.ts";
+import { brokerScenario } from "./support/service-scenario.ts";
 
 /** The waiting messages alone exceed the size limit, so their copies expire as soon as they are written. */
-export const brokerBacklog: Scenario = serviceScenario({
+export const brokerBacklog: Scenario = brokerScenario({
   name: "broker-backlog",
   summary: "delayed messages exceed what retention keeps",
-  roles: { broker: 3, names: 1 },
-  rolesMin: { broker: 1 },
   createService: brokersWithBacklog,
-  duration: 10 * second,
   faults: {
-    ...mildFaults,
     "log.keepBytes": [64 * kibibyte, 128 * kibibyte],
     "process.pageSizeMax": { oneIn: 2, low: 4, high: 32 },
   },
   disturbances: {
-    ...brokerFaults,
     brokerReadError: { oneIn: 150 },
     brokerClockError: { oneIn: 1 },
     crashLeader: { first: 4 * second, about: 8 * second },

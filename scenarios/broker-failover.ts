@@ -1,18 +1,14 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { brokerGroups } from "#sim/models/broker/brokers";
-import { brokerFaults, mildFaults, serviceScenario } from "./support/service-scenario.ts";
+import { brokerScenario } from "./support/service-scenario.ts";
 
 /** Brokers crash, pause or are partitioned while messages are sent, delivered, acknowledged and read. */
-export const brokerFailover: Scenario = serviceScenario({
+export const brokerFailover: Scenario = brokerScenario({
   name: "broker-failover",
   summary: "brokers crash or pause under producers and consumers",
-  roles: { broker: 3, names: 1 },
-  rolesMin: { broker: 1 },
   createService: brokerGroups,
-  duration: 10 * second,
   faults: {
-    ...mildFaults,
     "clock.skewMax": { oneIn: 2, low: 10 * millisecond, high: 5 * second },
     "disk.bitRot": [0, 0.3],
     "disk.readError": { oneIn: 4, low: 0.0005, high: 0.002 },
@@ -23,7 +19,6 @@ export const brokerFailover: Scenario = serviceScenario({
     "log.checkpointBytes": { oneIn: 3, low: 32 * kibibyte, high: 256 * kibibyte },
   },
   disturbances: {
-    ...brokerFaults,
     crashLeader: { first: 1 * second, min: 2 * second, max: 6 * second },
     crashNode: { first: 1 * second, min: 1 * second, max: 6 * second },
     gracefulRestart: { min: 3 * second, max: 10 * second },

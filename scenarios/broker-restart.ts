@@ -1,18 +1,15 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
 import { brokerGroups } from "#sim/models/broker/brokers";
-import { brokerFaults, mildFaults, serviceScenario } from "./support/service-scenario.ts";
+import { brokerScenario } from "./support/service-scenario.ts";
 
 /** Brokers with slow disks are stopped and killed in quick succession, often before the last hand-over has ended. */
-export const brokerRestart: Scenario = serviceScenario({
+export const brokerRestart: Scenario = brokerScenario({
   name: "broker-restart",
   summary: "brokers with slow disks restart in quick succession",
-  roles: { broker: 3, names: 1 },
-  rolesMin: { broker: 1 },
   createService: brokerGroups,
   duration: 20 * second,
   faults: {
-    ...mildFaults,
     "disk.slow": 0.6,
     "disk.slowMax": 20 * millisecond,
     "process.downMin": 10 * millisecond,
@@ -21,7 +18,6 @@ export const brokerRestart: Scenario = serviceScenario({
     "log.checkpointBytes": 16 * kibibyte,
   },
   disturbances: {
-    ...brokerFaults,
     gracefulRestart: { first: 1 * second, min: 20 * millisecond, max: 600 * millisecond },
     crashNode: { first: 1 * second, min: 200 * millisecond, max: 2 * second },
   },

@@ -1,19 +1,17 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { regimeNames } from "#sim/faults/regimes";
 import { churningLoad } from "#sim/models/log/workload/loads";
+import { logScenario } from "./support/log-scenario.ts";
 
 /**
  * No two clocks agree. Wall clocks are hours apart and jump. Monotonic clocks run fast or slow, so one node's
  * election timeout expires long before another's. Whole nodes pause and resume as if no time had passed.
  * Reads stay linearizable, because no lease depends on a clock.
  */
-export const clock: Scenario = {
+export const clock: Scenario = logScenario({
   name: "clock",
   summary: "clocks are skewed, drift and jump; nodes pause",
   nodes: [3, 5, 7],
-  duration: 60 * second,
-  budget: "recoverable",
   workload: { ...churningLoad, getsPerSecond: 8, readIndexesPerSecond: 8 },
   faults: {
     "network.latencyMax": [500, 10 * millisecond],
@@ -31,13 +29,11 @@ export const clock: Scenario = {
     "operator.majorityFirst": 1,
   },
   reaches: ["paused-leader-deposed", "two-leaders", "reads-aborted", "retry-deduplicated"],
-  regimes: regimeNames,
   disturbances: {
-    interleave: { about: 3 * second },
     clockJump: { first: 1 * second, min: 200 * millisecond, max: 4 * second },
     pause: { first: 2 * second, min: 500 * millisecond, max: 5 * second },
     freezeLeader: { first: 3 * second, min: 4 * second, max: 12 * second },
     delayHeartbeatResponses: { first: 2 * second, min: 2 * second, max: 6 * second },
     crashNode: { first: 5 * second, min: 8 * second, max: 30 * second },
   },
-};
+});

@@ -1,19 +1,17 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { regimeNames } from "#sim/faults/regimes";
 import { churningLoad } from "#sim/models/log/workload/loads";
+import { logScenario } from "./support/log-scenario.ts";
 
 /**
  * Snapshots and checkpoints are corrupted or deleted, on one node or on all but one. The group must recover
  * from the one intact copy, and a leader must not keep sending a snapshot that is corrupt. An operator
  * also swaps disks, and tries to remove a healthy voter while another is down.
  */
-export const corruptSnapshot: Scenario = {
+export const corruptSnapshot: Scenario = logScenario({
   name: "corrupt-snapshot",
   summary: "snapshots are corrupted on one node, or on all but one",
   nodes: [2, 3, 5],
-  duration: 60 * second,
-  budget: "recoverable",
   workload: { ...churningLoad, payloadBytesMin: 64, payloadBytesMax: 1_500 },
   faults: {
     "network.latencyMax": { oneIn: 2, low: 1 * millisecond, high: 32 * millisecond },
@@ -26,9 +24,7 @@ export const corruptSnapshot: Scenario = {
     "log.checkpointBytes": { oneIn: 3, low: 8 * kibibyte, high: 256 * kibibyte },
   },
   reaches: ["start-moved", "started-from-snapshot", "start-outran-log"],
-  regimes: regimeNames,
   disturbances: {
-    interleave: { about: 3 * second },
     corruptSnapshots: { first: 1 * second, min: 1 * second, max: 6 * second },
     secondFault: { first: 1 * second, about: 5 * second },
     snapshotCrash: { first: 1 * second, about: 8 * second },
@@ -38,4 +34,4 @@ export const corruptSnapshot: Scenario = {
     swapDisks: { first: 2 * second, min: 3 * second, max: 9 * second },
     finalOutage: { min: 10 * second, max: 10 * second },
   },
-};
+});

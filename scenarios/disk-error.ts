@@ -1,7 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { regimeNames } from "#sim/faults/regimes";
-import { churningLoad } from "#sim/models/log/workload/loads";
+import { logScenario, shortPartitions } from "./support/log-scenario.ts";
 
 /**
  * Disks return EIO for syncs, writes and reads, sometimes during a campaign, an append or a truncation. The
@@ -9,13 +8,10 @@ import { churningLoad } from "#sim/models/log/workload/loads";
  * even if a later sync succeeds. The node recovers when its process is restarted, by an operator or after a
  * crash.
  */
-export const diskError: Scenario = {
+export const diskError: Scenario = logScenario({
   name: "disk-error",
   summary: "disks fail writes, syncs and reads with EIO",
   nodes: [1, 3, 5, 7],
-  duration: 60 * second,
-  budget: "recoverable",
-  workload: churningLoad,
   faults: {
     "network.loss": [0, 0.01],
     "network.slow": [0, 0.02],
@@ -43,20 +39,12 @@ export const diskError: Scenario = {
     "acknowledgement-lost",
     "reads-aborted",
   ],
-  regimes: regimeNames,
   disturbances: {
-    interleave: { about: 3 * second },
     diskError: { first: 1 * second, min: 1 * second, max: 5 * second },
     crashNode: { first: 3 * second, min: 2 * second, max: 10 * second },
-    partition: {
-      first: 2 * second,
-      min: 3 * second,
-      max: 10 * second,
-      last: { min: 300 * millisecond, max: 2 * second },
-      kinds: ["old-leader", "halves"],
-    },
+    partition: shortPartitions,
     loseTruncation: { first: 2 * second, min: 2 * second, max: 8 * second },
     loadError: { first: 1 * second, min: 1 * second, max: 4 * second },
     hungDisk: { first: 3 * second, min: 6 * second, max: 20 * second },
   },
-};
+});

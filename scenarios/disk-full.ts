@@ -1,19 +1,17 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { regimeNames } from "#sim/faults/regimes";
 import { churningLoad, standardLoad } from "#sim/models/log/workload/loads";
+import { logScenario, replicationPoints } from "./support/log-scenario.ts";
 
 /**
  * One disk, a majority or all fill up and are freed again. A full leader transfers leadership. With a
  * majority full, appends are rejected while elections and reads continue on the reserved space. Service
  * resumes automatically when space is freed.
  */
-export const diskFull: Scenario = {
+export const diskFull: Scenario = logScenario({
   name: "disk-full",
   summary: "disks fill up, even a majority, and are freed again",
   nodes: [1, 2, 3, 5, 7],
-  duration: 60 * second,
-  budget: "recoverable",
   // Segments roll about once per second, so that a full disk has an effect.
   workload: {
     ...churningLoad,
@@ -38,9 +36,7 @@ export const diskFull: Scenario = {
     "full-yielded",
     "crash-before-first-commit",
   ],
-  regimes: regimeNames,
   disturbances: {
-    interleave: { about: 3 * second },
     fullDisk: {
       first: 1 * second,
       min: 2 * second,
@@ -49,11 +45,6 @@ export const diskFull: Scenario = {
     },
     crashLeader: { first: 2 * second, min: 4 * second, max: 12 * second },
     crashNode: { first: 3 * second, min: 5 * second, max: 20 * second },
-    aimedCrash: {
-      first: 2 * second,
-      min: 3 * second,
-      max: 9 * second,
-      dangers: ["campaign", "first-append", "acknowledged", "committed", "truncation"],
-    },
+    aimedCrash: { first: 2 * second, min: 3 * second, max: 9 * second, dangers: replicationPoints },
   },
-};
+});

@@ -1,30 +1,24 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { regimeNames } from "#sim/faults/regimes";
-import { churningLoad } from "#sim/models/log/workload/loads";
 import { membershipFaults } from "./support/changing-members.ts";
+import { logScenario } from "./support/log-scenario.ts";
 
 /**
  * Voters permanently lose their disks one after another, each as soon as the previous one has its vote back,
  * until none of the original directories is left. Leaders crash between the entry that removes a vote and the
  * entry that grants it, and old disks are remounted after they have been replaced.
  */
-export const lostDisks: Scenario = {
+export const lostDisks: Scenario = logScenario({
   name: "lost-disk",
   summary: "every disk is lost in turn, and old ones are remounted",
   nodes: [3, 5],
-  duration: 60 * second,
-  budget: "recoverable",
-  workload: churningLoad,
   faults: {
     ...membershipFaults,
     "process.downMax": [100 * millisecond, 2 * second],
     "log.keepBytes": { oneIn: 2, low: 8 * kibibyte, high: 128 * kibibyte },
   },
   reaches: ["wiped-voter-back", "vote-replaced", "old-disk-back", "changed-by-two-leaders"],
-  regimes: regimeNames,
   disturbances: {
-    interleave: { about: 3 * second },
     crashLeader: { first: 5 * second, min: 8 * second, max: 20 * second },
     crashNode: { first: 6 * second, min: 8 * second, max: 24 * second },
     partition: {
@@ -38,4 +32,4 @@ export const lostDisks: Scenario = {
     lostDisk: { first: 3 * second, min: 2 * second, max: 7 * second },
     interruptMembershipChange: { min: 1 * millisecond, max: 1 * millisecond },
   },
-};
+});

@@ -1,8 +1,7 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { regimeNames } from "#sim/faults/regimes";
-import { churningLoad } from "#sim/models/log/workload/loads";
 import { membershipFaults } from "./support/changing-members.ts";
+import { logScenario } from "./support/log-scenario.ts";
 
 const first = 3;
 
@@ -10,23 +9,18 @@ const first = 3;
  * A group repeatedly grows from three nodes to five and shrinks back. Some nodes are down during the changes
  * while retention overtakes their logs. Leaders crash in the middle of a change, or are removed.
  */
-export const members: Scenario = {
+export const members: Scenario = logScenario({
   name: "members",
   summary: "a group grows and shrinks while some nodes are down",
   nodes: [first],
   joiners: 2,
-  duration: 60 * second,
-  budget: "recoverable",
-  workload: churningLoad,
   faults: {
     ...membershipFaults,
     "process.downMax": [500 * millisecond, 12 * second],
     "log.keepBytes": { oneIn: 1, low: 8 * kibibyte, high: 128 * kibibyte },
   },
   reaches: ["member-added", "member-removed", "start-outran-log"],
-  regimes: regimeNames,
   disturbances: {
-    interleave: { about: 3 * second },
     crashLeader: { first: 5 * second, min: 8 * second, max: 20 * second },
     crashNode: { first: 4 * second, min: 6 * second, max: 18 * second },
     partition: {
@@ -40,4 +34,4 @@ export const members: Scenario = {
     interruptMembershipChange: { min: 1 * millisecond, max: 1 * millisecond },
     strandEntry: { min: 8 * second, max: 8 * second },
   },
-};
+});

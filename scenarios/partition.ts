@@ -1,20 +1,18 @@
 import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { regimeNames } from "#sim/faults/regimes";
 import { churningLoad } from "#sim/models/log/workload/loads";
+import { logScenario } from "./support/log-scenario.ts";
 
 /**
  * The network partitions and heals: in halves, in one direction, with the old leader in a minority, in a
  * ring, and around a paused leader that then receives client calls before it learns of its successor. Two
  * groups share the nodes and their connections, so a deposed leader of one may lead the other.
  */
-export const partitions: Scenario = {
+export const partitions: Scenario = logScenario({
   name: "partition",
   summary: "partitions of every kind, with the old leader in a minority",
   nodes: [2, 3, 5, 7],
   groups: 2,
-  duration: 60 * second,
-  budget: "recoverable",
   workload: { ...churningLoad, clients: 3, appendsPerSecond: 24, getsPerSecond: 3, readIndexesPerSecond: 6 },
   faults: {
     "network.latencyMax": { oneIn: 2, low: 1 * millisecond, high: 32 * millisecond },
@@ -44,9 +42,7 @@ export const partitions: Scenario = {
     "paused-leader-deposed",
     "transfer-failed",
   ],
-  regimes: regimeNames,
   disturbances: {
-    interleave: { about: 3 * second },
     partition: {
       first: 2 * second,
       min: 1 * second,
@@ -70,4 +66,4 @@ export const partitions: Scenario = {
     pause: { min: 8 * second, max: 25 * second },
     removalCrash: { first: 2 * second, min: 1 * second, max: 5 * second },
   },
-};
+});

@@ -1,7 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { regimeNames } from "#sim/faults/regimes";
-import { churningLoad } from "#sim/models/log/workload/loads";
+import { logScenario, replicationPoints, shortPartitions } from "./support/log-scenario.ts";
 
 /**
  * All nodes repeatedly lose power at almost the same time, and with it everything unsynced: entries, votes,
@@ -9,13 +8,10 @@ import { churningLoad } from "#sim/models/log/workload/loads";
  * first entries that reach only one slow disk, leave suffixes to truncate. Some crashes occur while a segment
  * is created and again when the log rolls into it, and some during a truncation.
  */
-export const powerLoss: Scenario = {
+export const powerLoss: Scenario = logScenario({
   name: "power-loss",
   summary: "all nodes repeatedly lose power and their unsynced data",
   nodes: [1, 2, 3, 5, 7],
-  duration: 60 * second,
-  budget: "recoverable",
-  workload: churningLoad,
   faults: {
     "network.loss": [0, 0.02],
     "network.slow": [0, 0.02],
@@ -37,27 +33,14 @@ export const powerLoss: Scenario = {
     "acknowledgement-lost",
     "split-vote",
   ],
-  regimes: regimeNames,
   disturbances: {
-    interleave: { about: 3 * second },
     powerLoss: { first: 3 * second, min: 2 * second, max: 8 * second },
     crashLeader: { first: 2 * second, min: 3 * second, max: 12 * second },
-    aimedCrash: {
-      first: 1 * second,
-      min: 1 * second,
-      max: 5 * second,
-      dangers: ["campaign", "first-append", "acknowledged", "committed", "truncation"],
-    },
-    partition: {
-      first: 2 * second,
-      min: 3 * second,
-      max: 10 * second,
-      last: { min: 300 * millisecond, max: 2 * second },
-      kinds: ["old-leader", "halves"],
-    },
+    aimedCrash: { first: 1 * second, min: 1 * second, max: 5 * second, dangers: replicationPoints },
+    partition: shortPartitions,
     slowDisk: { min: 4 * second, max: 15 * second },
     rollCrash: { first: 1 * second, min: 500 * millisecond, max: 4 * second },
     delayVoteRequests: { first: 2 * second, min: 2 * second, max: 10 * second },
     loneAppend: { first: 1 * second, min: 2 * second, max: 6 * second },
   },
-};
+});

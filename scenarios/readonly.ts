@@ -1,20 +1,16 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { regimeNames } from "#sim/faults/regimes";
-import { churningLoad } from "#sim/models/log/workload/loads";
+import { logScenario } from "./support/log-scenario.ts";
 
 /**
  * Nodes are switched to read-only under load, or started that way, and switched back. Sometimes all of them
  * are. A read-only node follows, votes and serves reads. It transfers leadership away, and leads only if no
  * writable voter's log is up to date.
  */
-export const readonly: Scenario = {
+export const readonly: Scenario = logScenario({
   name: "readonly",
   summary: "nodes turn read-only for a while and transfer leadership",
   nodes: [1, 2, 3, 5, 7],
-  duration: 60 * second,
-  budget: "recoverable",
-  workload: churningLoad,
   faults: {
     "network.latencyMax": [500, 5 * millisecond],
     "disk.syncMax": [1 * millisecond, 10 * millisecond],
@@ -32,9 +28,7 @@ export const readonly: Scenario = {
     "crash-before-first-commit",
     "paused-leader-deposed",
   ],
-  regimes: regimeNames,
   disturbances: {
-    interleave: { about: 3 * second },
     readOnly: {
       first: 1 * second,
       min: 1 * second,
@@ -57,4 +51,4 @@ export const readonly: Scenario = {
     },
     pause: { min: 6 * second, max: 20 * second },
   },
-};
+});

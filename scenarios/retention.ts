@@ -1,18 +1,16 @@
 import { kibibyte, millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { regimeNames } from "#sim/faults/regimes";
 import { churningLoad } from "#sim/models/log/workload/loads";
+import { logScenario } from "./support/log-scenario.ts";
 
 /**
  * Each log retains only its latest entries, so snapshots are taken and segments deleted constantly. Nodes
  * crash during those steps, and some stay down until the log begins after everything that they have.
  */
-export const retention: Scenario = {
+export const retention: Scenario = logScenario({
   name: "retention",
   summary: "old entries are deleted while nodes fail and restart",
   nodes: [1, 2, 3, 5, 7],
-  duration: 60 * second,
-  budget: "recoverable",
   workload: { ...churningLoad, payloadBytesMin: 64, payloadBytesMax: 1_500 },
   faults: {
     "network.latencyMax": [500, 8 * millisecond],
@@ -36,9 +34,7 @@ export const retention: Scenario = {
     "tail-truncated",
     "torn-tail-cut",
   ],
-  regimes: regimeNames,
   disturbances: {
-    interleave: { about: 3 * second },
     reelectLeader: { about: 6 * second },
     snapshotCrash: { first: 1 * second, min: 500 * millisecond, max: 6 * second },
     removalCrash: { first: 2 * second, min: 2 * second, max: 10 * second },
@@ -56,4 +52,4 @@ export const retention: Scenario = {
     pause: { first: 3 * second, min: 6 * second, max: 20 * second },
     delayVoteRequests: { first: 2 * second, min: 4 * second, max: 16 * second },
   },
-};
+});

@@ -1,7 +1,6 @@
 import { millisecond, second } from "#core/base/units";
 import type { Scenario } from "#sim/engine/scenario";
-import { regimeNames } from "#sim/faults/regimes";
-import { churningLoad } from "#sim/models/log/workload/loads";
+import { logScenario } from "./support/log-scenario.ts";
 
 /**
  * A voter's directory is wiped. It restarts empty with a new directory id and receives entries again, but
@@ -9,13 +8,10 @@ import { churningLoad } from "#sim/models/log/workload/loads";
  * vote. At most a minority is affected at a time, and the majority keeps working through crashes and
  * partitions.
  */
-export const wiped: Scenario = {
+export const wiped: Scenario = logScenario({
   name: "wiped",
   summary: "voters lose their directories and regain their votes",
   nodes: [3, 5, 7],
-  duration: 60 * second,
-  budget: "recoverable",
-  workload: churningLoad,
   faults: {
     "network.latencyMax": [500, 5 * millisecond],
     "network.loss": [0, 0.02],
@@ -31,9 +27,7 @@ export const wiped: Scenario = {
     "operator.majorityFirst": 1,
   },
   reaches: ["wiped-voter-back", "crash-before-first-commit", "acknowledgement-lost", "retry-deduplicated"],
-  regimes: regimeNames,
   disturbances: {
-    interleave: { about: 3 * second },
     wipe: { first: 3 * second, min: 4 * second, max: 15 * second },
     crashLeader: { first: 3 * second, min: 4 * second, max: 12 * second },
     crashNode: { first: 5 * second, min: 6 * second, max: 20 * second },
@@ -51,4 +45,4 @@ export const wiped: Scenario = {
       kinds: ["old-leader", "halves", "one-way"],
     },
   },
-};
+});

@@ -47,6 +47,18 @@ export function bookieScenario({ roles, rolesMin, ...specifics }: Specifics): Sc
   });
 }
 
+/** The base of scenarios with one group of three brokers, under mild faults and the brokers' own. */
+export function brokerScenario({ faults, disturbances, ...specifics }: Specifics): Scenario {
+  return serviceScenario({
+    roles: { broker: 3, names: 1 },
+    rolesMin: { broker: 1 },
+    duration: 10 * second,
+    ...specifics,
+    faults: { ...mildFaults, ...faults },
+    disturbances: { ...brokerFaults, ...disturbances },
+  });
+}
+
 const sometimes = (seconds: number): Sometimes => ({ first: 1 * second, about: seconds * second });
 
 /** Faults for every service. Those from `crashLeader` on apply if the run has a Raft group. */
