@@ -42,11 +42,6 @@ export const soak: Soak = {
     "--connections N    idle connections (2000; --short 100), at least 1",
     "--in-flight N      appends in flight (256), at least 1",
   ],
-  options: {
-    seconds: { type: "string" },
-    connections: { type: "string" },
-    "in-flight": { type: "string" },
-  },
   run,
 };
 

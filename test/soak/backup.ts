@@ -19,7 +19,6 @@ export const soak: Soak = {
     `--mebibytes N      run one size, with this much data in all streams (${sizeShort.mebibytes}), at least 1`,
     "--dir DIR          parent of the data directories, with space for 5 times the data (the system's temporary directory)",
   ],
-  options: { streams: { type: "string" }, mebibytes: { type: "string" }, dir: { type: "string" } },
   run,
 };
 

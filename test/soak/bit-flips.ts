@@ -17,7 +17,6 @@ export const soak: Soak = {
   summary:
     "Flips every bit of a 64 KiB segment and truncates it to every length: corrupt data is never returned, and corruption is repaired.",
   usage: "",
-  options: {},
   run,
 };
 

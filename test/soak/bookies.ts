@@ -15,7 +15,6 @@ export const soak: Soak = {
     "Under load, restarts, corrupts, salvages, fills, wipes and decommissions each bookie in turn: every entry ends up with all of its copies.",
   usage: "[--dir DIR]",
   optionHelp: ["--dir DIR          parent of the data directories (the system's temporary directory)"],
-  options: { dir: { type: "string" } },
   run: (context) => onLedgerCluster(context, (cluster) => run(context, cluster)),
 };
 

@@ -40,7 +40,6 @@ export const soak: Soak = {
   optionHelp: [
     `--messages N       messages to keep in the end (${long}; --short ${short}, which ignores the limits)`,
   ],
-  options: { messages: { type: "string" } },
   run,
 };
 

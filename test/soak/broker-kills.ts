@@ -22,7 +22,6 @@ export const soak: Soak = {
   summary: "Kills the leader of a broker group: the next send through the proxy is acknowledged within 2 s.",
   usage: "[--kills N]",
   optionHelp: [`--kills N          times to kill the leader (${long}; --short ${short}), at least 1`],
-  options: { kills: { type: "string" } },
   run,
 };
 

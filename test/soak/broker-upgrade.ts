@@ -27,7 +27,6 @@ export const soak: Soak = {
   summary: "Upgrades three brokers one by one: no message, delay, delivery or offset is lost.",
   usage: "--from COMMIT|DIR",
   optionHelp: ["--from COMMIT|DIR  the older build, such as 54a7d8e: a commit, or a folder with a build"],
-  options: { from: { type: "string" } },
   run,
 };
 

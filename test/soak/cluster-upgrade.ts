@@ -38,12 +38,6 @@ export const soak: Soak = {
     "--only NAME        log, streams or brokers (all, one after another; the log with --short)",
     "--dir DIR          parent of the data directories (the system's temporary directory)",
   ],
-  options: {
-    from: { type: "string" },
-    build: { type: "string" },
-    only: { type: "string" },
-    dir: { type: "string" },
-  },
   async run(context) {
     const { values, short } = context;
     const from = String(values["from"]);

@@ -43,7 +43,6 @@ export const soak: Soak = {
     "--seed N           seed for sampling (1), at least 0",
     `--subsets N        test a crash exhaustively up to this many states (${longSettings.subsetsMax}; --short ${shortSettings.subsetsMax}), at least 2`,
   ],
-  options: { script: { type: "string" }, seed: { type: "string" }, subsets: { type: "string" } },
   run,
 };
 

@@ -15,7 +15,6 @@ export const soak: Soak = {
   optionHelp: [
     "--mebibytes N      size of the smaller disk; the other is twice as large (64; --short 24), at least 16",
   ],
-  options: { mebibytes: { type: "string" } },
   run,
 };
 

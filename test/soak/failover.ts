@@ -29,12 +29,6 @@ export const soak: Soak = {
     `--seconds N        fault-free period in which no election may occur (${long.seconds}; --short ${short.seconds}), at least 0`,
     "--in-flight N      appends in flight (64), at least 1",
   ],
-  options: {
-    kills: { type: "string" },
-    stops: { type: "string" },
-    seconds: { type: "string" },
-    "in-flight": { type: "string" },
-  },
   run,
 };
 

@@ -28,12 +28,6 @@ export const soak: Soak = {
     "--seed N           seed for the inputs (1), at least 0",
     "--from N           number of the first input (0), at least 0",
   ],
-  options: {
-    decoder: { type: "string" },
-    inputs: { type: "string" },
-    seed: { type: "string" },
-    from: { type: "string" },
-  },
   run,
 };
 

@@ -15,7 +15,6 @@ export const soak: Soak = {
     '--nats-server FILE also measure the victim "JetStream leader", without limits (not measured)',
     "--dir DIR          parent of the data directories (the system's temporary directory)",
   ],
-  options: { only: { type: "string" }, "nats-server": { type: "string" }, dir: { type: "string" } },
   async run(context) {
     const { values, short, progress } = context;
     const filter = parseFilter(String(values["only"] ?? (short ? "log leader SIGTERM" : "")));

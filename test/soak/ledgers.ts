@@ -23,7 +23,6 @@ export const soak: Soak = {
     `--ledgers N        number of ledgers (${sizesLong.join(", then ")}; --short ${sizeShort}), at least 10`,
     "--dir DIR          parent of the data directories (the system's temporary directory)",
   ],
-  options: { ledgers: { type: "string" }, dir: { type: "string" } },
   run,
 };
 

@@ -48,7 +48,6 @@ export const soak: Soak = {
     "Under load, grows every service from one server, rotates the CA, moves every server, backs up, destroys all disks and restores: no write fails or is lost.",
   usage: "[--dir DIR]",
   optionHelp: ["--dir DIR          parent of the data directories (the system's temporary directory)"],
-  options: { dir: { type: "string" } },
   run: (context) => withProcesses(context, "lifecycle", (processes) => run(context, new Fleet(processes))),
 };
 

@@ -28,13 +28,6 @@ export const soak: Soak = {
     `--clients N        clients, each of which writes to all streams (${defaults.clients})`,
     "--no-apache        do not read with Apache DistributedLog, which needs a JDK and Maven",
   ],
-  options: {
-    kills: { type: "string" },
-    signal: { type: "string" },
-    streams: { type: "string" },
-    clients: { type: "string" },
-    "no-apache": { type: "boolean" },
-  },
   run,
 };
 

@@ -35,12 +35,6 @@ export const soak: Soak = {
     "--in-flight N      appends in flight (128), at least 1",
     "--dir DIR          parent of the data directories (the system's temporary directory)",
   ],
-  options: {
-    mebibytes: { type: "string" },
-    "entry-bytes": { type: "string" },
-    "in-flight": { type: "string" },
-    dir: { type: "string" },
-  },
   run,
 };
 

@@ -30,13 +30,6 @@ export const soak: Soak = {
     "--entry-bytes N    entry size (1024), at least 8",
     "--dir DIR          parent of the data directories (the system's temporary directory)",
   ],
-  options: {
-    seconds: { type: "string" },
-    rate: { type: "string" },
-    mebibytes: { type: "string" },
-    "entry-bytes": { type: "string" },
-    dir: { type: "string" },
-  },
   run,
 };
 

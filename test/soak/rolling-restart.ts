@@ -18,7 +18,6 @@ export const soak: Soak = {
     "--rounds N         how often each process is restarted (2; 1 with --short)",
     "--dir DIR          parent of the data directories (the system's temporary directory)",
   ],
-  options: { only: { type: "string" }, rounds: { type: "string" }, dir: { type: "string" } },
   async run(context) {
     const { values, short } = context;
     const chosen = selectByName({ only: values["only"] ?? (short ? "log" : undefined) }, "only", stacks);

@@ -26,7 +26,6 @@ function injected(run: (context: SoakContext) => Promise<SoakResult>): Soak {
   return {
     summary: "Shows what is planted.",
     usage: "[--seed N]",
-    options: { seed: { type: "string" } },
     run,
   };
 }

@@ -24,7 +24,6 @@ export const soak: Soak = {
     `--streams N        number of streams (${sizesLong.join(", then ")}; --short ${sizeShort}), at least 1`,
     "--dir DIR          parent of the data directories (the system's temporary directory)",
   ],
-  options: { streams: { type: "string" }, dir: { type: "string" } },
   run,
 };
 

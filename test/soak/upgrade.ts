@@ -32,7 +32,6 @@ export const soak: Soak = {
     "--from COMMIT|DIR  the older build: a commit of this repository, which is built first, or a folder with a build",
     `--rate N           appends per second (${perSecondLong}; --short ${perSecondShort}), at least 2`,
   ],
-  options: { from: { type: "string" }, rate: { type: "string" } },
   run,
 };
 

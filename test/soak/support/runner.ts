@@ -49,7 +49,7 @@ export async function runSoak(
   };
   let values: SoakValues;
   try {
-    values = parseArgs({ args: [...args], options: { ...soak.options, ...common } }).values as SoakValues;
+    values = parseArgs({ args: [...args], options: { ...optionsOf(soak), ...common } }).values as SoakValues;
   } catch (error) {
     return refuse((error as Error).message);
   }
@@ -83,6 +83,12 @@ export async function runSoak(
     if (error instanceof UsageError) return refuse(error.message);
     throw error;
   }
+}
+
+/** The options in a soak's synopsis. One that is followed by a placeholder in capitals takes a value. */
+function optionsOf({ usage }: Soak): Record<string, { type: "string" | "boolean" }> {
+  const found = [...usage.matchAll(/--([a-z-]+)( [A-Z])?/g)];
+  return Object.fromEntries(found.map(([, name, value]) => [name, { type: value ? "string" : "boolean" }]));
 }
 
 function jsonOf(name: string, result: SoakResult, seconds: number): string {

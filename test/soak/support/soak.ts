@@ -1,4 +1,3 @@
-import type { ParseArgsConfig } from "node:util";
 import { UsageError } from "#prod/base/usage-error";
 import type { Progress } from "./progress.ts";
 
@@ -44,11 +43,10 @@ export interface SoakResult {
 export interface Soak {
   /** One sentence on what it verifies. */
   readonly summary: string;
-  /** A synopsis of its options, without the common `--short`, `--json` and `--help`. */
+  /** Declares its options, such as `[--seed N] [--no-apache]`, except `--short`, `--json` and `--help`. */
   readonly usage: string;
   /** One `--help` line per option: its meaning, default and range. */
   readonly optionHelp?: readonly string[];
-  readonly options: NonNullable<ParseArgsConfig["options"]>;
   run(context: SoakContext): Promise<SoakResult>;
 }
 
