@@ -1,25 +1,18 @@
 import * as path from "node:path";
 import { expect } from "chai";
-import { skipLoudly } from "../support/skip.ts";
 import { projectRoot } from "../support/sources.ts";
 import { commandsOf } from "./support/documents.ts";
-import { GuideShell } from "./support/guide-shell.ts";
+import { guideShell } from "./support/guide-shell.ts";
 
 describe("e2e: docs/DEPLOYMENT.md", function () {
   this.timeout(180_000);
-  let shell: GuideShell | undefined;
-  before(function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    shell = GuideShell.open();
-  });
-  after(() => shell?.close());
+  const { shell } = guideShell();
 
   it("sets up both clusters, and reads back what it wrote", async () => {
     const outputs = new Map<string, string>();
     const commands = commandsOf("docs/DEPLOYMENT.md").map(({ text }) => text);
     for (const command of [`PATH=${path.join(projectRoot, "bin")}:$PATH`, ...commands]) {
-      const { output, code } = (await shell?.type(command)) ?? { output: "", code: -1 };
+      const { output, code } = await shell.type(command);
       expect(code, `${command}\n${output}`).to.equal(0);
       outputs.set(command, output);
     }

@@ -1,17 +1,15 @@
 import type { Metadata } from "#core/io/metadata";
-import { drawSettings } from "#sim/faults/settings";
 import { SimEnsemble } from "#sim/models/metadata/ensemble";
 import { SimMetadata } from "#sim/models/metadata/sim-metadata";
 import type { SimProcess } from "#sim/world/process";
-import { SeededRandom } from "#sim/world/random";
-import { World } from "#sim/world/world";
+import { seededWorld } from "../sim/support/unrestricted-cluster.ts";
 import { metadataSuite } from "./metadata.suite.ts";
 import type { MetadataWorld } from "./metadata-world.ts";
 
 const second = 1_000_000;
 
 async function simulated(): Promise<MetadataWorld> {
-  const world = new World({ seed: 1, settings: drawSettings({}, new SeededRandom(1), {}) });
+  const world = seededWorld(1);
   const ensemble = new SimEnsemble(world);
   const processes = new Map<Metadata, SimProcess>();
   return {

@@ -4,9 +4,8 @@ import { World } from "#sim/world/world";
 import { clockSuite } from "./clock.suite.ts";
 import { diskSuite } from "./disk.suite.ts";
 import { networkSuite } from "./network.suite.ts";
+import { simulatedTime } from "./sim-time.ts";
 import type { IoHost, IoWorld } from "./world.ts";
-
-const patience = 10_000_000;
 
 async function simulated(): Promise<IoWorld> {
   const world = new World({ seed: 1, settings: calmSettings() });
@@ -27,18 +26,7 @@ async function simulated(): Promise<IoWorld> {
     other: hostOf(otherProcess),
     address,
     silentAddress: "10.0.0.9:1",
-    async settle(until) {
-      const limit = world.scheduler.now + patience;
-      while (!until()) {
-        if (world.scheduler.run(limit, 1) !== "slice") {
-          if (until()) return;
-          throw new Error("it did not happen");
-        }
-      }
-    },
-    async pass(micros) {
-      world.scheduler.run(world.scheduler.now + micros);
-    },
+    ...simulatedTime(world),
     removeAll: (directory) => diskWorld.deleteExternally(directory),
     async dispose() {},
   };

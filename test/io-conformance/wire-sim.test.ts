@@ -1,10 +1,9 @@
 import { calmSettings } from "#sim/faults/settings";
 import { SimPipe } from "#sim/world/wire";
 import { World } from "#sim/world/world";
+import { simulatedTime } from "./sim-time.ts";
 import { wireSuite } from "./wire.suite.ts";
 import type { WireWorld } from "./wire-world.ts";
-
-const patience = 10_000_000;
 
 async function simulated(): Promise<WireWorld> {
   const world = new World({ seed: 1, settings: calmSettings() });
@@ -52,18 +51,7 @@ async function simulated(): Promise<WireWorld> {
         },
       };
     },
-    async settle(until) {
-      const limit = world.scheduler.now + patience;
-      while (!until()) {
-        if (world.scheduler.run(limit, 1) !== "slice") {
-          if (until()) return;
-          throw new Error("it did not happen");
-        }
-      }
-    },
-    async pass(micros) {
-      world.scheduler.run(world.scheduler.now + micros);
-    },
+    ...simulatedTime(world),
     async dispose() {},
   };
 }

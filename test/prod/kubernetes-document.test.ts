@@ -1,5 +1,4 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { loadAll } from "js-yaml";
@@ -11,6 +10,7 @@ import { makeCredentials } from "#prod/tls/credentials";
 import { readTls } from "#prod/tls/tls-files";
 import { freePort } from "../support/free-ports.ts";
 import { projectRoot } from "../support/sources.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -72,11 +72,7 @@ describe("deploy/kubernetes/log.yaml", () => {
   const [container] = template.spec.containers;
   if (container === undefined) throw new Error("no container");
   const certificates = "/etc/quorumlog";
-  let directory: string;
-  before(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-kubernetes-"));
-  });
-  after(() => fs.rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory("kubernetes");
 
   /** Expands variables as Kubernetes does, with the secret's files in the test's directory. */
   function podOf(index: number): { args: string[]; environment: Record<string, string> } {

@@ -1,20 +1,16 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { checkConfig } from "#cli/config/check";
 import { projectRoot } from "../../support/sources.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 describe("quorumlog config check", () => {
-  let directory: string;
+  const directory = temporaryDirectory("check", "test");
   const check = (text: string, role?: "bookie") => {
     fs.writeFileSync(path.join(directory, "file"), text);
     return checkConfig(path.join(directory, "file"), role);
   };
-  beforeEach(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-check-"));
-  });
-  afterEach(() => fs.rmSync(directory, { recursive: true }));
 
   it("detects the role of each kind of file", () => {
     for (const [file, role] of Object.entries({

@@ -1,33 +1,15 @@
-import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import type { MutantsReport } from "#mutants/result";
+import { quorumlog } from "../../e2e/support/run.ts";
 import { projectRoot } from "../../support/sources.ts";
 
-interface Ended {
-  readonly code: number | null;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
 /** Runs the compiled command, as `npm run mutants` does after its build. */
-function mutants(...args: readonly string[]): Promise<Ended> {
-  return new Promise((resolve, reject) => {
-    const program = path.join(projectRoot, "dist/cli/quorumlog.js");
-    const child = spawn(process.execPath, [program, "mutants", ...args], { cwd: projectRoot });
-    let stdout = "";
-    let stderr = "";
-    child.stdout.on("data", (chunk) => {
-      stdout += chunk;
-    });
-    child.stderr.on("data", (chunk) => {
-      stderr += chunk;
-    });
-    child.once("error", reject);
-    child.once("close", (code) => resolve({ code, stdout, stderr }));
-  });
+async function mutants(...args: readonly string[]) {
+  const result = await quorumlog(["mutants", ...args], { cwd: projectRoot, timeoutMs: 120_000 });
+  return { ...result, stdout: result.stdout.toString() };
 }
 
 const harmless = {

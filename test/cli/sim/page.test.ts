@@ -1,6 +1,5 @@
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
@@ -14,6 +13,7 @@ import { killLeader } from "#scenarios/kill-leader";
 import { runSeed } from "#sim/run-seed";
 import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { crashes, office } from "./hasty-office.ts";
 
 const program = path.join(projectRoot, "dist/cli/quorumlog.js");
@@ -32,11 +32,7 @@ document.title = JSON.stringify({ found: shown.length, wrong: shown.filter((one)
 </script>`;
 
 describe("the page of a run", () => {
-  let directory: string;
-  before(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-page-"));
-  });
-  after(() => fs.rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory("page");
 
   /** Runs the simulator. @returns the page that it wrote. */
   function pageOf(...args: readonly string[]): string {

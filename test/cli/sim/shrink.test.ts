@@ -1,18 +1,14 @@
 import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { projectRoot } from "../../support/sources.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { crashes, office } from "./hasty-office.ts";
 
 const program = path.join(projectRoot, "dist/cli/quorumlog.js");
 describe("quorumlog sim --shrink", () => {
-  let directory: string;
-  before(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-shrink-"));
-  });
-  after(() => fs.rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory("shrink");
 
   const run = (...args: readonly string[]) =>
     spawnSync(process.execPath, args, { cwd: directory, encoding: "utf8" });

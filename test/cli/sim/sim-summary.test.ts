@@ -4,6 +4,7 @@ import { Summary } from "#cli/sim/sim-summary";
 import { second } from "#core/base/units";
 import type { RunResult, Scenario } from "#sim/engine/scenario";
 import { calmSettings } from "#sim/faults/settings";
+import { passedRun } from "../../sim/support/run-result.ts";
 
 const scenario: Scenario = {
   ...findScenario("kill-leader"),
@@ -13,20 +14,14 @@ const scenario: Scenario = {
 
 function result(seed: number, change: Partial<RunResult> = {}): RunResult {
   return {
+    ...passedRun,
     scenario: scenario.name,
     seed,
-    verdict: "pass",
     simulatedMicros: 61 * second,
-    events: 1,
     acked: 1_200,
-    elections: 1,
     faults: { cut: 9, crash: 8, late: 400 },
-    traceHash: "",
-    settings: calmSettings(),
-    nodes: 3,
     situations: { "split-vote": 1 },
     disturbances: { crashLeader: 1 },
-    atEnd: [],
     ...change,
   };
 }

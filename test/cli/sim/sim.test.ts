@@ -1,10 +1,10 @@
 import { spawn, spawnSync } from "node:child_process";
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect } from "chai";
 import { needsUnix } from "../../support/skip.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const entry = path.join(root, "dist/cli/quorumlog.js");
@@ -27,11 +27,7 @@ const sim = (...args: readonly string[]): Ran => quorumlog(["sim", ...args]);
 const short = ["--scenario", "kill-leader", "--duration", "2s", "--override", "disk.syncMax=1ms"];
 
 describe("quorumlog sim", () => {
-  let directory: string;
-  before(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-sim-"));
-  });
-  after(() => fs.rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory("sim");
 
   it("reports one run in less than a screen: leaders, faults, the verdict and the next command", () => {
     const { code, stdout, stderr } = sim("--seed", "42", ...short);

@@ -7,6 +7,7 @@ import { findSimulation } from "#cli/sim/simulation";
 import { quoted } from "#prod/base/platform";
 import type { RunResult } from "#sim/engine/scenario";
 import { jsonOf, quorumlog } from "../../e2e/support/run.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 const scenario = `export const scenario = {
   name: "own", summary: "", nodes: [1], duration: 1_000_000, budget: "unrestricted", faults: {},
@@ -20,11 +21,7 @@ const clients = (what: string): string => `export const createWorkload = (world)
 });`;
 
 describe("a user-defined simulation", () => {
-  let directory: string;
-  before(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-rehearsal-"));
-  });
-  after(() => fs.rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory("rehearsal");
 
   let files = 0;
   const fileOf = (...parts: readonly string[]): string => {

@@ -7,24 +7,15 @@ import { second } from "#core/base/units";
 import type { RunResult, RunViolation } from "#sim/engine/scenario";
 import { situations } from "#sim/engine/situations";
 import { faultDescriptions } from "#sim/faults/catalogue";
-import { calmSettings } from "#sim/faults/settings";
+import { passedRun } from "../../sim/support/run-result.ts";
 
 function result(seed: number, violation?: RunViolation): RunResult {
   return {
-    scenario: "failover",
+    ...passedRun,
     seed,
     verdict: violation === undefined ? "pass" : "safety",
     simulatedMicros: 61 * second,
-    events: 1,
     acked: 10,
-    elections: 1,
-    faults: {},
-    traceHash: "",
-    settings: calmSettings(),
-    nodes: 3,
-    situations: {},
-    disturbances: {},
-    atEnd: [],
     ...(violation === undefined ? {} : { violation }),
   };
 }

@@ -1,16 +1,14 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { quorumlog } from "../../e2e/support/run.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 describe("quorumlog certs", () => {
-  let directory: string;
+  const directory = temporaryDirectory("certs");
   before(async () => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-certs-"));
     expect((await certs()).code).to.equal(0);
   });
-  after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
   const certs = (...args: readonly string[]) =>
     quorumlog(["certs", "--out", path.join(directory, "certs"), ...args]);

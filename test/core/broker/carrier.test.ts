@@ -2,29 +2,16 @@ import { expect } from "chai";
 import fc from "fast-check";
 import { second } from "#core/base/units";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
-import { commitLogOffsetOf, decodeMessages } from "#core/broker/protocol/message";
-import type { RemotingCommand } from "#core/broker/protocol/remoting";
+import { decodeMessages } from "#core/broker/protocol/message";
 import { OldMaster, topicsOf } from "./support/old-master.ts";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
-
-const idIn = ({ fields }: RemotingCommand): string => String(commitLogOffsetOf(fields["msgId"] ?? ""));
-const bodiesIn = ({ body }: RemotingCommand): string[] => decodeMessages(body).map(textOf);
-const half = { TRAN_MSG: "true", PGROUP: "payers", UNIQ_KEY: "h", CHECK_IMMUNITY_TIME_IN_SECONDS: "3000" };
+import { bodiesIn, commit, half, idIn, pop } from "./support/shorthands.ts";
 
 describe("retention", () => {
   let broker: InProcessBroker;
   beforeEach(() => {
     broker = new InProcessBroker();
   });
-  const commit = (commitLogOffset: string): number =>
-    broker.ask(requests.endTransaction, {
-      commitLogOffset,
-      producerGroup: "payers",
-      msgId: "h",
-      commitOrRollback: "8",
-    }).code;
-  const pop = () =>
-    broker.ask(requests.popMessage, { consumerGroup: "g", topic: "t", invisibleTime: "60000" });
   const fill = (bytes = 10_000) => broker.send("bulk", "x".repeat(bytes));
 
   it("leaves the order and the number of releases as they are, whenever it runs", () => {
@@ -67,7 +54,7 @@ describe("retention", () => {
       decodeMessages(broker.ask(requests.viewMessageById, { offset }).body),
     );
     expect(found.map(({ commitLogOffset }) => String(commitLogOffset))).to.deep.equal(ids);
-    expect(commit(ids[1])).to.equal(0);
+    expect(commit(broker, ids[1])).to.equal(0);
     broker.clock.pass(60 * second);
     expect(broker.pull("t").map(textOf)).to.deep.equal(["half", "delayed"]);
     expect(broker.pull("%RETRY%g").map(textOf)).to.deep.equal(["failed"]);
@@ -89,7 +76,7 @@ describe("retention", () => {
 
   it("keeps a popped message for its retry, and for one more period once it is visible again", () => {
     broker.send("t", "failed");
-    pop();
+    pop(broker);
     const expireAfter = (seconds: number): void => {
       broker.clock.pass(seconds * second);
       fill();
@@ -98,10 +85,10 @@ describe("retention", () => {
     for (const seconds of [0, 0, 60]) expireAfter(seconds);
     broker.restart();
     expect(broker.state.queue("t", 0).first).to.equal(1);
-    const retry = pop();
+    const retry = pop(broker);
     expect([bodiesIn(retry), retry.fields["receipts"]]).to.deep.equal([["failed"], "0:0:2"]);
     for (const seconds of [60, 0]) expireAfter(seconds);
-    expect(pop().code).to.equal(responseCodes.pullNotFound);
+    expect(pop(broker).code).to.equal(responseCodes.pullNotFound);
   });
 
   for (const [format, formatMax] of [
@@ -136,7 +123,7 @@ describe("retention", () => {
     broker.faults.push(...Array(10).fill("disk-full"));
     expect(broker.expireAll()).to.equal(false);
     broker.faults.length = 0;
-    expect([broker.expireAll(), commit(id)]).to.deep.equal([true, 0]);
+    expect([broker.expireAll(), commit(broker, id)]).to.deep.equal([true, 0]);
   });
 
   it("copies the delayed messages of a legacy master before it deletes its files", () => {

@@ -1,28 +1,14 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
 import { requests, responseCodes } from "#core/broker/protocol/codes";
-import { commitLogOffsetOf, decodeMessages } from "#core/broker/protocol/message";
-import type { RemotingCommand } from "#core/broker/protocol/remoting";
 import { InProcessBroker, textOf } from "./support/own-broker.ts";
-
-const idIn = ({ fields }: RemotingCommand): string => String(commitLogOffsetOf(fields["msgId"] ?? ""));
-const bodiesIn = ({ body }: RemotingCommand): string[] => decodeMessages(body).map(textOf);
-const half = { TRAN_MSG: "true", PGROUP: "payers", UNIQ_KEY: "h", CHECK_IMMUNITY_TIME_IN_SECONDS: "3000" };
+import { bodiesIn, commit, half, idIn, pop } from "./support/shorthands.ts";
 
 describe("the successor of a deleted topic", () => {
   let broker: InProcessBroker;
   beforeEach(() => {
     broker = new InProcessBroker();
   });
-  const commit = (commitLogOffset: string): number =>
-    broker.ask(requests.endTransaction, {
-      commitLogOffset,
-      producerGroup: "payers",
-      msgId: "h",
-      commitOrRollback: "8",
-    }).code;
-  const pop = () =>
-    broker.ask(requests.popMessage, { consumerGroup: "g", topic: "t", invisibleTime: "60000" });
   const queue = { consumerGroup: "g", topic: "t", queueId: "0" };
   const send = (count: number): string[] =>
     Array.from({ length: count }, (_, n) => idIn(broker.send("t", String(n))));
@@ -79,9 +65,9 @@ describe("the successor of a deleted topic", () => {
 
   it("accepts only its own receipts", () => {
     send(1);
-    const stale = pop().fields["receipts"];
+    const stale = pop(broker).fields["receipts"];
     recreate(1);
-    const codes = [stale, pop().fields["receipts"]].map(
+    const codes = [stale, pop(broker).fields["receipts"]].map(
       (extraInfo) => broker.ask(requests.ackMessage, { ...queue, extraInfo }).code,
     );
     expect(codes).to.deep.equal([responseCodes.staleReceipt, 0]);
@@ -98,7 +84,10 @@ describe("the successor of a deleted topic", () => {
       recreate(0);
       broker.send("t", "new", { TIMER_DELAY_SEC: "10" });
       broker.restart();
-      expect([sendBack(failsLater), commit(transaction)]).to.deep.equal([0, responseCodes.illegalOperation]);
+      expect([sendBack(failsLater), commit(broker, transaction)]).to.deep.equal([
+        0,
+        responseCodes.illegalOperation,
+      ]);
       broker.clock.pass(20 * second);
       expect([...broker.pull("t"), ...broker.pull("%RETRY%g")].map(textOf)).to.deep.equal(["new"]);
       expect(broker.state.delayedCount).to.equal(0);

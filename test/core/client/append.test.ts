@@ -3,16 +3,7 @@ import { millisecond, second } from "#core/base/units";
 import { bytes } from "../commitlog/log-builder.ts";
 import type { FakeLink } from "./fake-world.ts";
 import { codeOf, Harness, notLeader, withEachFirstNode } from "./harness.ts";
-import { addressOf, fault, hintTo, refuse, type Script, soleLeader } from "./scripted-node.ts";
-
-/** Handles the first `times` appends with `first`, and everything else with `then`. */
-function firstAppends(times: number, first: Script, then: Script): Script {
-  let seen = 0;
-  return (request, link, node) => {
-    if (request.type === "append" && seen++ < times) return first(request, link, node);
-    return then(request, link, node);
-  };
-}
+import { addressOf, fault, firstAppends, hintTo, refuse, type Script, soleLeader } from "./scripted-node.ts";
 
 const swallow: Script = () => undefined;
 

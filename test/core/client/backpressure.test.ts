@@ -3,16 +3,7 @@ import { LogError } from "#core/base/errors";
 import { millisecond, second } from "#core/base/units";
 import type { FakeLink } from "./fake-world.ts";
 import { codeOf, Harness } from "./harness.ts";
-import { addressOf, fault, refuse, type Script, soleLeader } from "./scripted-node.ts";
-
-/** Handles the first `times` appends with `first`, and everything else with `then`. */
-function firstAppends(times: number, first: Script, then: Script): Script {
-  let seen = 0;
-  return (request, link, node) => {
-    if (request.type === "append" && seen++ < times) return first(request, link, node);
-    return then(request, link, node);
-  };
-}
+import { addressOf, fault, firstAppends, refuse, type Script, soleLeader } from "./scripted-node.ts";
 
 describe("client backpressure", () => {
   it("rejects an append with pending-full when the queue is full, and notifies when there is capacity", () => {

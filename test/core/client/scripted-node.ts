@@ -138,3 +138,12 @@ export function soleLeader(): Script {
     }
   };
 }
+
+/** Handles the first `times` appends with `first`, and everything else with `then`. */
+export function firstAppends(times: number, first: Script, then: Script): Script {
+  let seen = 0;
+  return (request, link, node) => {
+    if (request.type === "append" && seen++ < times) return first(request, link, node);
+    return then(request, link, node);
+  };
+}

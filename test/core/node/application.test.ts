@@ -2,12 +2,8 @@ import { expect } from "chai";
 import { groupId, type NodeId } from "#core/base/brand";
 import { type Application, type Command, noOutcome } from "#core/commitlog/application";
 import { Node } from "#core/node/node";
-import { FaultBudget } from "#sim/engine/fault-budget";
-import { drawSettings } from "#sim/faults/settings";
-import { Cluster } from "#sim/models/log/cluster";
 import { simulatedLimits } from "#sim/models/log/core-node";
-import { SeededRandom } from "#sim/world/random";
-import { World } from "#sim/world/world";
+import { clusterOf, seededWorld } from "../../sim/support/unrestricted-cluster.ts";
 
 const second = 1_000_000;
 const group = groupId("g0");
@@ -30,31 +26,25 @@ class Memory implements Application {
 
 describe("a program on a group", () => {
   it("receives the same commands in the same order on every node, and again after a restart", () => {
-    const settings = drawSettings({}, new SeededRandom(3), {});
-    const world = new World({ seed: 3, settings, recording: false, replay: undefined });
+    const world = seededWorld(3);
     const nodes = new Map<NodeId, { node: Node; memory: Memory }>();
-    const cluster = new Cluster(world, {
-      budget: new FaultBudget("unrestricted", 3, () => true),
-      nodes: 3,
-      groups: [group],
-      createNode: (spec, ports) => {
-        const memory = new Memory();
-        const node = new Node(
-          {
-            self: spec.node,
-            processId: 0,
-            listen: spec.address,
-            groups: [
-              { group, peers: spec.peers, directory: group, forceBootstrap: false, application: memory },
-            ],
-            readOnly: false,
-            limits: simulatedLimits,
-          },
-          ports,
-        );
-        nodes.set(spec.node, { node, memory });
-        return node;
-      },
+    const cluster = clusterOf(world, group, 3, (spec, ports) => {
+      const memory = new Memory();
+      const node = new Node(
+        {
+          self: spec.node,
+          processId: 0,
+          listen: spec.address,
+          groups: [
+            { group, peers: spec.peers, directory: group, forceBootstrap: false, application: memory },
+          ],
+          readOnly: false,
+          limits: simulatedLimits,
+        },
+        ports,
+      );
+      nodes.set(spec.node, { node, memory });
+      return node;
     });
     for (const node of cluster.nodes) cluster.start(node);
     const run = (seconds: number): void => world.scheduler.run(world.scheduler.now + seconds * second);

@@ -4,19 +4,15 @@ import type { NodeId } from "#core/base/brand";
 import type { Scenario } from "#sim/engine/scenario";
 import { standardLoad } from "#sim/models/log/workload/loads";
 import { SimRun } from "#sim/run";
-
-const second = 1_000_000;
+import { calm, second } from "../../sim/support/calm.ts";
 
 /** Clients append and confirm but read nothing, so only a peer's request ever reads cold entries. */
 const scenario: Scenario = {
+  ...calm,
   name: "cold",
   summary: "nobody reads",
-  nodes: [3],
-  duration: 60 * second,
   budget: "unrestricted",
   workload: { ...standardLoad, getsPerSecond: 0, tails: 0 },
-  faults: {},
-  nemesis: () => undefined,
 };
 
 describe("a node that finds corruption while it serves a peer", () => {

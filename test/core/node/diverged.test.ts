@@ -6,13 +6,11 @@ import { directorySeed, encodeBatchHeader } from "#core/storage/format/batch";
 import { batchHeaderBytes, positionOf } from "#core/storage/format/format";
 import { decodeIdentity } from "#core/storage/format/identity";
 import { encodeSlot, slotBytes } from "#core/storage/format/meta";
-import { FaultBudget } from "#sim/engine/fault-budget";
-import { drawSettings } from "#sim/faults/settings";
-import { Cluster } from "#sim/models/log/cluster";
+import type { Cluster } from "#sim/models/log/cluster";
 import { coreNode } from "#sim/models/log/core-node";
 import { LogMap } from "#sim/models/log/log-map";
-import { SeededRandom } from "#sim/world/random";
-import { World } from "#sim/world/world";
+import type { World } from "#sim/world/world";
+import { clusterOf, seededWorld } from "../../sim/support/unrestricted-cluster.ts";
 
 const second = 1_000_000;
 const group = groupId("g0");
@@ -24,10 +22,8 @@ class Trio {
   readonly cluster: Cluster;
 
   constructor(seed: number) {
-    const settings = drawSettings({}, new SeededRandom(seed), {});
-    this.world = new World({ seed, settings, recording: false, replay: undefined });
-    const budget = new FaultBudget("unrestricted", 3, () => true);
-    this.cluster = new Cluster(this.world, { budget, nodes: 3, groups: [group], createNode: coreNode });
+    this.world = seededWorld(seed);
+    this.cluster = clusterOf(this.world, group, 3, coreNode);
     this.world.trace.listen(({ event }) => this.events.push(event));
     for (const node of this.cluster.nodes) this.cluster.start(node);
   }

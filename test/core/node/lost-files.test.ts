@@ -3,18 +3,15 @@ import type { NodeId } from "#core/base/brand";
 import type { Scenario } from "#sim/engine/scenario";
 import { standardLoad } from "#sim/models/log/workload/loads";
 import { SimRun } from "#sim/run";
-
-const second = 1_000_000;
+import { calm, second } from "../../sim/support/calm.ts";
 
 const scenario: Scenario = {
+  ...calm,
   name: "robbed",
   summary: "somebody removes the directory of a node that runs",
-  nodes: [3],
   duration: 12 * second,
   budget: "unrestricted",
   workload: { ...standardLoad, clients: 2, tails: 0 },
-  faults: {},
-  nemesis: () => undefined,
 };
 
 /** Deletes the files of the leader. @returns the reason with which it fails. */

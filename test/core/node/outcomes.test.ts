@@ -5,12 +5,10 @@ import { Client } from "#core/client/client";
 import { clientConfig } from "#core/client/client-config";
 import type { Application, Command } from "#core/commitlog/application";
 import type { Node } from "#core/node/node";
-import { FaultBudget } from "#sim/engine/fault-budget";
-import { drawSettings } from "#sim/faults/settings";
-import { Cluster } from "#sim/models/log/cluster";
+import type { Cluster } from "#sim/models/log/cluster";
 import { coreNode } from "#sim/models/log/core-node";
-import { SeededRandom } from "#sim/world/random";
-import { World } from "#sim/world/world";
+import type { World } from "#sim/world/world";
+import { clusterOf, seededWorld } from "../../sim/support/unrestricted-cluster.ts";
 
 const second = 1_000_000;
 const group = groupId("g0");
@@ -42,19 +40,13 @@ class Counting {
   private readonly cluster: Cluster;
 
   constructor(seed: number, loss: number) {
-    const settings = drawSettings({ "network.loss": [loss, loss] }, new SeededRandom(seed), {});
-    this.world = new World({ seed, settings, recording: false, replay: undefined });
-    this.cluster = new Cluster(this.world, {
-      budget: new FaultBudget("unrestricted", 3, () => true),
-      nodes: 3,
-      groups: [group],
-      createNode: (spec, ports) => {
-        const counter = new Counter();
-        this.counters.set(spec.node, counter);
-        const node = coreNode(spec, ports, () => counter);
-        this.nodes.set(spec.node, node);
-        return node;
-      },
+    this.world = seededWorld(seed, { "network.loss": [loss, loss] });
+    this.cluster = clusterOf(this.world, group, 3, (spec, ports) => {
+      const counter = new Counter();
+      this.counters.set(spec.node, counter);
+      const node = coreNode(spec, ports, () => counter);
+      this.nodes.set(spec.node, node);
+      return node;
     });
     this.world.trace.add({ kinds: ["duplicate"], onEvent: () => (this.retried += 1) });
     for (const node of this.cluster.nodes) this.cluster.start(node);

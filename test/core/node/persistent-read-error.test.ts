@@ -5,8 +5,7 @@ import { ReadRetryBudget } from "#core/node/repair/read-retry-budget";
 import type { Scenario } from "#sim/engine/scenario";
 import { standardLoad } from "#sim/models/log/workload/loads";
 import { SimRun } from "#sim/run";
-
-const second = 1_000_000;
+import { calm, second } from "../../sim/support/calm.ts";
 
 describe("the retry budget for failing disk reads", () => {
   const broken = new DiskFault("io", "EIO");
@@ -45,9 +44,9 @@ describe("the retry budget for failing disk reads", () => {
 });
 
 const scenario: Scenario = {
+  ...calm,
   name: "unreadable",
   summary: "a leader's disk gives nothing back any more",
-  nodes: [3],
   duration: 17 * second,
   budget: "unrestricted",
   // One second of this load exceeds a node's memory window, so a follower that was away for longer is served
@@ -60,8 +59,6 @@ const scenario: Scenario = {
     payloadBytesMin: 4_000,
     payloadBytesMax: 8_000,
   },
-  faults: {},
-  nemesis: () => undefined,
 };
 
 describe("a leader that cannot read what a follower needs", () => {

@@ -2,31 +2,22 @@ import { expect } from "chai";
 import { groupId, type NodeId } from "#core/base/brand";
 import type { Trace } from "#core/io/trace";
 import type { Node } from "#core/node/node";
-import { FaultBudget } from "#sim/engine/fault-budget";
-import { drawSettings } from "#sim/faults/settings";
-import { Cluster } from "#sim/models/log/cluster";
+import type { Cluster } from "#sim/models/log/cluster";
 import { coreNode } from "#sim/models/log/core-node";
-import { SeededRandom } from "#sim/world/random";
-import { World } from "#sim/world/world";
+import { clusterOf, seededWorld } from "../../sim/support/unrestricted-cluster.ts";
 
 const second = 1_000_000;
 const group = groupId("g0");
 
 /** Three nodes whose trace has gaps, as in production. */
 function trio(): { cluster: Cluster; nodes: Map<NodeId, Node>; run(seconds: number): void } {
-  const settings = drawSettings({}, new SeededRandom(3), {});
-  const world = new World({ seed: 3, settings, recording: false, replay: undefined });
+  const world = seededWorld(3);
   const nodes = new Map<NodeId, Node>();
-  const cluster = new Cluster(world, {
-    budget: new FaultBudget("unrestricted", 3, () => true),
-    nodes: 3,
-    groups: [group],
-    createNode: (spec, ports) => {
-      const trace: Trace = { detailed: true, emit: (event) => ports.trace.emit(event) };
-      const node = coreNode(spec, { ...ports, trace }) as Node;
-      nodes.set(spec.node, node);
-      return node;
-    },
+  const cluster = clusterOf(world, group, 3, (spec, ports) => {
+    const trace: Trace = { detailed: true, emit: (event) => ports.trace.emit(event) };
+    const node = coreNode(spec, { ...ports, trace }) as Node;
+    nodes.set(spec.node, node);
+    return node;
   });
   for (const node of cluster.nodes) cluster.start(node);
   return { cluster, nodes, run: (seconds) => world.scheduler.run(world.scheduler.now + seconds * second) };

@@ -4,12 +4,10 @@ import { SnapshotMap } from "#core/commitlog/snapshot-map";
 import type { Group } from "#core/node/group";
 import { Node } from "#core/node/node";
 import type { Retention } from "#core/node/snapshot/retention";
-import { FaultBudget } from "#sim/engine/fault-budget";
-import { drawSettings } from "#sim/faults/settings";
-import { Cluster } from "#sim/models/log/cluster";
+import type { Cluster } from "#sim/models/log/cluster";
 import { simulatedLimits } from "#sim/models/log/core-node";
-import { SeededRandom } from "#sim/world/random";
-import { World } from "#sim/world/world";
+import type { World } from "#sim/world/world";
+import { clusterOf, seededWorld } from "../../sim/support/unrestricted-cluster.ts";
 
 const second = 1_000_000;
 export const group = groupId("g0");
@@ -47,31 +45,25 @@ export class TrimmedGroup {
   private readonly nodes = new Map<NodeId, { readonly node: Node; readonly registers: Registers }>();
 
   constructor(seed: number, nodes: number, keeping: (node: NodeId) => Retention | undefined) {
-    const settings = drawSettings({}, new SeededRandom(seed), {});
-    this.world = new World({ seed, settings, recording: false, replay: undefined });
-    this.cluster = new Cluster(this.world, {
-      budget: new FaultBudget("unrestricted", nodes, () => true),
-      nodes,
-      groups: [group],
-      createNode: ({ node: self, address, peers }, ports) => {
-        const registers = new Registers();
-        const kept = keeping(self);
-        const config = {
-          group,
-          peers,
-          directory: group,
-          forceBootstrap: false,
-          application: registers,
-          ...(kept && { keeping: kept }),
-        };
-        const node = new Node(
-          { self, processId: 0, listen: address, groups: [config], readOnly: false, limits: simulatedLimits },
-          // As in production, recovery applies the committed entries before the node starts.
-          { ...ports, trace: { detailed: false, emit: (event) => ports.trace.emit(event) } },
-        );
-        this.nodes.set(self, { node, registers });
-        return node;
-      },
+    this.world = seededWorld(seed);
+    this.cluster = clusterOf(this.world, group, nodes, ({ node: self, address, peers }, ports) => {
+      const registers = new Registers();
+      const kept = keeping(self);
+      const config = {
+        group,
+        peers,
+        directory: group,
+        forceBootstrap: false,
+        application: registers,
+        ...(kept && { keeping: kept }),
+      };
+      const node = new Node(
+        { self, processId: 0, listen: address, groups: [config], readOnly: false, limits: simulatedLimits },
+        // As in production, recovery applies the committed entries before the node starts.
+        { ...ports, trace: { detailed: false, emit: (event) => ports.trace.emit(event) } },
+      );
+      this.nodes.set(self, { node, registers });
+      return node;
     });
     for (const node of this.cluster.nodes) this.cluster.start(node);
     this.run(5);

@@ -3,7 +3,7 @@ import * as path from "node:path";
 import { expect } from "chai";
 import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
-import { GuideShell } from "../support/guide-shell.ts";
+import { guideShell } from "../support/guide-shell.ts";
 
 /** Not a loopback address. */
 const host = "10.9.8.7";
@@ -13,12 +13,7 @@ const proxyHost = Number.parseInt(process.versions.node, 10) <= 24 ? host : prox
 
 describe("e2e: brokers on a non-loopback address", function () {
   this.timeout(300_000);
-  let shell: GuideShell;
-  const type = async (command: string): Promise<string> => {
-    const { output, code } = await shell.type(command);
-    expect(code, `${command}\n${output}`).to.equal(0);
-    return output;
-  };
+  const { shell, type } = guideShell();
   const write = async (file: string, lines: readonly string[]): Promise<string> =>
     await type(`printf '%s\\n' ${lines.map((line) => `'${line}'`).join(" ")} > ${file}`);
   const broker = [
@@ -27,13 +22,9 @@ describe("e2e: brokers on a non-loopback address", function () {
     `dLegerPeers=n0-${host}:40911`,
   ];
 
-  before(async function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    shell = GuideShell.open();
+  before(async () => {
     await type(`cd distributedlog-service && ip addr add ${host}/32 dev lo`);
   });
-  after(() => shell?.close());
 
   it("refuse to start without certificates, unless allowInsecure is set", async () => {
     await write("plain.conf", broker);

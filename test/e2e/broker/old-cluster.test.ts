@@ -1,7 +1,6 @@
 import { expect } from "chai";
 import { writeOldMaster } from "../../support/old-master-files.ts";
-import { skipLoudly } from "../../support/skip.ts";
-import { GuideShell } from "../support/guide-shell.ts";
+import { guideShell } from "../support/guide-shell.ts";
 
 /** The row of `clusterList` with broker ID 0. It captures the digit of the port that identifies the node. */
 const leaderRow = /^RaftCluster +RaftNode00 +0 +127\.0\.0\.1:309(\d)1/m;
@@ -9,29 +8,20 @@ const leaderRow = /^RaftCluster +RaftNode00 +0 +127\.0\.0\.1:309(\d)1/m;
 /** The deployment guide's "Upgrade old cluster", with the files of a RocketMQ master. */
 describe("e2e: the upgrade of an old RocketMQ master", function () {
   this.timeout(300_000);
-  let shell: GuideShell;
-  const type = async (command: string): Promise<string> => {
-    const { output, code } = await shell.type(command);
-    expect(code, `${command}\n${output}`).to.equal(0);
-    return output;
-  };
+  const { shell, type } = guideShell();
   const until = async (command: string, wanted: RegExp): Promise<void> => {
     for (const late = Date.now() + 60_000; !wanted.test((await shell.type(command)).output); )
       if (Date.now() > late) throw new Error(`${command} never shows ${wanted}`);
   };
   const store = (node: number): string => `/tmp/rmqstore/node0${node}`;
 
-  before(async function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    shell = GuideShell.open();
+  before(async () => {
     writeOldMaster(`${shell.home}/old`);
     await type("cd distributedlog-service");
     // The recorded messages age every day, so retention must not delete them.
     await type("for file in conf/dledger/*; do echo fileReservedTime=87600 >> $file; done");
     for (const node of [0, 1, 2]) await type(`mkdir ${store(node)} && cp -r ../old/* ${store(node)}`);
   });
-  after(() => shell?.close());
 
   const startBrokers = async (...nodes: readonly number[]): Promise<void> => {
     for (const node of nodes)

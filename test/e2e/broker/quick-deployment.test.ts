@@ -4,19 +4,14 @@ import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "chai";
 import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
-import { GuideShell } from "../support/guide-shell.ts";
+import { guideShell } from "../support/guide-shell.ts";
 
 const kills = 4;
 
 /** DLedger's "Quick Deployment", command by command. Here `bin` is in `distributedlog-service`. */
 describe("e2e: the quick deployment of a broker group", function () {
   this.timeout(300_000);
-  let shell: GuideShell | undefined;
-  const type = async (command: string): Promise<string> => {
-    const { output, code } = (await shell?.type(command)) ?? { output: "", code: -1 };
-    expect(code, `${command}\n${output}`).to.equal(0);
-    return output;
-  };
+  const { shell, type } = guideShell();
   /** Addresses by BID. */
   const clusterList = async (): Promise<ReadonlyMap<number, string>> => {
     const rows = (await type("sh bin/mqadmin clusterList -n 127.0.0.1:9876")).matchAll(
@@ -29,13 +24,9 @@ describe("e2e: the quick deployment of a broker group", function () {
       if (Date.now() > late) throw new Error("it did not happen");
   };
 
-  before(async function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    shell = GuideShell.open();
+  before(async () => {
     await type("cd distributedlog-service");
   });
-  after(() => shell?.close());
 
   it("starts three brokers, of which one leads", async () => {
     await type("sh bin/dledger/fast-try.sh start");
@@ -80,7 +71,7 @@ describe("e2e: the quick deployment of a broker group", function () {
     // The client writes a log into its home.
     const run = `HOME=$PWD node ${program} ${kills} $DLOG_PID_DIR conf/dledger > seen.json 2> complained.txt`;
     await type(`{ ${run} || cat complained.txt; } & echo $! > client.pid`);
-    while ((await shell?.type("kill -0 $(cat client.pid)"))?.code === 0) await pause(500);
+    while ((await shell.type("kill -0 $(cat client.pid)")).code === 0) await pause(500);
     const { sent, lost, sends, elections } = JSON.parse(await type("tail -n 1 seen.json"));
     expect(sent).to.be.above(50);
     expect(lost).to.deep.equal([]);
@@ -90,6 +81,6 @@ describe("e2e: the quick deployment of a broker group", function () {
 
   it("stops", async () => {
     await type("sh bin/dledger/fast-try.sh stop");
-    expect((await shell?.type("sh bin/mqadmin clusterList"))?.code).to.equal(69);
+    expect((await shell.type("sh bin/mqadmin clusterList")).code).to.equal(69);
   });
 });

@@ -4,19 +4,14 @@ import { setTimeout as pause } from "node:timers/promises";
 import { expect } from "chai";
 import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
-import { GuideShell } from "../support/guide-shell.ts";
+import { guideShell } from "../support/guide-shell.ts";
 
 const count = 300;
 
 /** "Can deploy any RocketMQ-on-DLedger Groups providing services external": a second group beside that of the quick deployment. */
 describe("e2e: several groups of brokers in one cluster", function () {
   this.timeout(300_000);
-  let shell: GuideShell;
-  const type = async (command: string): Promise<string> => {
-    const { output, code } = await shell.type(command);
-    expect(code, `${command}\n${output}`).to.equal(0);
-    return output;
-  };
+  const { shell, type } = guideShell();
   /** Ports of the leaders, by group. */
   const leaders = async (): Promise<{ readonly [group: string]: string }> => {
     const rows = await type("sh bin/mqadmin clusterList");
@@ -25,11 +20,8 @@ describe("e2e: several groups of brokers in one cluster", function () {
   };
 
   before(async function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
     if (!fs.existsSync(path.join(projectRoot, "node_modules/rocketmq-client-nodejs")))
       skipLoudly(this, "rocketmq-client-nodejs is not installed");
-    shell = GuideShell.open();
     await type("cd distributedlog-service && sh bin/dledger/fast-try.sh start");
     const second = {
       ...{ brokerClusterName: "RaftCluster", brokerName: "RaftNode01", dLegerGroup: "RaftNode01" },
@@ -42,7 +34,6 @@ describe("e2e: several groups of brokers in one cluster", function () {
     while (Object.keys(await leaders()).length < 2);
     await type("sh bin/mqadmin updateTopic -c RaftCluster -t Both");
   });
-  after(() => shell?.close());
 
   it("share a topic's messages, and one stays available while another has no leader", async () => {
     const program = path.join(projectRoot, "test/e2e/broker/spread.mjs");

@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import { skipLoudly } from "../../support/skip.ts";
-import { GuideShell } from "../support/guide-shell.ts";
+import { guideShell } from "../support/guide-shell.ts";
 
 const service = "distributedlog-service";
 const bookies = [1, 2, 3] as const;
@@ -8,27 +7,16 @@ const bookies = [1, 2, 3] as const;
 /** The section "Bookkeeper" of DistributedLog's cluster guide, command by command. */
 describe("e2e: the cluster guide, Bookkeeper", function () {
   this.timeout(180_000);
-  let shell: GuideShell | undefined;
-  const type = async (command: string): Promise<string> => {
-    const { output, code } = (await shell?.type(command)) ?? { output: "", code: -1 };
-    expect(code, `${command}\n${output}`).to.equal(0);
-    return output;
-  };
+  const { shell, type } = guideShell();
   const zkshell = async (...lines: readonly string[]): Promise<string> => {
-    const output = await shell?.pipe(`./${service}/bin/dlog zkshell localhost:2181`, lines);
-    return output?.output.split("path:null\n")[1] ?? "";
+    const output = await shell.pipe(`./${service}/bin/dlog zkshell localhost:2181`, lines);
+    return output.output.split("path:null\n")[1] ?? "";
   };
   /** Edits a configuration file as the guide does. */
   const edit = (bookie: number, text: string): Promise<string> =>
     type(`cat >> ${service}/conf/bookie-${bookie}.conf << 'END'\n${text}\nEND`);
 
-  before(async function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    shell = GuideShell.open();
-    await shell.startZookeeper();
-  });
-  after(() => shell?.close());
+  before(() => shell.startZookeeper());
 
   it("accepts the guide's configuration, including its stray line numbers", async () => {
     for (const bookie of bookies) {
@@ -50,18 +38,18 @@ describe("e2e: the cluster guide, Bookkeeper", function () {
 
   it("formats the metadata, once its root exists", async () => {
     const metaformat = `BOOKIE_CONF=\${DL_HOME}/${service}/conf/bookie-1.conf ./${service}/bin/dlog bkshell metaformat`;
-    const early = await shell?.type(metaformat);
-    expect(early?.code).to.equal(78);
-    expect(early?.output).to.contain("/messaging/bookkeeper with zkshell first");
+    const early = await shell.type(metaformat);
+    expect(early.code).to.equal(78);
+    expect(early.output).to.contain("/messaging/bookkeeper with zkshell first");
     await zkshell(
       "create /messaging ''",
       "create /messaging/bookkeeper ''",
       "create /messaging/bookkeeper/ledgers ''",
     );
-    const asked = await shell?.pipe(metaformat, ["Y"]);
-    expect(asked?.output).to.equal("Are you sure to format bookkeeper metadata ? (Y or N) \n");
-    expect(asked?.code).to.equal(0);
-    expect((await shell?.type(metaformat))?.code, "nobody answers").to.equal(64);
+    const asked = await shell.pipe(metaformat, ["Y"]);
+    expect(asked.output).to.equal("Are you sure to format bookkeeper metadata ? (Y or N) \n");
+    expect(asked.code).to.equal(0);
+    expect((await shell.type(metaformat)).code, "nobody answers").to.equal(64);
   });
 
   it("formats and starts three bookies, which register", async () => {

@@ -1,7 +1,6 @@
 import { expect } from "chai";
-import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
-import { GuideShell } from "../support/guide-shell.ts";
+import { guideShell } from "../support/guide-shell.ts";
 
 const service = "distributedlog-service";
 /** Leaves a ledger open, as a killed writer would, and prints its id. */
@@ -16,12 +15,7 @@ const conf = (bookie: number): string => `${service}/conf/bookie-${bookie}.conf`
 
 describe("e2e: bookies that lose their disks", function () {
   this.timeout(180_000);
-  let shell: GuideShell | undefined;
-  const type = async (command: string): Promise<string> => {
-    const { output, code } = (await shell?.type(command)) ?? { output: "", code: -1 };
-    expect(code, `${command}\n${output}`).to.equal(0);
-    return output;
-  };
+  const { shell, type } = guideShell();
   const bkshell = (command: string): Promise<string> =>
     type(`BOOKIE_CONF=${conf(1)} ${service}/bin/dlog bkshell ${command}`);
   const stop = (bookie: number): Promise<string> =>
@@ -30,13 +24,7 @@ describe("e2e: bookies that lose their disks", function () {
     `SERVICE_PORT=318${bookie} ${service}/bin/dlog-daemon.sh start bookie --conf ${conf(bookie)}`;
   const start = (bookie: number): Promise<string> => type(startCommand(bookie));
 
-  before(async function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    shell = GuideShell.open();
-    await shell.startBookies();
-  });
-  after(() => shell?.close());
+  before(() => shell.startBookies());
 
   it("rejoin automatically, with their entries re-replicated", async () => {
     await bkshell("simpletest -ensemble 3 -writeQuorum 3 -ackQuorum 2 -numEntries 200");

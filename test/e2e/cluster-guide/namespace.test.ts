@@ -1,7 +1,6 @@
 import { expect } from "chai";
-import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
-import { GuideShell } from "../support/guide-shell.ts";
+import { guideShell } from "../support/guide-shell.ts";
 
 const service = "distributedlog-service";
 const namespace = "distributedlog://127.0.0.1:2181/messaging/distributedlog/mynamespace";
@@ -17,12 +16,7 @@ await client.close();
 /** The section "Create Namespace" of DistributedLog's cluster guide, and the streams that it creates. */
 describe("e2e: the cluster guide, Create Namespace", function () {
   this.timeout(120_000);
-  let shell: GuideShell | undefined;
-  const type = async (command: string): Promise<string> => {
-    const { output, code } = (await shell?.type(command)) ?? { output: "", code: -1 };
-    expect(code, `${command}\n${output}`).to.equal(0);
-    return output;
-  };
+  const { shell, type } = guideShell();
   const bind = (path: string, uri: string, more = ""): string =>
     `${service}/bin/dlog admin bind \\
       -dlzr 127.0.0.1:2181 \\
@@ -34,13 +28,7 @@ describe("e2e: the cluster guide, Create Namespace", function () {
       -r true ${more}\\
       ${uri}`;
 
-  before(async function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    shell = GuideShell.open();
-    await shell.startZookeeper();
-  });
-  after(() => shell?.close());
+  before(() => shell.startZookeeper());
 
   it("binds a namespace and prints the guide's output", async () => {
     expect(await type(bind("/messaging/bookkeeper/ledgers", namespace, "-c "))).to.equal(
@@ -65,9 +53,9 @@ describe("e2e: the cluster guide, Create Namespace", function () {
 
   it("creates the guide's streams", async () => {
     const create = `./${service}/bin/dlog tool create -u ${namespace} -r stream- -e 0-10`;
-    const made = await shell?.pipe(create, ["Y"]);
+    const made = await shell.pipe(create, ["Y"]);
     const names = Array.from({ length: 11 }, (_, n) => `stream-${n}`);
-    expect(made?.output).to.equal(`You are going to create streams : [${names.join(", ")}] (Y or N) \n`);
+    expect(made.output).to.equal(`You are going to create streams : [${names.join(", ")}] (Y or N) \n`);
     const listed = await type(`./${service}/bin/dlog tool list -u ${namespace}`);
     expect(listed.trim().split("\n")).to.have.members([...names, "S"]);
   });
@@ -84,11 +72,11 @@ describe("e2e: the cluster guide, Create Namespace", function () {
     for (const [at, { bookie, ledgers, bound, namespace: below }] of clusters.entries()) {
       const own = `bookiePort=${bookie}\ncodahaleStatsHttpPort=900${at}\nzkServers=localhost:2181\nzkLedgersRootPath=${ledgers}\njournalDirectory=/tmp/data/${bookie}\nledgerDirectories=/tmp/data/${bookie}`;
       await type(`cat ${service}/conf/bookie.conf.template - > ${bookie}.conf << 'END'\n${own}\nEND`);
-      await shell?.pipe(`${service}/bin/dlog zkshell localhost:2181`, [
+      await shell.pipe(`${service}/bin/dlog zkshell localhost:2181`, [
         `create ${ledgers.slice(0, 2)} ''`,
         `create ${ledgers} ''`,
       ]);
-      await shell?.pipe(`BOOKIE_CONF=${bookie}.conf ${service}/bin/dlog bkshell metaformat`, ["Y"]);
+      await shell.pipe(`BOOKIE_CONF=${bookie}.conf ${service}/bin/dlog bkshell metaformat`, ["Y"]);
       await type(
         `SERVICE_PORT=${bookie} ${service}/bin/dlog-daemon.sh start bookie --conf $DL_HOME/${bookie}.conf`,
       );
@@ -97,7 +85,7 @@ describe("e2e: the cluster guide, Create Namespace", function () {
       await type(
         `WP_NAMESPACE=${below} WP_CONF_FILE=$DL_HOME/proxy.conf WP_SERVICE_PORT=418${at} WP_STATS_PORT=0 ${service}/bin/dlog-daemon.sh start writeproxy`,
       );
-      const written = await shell?.pipe("node --input-type=module -", writer(below).split("\n"));
+      const written = await shell.pipe("node --input-type=module -", writer(below).split("\n"));
       expect(written).to.deep.equal({ output: "", code: 0 });
       expect(await type(`${service}/bin/dlog tool count -u ${below} -s s1 1,0,0`)).to.equal("1\n");
       expect((await ledgersOf(bookie)).split("\n"), below).to.have.length(2);

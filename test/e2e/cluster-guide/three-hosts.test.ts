@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import { skipLoudly } from "../../support/skip.ts";
-import { GuideShell } from "../support/guide-shell.ts";
+import { guideShell } from "../support/guide-shell.ts";
 
 const bin = "./distributedlog-service/bin";
 const runner =
@@ -54,7 +53,7 @@ function configurations(host: number): Record<string, readonly string[]> {
 /** The section "A secure stream cluster" of docs/DEPLOYMENT.md. */
 describe("e2e: the cluster guide's stack on three hosts, with TLS and ACLs", function () {
   this.timeout(240_000);
-  let shell: GuideShell;
+  const { shell } = guideShell();
   const type = async (command: string, code = 0): Promise<string> => {
     const ran = await shell.type(command);
     const logs = ran.code === code ? "" : (await shell.type("tail -n 3 *.log")).output;
@@ -68,10 +67,7 @@ describe("e2e: the cluster guide's stack on three hosts, with TLS and ACLs", fun
       `{ ip netns exec host${host} ${bin}/quorumlog serve ${service} --config ${name}.conf ${more} 2>> ${name}.log & }; echo $! > ${name}.pid`,
     );
 
-  before(async function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    shell = GuideShell.open();
+  before(async () => {
     await type(network);
     const advice = await type(
       `${bin}/quorumlog certs --out certs --stream-cluster ${hosts.map(ip).join(",")}`,
@@ -94,7 +90,6 @@ describe("e2e: the cluster guide's stack on three hosts, with TLS and ACLs", fun
     }
     await until('[ $(cat bookie?.log proxy?.log | grep -c " serves") = 6 ]');
   });
-  after(() => shell?.close());
 
   it("writes a stream, and reads it with a certificate that may only read", async () => {
     await type(`${bin}/quorumlog stream create orders`);

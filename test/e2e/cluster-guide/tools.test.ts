@@ -1,7 +1,6 @@
 import { expect } from "chai";
-import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
-import { GuideShell } from "../support/guide-shell.ts";
+import { guideShell } from "../support/guide-shell.ts";
 
 const service = "distributedlog-service";
 const path = "/messaging/distributedlog/mynamespace";
@@ -18,12 +17,7 @@ await client.close();
 
 describe("e2e: the stream and ledger tools", function () {
   this.timeout(120_000);
-  let shell: GuideShell | undefined;
-  const type = async (command: string, code = 0): Promise<string> => {
-    const output = (await shell?.type(command)) ?? { output: "", code: -1 };
-    expect(output.code, `${command}\n${output.output}`).to.equal(code);
-    return output.output;
-  };
+  const { shell, type } = guideShell();
   /** Only standard output. */
   const tool = (command: string, args = "", code = 0): Promise<string> =>
     type(`${service}/bin/dlog tool ${command} -u ${namespace} ${args} 2>messages`, code);
@@ -38,10 +32,7 @@ describe("e2e: the stream and ledger tools", function () {
       .filter(Boolean)
       .map((line) => JSON.parse(line));
 
-  before(async function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    shell = GuideShell.open();
+  before(async () => {
     await shell.startBookies();
     await type(
       `${service}/bin/dlog admin bind -s 127.0.0.1:2181 -l /messaging/bookkeeper/ledgers -c ${namespace}`,
@@ -54,7 +45,6 @@ describe("e2e: the stream and ledger tools", function () {
     const written = await shell.pipe("node --input-type=module -", writer.split("\n"));
     expect(written).to.deep.equal({ output: "", code: 0 });
   });
-  after(() => shell?.close());
 
   it("shows a stream with its segments", async () => {
     const shown = JSON.parse(await tool("show", "-s s --json -lp"));
@@ -84,11 +74,11 @@ describe("e2e: the stream and ledger tools", function () {
   it("counts records, and truncates and deletes streams with their ledgers", async () => {
     expect(await tool("count", "-s s 1,0,0")).to.equal("30\n");
     expect(await tool("count", "-s s 1,0,0 2,0,0")).to.equal("11\n");
-    const asked = await shell?.pipe(
+    const asked = await shell.pipe(
       `${service}/bin/dlog tool truncate_stream -u ${namespace} -s s -dlsn 2,1,0`,
       ["y"],
     );
-    expect(asked?.output).to.contain("11 records");
+    expect(asked.output).to.contain("11 records");
     expect((await records("-l 1"))[0]).to.deep.include({ txid: "1011" });
     await tool("delete", "-s s", 64);
     await tool("delete", "-s s -f");

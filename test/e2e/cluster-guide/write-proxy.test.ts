@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import { skipLoudly } from "../../support/skip.ts";
-import { GuideShell } from "../support/guide-shell.ts";
+import { guideShell } from "../support/guide-shell.ts";
 
 const service = "distributedlog-service";
 const runner =
@@ -13,12 +12,7 @@ const streams = Array.from({ length: 11 }, (_, n) => `stream-${n}`).join(",");
 /** The sections from "Write Proxy" to the end of DistributedLog's cluster guide. */
 describe("e2e: the cluster guide, Write Proxy", function () {
   this.timeout(240_000);
-  let shell: GuideShell | undefined;
-  const type = async (command: string): Promise<string> => {
-    const { output, code } = (await shell?.type(command)) ?? { output: "", code: -1 };
-    expect(code, `${command}\n${output}`).to.equal(0);
-    return output;
-  };
+  const { shell, type } = guideShell();
   const proxy = (shard: number, action: "start" | "stop"): Promise<string> =>
     type(
       `WP_SHARD_ID=${shard} WP_SERVICE_PORT=418${shard} WP_STATS_PORT=2000${shard} ./${service}/bin/dlog-daemon.sh ${action} writeproxy`,
@@ -50,28 +44,24 @@ describe("e2e: the cluster guide, Write Proxy", function () {
       .map(([, dlsn = ""]) => dlsn);
   };
 
-  before(async function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    shell = GuideShell.open();
+  before(async () => {
     await shell.startBookies();
     await type(
       `${service}/bin/dlog admin bind -dlzr 127.0.0.1:2181 -dlzw 127.0.0.1:2181 -s 127.0.0.1:2181 -bkzr 127.0.0.1:2181 -l /messaging/bookkeeper/ledgers -i false -r true -c ${namespace}`,
     );
   });
-  after(() => shell?.close());
 
   it("starts three proxies, which register themselves", async () => {
     for (const shard of [1, 2, 3]) await proxy(shard, "start");
-    const output = await shell?.pipe(`./${service}/bin/dlog zkshell localhost:2181`, [
+    const output = await shell.pipe(`./${service}/bin/dlog zkshell localhost:2181`, [
       `ls ${path}/.write_proxy`,
     ]);
-    expect(output?.output).to.contain("[member_0000000000, member_0000000001, member_0000000002]");
+    expect(output.output).to.contain("[member_0000000000, member_0000000001, member_0000000002]");
     expect(await type("curl -s localhost:20001/ping")).to.equal("pong");
   });
 
   it("creates streams, writes to them at a set rate and tails them", async () => {
-    await shell?.pipe(`./${service}/bin/dlog tool create -u ${namespace} -r stream- -e 0-10`, ["Y"]);
+    await shell.pipe(`./${service}/bin/dlog tool create -u ${namespace} -r stream- -e 0-10`, ["Y"]);
     await type(
       `{ ${runner}.MultiReader ${namespace} ${streams} > read.txt 2> complaints.txt & } ; echo $! > reader.pid`,
     );

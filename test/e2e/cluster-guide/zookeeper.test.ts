@@ -1,23 +1,10 @@
 import { expect } from "chai";
-import { skipLoudly } from "../../support/skip.ts";
-import { GuideShell } from "../support/guide-shell.ts";
+import { guideShell } from "../support/guide-shell.ts";
 
 /** The section "Zookeeper" of DistributedLog's cluster guide, command by command. */
 describe("e2e: the cluster guide, Zookeeper", function () {
   this.timeout(120_000);
-  let shell: GuideShell | undefined;
-  const type = async (command: string): Promise<string> => {
-    const { output, code } = (await shell?.type(command)) ?? { output: "", code: -1 };
-    expect(code, output).to.equal(0);
-    return output;
-  };
-
-  before(function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    shell = GuideShell.open();
-  });
-  after(() => shell?.close());
+  const { shell, type } = guideShell();
 
   it("starts a metadata server from the template", async () => {
     await type(
@@ -31,8 +18,8 @@ describe("e2e: the cluster guide, Zookeeper", function () {
   });
 
   it("shows the root in the shell", async () => {
-    const output = await shell?.pipe("./distributedlog-service/bin/dlog zkshell localhost:2181", ["ls /"]);
-    expect(output?.output).to.equal(`Connecting to localhost:2181
+    const output = await shell.pipe("./distributedlog-service/bin/dlog zkshell localhost:2181", ["ls /"]);
+    expect(output.output).to.equal(`Connecting to localhost:2181
 Welcome to ZooKeeper!
 JLine support is disabled
 
@@ -44,7 +31,7 @@ WatchedEvent state:SyncConnected type:None path:null
   });
 
   it("creates the ledgers root, and accepts other ZooKeeper shell commands", async () => {
-    const made = await shell?.pipe("./distributedlog-service/bin/dlog zkshell localhost:2181", [
+    const made = await shell.pipe("./distributedlog-service/bin/dlog zkshell localhost:2181", [
       "create /messaging ''",
       "create /messaging/bookkeeper ''",
       "create /messaging/bookkeeper/ledgers ''",
@@ -56,7 +43,7 @@ WatchedEvent state:SyncConnected type:None path:null
       "quit",
       "ls /never",
     ]);
-    expect(made?.output.split("path:null\n")[1]).to.equal(`Created /messaging
+    expect(made.output.split("path:null\n")[1]).to.equal(`Created /messaging
 Created /messaging/bookkeeper
 Created /messaging/bookkeeper/ledgers
 Node already exists: /messaging
@@ -64,7 +51,7 @@ Node does not exist: /messaging/none
 two words
 Command not found: nonsense; \`help\` lists all
 `);
-    expect(made?.code, "that of the last command").to.equal(1);
+    expect(made.code, "that of the last command").to.equal(1);
     const one = await type("./distributedlog-service/bin/dlog zkshell localhost:2181 ls -R /messaging");
     expect(one).to.equal("/messaging\n/messaging/bookkeeper\n/messaging/bookkeeper/ledgers\n");
     const same = await type(
@@ -84,8 +71,8 @@ Shutdown completed.
   });
 
   it("does not leave a script waiting forever for a stopped server", async () => {
-    const output = await shell?.pipe("./distributedlog-service/bin/dlog zkshell localhost:2181", ["ls /"]);
-    expect(output?.output).to.match(/\nno server responds at localhost:2181\n$/);
-    expect(output?.code).to.equal(69);
+    const output = await shell.pipe("./distributedlog-service/bin/dlog zkshell localhost:2181", ["ls /"]);
+    expect(output.output).to.match(/\nno server responds at localhost:2181\n$/);
+    expect(output.code).to.equal(69);
   });
 });

@@ -1,9 +1,11 @@
 import { type ChildProcessByStdio, spawn, spawnSync } from "node:child_process";
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import type { Readable, Writable } from "node:stream";
+import { required } from "#core/base/assert";
+import { skipLoudly } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
+import { temporaryPath } from "../../support/temporary-directory.ts";
 
 const commandMsMax = 60_000;
 const service = "./distributedlog-service";
@@ -16,13 +18,25 @@ const endMark = "\u0001end";
  * and `distributedlog-service` is this project. Its processes are killed when it exits.
  */
 export class GuideShell {
-  readonly home: string;
-  private readonly shell: ChildProcessByStdio<Writable, Readable, null>;
+  readonly home: string = temporaryPath("guide");
+  private shell: ChildProcessByStdio<Writable, Readable, null> | undefined;
   private said = "";
   private typed = 0;
 
-  private constructor(home: string) {
-    this.home = home;
+  start(): void {
+    const { home } = this;
+    fs.mkdirSync(home, { mode: 0o700 });
+    const installed = path.join(home, service);
+    fs.mkdirSync(installed);
+    fs.symlinkSync(path.join(projectRoot, service, "bin"), path.join(installed, "bin"));
+    const tutorials = "distributedlog-tutorials/distributedlog-basic";
+    fs.mkdirSync(path.join(home, tutorials), { recursive: true });
+    fs.symlinkSync(path.join(projectRoot, tutorials, "bin"), path.join(home, tutorials, "bin"));
+    // The guide writes its configuration files here.
+    fs.cpSync(path.join(projectRoot, service, "conf"), path.join(installed, "conf"), {
+      recursive: true,
+      dereference: true,
+    });
     const inside =
       "ip link set lo up && mkdir -p /tmp/data && mount -t tmpfs none /tmp/data && mkdir -p /tmp/rmqstore && mount -t tmpfs none /tmp/rmqstore && exec bash";
     // In a private PID namespace, leftover daemons are killed with the shell.
@@ -64,35 +78,26 @@ export class GuideShell {
   }
 
   static open(): GuideShell {
-    const home = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-guide-"));
-    const installed = path.join(home, service);
-    fs.mkdirSync(installed);
-    fs.symlinkSync(path.join(projectRoot, service, "bin"), path.join(installed, "bin"));
-    const tutorials = "distributedlog-tutorials/distributedlog-basic";
-    fs.mkdirSync(path.join(home, tutorials), { recursive: true });
-    fs.symlinkSync(path.join(projectRoot, tutorials, "bin"), path.join(home, tutorials, "bin"));
-    // The guide writes its configuration files here.
-    fs.cpSync(path.join(projectRoot, service, "conf"), path.join(installed, "conf"), {
-      recursive: true,
-      dereference: true,
-    });
-    return new GuideShell(home);
+    const shell = new GuideShell();
+    shell.start();
+    return shell;
   }
 
   /** Runs one command. @returns its output and exit code. */
   async type(command: string): Promise<{ readonly output: string; readonly code: number }> {
+    const shell = required(this.shell, "the shell has started");
     this.said = "";
     this.typed += 1;
     // Redirect to a file: Node.js makes an inherited pipe non-blocking, and `cat` then drops whatever does
     // not fit.
     const file = path.join(this.home, `said-${this.typed}`);
-    this.shell.stdin.write(`{ ${command}\n} > ${file} 2>&1 </dev/null; echo "${endMark} $?"\n`);
+    shell.stdin.write(`{ ${command}\n} > ${file} 2>&1 </dev/null; echo "${endMark} $?"\n`);
     const until = performance.now() + commandMsMax;
     const end = new RegExp(`${endMark} (\\d+)\n`);
     for (;;) {
       const found = end.exec(this.said);
       if (found !== null) return { output: fs.readFileSync(file, "utf8"), code: Number(found[1]) };
-      if (performance.now() > until || this.shell.exitCode !== null)
+      if (performance.now() > until || shell.exitCode !== null)
         throw new Error(`no end of: ${command}\n${fs.readFileSync(file, "utf8")}`);
       await new Promise((resolve) => setTimeout(resolve, 20));
     }
@@ -106,9 +111,11 @@ export class GuideShell {
     return await this.type(`${command} << 'END'\n${lines.join("\n")}\nEND`);
   }
 
-  private async run(command: string): Promise<void> {
+  /** Runs one command, which must exit with the expected code. @returns its output. */
+  async run(command: string, expected = 0): Promise<string> {
     const { output, code } = await this.type(command);
-    if (code !== 0) throw new Error(`${command}: ${code}\n${output}`);
+    if (code !== expected) throw new Error(`${command}: exit code ${code}, expected ${expected}\n${output}`);
+    return output;
   }
 
   /** The guide's section "Zookeeper". @param otherServer a command that runs another server on the same configuration file. */
@@ -117,7 +124,7 @@ export class GuideShell {
     await this.run(`cp ${conf}.template ${conf}`);
     await this.run("mkdir -p /tmp/data/zookeeper/txlog && echo 1 > /tmp/data/zookeeper/myid");
     if (otherServer === undefined)
-      return await this.run(`${service}/bin/dlog-daemon.sh start zookeeper ${conf}`);
+      return void (await this.run(`${service}/bin/dlog-daemon.sh start zookeeper ${conf}`));
     await this.run(`{ ${otherServer} ${conf} > zookeeper.log 2>&1 & }`);
     // A server that is still starting may accept a connection and never close it.
     const answers = "{ echo srvr >&3 && timeout 2 grep -q Mode: <&3; } 3<>/dev/tcp/127.0.0.1/2181";
@@ -129,7 +136,7 @@ export class GuideShell {
   /** The guide's ZooKeeper and its three bookies. */
   async startBookies(otherServer?: string): Promise<void> {
     const conf = `\${DL_HOME}/distributedlog-service/conf`;
-    const run = (command: string): Promise<void> => this.run(command);
+    const run = (command: string): Promise<string> => this.run(command);
     await this.startZookeeper(otherServer);
     const nodes = ["/messaging", "/messaging/bookkeeper", "/messaging/bookkeeper/ledgers"];
     await this.pipe(
@@ -154,11 +161,26 @@ export class GuideShell {
   }
 
   async close(): Promise<void> {
-    if (this.shell.exitCode === null && this.shell.signalCode === null) {
-      const ended = new Promise((resolve) => this.shell.once("exit", resolve));
+    if (this.shell?.exitCode === null && this.shell.signalCode === null) {
+      const ended = new Promise((resolve) => this.shell?.once("exit", resolve));
       this.shell.kill("SIGKILL");
       await ended;
     }
     fs.rmSync(this.home, { recursive: true, force: true });
   }
+}
+
+/**
+ * Call this in a `describe`. It adds hooks that start and close a shell, or skip the suite on a machine that
+ * cannot provide one. @returns the shell, and its `run` as `type`.
+ */
+export function guideShell(): { readonly shell: GuideShell; readonly type: GuideShell["run"] } {
+  const shell = new GuideShell();
+  before(function () {
+    const lacks = GuideShell.lacks();
+    if (lacks !== undefined) skipLoudly(this, lacks);
+    shell.start();
+  });
+  after(() => shell.close());
+  return { shell, type: (command, expected) => shell.run(command, expected) };
 }

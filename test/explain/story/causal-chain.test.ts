@@ -1,17 +1,10 @@
 import { expect } from "chai";
 import { second } from "#core/base/units";
 import { CausalChain } from "#explain/story/causal-chain";
-import { standardLoad } from "#sim/models/log/workload/loads";
 import { SimRun } from "#sim/run";
+import { calm } from "../../sim/support/calm.ts";
 
-const calm = {
-  name: "calm",
-  nodes: [3],
-  duration: second,
-  budget: "recoverable",
-  workload: standardLoad,
-  faults: {},
-};
+const brief = { ...calm, duration: second };
 
 /** A run that fails in the turn of its first election. */
 function failingRun() {
@@ -20,7 +13,7 @@ function failingRun() {
       role === "leader" && world.fail({ checker: "test", kind: "safety", message: "", explanation: "" });
     return { roles: {}, acked: 0, checkers: [{ kinds: ["role"], onEvent }], start: () => undefined };
   };
-  return new SimRun({ ...calm, createService }, 1);
+  return new SimRun({ ...brief, createService }, 1);
 }
 
 describe("the causal chain of a violation", () => {

@@ -1,28 +1,12 @@
 import { expect } from "chai";
-import { groupId, nodeId } from "#core/base/brand";
+import { nodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
 import type { TraceEvent } from "#core/io/trace";
 import { causesOf } from "#explain/story/causes";
 import { faultSummary } from "#explain/story/fault-summary";
 import { RunTimeline } from "#explain/story/run-timeline";
+import { fault, group, leads } from "./fixtures.ts";
 
-const group = groupId("g0");
-const leads = (node: string, term: number): TraceEvent => ({
-  kind: "role",
-  node: nodeId(node),
-  group,
-  term,
-  role: "leader",
-  leader: nodeId(node),
-  lastIndex: 0,
-  reason: "quorum",
-});
-const fault = (node: string, name: string, detail = ""): TraceEvent => ({
-  kind: "fault",
-  node: node === "" ? "" : nodeId(node),
-  fault: name,
-  detail,
-});
 type Event = readonly [seconds: number, event: TraceEvent];
 
 function causes(from: number, to: number, ...events: readonly Event[]): string {

@@ -1,14 +1,7 @@
 import { expect } from "chai";
-import { nodeId } from "#core/base/brand";
 import type { TraceEvent } from "#core/io/trace";
 import { sentencesOf } from "#explain/story/sentences";
-
-const fault = (node: string, name: string, detail = ""): TraceEvent => ({
-  kind: "fault",
-  node: node === "" ? "" : nodeId(node),
-  fault: name,
-  detail,
-});
+import { fault } from "./fixtures.ts";
 
 function reported(...events: readonly TraceEvent[]): string[] {
   return sentencesOf(

@@ -1,29 +1,11 @@
 import { expect } from "chai";
-import { groupId, nodeId } from "#core/base/brand";
 import { second } from "#core/base/units";
 import type { TraceEvent } from "#core/io/trace";
 import { Story } from "#explain/story/story";
 import type { AppendOperation, History } from "#sim/engine/history";
-import type { RunResult } from "#sim/engine/scenario";
-import { calmSettings } from "#sim/faults/settings";
+import { passedRun } from "../../sim/support/run-result.ts";
+import { fault, group, leads } from "./fixtures.ts";
 
-const group = groupId("g0");
-const leads = (node: string, term: number): TraceEvent => ({
-  kind: "role",
-  node: nodeId(node),
-  group,
-  term,
-  role: "leader",
-  leader: nodeId(node),
-  lastIndex: 0,
-  reason: "quorum",
-});
-const fault = (node: string, name: string, detail = ""): TraceEvent => ({
-  kind: "fault",
-  node: node === "" ? "" : nodeId(node),
-  fault: name,
-  detail,
-});
 const acked = (invokedAt: number, returnedAt: number): AppendOperation => ({
   kind: "append",
   client: 0,
@@ -34,23 +16,6 @@ const acked = (invokedAt: number, returnedAt: number): AppendOperation => ({
   indexes: [],
 });
 
-const result: RunResult = {
-  scenario: "failover",
-  seed: 1,
-  verdict: "pass",
-  simulatedMicros: 60 * second,
-  events: 1,
-  acked: 1,
-  elections: 1,
-  faults: {},
-  traceHash: "",
-  settings: calmSettings(),
-  nodes: 3,
-  situations: {},
-  disturbances: {},
-  atEnd: [],
-};
-
 function linesOf(
   events: readonly (readonly [seconds: number, event: TraceEvent])[],
   operations: History["operations"] = [],
@@ -59,7 +24,7 @@ function linesOf(
   events.forEach(([at, event], sequence) => {
     story.listen({ at: at * second, sequence, event });
   });
-  return story.lines(result, [{ group, operations }]);
+  return story.lines(passedRun, [{ group, operations }]);
 }
 
 describe("the timeline of a run", () => {

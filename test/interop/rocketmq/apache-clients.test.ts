@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import { GuideShell } from "../../e2e/support/guide-shell.ts";
-import { skipLoudly } from "../../support/skip.ts";
+import { guideShell } from "../../e2e/support/guide-shell.ts";
 import { requireJava } from "../support/java.ts";
 import { RocketClients } from "./rocket-clients.ts";
 
@@ -12,27 +11,18 @@ interface Settled {
 
 describe("interop: RocketMQ's Java clients on our brokers", function () {
   this.timeout(300_000);
-  let shell: GuideShell;
   let clients: RocketClients;
-  const type = async (command: string): Promise<string> => {
-    const { output, code } = await shell.type(command);
-    expect(code, `${command}\n${output}`).to.equal(0);
-    return output;
-  };
   /** The port of the leader. */
   const leader = async (): Promise<string | undefined> =>
     / 0 +127\.0\.0\.1:(\d+)/.exec(await type("sh bin/mqadmin clusterList"))?.[1];
 
   const classPath = requireJava("test/interop/rocketmq");
-  before(async function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    shell = GuideShell.open();
+  const { shell, type } = guideShell();
+  before(async () => {
     await type("cd distributedlog-service && sh bin/dledger/fast-try.sh start");
     while ((await leader()) === undefined);
     clients = await RocketClients.start(shell, classPath());
   });
-  after(() => shell?.close());
 
   it("send to a new topic, and receive every message although the leader is killed", async () => {
     await clients.run("remoting", "Shared");

@@ -1,6 +1,5 @@
 import { expect } from "chai";
-import { GuideShell } from "../../e2e/support/guide-shell.ts";
-import { skipLoudly } from "../../support/skip.ts";
+import { guideShell } from "../../e2e/support/guide-shell.ts";
 import { requireJava } from "../support/java.ts";
 import { serverArguments } from "./apache-zookeeper.ts";
 
@@ -11,15 +10,9 @@ const namespace = `distributedlog://127.0.0.1:2181${path}`;
 /** The commands of DistributedLog's cluster guide that read or write metadata, with Apache ZooKeeper as the metadata server. */
 describe("interop: the cluster guide, with Apache ZooKeeper @slow", function () {
   this.timeout(240_000);
-  let shell: GuideShell | undefined;
-  const type = async (command: string): Promise<string> => {
-    const { output, code } = (await shell?.type(command)) ?? { output: "", code: -1 };
-    expect(code, `${command}\n${output}`).to.equal(0);
-    return output;
-  };
   const zkshell = async (...lines: readonly string[]): Promise<string> => {
-    const output = await shell?.pipe(`./${service}/bin/dlog zkshell localhost:2181`, lines);
-    return output?.output.split("path:null\n")[1] ?? "";
+    const output = await shell.pipe(`./${service}/bin/dlog zkshell localhost:2181`, lines);
+    return output.output.split("path:null\n")[1] ?? "";
   };
   const bind = (ledgers: string, uri: string, more: string): Promise<string> =>
     type(
@@ -27,13 +20,10 @@ describe("interop: the cluster guide, with Apache ZooKeeper @slow", function () 
     );
 
   const classPath = requireJava("bench/peers/zookeeper");
-  before(async function () {
-    const lacks = GuideShell.lacks();
-    if (lacks !== undefined) skipLoudly(this, lacks);
-    shell = GuideShell.open();
+  const { shell, type } = guideShell();
+  before(async () => {
     await shell.startBookies(`java ${serverArguments(classPath()).join(" ")}`);
   });
-  after(() => shell?.close());
 
   it("shows its nodes in the shell, and the bookies that registered", async () => {
     const seen = await zkshell("ls /messaging/bookkeeper/ledgers/available", "create /messaging 'again'");
@@ -71,7 +61,7 @@ describe("interop: the cluster guide, with Apache ZooKeeper @slow", function () 
   });
 
   it("keeps streams, their segments and their owners, while proxies restart", async () => {
-    await shell?.pipe(`./${service}/bin/dlog tool create -u ${namespace} -r stream- -e 0-10`, ["Y"]);
+    await shell.pipe(`./${service}/bin/dlog tool create -u ${namespace} -r stream- -e 0-10`, ["Y"]);
     const proxy = (shard: number, action: "start" | "stop"): Promise<string> =>
       type(
         `WP_SHARD_ID=${shard} WP_SERVICE_PORT=418${shard} WP_STATS_PORT=2000${shard} ./${service}/bin/dlog-daemon.sh ${action} writeproxy`,

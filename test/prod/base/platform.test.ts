@@ -1,7 +1,6 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { noneKept, WatermarkFile } from "#core/ledger/bookie/identity/watermark";
@@ -14,14 +13,11 @@ import { FileDisk } from "#prod/ports/disk";
 import { systemError, useEmulation } from "../../support/emulation.ts";
 import { needsLinux, needsUnix } from "../../support/skip.ts";
 import { projectRoot, sourcesUnder } from "../../support/sources.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 describe("differences between systems", () => {
   const { replace, platform } = useEmulation();
-  let root: string;
-  beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-platform-"));
-  });
-  afterEach(() => fs.rmSync(root, { recursive: true }));
+  const root = temporaryDirectory("platform", "test");
 
   it("are in one module", () => {
     const asking = sourcesUnder("src", (name) => name.endsWith(".ts")).filter(({ text }) =>

@@ -1,6 +1,5 @@
 import { createHmac } from "node:crypto";
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { credentials } from "@grpc/grpc-js";
 import { expect } from "chai";
@@ -18,6 +17,7 @@ import { hmac } from "#prod/broker/access/hmac";
 import { WatchedAcl } from "#prod/broker/access/watched-acl";
 import { loadGrpcProxySettings } from "#prod/broker/port-config";
 import { FakeClock } from "../../core/metadata/support/fake-clock.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { InProcessCluster, messageOf, receiveOf, validCalls } from "./support/in-process-cluster.ts";
 
 const secretKey = "0123456789";
@@ -34,11 +34,7 @@ const accounts = `accounts:
 `;
 
 describe("access control of brokers", () => {
-  let home: string;
-  beforeEach(() => {
-    home = fs.mkdtempSync(path.join(os.tmpdir(), "acl-"));
-  });
-  afterEach(() => fs.rmSync(home, { recursive: true }));
+  const home = temporaryDirectory("acl", "test");
   const write = (text: string, name = "plain_acl.yml"): string => {
     const file = path.join(home, name);
     fs.mkdirSync(path.dirname(file), { recursive: true });

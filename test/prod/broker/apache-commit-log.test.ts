@@ -1,5 +1,4 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { decodeMessage, encodeMessage, withOffsets } from "#core/broker/protocol/message";
@@ -8,12 +7,13 @@ import { Turns } from "#prod/base/turn";
 import { LegacyCommitLog } from "#prod/broker/import/apache-commit-log";
 import { compareCommitLogs } from "#prod/broker/import/compare-commit-logs";
 import { writeOldMaster } from "../../support/old-master-files.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 const firstFile = "commitlog/00000000000000000000";
 
 /** Uses the unmodified files of a RocketMQ 5.3.3 master. */
 describe("the store of an old RocketMQ master", () => {
-  let home: string;
+  const home = temporaryDirectory("old", "test");
   let output: string[];
   const store = (name: string): string => path.join(home, name);
   const copy = (name: string): string => {
@@ -42,11 +42,6 @@ describe("the store of an old RocketMQ master", () => {
       () => "none",
       (error: Error & { code: string }) => `${error.code}: ${error.message.replaceAll(home, "")}`,
     );
-
-  beforeEach(() => {
-    home = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-old-"));
-  });
-  afterEach(() => fs.rmSync(home, { recursive: true, force: true }));
 
   it("is imported once, with topics, consumer offsets and delayed messages", async () => {
     const root = copy("a");

@@ -1,13 +1,12 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { loadBrokerSettings } from "#prod/broker/broker-config";
 import { thisMachine } from "#prod/config/machine";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 describe("the configuration of a broker", () => {
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-broker-config-"));
-  after(() => fs.rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory("broker-config");
   const load = (...lines: readonly string[]) => {
     const file = path.join(directory, "broker.conf");
     fs.writeFileSync(file, lines.join("\n"));

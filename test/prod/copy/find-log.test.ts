@@ -1,16 +1,12 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import type { LogError } from "#core/base/errors";
 import { findLog } from "#prod/copy/find-log";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 describe("the log in a directory that a user names", () => {
-  let root: string;
-  beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-find-"));
-  });
-  afterEach(() => fs.rmSync(root, { recursive: true }));
+  const root = temporaryDirectory("find", "test");
 
   const put = (...logs: readonly string[]): void => {
     for (const log of logs) {

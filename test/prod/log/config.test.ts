@@ -1,5 +1,4 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { LogError } from "#core/base/errors";
@@ -9,6 +8,7 @@ import { type ConfigSources, loadConfig, type ServerConfig } from "#prod/log/con
 import { configKeys } from "#prod/log/config-keys";
 import { needsUnix } from "../../support/skip.ts";
 import { projectRoot } from "../../support/sources.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 const good = { dLegerSelfId: "n1" };
 
@@ -29,11 +29,7 @@ function problems(parts: Partial<ConfigSources>): string[] {
 }
 
 describe("configuration", () => {
-  let directory: string;
-  before(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-config-"));
-  });
-  after(() => fs.rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory("config");
 
   const file = (text: string | Uint8Array): string => {
     const name = path.join(directory, "node.conf");

@@ -1,16 +1,12 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { loadZookeeperConfig, type ZookeeperConfig } from "#prod/metadata/zookeeper-config";
 import { projectRoot } from "../../support/sources.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 describe("ZooKeeper's configuration", () => {
-  let directory: string;
-  before(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-zoo-"));
-  });
-  after(() => fs.rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory("zoo");
 
   function load(lines: readonly string[], myid?: string, environment = {}): ZookeeperConfig {
     const data = path.join(directory, "data");

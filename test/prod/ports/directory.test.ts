@@ -1,17 +1,13 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { directoryFault, makeDirectories } from "#prod/ports/directory";
 import { skipLoudly } from "../../support/skip.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { quotaExceeded } from "../support/quota.ts";
 
 describe("a directory of the user's choosing", () => {
-  let root: string;
-  beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-directory-"));
-  });
-  afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
+  const root = temporaryDirectory("directory", "test");
 
   const codeOf = (directory: string): string | undefined => {
     try {

@@ -1,18 +1,16 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import type { DiskFile } from "#core/io/disk";
 import { promised } from "#prod/base/promised";
 import { OverlayDisk } from "#prod/ports/overlay-disk";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 describe("a directory that another process keeps changing", () => {
-  let root: string;
+  const root = temporaryDirectory("held", "test");
   beforeEach(() => {
-    root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-held-"));
     fs.mkdirSync(path.join(root, "g0"));
   });
-  afterEach(() => fs.rmSync(root, { recursive: true }));
 
   it("is read as it was when it was frozen: bytes, lengths and names", async () => {
     const file = path.join(root, "g0/one");

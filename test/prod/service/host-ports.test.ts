@@ -1,21 +1,14 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
-import type { ConnectionEvents, Listener } from "#core/io/network";
+import type { Listener } from "#core/io/network";
 import { hostPorts } from "#prod/service/host-ports";
 import { freePort } from "../../support/free-ports.ts";
-
-const silent: ConnectionEvents = {
-  opened: () => undefined,
-  frame: () => undefined,
-  drained: () => undefined,
-  closed: () => undefined,
-};
+import { ignoredEvents } from "../../support/ignored-events.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 describe("the host's ports", () => {
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-ports-"));
-  after(() => fs.rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory("ports");
 
   it("can run a service: a frame arrives over the network and is written to disk", async () => {
     const address = `127.0.0.1:${await freePort()}`;
@@ -29,11 +22,11 @@ describe("the host's ports", () => {
         });
       listener = network.listen(
         address,
-        () => ({ ...silent, frame: keep }),
+        () => ({ ...ignoredEvents, frame: keep }),
         (refused) => refused && resolve(refused),
       );
     });
-    const client = hostPorts(directory).network.connect(address, "client", silent);
+    const client = hostPorts(directory).network.connect(address, "client", ignoredEvents);
     client.send(new TextEncoder().encode("a ticket, please"));
     expect(await written).to.equal(undefined);
     client.close();

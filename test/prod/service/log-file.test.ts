@@ -1,15 +1,11 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { LogFile } from "#prod/service/log-file";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 describe("a node's log file", () => {
-  let file: string;
-  beforeEach(() => {
-    file = path.join(fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-log-")), "n0.log");
-  });
-  afterEach(() => fs.rmSync(path.dirname(file), { recursive: true, force: true }));
+  const file = path.join(temporaryDirectory("log", "test"), "n0.log");
   const text = (name = file): string => fs.readFileSync(name, "utf8");
 
   it("is untouched until it is opened, and then receives the earlier lines", () => {

@@ -1,19 +1,15 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import type { TraceEvent } from "#core/io/trace";
 import { fanOut, makeLogger, TraceLog } from "#prod/service/logging";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 const at = { node: nodeId("n0"), group: groupId("g") };
 
 describe("the log derived from the trace", () => {
-  let file: string;
-  beforeEach(() => {
-    file = path.join(fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-log-")), "log");
-  });
-  afterEach(() => fs.rmSync(path.dirname(file), { recursive: true, force: true }));
+  const file = path.join(temporaryDirectory("log", "test"), "log");
 
   const linesOf = (events: readonly TraceEvent[], level = "info"): Record<string, unknown>[] => {
     const log = new TraceLog(makeLogger(level, file));

@@ -8,6 +8,7 @@ import { type Connection, frameBytesMax, type Listener } from "#core/io/network"
 import { Turns } from "#prod/base/turn";
 import { windowBytes } from "#prod/grpc/grpc-options";
 import { TcpNetwork } from "#prod/service/network";
+import { ignoredEvents } from "../../support/ignored-events.ts";
 import { ping } from "../support/tls-port.ts";
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
@@ -41,12 +42,7 @@ describe("the network", () => {
         `127.0.0.1:${port}`,
         (connection) => {
           echoed.push(connection);
-          return {
-            opened: () => undefined,
-            frame: (frame) => void connection.send(frame),
-            drained: () => undefined,
-            closed: () => undefined,
-          };
+          return { ...ignoredEvents, frame: (frame) => void connection.send(frame) };
         },
         (error) => (error === undefined ? resolve() : reject(error)),
       );
@@ -59,9 +55,8 @@ describe("the network", () => {
     const frames: Uint8Array[] = [];
     const closed: string[] = [];
     const connection = network.connect(`127.0.0.1:${port}`, "client", {
-      opened: () => undefined,
+      ...ignoredEvents,
       frame: (frame) => frames.push(frame),
-      drained: () => undefined,
       closed: (reason) => closed.push(reason),
     });
     return { frames, closed, connection };
@@ -77,9 +72,7 @@ describe("the network", () => {
   it("distinguishes a host name that does not resolve from a dead process", async () => {
     const closed: string[] = [];
     network.connect("no-such-host.invalid:40911", "client", {
-      opened: () => undefined,
-      frame: () => undefined,
-      drained: () => undefined,
+      ...ignoredEvents,
       closed: (reason) => closed.push(reason),
     });
     await until("its end", () => closed.length > 0);
@@ -231,9 +224,7 @@ describe("the network", () => {
     const { port: there } = server.address() as net.AddressInfo;
     for (let n = 0; n < 3; n++) {
       network.connect(`127.0.0.1:${there}`, "client", {
-        opened: () => undefined,
-        frame: () => undefined,
-        drained: () => undefined,
+        ...ignoredEvents,
         closed: (reason) => ends.push(reason),
       });
       await until("an end", () => ends.length > n);
@@ -264,12 +255,7 @@ describe("the network", () => {
         `127.0.0.1:${there}`,
         (connection) => {
           connection.close();
-          return {
-            opened: () => undefined,
-            frame: () => undefined,
-            drained: () => undefined,
-            closed: () => undefined,
-          };
+          return ignoredEvents;
         },
         () => resolve(opened),
       );
@@ -306,12 +292,7 @@ describe("the network", () => {
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
     const { port: there } = server.address() as net.AddressInfo;
     const closed = await new Promise<string>((resolve) => {
-      network.connect(`127.0.0.1:${there}`, "peer-bulk", {
-        opened: () => undefined,
-        frame: () => undefined,
-        drained: () => undefined,
-        closed: resolve,
-      });
+      network.connect(`127.0.0.1:${there}`, "peer-bulk", { ...ignoredEvents, closed: resolve });
     });
     expect(closed).to.equal("protocol");
     server.close();

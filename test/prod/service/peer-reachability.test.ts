@@ -2,15 +2,10 @@ import { expect } from "chai";
 import { nodeId } from "#core/base/brand";
 import type { Connection, ConnectionEvents, Network } from "#core/io/network";
 import { PeerReachability } from "#prod/service/peer-reachability";
+import { ignoredEvents } from "../../support/ignored-events.ts";
 
 describe("a node's view of peer reachability", () => {
   const address = "10.0.0.2:40911";
-  const ignored: ConnectionEvents = {
-    opened: () => undefined,
-    frame: () => undefined,
-    drained: () => undefined,
-    closed: () => undefined,
-  };
   let peers = [{ node: nodeId("n1"), address }];
   let now: number;
   let lines: string[];
@@ -44,7 +39,7 @@ describe("a node's view of peer reachability", () => {
   /** Dials once per second, as a node does, and is refused. */
   const refuse = (seconds: number): void => {
     for (let second = 0; second < seconds; second += 1) {
-      network.connect(address, "peer-control", ignored);
+      network.connect(address, "peer-control", ignoredEvents);
       events.closed("refused");
       now += 1_000;
     }
@@ -54,26 +49,26 @@ describe("a node's view of peer reachability", () => {
     refuse(10);
     expect(connected()).to.deep.equal([false]);
     expect(lines).to.deep.equal(["warn peer n1 has been unreachable for 3 s: refused"]);
-    network.connect(address, "peer-control", ignored);
+    network.connect(address, "peer-control", ignoredEvents);
     events.opened();
     expect(connected()).to.deep.equal([true]);
     expect(lines.at(-1)).to.equal("info peer n1 is reachable again");
   });
 
   it("logs nothing for a peer that restarts quickly", () => {
-    network.connect(address, "peer-control", ignored);
+    network.connect(address, "peer-control", ignoredEvents);
     events.opened();
     now = 60_000;
     events.closed("reset");
     expect(connected()).to.deep.equal([false]);
     refuse(2);
-    network.connect(address, "peer-control", ignored);
+    network.connect(address, "peer-control", ignoredEvents);
     events.opened();
     expect([connected(), lines]).to.deep.equal([[true], []]);
   });
 
   it("tracks the group's current peers", () => {
-    network.connect(address, "peer-control", ignored);
+    network.connect(address, "peer-control", ignoredEvents);
     events.opened();
     const before = peers;
     peers = [...peers, { node: nodeId("n2"), address: "10.0.0.3:40911" }];
@@ -86,7 +81,7 @@ describe("a node's view of peer reachability", () => {
   });
 
   it("counts a peer as unreachable when the node closed its silent connection", () => {
-    const connection = network.connect(address, "peer-control", ignored);
+    const connection = network.connect(address, "peer-control", ignoredEvents);
     events.opened();
     connection.close();
     expect(connected()).to.deep.equal([false]);

@@ -1,16 +1,12 @@
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import type { Retention } from "#core/stream/stream-ports";
 import { loadProxySettings, type ProxySettings } from "#prod/stream/proxy-config";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 describe("the configuration of a write proxy", () => {
-  let directory = "";
-  before(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-proxy-"));
-  });
-  after(() => fs.rmSync(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory("proxy");
   const load = (text: string): ProxySettings => {
     const file = path.join(directory, "write_proxy.conf");
     fs.writeFileSync(file, text);

@@ -1,6 +1,5 @@
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import type { LogError } from "#core/base/errors";
@@ -8,16 +7,13 @@ import { checkedPeers } from "#prod/base/peer-list";
 import { type CredentialsPlan, makeCredentials } from "#prod/tls/credentials";
 import { authoriseByRole, identityOf } from "#prod/tls/tls-identity";
 import { needsUnix } from "../../support/skip.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { type Holder, save, selfSigned } from "../support/authority.ts";
 import { companyAuthority, modernAuthority } from "../support/company-authority.ts";
 import { withoutQuota } from "../support/quota.ts";
 
 describe("the credentials of a cluster", () => {
-  let directory: string;
-  beforeEach(() => {
-    directory = path.join(fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-certs-")), "certs");
-  });
-  afterEach(() => fs.rmSync(path.dirname(directory), { recursive: true, force: true }));
+  const directory = path.join(temporaryDirectory("certs", "test"), "certs");
 
   const make = (more: Partial<CredentialsPlan> = {}) =>
     makeCredentials({

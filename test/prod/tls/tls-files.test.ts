@@ -1,6 +1,5 @@
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import * as fs from "node:fs";
-import * as os from "node:os";
 import * as path from "node:path";
 import { expect } from "chai";
 import type { LogError } from "#core/base/errors";
@@ -8,18 +7,17 @@ import { exitCodeOf } from "#prod/base/exit-codes";
 import { LogClient } from "#prod/client/log-client";
 import { loadConfig } from "#prod/log/config";
 import { expiryOf } from "#prod/tls/tls-files";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { Authority, future, past, save, selfSigned, tomorrow, yesterday } from "../support/authority.ts";
 
 describe("TLS files", () => {
   const authority = new Authority();
-  let directory: string;
+  const directory = temporaryDirectory("tls");
   let ca: string;
   before(() => {
-    directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-tls-"));
     ca = path.join(directory, "ca.pem");
     fs.writeFileSync(ca, authority.certificate);
   });
-  after(() => fs.rmSync(directory, { recursive: true, force: true }));
 
   const peers = "n0-127.0.0.1:40911;n1-127.0.0.1:40912;n2-127.0.0.1:40913";
   const load = (flags: Record<string, string>) =>

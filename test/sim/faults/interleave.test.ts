@@ -3,15 +3,14 @@ import { millisecond, second } from "#core/base/units";
 import { ledger } from "#scenarios/ledger";
 import { standardLoad } from "#sim/models/log/workload/loads";
 import { runSeed } from "#sim/run-seed";
+import { calm } from "../support/calm.ts";
 
 const scenario = {
+  ...calm,
   name: "interleaved",
   summary: "only single steps are faulty",
-  nodes: [3],
   duration: 4 * second,
-  budget: "recoverable",
   workload: { ...standardLoad, clients: 1, appendsPerSecond: 10 },
-  faults: {},
   disturbances: { interleave: { min: 100 * millisecond, max: 300 * millisecond } },
 };
 

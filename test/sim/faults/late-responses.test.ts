@@ -2,19 +2,17 @@ import { expect } from "chai";
 import { second } from "#core/base/units";
 import type { NodeCount, RunResult, Scenario } from "#sim/engine/scenario";
 import type { NemesisPlan } from "#sim/faults/plan";
-import { standardLoad } from "#sim/models/log/workload/loads";
 import { runSeed } from "#sim/run-seed";
+import { calm } from "../support/calm.ts";
 
 /** Runs a healthy cluster with a single kind of fault. */
 function simulate(disturbances: NemesisPlan, nodes: NodeCount): RunResult {
   const scenario: Scenario = {
+    ...calm,
     name: "late",
     summary: "one disturbance alone",
     nodes: [nodes],
     duration: 20 * second,
-    budget: "recoverable",
-    workload: standardLoad,
-    faults: {},
     disturbances,
   };
   return runSeed(scenario, 1);

@@ -9,12 +9,10 @@ import type { MetadataState } from "#core/metadata/state";
 import { Node } from "#core/node/node";
 import { InProcessNetwork } from "#core/node/peers/in-process-network";
 import type { Retention } from "#core/node/snapshot/retention";
-import { FaultBudget } from "#sim/engine/fault-budget";
-import { drawSettings } from "#sim/faults/settings";
-import { Cluster } from "#sim/models/log/cluster";
+import type { Cluster } from "#sim/models/log/cluster";
 import { simulatedLimits } from "#sim/models/log/core-node";
-import { SeededRandom } from "#sim/world/random";
-import { World } from "#sim/world/world";
+import type { World } from "#sim/world/world";
+import { clusterOf, seededWorld } from "../../../sim/support/unrestricted-cluster.ts";
 import { TestClient } from "./test-client.ts";
 
 const group = groupId("metadata");
@@ -37,14 +35,8 @@ export class Ensemble {
 
   constructor(seed: number, nodes = 3, keeping?: Retention) {
     this.keeping = keeping;
-    const settings = drawSettings({}, new SeededRandom(seed), {});
-    this.world = new World({ seed, settings, recording: false, replay: undefined });
-    this.cluster = new Cluster(this.world, {
-      budget: new FaultBudget("unrestricted", nodes, () => true),
-      nodes,
-      groups: [group],
-      createNode: (spec, ports) => this.create(spec, ports),
-    });
+    this.world = seededWorld(seed);
+    this.cluster = clusterOf(this.world, group, nodes, (spec, ports) => this.create(spec, ports));
     for (const node of this.cluster.nodes) this.cluster.start(node);
   }
 

@@ -2,17 +2,16 @@ import { expect } from "chai";
 import { second } from "#core/base/units";
 import type { RunOptions, RunResult, Scenario } from "#sim/engine/scenario";
 import { checkerName } from "#sim/faults/released-names";
-import { standardLoad } from "#sim/models/log/workload/loads";
 import { runSeed } from "#sim/run-seed";
 import type { Decision } from "#sim/world/decisions";
+import { calm } from "../../support/calm.ts";
 
 const scenario: Scenario = {
+  ...calm,
   name: "missing",
   summary: "nothing happens until the end",
   nodes: [5],
   duration: second,
-  budget: "recoverable",
-  workload: standardLoad,
   faults: { "operator.majorityFirst": 1 },
 };
 

@@ -1,17 +1,16 @@
 import { expect } from "chai";
 import fc from "fast-check";
 import type { MetadataFault, SessionState } from "#core/io/metadata";
-import { drawSettings } from "#sim/faults/settings";
 import { faultFreeEnsemble, SimEnsemble } from "#sim/models/metadata/ensemble";
 import { SimMetadata } from "#sim/models/metadata/sim-metadata";
-import { SeededRandom } from "#sim/world/random";
-import { World } from "#sim/world/world";
+import type { World } from "#sim/world/world";
+import { seededWorld } from "../../support/unrestricted-cluster.ts";
 
 const second = 1_000_000;
 const nothing = new Uint8Array(0);
 
 function worldOf(seed: number, breakEvery: number): { world: World; ensemble: SimEnsemble } {
-  const world = new World({ seed, settings: drawSettings({}, new SeededRandom(seed), {}) });
+  const world = seededWorld(seed);
   return { world, ensemble: new SimEnsemble(world, { ...faultFreeEnsemble, breakEvery }) };
 }
 
