@@ -1,9 +1,9 @@
-import type { ServiceFault } from "../../../engine/service-fault.ts";
 import { type Micros, second } from "../../../../core/base/units.ts";
 import { type LedgerMetadata, lastFragment } from "../../../../core/ledger/metadata/ledger-metadata.ts";
 import { encodeResponse } from "../../../../core/ledger/protocol/frames.ts";
 import type { BookieRequest } from "../../../../core/ledger/protocol/request.ts";
 import type { BookieResponse } from "../../../../core/ledger/protocol/response.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import type { BookieObserver, BookieProcess } from "../bookies.ts";
 import { isFence } from "../model/bookie-refusals.ts";
 import type { Workload } from "../workload/ledger-client.ts";
