@@ -266,6 +266,7 @@ interface Application {
   readonly turnBytesMax?: number;
   readonly keptOutcomesMax?: number;
   neededFrom?(starts: readonly number[]): number;
+  agePosition?(): number | undefined;
   readonly derived?: DerivedFiles;
   roleChanged?(): void;
 }
@@ -372,6 +373,12 @@ interface Clock {
   wall(): Micros;
   at(deadline: Micros, fire: () => void): Timer;
   soon(fire: () => void): void;
+}
+
+declare class ClockHealth {
+  record(source: unknown, offsets: ReadonlyMap<string, Micros>): void;
+  get offsets(): ReadonlyMap<string, Micros>;
+  get disagreeing(): ReadonlyMap<string, Micros>;
 }
 
 type CloseReason = "refused" | "reset" | "timeout" | "closed" | "protocol" | "no-host";
@@ -2129,6 +2136,7 @@ interface TailOptions {
 
 declare class TaskHealth {
   readonly faults: Map<string, number>;
+  readonly clocks: ClockHealth;
   count(task: string, fault: Fault): void;
   record(task: string, fault: Fault | undefined, instance?: unknown): void;
   forget(instance: unknown): void;
@@ -2516,6 +2524,7 @@ declare const periodicFaults: {
   readonly salvage: "a bookie loses some of its files, and is salvaged";
   readonly decommission: "a bookie is decommissioned, erased and added again";
   readonly indexAccident: "a broker's index is corrupted, or deleted while the broker is down";
+  readonly wrongClock: "a minority of each kind of server, or a single one, starts with its clock wrong by any amount, and it jumps";
 };
 
 declare function postgres(options?: PostgresOptions): DatabaseHost;

@@ -19,6 +19,7 @@ export const brokerFailover: Scenario = brokerScenario({
     "log.checkpointBytes": { oneIn: 3, low: 32 * kibibyte, high: 256 * kibibyte },
   },
   disturbances: {
+    wrongClock: { every: [0, 3 * second, 9 * second] },
     crashLeader: { first: 1 * second, min: 2 * second, max: 6 * second },
     crashNode: { first: 1 * second, min: 1 * second, max: 6 * second },
     gracefulRestart: { min: 3 * second, max: 10 * second },

@@ -17,6 +17,7 @@ export const ledgerFailover: Scenario = ledgerScenario({
     "process.pauseMax": [200 * millisecond, 6 * second],
   },
   disturbances: {
+    wrongClock: { every: [0, 3 * second, 9 * second] },
     crashNode: { first: 2 * second, min: 1 * second, max: 6 * second },
     gracefulRestart: { min: 5 * second, max: 20 * second },
     pause: { min: 3 * second, max: 10 * second },

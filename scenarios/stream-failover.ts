@@ -17,7 +17,6 @@ export const streamFailover: Scenario = bookieScenario({
   duration: 25 * second,
   faults: {
     ...mildFaults,
-    "clock.jumpMax": [100 * millisecond, 30 * second],
     "process.powerLoss": [0, 0.6],
     "process.downMax": [200 * millisecond, 5 * second],
     "process.pauseMax": [200 * millisecond, 10 * second],
@@ -29,7 +28,7 @@ export const streamFailover: Scenario = bookieScenario({
     pause: { min: 2 * second, max: 6 * second },
     reuseAddresses: { first: 1 * second, min: 3 * second, max: 9 * second },
     slowDisk: { min: 5 * second, max: 20 * second },
-    clockJump: { min: 3 * second, max: 15 * second },
+    wrongClock: { every: [3 * second, 9 * second] },
   },
   nemesis: (world) => machineFails(world, "proxy"),
 });

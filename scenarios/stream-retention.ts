@@ -17,6 +17,7 @@ export const streamRetention: Scenario = bookieScenario({
     "process.pauseMax": [200 * millisecond, 4 * second],
   },
   disturbances: {
+    wrongClock: { every: [0, 3 * second, 9 * second] },
     crashNode: { first: 2 * second, min: 2 * second, max: 6 * second },
     pause: { min: 3 * second, max: 10 * second },
   },

@@ -13,14 +13,13 @@ export const trim: Scenario = serviceScenario({
   duration: 40 * second,
   faults: {
     ...mildFaults,
-    // Leaders compare ages by their own wall clocks, which must stay close.
-    "clock.driftMax": [0, 1_000],
     "process.powerLoss": [0, 1],
     "process.downMin": 2 * second,
     "process.downMax": [4 * second, 8 * second],
   },
   disturbances: {
     crashNode: { first: 2 * second, min: 4 * second, max: 12 * second },
+    wrongClock: { every: [0, 3 * second, 15 * second] },
     slowDisk: { min: 8 * second, max: 30 * second },
     interruptDownload: { min: 1 * second, max: 8 * second },
     holdRead: { min: 150 * millisecond, max: 450 * millisecond },

@@ -79,6 +79,16 @@ tests:
         eval_time: 30m
         exp_samples:
           - { labels: '{alertname="QuorumlogBackgroundTaskFailing",job="quorumlog-bookie"}', value: 1 }
+  - name: QuorumlogClocksDisagree
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_clock_offset_seconds{job="quorumlog-log",instance="a",peer="n1"}', values: -90x40 }
+      - { series: 'quorumlog_clock_offset_seconds{job="quorumlog-ok",instance="b",peer="n1"}', values: 2x40 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogClocksDisagree",job="quorumlog-log"}', value: 1 }
   - name: QuorumlogLogNodeMemoryHigh
     interval: 1m
     input_series:

@@ -57,6 +57,13 @@ groups:
         annotations:
           summary: The background task {{ $labels.task }} of {{ $labels.instance }} keeps failing.
           description: Run "quorumlog status" or read the server's log for the cause. The task retries automatically.
+      - alert: QuorumlogClocksDisagree
+        expr: abs(quorumlog_clock_offset_seconds) > 30
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by more than 30 s.
+          description: Synchronize the clocks. One wrong clock deletes no data, but it dates new data wrongly.
       - alert: QuorumlogLogNodeMemoryHigh
         expr: process_resident_memory_bytes{job="quorumlog-log"} > 640 * 1024 * 1024
         for: 5m

@@ -2,6 +2,7 @@ import type { NodeId } from "../base/brand.ts";
 import { entryBodyBytesMax } from "../base/entry.ts";
 import { type FaultCode, LogError } from "../base/errors.ts";
 import { type Done, type Task, wait } from "../base/task.ts";
+import type { Micros } from "../base/units.ts";
 import type { AppendBatch } from "../commitlog/admission.ts";
 import { commandsMax } from "../commitlog/limits.ts";
 import type { LogHistory } from "../commitlog/log-history.ts";
@@ -20,6 +21,8 @@ export interface BrokerGroup {
   readonly isDiskFull: boolean;
   /** Confirms the commit index with a majority, and waits until it is applied. It writes nothing. */
   readIndex(done: Done<number>): void;
+  /** The proven age of the entries up to an index. */
+  ageOf(index: number): Micros;
   /** The term of an applied entry. */
   termAt(index: number): number;
   append(
@@ -53,8 +56,8 @@ export interface LegacyLog {
   readonly end: number;
   /** @param done receives undefined if the message is unreadable. */
   read(commitLogOffset: number, done: (message: Uint8Array | undefined) => void): void;
-  /** All messages before this commit log offset have expired. */
-  retainedFrom(now: number): number;
+  /** All messages before this commit log offset have expired. @param age the proven age of the import. */
+  retainedFrom(age: Micros): number;
 }
 
 /** An unreadable message is undefined. */
@@ -97,10 +100,17 @@ export class BrokerLog {
   }
 
   /** The offset before which retention has deleted everything. A legacy master's messages must expire first. */
-  retainedFrom(expired: number, now: number): number {
-    const legacy = this.isLegacy(expired) ? this.old?.retainedFrom(now) : undefined;
+  retainedFrom(expired: number): number {
+    const legacy = this.isLegacy(expired)
+      ? this.old?.retainedFrom(this.ageOf(this.firstCommitLogOffset))
+      : undefined;
     // Do not stop at the legacy log's end: the index may lack the deleted entries after it, and cannot be rebuilt.
     return legacy !== undefined && this.isLegacy(legacy) ? legacy : this.firstRetained;
+  }
+
+  /** The proven age of a message of the group. */
+  ageOf(commitLogOffset: number): Micros {
+    return this.group()?.ageOf(commitLogOffset - this.firstCommitLogOffset) ?? 0;
   }
 
   /** Whether older versions are fenced out of the group. If they can be, this starts doing so. */

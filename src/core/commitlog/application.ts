@@ -60,6 +60,11 @@ export interface Application {
    * @returns the index before which the program needs no entry.
    */
   neededFrom?(starts: readonly number[]): number;
+  /**
+   * For a program that deletes its own data by age, in a group without retention by age.
+   * @returns a number that grows with the state, and is the same on every node; undefined while no data can expire.
+   */
+  agePosition?(): number | undefined;
   /** For a program that keeps data derived from the log in files of its own. */
   readonly derived?: DerivedFiles;
   /**

@@ -13,7 +13,7 @@ export interface Timer {
  *   in deadline order, with ties in the order of arming.
  * - A timer fires only after the input that was pending at its deadline has been delivered, so a busy node
  *   does not campaign while its leader's heartbeat is unread.
- * - `wall` may jump in either direction. It is used only for retention and display.
+ * - `wall` may jump in either direction. It never decides alone that data is deleted.
  */
 export interface Clock {
   monotonic(): Micros;

@@ -1,3 +1,4 @@
+import { ClockHealth } from "./clock-health.ts";
 import { type Fault, isShutdown } from "./faults.ts";
 
 /** A task counts as failing after this many failed rounds in a row. */
@@ -22,11 +23,13 @@ export interface TaskListener {
 export class TaskHealth {
   /** Faults since the start, for each task that has run. */
   readonly faults: Map<string, number> = new Map();
+  readonly clocks: ClockHealth;
   private readonly listener: TaskListener | undefined;
   /** The instances whose last round failed. */
   private readonly streaks = new Map<unknown, FailingTask>();
 
-  constructor(listener?: TaskListener) {
+  constructor(listener?: TaskListener, clocks: ClockHealth = new ClockHealth()) {
+    this.clocks = clocks;
     this.listener = listener;
   }
 

@@ -19,6 +19,8 @@ export interface LocalGroup {
   roster(): Roster | undefined;
   append(batch: AppendBatch, done: Done<unknown>): void;
   requireFormat(version: number): boolean;
+  ageOf(zxid: number): Micros;
+  pendingCommands(): readonly Uint8Array[] | undefined;
 }
 
 /** The part of the group's configuration that lets only its servers write the log. */
@@ -97,6 +99,14 @@ export class EnsembleLog implements MetadataLog {
 
   propose(body: Uint8Array): void {
     if (this.leads) this.group()?.append({ session: 0, firstSequence: 0, bodies: [body] }, () => undefined);
+  }
+
+  ageOf(zxid: number): Micros {
+    return this.group()?.ageOf(zxid) ?? 0;
+  }
+
+  pendingCommands(): readonly Uint8Array[] | undefined {
+    return this.group()?.pendingCommands();
   }
 
   requireFormat(version: number): boolean {

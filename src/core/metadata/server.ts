@@ -39,6 +39,10 @@ export interface MetadataLog {
   append(body: Uint8Array, failed: () => void): void;
   /** Appends an entry if this node is the leader, and drops it otherwise. */
   propose(body: Uint8Array): void;
+  /** The proven age of the changes up to a zxid. */
+  ageOf(zxid: number): Micros;
+  /** The entries that precede one that this leader proposes now, and are not applied; undefined if that is unknown. */
+  pendingCommands(): readonly Uint8Array[] | undefined;
   /** Whether the group has a directory format. If not, its leader proposes it once all members support it. */
   requireFormat(version: number): boolean;
 }

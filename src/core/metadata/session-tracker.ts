@@ -1,4 +1,4 @@
-import { type Micros, mebibyte, millisecond } from "../base/units.ts";
+import { type Micros, millisecond } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
 import type { Events } from "../io/events.ts";
 import type { ZooKeeperConnection } from "./connection.ts";
@@ -6,13 +6,11 @@ import { sessionEvent } from "./events.ts";
 import type { MetadataLimits } from "./limits.ts";
 import { type AliveEntry, encodeEntry, type Silence, type Tag } from "./log-entry.ts";
 import type { MetadataLog } from "./server.ts";
-import { isDue, type MetadataState } from "./state.ts";
+import type { MetadataState } from "./state.ts";
+import { planSweep } from "./sweep.ts";
 
-/** Maximum sessions or paths per entry, to keep entries small. */
+/** Maximum sessions per entry, to keep entries small. */
 const entryItemsMax = 10_000;
-/** The paths of a sweep entry have at most this size, unless it has only one. */
-const sweepBytesMax = mebibyte;
-const encoder = new TextEncoder();
 
 export interface SessionTrackerOptions {
   readonly state: MetadataState;
@@ -187,21 +185,9 @@ export class SessionTracker {
   private sweep(): void {
     this.sweptAt = this.now;
     const { state, log, tag, limits } = this.options;
-    const paths: string[] = [];
-    const time = Math.floor(this.options.clock.wall() / millisecond);
-    let bytes = 0;
-    for (const path of state.tree.expirable) {
-      const seen = state.tree.view(path);
-      if (seen === undefined || !isDue(seen, time)) continue;
-      bytes += encoder.encode(path).length;
-      if (paths.length === 0 || (paths.length < entryItemsMax && bytes <= sweepBytesMax)) {
-        paths.push(path);
-        continue;
-      }
-      // The rest follows after a tick, not after a whole interval.
-      this.sweptAt -= Math.max(limits.sweepInterval - limits.tick, 0);
-      break;
-    }
+    const { paths, time, isComplete } = planSweep(state.tree, log);
+    // The rest follows after a tick, not after a whole interval.
+    if (!isComplete) this.sweptAt -= Math.max(limits.sweepInterval - limits.tick, 0);
     if (paths.length > 0) log.propose(encodeEntry({ kind: "sweep", ...tag(), time, paths }));
   }
 

@@ -63,6 +63,10 @@ export class MetadataState implements Application {
     return hasUnknownVersion(body) ? "it starts like a metadata entry of an unknown version" : undefined;
   }
 
+  agePosition(): number | undefined {
+    return this.tree.expirable.size > 0 ? this.zxid : undefined;
+  }
+
   apply({ index, body }: Command): Uint8Array {
     this.index = index;
     const entry = decodeEntry(body);
@@ -224,7 +228,7 @@ export function isDue({ znode, children }: ZnodeView, timeMs: number): boolean {
   return (znode.container && znode.created > 0) || (znode.ttl > 0 && timeMs - znode.mtime > znode.ttl);
 }
 
-function writeOf({ type, record, extended }: RequestEntry): Write {
+export function writeOf({ type, record, extended }: RequestEntry): Write {
   try {
     return readWrite(type, record, extended);
   } catch (error) {

@@ -184,7 +184,7 @@ export class Group implements LinkGroup {
     else derived.close(fail);
   }
 
-  private begin({ opened, runner, identities, compactor }: Replica): void {
+  private begin({ opened, runner, identities, ages, compactor }: Replica): void {
     const { recovered } = opened;
     const { readFrom, restored, start } = recovered;
     this.health.begin(recovered, opened.raft.view.members !== undefined);
@@ -211,6 +211,7 @@ export class Group implements LinkGroup {
     for (const range of opened.store.corruptIndexes()) this.health.corruptionFound(range);
     this.health.recheck();
     identities.advance();
+    ages.start();
     compactor.start();
   }
 
@@ -396,6 +397,16 @@ export class Group implements LinkGroup {
   /** Undefined unless the log is open. */
   get history(): LogHistory | undefined {
     return this.stopping ? undefined : this.replica && logHistory(this.replica);
+  }
+
+  /** The proven age of the entries up to an index, or else of the program's state up to its `agePosition`. */
+  ageOf(position: number): Micros {
+    return this.replica?.ages.ageOf(position) ?? 0;
+  }
+
+  /** See `Replica.pendingCommands`. */
+  pendingCommands(): readonly Uint8Array[] | undefined {
+    return this.replica?.pendingCommands();
   }
 
   /** The term of an applied entry. */

@@ -54,6 +54,10 @@ export class Leadership implements Proposer {
     return this.proposals.inFlight;
   }
 
+  get unproposedBodies(): readonly Uint8Array[] {
+    return this.proposals.unproposedBodies;
+  }
+
   append(batch: AppendBatch, done: Done<Appended>): void {
     const refusal = this.options.commitLog.refusal(batch.bodies);
     if (refusal !== undefined) return done(refusal, undefined as never);

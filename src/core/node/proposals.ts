@@ -100,6 +100,10 @@ export class Proposals {
     return this.count;
   }
 
+  get unproposedBodies(): readonly Uint8Array[] {
+    return this.unproposed.flatMap(({ batch }) => batch?.bodies ?? []);
+  }
+
   /** A batch of client entries, or (undefined) the entry that opens a session, whose id is then its index. */
   submit(batch: AppendBatch | undefined, done: Done<Appended>): void {
     assert(this.count > 0 || this.bytes === 0, "without pending appends, no bytes are pending");

@@ -1,5 +1,5 @@
 import type { GroupId, NodeId } from "../base/brand.ts";
-import type { LogEnd } from "../base/entry.ts";
+import { bodyOf, type LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
 import type { Restorer } from "../commitlog/application.ts";
@@ -14,15 +14,17 @@ import { Applier } from "./applier.ts";
 import { type GroupConfig, joins, type NodeConfig, sortedVoters } from "./config.ts";
 import { DiskSpace } from "./disk-space.ts";
 import { EffectRunner } from "./effects.ts";
+import { GroupAges } from "./group-ages.ts";
 import type { Health } from "./health.ts";
 import { Leadership } from "./leadership.ts";
 import { MembershipChanger } from "./membership/membership-changer.ts";
 import { PeerIdentities } from "./membership/peer-identities.ts";
 import type { OpenedGroup } from "./open-group.ts";
 import type { PeerLinks } from "./peers/links.ts";
-import { sessionTokenVersion } from "./peers/peer-frame.ts";
+import { agesVersion, sessionTokenVersion } from "./peers/peer-frame.ts";
 import type { NodePorts } from "./ports.ts";
 import { Reads, type Staleness } from "./reads.ts";
+import { RetryingDisk } from "./repair/retrying-disk.ts";
 import { Scrubber } from "./repair/scrubber.ts";
 import type { Replayed } from "./replayed.ts";
 import { Checkpoints } from "./snapshot/checkpoints.ts";
@@ -64,6 +66,7 @@ export class Replica {
   readonly applier: Applier;
   readonly leadership: Leadership;
   readonly reads: Reads;
+  readonly ages: GroupAges;
   readonly compactor: LogCompactor;
   readonly checkpoints: Checkpoints;
   readonly scrubber: Scrubber;
@@ -81,6 +84,7 @@ export class Replica {
     this.applier = this.makeApplier();
     this.leadership = this.makeLeadership();
     this.reads = this.makeReads();
+    this.ages = this.makeAges();
     this.compactor = this.makeCompactor();
     this.checkpoints = this.makeCheckpoints();
     this.scrubber = new Scrubber(options.ports.clock, options.health, this.opened);
@@ -224,12 +228,35 @@ export class Replica {
     });
   }
 
+  private makeAges(): GroupAges {
+    const { config, groupConfig, health, links, ports } = this.options;
+    const { group, directory, keeping, application } = groupConfig;
+    return new GroupAges({
+      self: this.at.node,
+      group,
+      ports: { ...ports, disk: new RetryingDisk(ports.disk, ports.clock, config.limits.repairInterval) },
+      directory,
+      directoryId: this.identities.incarnation,
+      interval: keeping?.interval,
+      position: () =>
+        keeping?.ageMax === undefined ? application?.agePosition?.() : this.commitLog.appliedIndex,
+      voters: () => this.opened.raft.view.voters,
+      peers: () => this.identities.supporting(agesVersion),
+      send: (to, frame) => links().send(to, group, "control", frame),
+      mayWrite: () => health.standing !== "failed",
+      writeFailed: (fault) => {
+        if (fault instanceof DiskFault && !isFull(fault)) this.opened.store.fail(fault, "write ages");
+      },
+    });
+  }
+
   private makeCompactor(): LogCompactor {
     const { groupConfig, ports } = this.options;
     const { leadership, identities, opened } = this;
     return new LogCompactor({
       clock: ports.clock,
       retention: groupConfig.keeping,
+      ageOf: (index) => this.ages.ageOf(index),
       neededFrom: (starts) => groupConfig.application?.neededFrom?.(starts) ?? Number.POSITIVE_INFINITY,
       commitLog: this.commitLog,
       store: opened.store,
@@ -422,6 +449,14 @@ export class Replica {
     return { why: "its disk is full, so it accepts no new entries", permanent: true };
   }
 
+  /** The commands that a leader will apply before any that it accepts now; undefined if they are not all known. */
+  pendingCommands(): readonly Uint8Array[] | undefined {
+    const { leadership, opened, commitLog } = this;
+    const entries = opened.raft.entriesFrom(commitLog.appliedIndex + 1, Number.MAX_SAFE_INTEGER);
+    if (leadership.admission === undefined || entries === undefined) return undefined;
+    return [...entries.filter(({ kind }) => kind === "data").map(bodyOf), ...leadership.unproposedBodies];
+  }
+
   reportMembers(change: MembersChange | undefined, done: Done<readonly MemberStatus[]>): void {
     if (change !== undefined) return this.membershipChanger.change(change, done);
     // A follower may have missed the latest configuration.
@@ -440,6 +475,6 @@ export class Replica {
     const derived = this.options.groupConfig.application?.derived;
     const closed = derived === undefined ? done : (): void => derived.close(done);
     const close = (): void => this.snapshotTransfer.stop(() => this.opened.store.close(closed));
-    this.checkpoints.stop(() => this.compactor.stop(close));
+    this.checkpoints.stop(() => this.compactor.stop(() => this.ages.stop(close)));
   }
 }

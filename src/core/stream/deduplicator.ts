@@ -7,8 +7,6 @@ import type { ProxyOutcome, RecordOrigin } from "./proxy-protocol.ts";
 import { recordSize } from "./record.ts";
 import type { WriterTable } from "./writer-table.ts";
 
-/** Well above the time for which a client resends a record or keeps an unused session. */
-const writerIdleSecondsMax = 900;
 /** A new owner reads everything since the last checkpoint. A larger table is written less often. */
 const checkpointEvery = { entries: 16, entriesPerRun: 0.25, bytes: mebibyte, bytesPerRun: kibibyte };
 /** Bounds the size of a trailer. */
@@ -83,17 +81,17 @@ export class Deduplicator {
   /** Registers the next entry. @returns its trailer. */
   seal(segment: number, entryId: number, records: readonly SentRecord[]): Uint8Array {
     const { table, queued } = this;
-    const now = Math.floor(this.clock.wall() / second);
+    const now = this.clock.monotonic();
     const stamps = stampRecords(records);
     if (entryId === 0 || this.isCheckpointDue(entryId)) {
       this.checkpointEntryId = entryId;
       this.bytesSinceCheckpoint = 0;
     }
     const distance = entryId - this.checkpointEntryId;
-    const checkpoint = distance > 0 ? distance : table.checkpoint(now - writerIdleSecondsMax);
+    const checkpoint = distance > 0 ? distance : table.checkpoint(now);
     const trailer = encodeTrailer({ stamps, checkpoint });
     for (const record of records) this.bytesSinceCheckpoint += recordSize(record);
-    table.add(segment, entryId, stamps, now);
+    table.add(segment, entryId, stamps, Math.floor(this.clock.wall() / second), now);
     for (const { writer, sequence, count } of stamps)
       if (queued.get(writer) === sequence + count - 1) queued.delete(writer);
     return trailer;

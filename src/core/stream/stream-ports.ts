@@ -3,7 +3,6 @@ import { type Task, wait } from "../base/task.ts";
 import { type Micros, mebibyte, second } from "../base/units.ts";
 import type { Events } from "../io/events.ts";
 import type { TaskPorts } from "../io/periodic-task.ts";
-import type { SteadyWall } from "../io/steady-wall.ts";
 import type { LedgerReader } from "../ledger/client/ledger-reader.ts";
 import type { LedgerWriter } from "../ledger/client/ledger-writer.ts";
 import type { CreateLedger, Ledgers } from "../ledger/client/ledgers.ts";
@@ -16,8 +15,6 @@ export interface StreamPorts extends TaskPorts {
   readonly events?: Events;
   /** Limits how many of a process's writers start or complete a segment at the same time. */
   readonly segmentChanges?: ConcurrencyLimit;
-  /** Replaces the wall clock for retention. It must outlive the writers, to notice a jump between two of them. */
-  readonly steadyWall?: SteadyWall;
 }
 
 /** Which completed segments the writer deletes, with their ledgers. Truncated segments are always deleted. */

@@ -5,11 +5,12 @@ import { isMetadataFault } from "../io/metadata.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
+import type { AgeOf } from "./namespace-ages.ts";
 import { otherOwnerOf, removeOrphanedLedger } from "./next-ledger.ts";
 import { isCompletedName, isLegacyName, refuseLegacyNames, type Segment, sequenceOfName } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
 import { openLedger, type Retention, type StreamPorts } from "./stream-ports.ts";
-import type { DatedSegment, StreamCounters } from "./stream-store.ts";
+import type { StreamCounters } from "./stream-store.ts";
 
 /** A writer that takes a stream over during its deletion can add new segments, so deletion is retried. */
 const removalRoundsMax = 10;
@@ -122,7 +123,7 @@ function* completeAsTruncated(
  * Deletes segments that are truncated or expired, from the start of the stream up to the first one that is
  * neither. The newest completed segment is always kept, because it records how many segments and records the
  * stream has had.
- * @param sweptAt the time of a sweep, which also deletes the ledger of that segment.
+ * @param sweep the ages as of a sweep, which also deletes the ledger of that segment.
  * @throws the fault of a ledger that cannot be deleted. Later ledgers are still deleted, but their segments stay
  * listed as truncated, because DistributedLog refuses a list with a gap.
  */
@@ -130,43 +131,30 @@ export function* removeExpired(
   ports: StreamPorts,
   stream: string,
   retention: Retention,
-  sweptAt?: Micros,
+  sweep?: AgeOf,
 ): Task<void> {
-  const { store, clock } = ports;
+  const { store } = ports;
   const names = yield* store.completedNames(stream);
   const excess = yield* ledgersBeyondSize(ports, stream, retention);
-  const now = {
-    own: sweptAt ?? ports.steadyWall?.now() ?? clock.wall(),
-    // A writer has just started a segment, so this time is recent.
-    metadata: sweptAt ?? (yield* store.changedAtMs(stream)) * millisecond,
-  };
+  const ageOf = sweep ?? (retention.span === undefined ? () => 0 : yield* store.provenAges());
   const legacyNames = names.filter(isLegacyName);
   let failure: Fault | undefined;
-  const pending: Segment[] = [];
-  for (const name of sweptAt === undefined ? names.slice(0, -1) : names) {
+  for (const name of sweep === undefined ? names.slice(0, -1) : names) {
     const dated = yield* store.datedSegment(stream, name);
     if (dated === undefined) continue;
-    const next = dated.segment;
-    pending.push(next);
-    const age = provenAge(dated, now);
-    if (!excess.has(next.ledgerId) && !isExpired(next, retention, age)) {
-      // A completion time in the future is wrong. The segment is older than its successor, and expires with it.
-      if (age < 0) continue;
-      break;
-    }
+    const { segment, storedIn } = dated;
+    if (!excess.has(segment.ledgerId) && !isExpired(segment, retention, ageOf(storedIn))) break;
     refuseLegacyNames(stream, legacyNames);
-    for (const segment of pending.splice(0)) {
-      const isNewest = segment === next && name === names.at(-1);
-      yield* markTruncated(ports, stream, segment);
-      // Every later sweep finds it again.
-      if (isNewest && (yield* ports.ledgers.metadataOf(segment.ledgerId)) === undefined) continue;
-      try {
-        yield* removeLedger(ports, stream, segment);
-      } catch (error) {
-        failure = asFault(error);
-      }
-      if (failure === undefined && !isNewest) yield* forgetSegment(ports, stream, segment);
+    const isNewest = name === names.at(-1);
+    yield* markTruncated(ports, stream, segment);
+    // Every later sweep finds it again.
+    if (isNewest && (yield* ports.ledgers.metadataOf(segment.ledgerId)) === undefined) continue;
+    try {
+      yield* removeLedger(ports, stream, segment);
+    } catch (error) {
+      failure = asFault(error);
     }
+    if (failure === undefined && !isNewest) yield* forgetSegment(ports, stream, segment);
   }
   if (failure !== undefined) throw failure;
 }
@@ -187,18 +175,6 @@ function* ledgersBeyondSize(
     else if (completed !== undefined) bytes += (yield* ports.ledgers.metadataOf(ledgerId))?.length ?? 0;
   }
   return excess;
-}
-
-/**
- * The time since a segment was completed, or else started. One wrong clock must not delete records, so it counts only
- * as far as both the writers' clocks and those of the metadata servers show it.
- */
-export function provenAge(
-  { segment: { completed }, storedAtMs }: DatedSegment,
-  now: { readonly own: Micros; readonly metadata: Micros },
-): Micros {
-  const stored = now.metadata - storedAtMs * millisecond;
-  return completed === undefined ? stored : Math.min(stored, now.own - completed.at * millisecond);
 }
 
 function isExpired(

@@ -15,6 +15,7 @@ import {
 } from "../io/metadata.ts";
 import { retried, withRetries } from "../io/metadata-retries.ts";
 import { StreamFault } from "./fault.ts";
+import { type AgeOf, readProvenAges } from "./namespace-ages.ts";
 import { createParents } from "./parents.ts";
 import {
   decodeSegment,
@@ -71,10 +72,10 @@ export interface StreamSegments extends StreamCounters {
 export interface DatedSegment {
   readonly segment: Segment;
   /**
-   * When its znode was created, by the clock of the metadata servers. Every writer, also DistributedLog's, creates a
-   * new one to complete a segment. So does a restore; a truncation does not.
+   * The zxid that created its znode. Every writer, also DistributedLog's, creates a new one to complete a segment. So
+   * does a restore; a truncation does not.
    */
-  readonly storedAtMs: number;
+  readonly storedIn: bigint;
 }
 
 /** Runs one or more tasks concurrently. @throws the first error, once all have ended. */
@@ -343,22 +344,20 @@ export class StreamStore {
     return yield* this.segment(stream, name.replace("inprogress", "logrecs"));
   }
 
-  /** As `segment`, with the time of its znode. */
+  /** As `segment`, with the zxid of its znode. */
   *datedSegment(stream: string, name: string): Task<DatedSegment | undefined> {
     const path = `${this.pathOf(stream)}/ledgers/${name}`;
     try {
       const { data, stat } = yield* this.retried<Znode>((done) => this.metadata.get(path, done));
-      return { segment: decodeSegment(decoder.decode(data)), storedAtMs: stat.createdAt };
+      return { segment: decodeSegment(decoder.decode(data)), storedIn: stat.createdIn };
     } catch (fault) {
       if (isMetadataFault(fault, "no-node")) return undefined;
       throw fault;
     }
   }
 
-  /** When a segment was last started or completed, by the clock of the metadata servers. */
-  *changedAtMs(stream: string): Task<number> {
-    const path = `${this.pathOf(stream)}/ledgers`;
-    return (yield* this.retried<Znode>((done) => this.metadata.get(path, done))).stat.modifiedAt;
+  provenAges(): Task<AgeOf> {
+    return readProvenAges(this.metadata, this.namespace);
   }
 
   /** The znode names of the completed segments, in order. */

@@ -3,7 +3,6 @@ import { type Done, runSteps, runTask, type Task, wait } from "../base/task.ts";
 import { type Micros, millisecond, second } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
 import { pause } from "../io/pause.ts";
-import { SteadyWall } from "../io/steady-wall.ts";
 import { isFatal } from "../wire/containment.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault, type StreamFaultCode, streamFaultOf } from "./fault.ts";
@@ -93,7 +92,6 @@ export class WriteProxy {
     this.writerPorts = {
       ...options.ports,
       segmentChanges: new ConcurrencyLimit(concurrentStreamsMax),
-      steadyWall: new SteadyWall(options.ports.clock, options.config.retention.span),
     };
     // The locks expired with the session. The next proxy to take a stream will fence this one.
     this.unsubscribe = options.metadata.onSession((state) => {

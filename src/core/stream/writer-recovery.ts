@@ -8,13 +8,16 @@ import type { Entry } from "../ledger/protocol/entry.ts";
 import { decodeTrailer, type EntryTrailer } from "./entry-trailer.ts";
 import { otherOwnerOf } from "./next-ledger.ts";
 import { decodeRecords } from "./record.ts";
-import type { Segment } from "./segment.ts";
+import { type Segment, sequenceOfName } from "./segment.ts";
 import { aboutSegment } from "./stream-events.ts";
 import { openForTakeover, type StreamPorts } from "./stream-ports.ts";
-import { WriterTable } from "./writer-table.ts";
+import { WriterTable, writerIdleMax } from "./writer-table.ts";
 
 /** At about 35 bytes each, a full checkpoint takes 280 KiB. */
 const defaultRunsMax = 8_192;
+/** Appends wait for a takeover, so it reads only a few segments, and none for a table that costs little. */
+const idleSegmentsMax = 4;
+const smallTableRunsMax = 16;
 
 /**
  * Rebuilds the writer table from a stream's last segment, which is completed. If that is truncated, unreadable or
@@ -38,7 +41,22 @@ export function* recoverWriters(
   const table = new WriterTable(checkpoint, runsMax);
   const now = Math.floor(ports.clock.wall() / second);
   for (const { entryId, stamps } of trailers) table.add(sequence, entryId, stamps, now);
+  if (table.runCount > smallTableRunsMax) yield* evictIdle(ports, stream, table);
   return table;
+}
+
+/** No owner may last long enough to observe that a writer is idle, but the proven age of its segment shows it too. */
+function* evictIdle({ store }: StreamPorts, stream: string, table: WriterTable): Task<void> {
+  const ageOf = yield* store.provenAges();
+  const names = yield* store.completedNames(stream);
+  for (let reads = 0; reads < idleSegmentsMax; reads++) {
+    const idlest = table.idlestSegment ?? Number.POSITIVE_INFINITY;
+    // If that segment has been deleted, a later one proves as much.
+    const name = names.find((one) => sequenceOfName(one) >= idlest);
+    const dated = name === undefined ? undefined : yield* store.datedSegment(stream, name);
+    if (dated === undefined || ageOf(dated.storedIn) <= writerIdleMax) return;
+    table.evictUpTo(dated.segment.sequence);
+  }
 }
 
 interface StoredTrailer extends EntryTrailer {

@@ -1,4 +1,5 @@
 import * as fs from "node:fs/promises";
+import { second } from "../../core/base/units.ts";
 import type { TaskHealth } from "../../core/io/task-health.ts";
 import { commit } from "../base/commit.ts";
 import { descriptorDirectory, descriptorsMax } from "../base/platform.ts";
@@ -25,6 +26,9 @@ export class ProcessMetrics {
     defineProcess(this.registry, sources, () => this.loop);
     this.registry.collect("quorumlog_task_faults_total", (add) => {
       for (const [task, count] of this.tasks?.faults ?? []) add(count, { task });
+    });
+    this.registry.collect("quorumlog_clock_offset_seconds", (add) => {
+      for (const [peer, offset] of this.tasks?.clocks.offsets ?? []) add(offset / second, { peer });
     });
     this.registry.collect("quorumlog_task_failing", (add) => {
       const failing = new Set(this.tasks?.failing.map(({ task }) => task));

@@ -67,6 +67,10 @@ export interface ServiceFacts {
   readonly clusterId?: string | undefined;
   /** The background tasks that keep failing. */
   readonly failingTasks?: readonly FailingTaskReport[] | undefined;
+  /** The servers whose clocks differ from this one's by more than 30 s. A positive offset means that theirs is ahead. */
+  readonly disagreeingClocks?:
+    | readonly { readonly peer: string; readonly offsetSeconds: number }[]
+    | undefined;
 }
 
 export interface FailingTaskReport {
@@ -243,6 +247,7 @@ const reportShape = record<ServerReport>({
   knownBrokers: optional(list(record({ group: name, node: name, address: name }), listedMax)),
   unreachable: optional(names),
   clusterId: optional(name),
+  disagreeingClocks: optional(list(record({ peer: name, offsetSeconds: number }), listedMax)),
   failingTasks: optional(
     list(record({ task: name, failures: number, code: name, message: text(65_536) }), listedMax),
   ),

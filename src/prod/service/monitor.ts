@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import type { Logger } from "pino";
 import { second } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
+import { ClockHealth } from "../../core/io/clock-health.ts";
 import { type Drainable, type DrainProgress, drain } from "../../core/io/drain.ts";
 import { TaskHealth } from "../../core/io/task-health.ts";
 import { isLoopback, originOf } from "../base/address.ts";
@@ -15,7 +16,7 @@ import { logDependency } from "./dependency-log.ts";
 import { DescriptorReserve } from "./descriptor-reserve.ts";
 import { HttpServer } from "./http.ts";
 import { StartupWait } from "./startup-wait.ts";
-import { logTasks } from "./task-log.ts";
+import { logClocks, logTasks } from "./task-log.ts";
 
 export const noDescriptors = {
   code: "no-descriptors",
@@ -57,7 +58,7 @@ export class Monitor {
     const { logger } = options;
     this.options = options;
     this.wait = new StartupWait(logger);
-    this.tasks = new TaskHealth(logTasks(logger));
+    this.tasks = new TaskHealth(logTasks(logger), new ClockHealth(logClocks(logger)));
     this.tls = isLoopback(options.httpHost) ? undefined : options.tls;
     this.validity = options.tls && validityOf(options.tls);
     this.reserve = new DescriptorReserve((starved) => {
@@ -102,7 +103,14 @@ export class Monitor {
         notReadyCodes: [...reasons.values()],
         expiresAt: this.validity?.to,
       },
-      { ...facts, failingTasks: this.tasks.failing },
+      {
+        ...facts,
+        failingTasks: this.tasks.failing,
+        disagreeingClocks: [...this.tasks.clocks.disagreeing].map(([peer, offset]) => ({
+          peer,
+          offsetSeconds: Math.round(offset / second),
+        })),
+      },
     );
   }
 

@@ -8,6 +8,7 @@ import { anyVersion } from "../../core/io/metadata.ts";
 import type { Bookies } from "../../core/ledger/client/bookies.ts";
 import { findBinding } from "../../core/stream/binding.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
+import { NamespaceAges } from "../../core/stream/namespace-ages.ts";
 import { announce, encodeMember, identifyNamespace } from "../../core/stream/proxy-members.ts";
 import { isRejected, type ProxyOutcome } from "../../core/stream/proxy-protocol.ts";
 import { RetentionSweep } from "../../core/stream/retention-sweep.ts";
@@ -64,6 +65,7 @@ export class ProxyServer {
   private readonly port: GrpcListener;
   private proxy: WriteProxy | undefined;
   private readiness: ProxyReadiness | undefined;
+  private ages: NamespaceAges | undefined;
   private sweep: RetentionSweep | undefined;
   private member: string | undefined;
   private namespaceId: string | undefined;
@@ -195,11 +197,15 @@ export class ProxyServer {
       await this.port.listen(host, proxyOptions.port);
       await this.watchDependencies(ports.ledgers.bookies);
       await wait.until("waiting for a metadata server to announce the proxy", () => this.announce());
-      this.sweep = new RetentionSweep({
-        proxy,
+      this.ages = new NamespaceAges({
         ports: { ...ports, tasks: this.monitor.tasks },
         metadata,
         namespace: cluster.namespace,
+        self,
+      });
+      this.sweep = new RetentionSweep({
+        proxy,
+        ports: { ...ports, tasks: this.monitor.tasks },
         config,
         interval: settings.sweepInterval,
       });
@@ -290,6 +296,7 @@ export class ProxyServer {
     this.isStopping = true;
     for (const unwatch of this.watchers) unwatch();
     this.readiness?.stop();
+    this.ages?.stop();
     this.sweep?.stop();
     let isHandedOver = false;
     await this.monitor.drain(this.cluster.clock, {

@@ -12,6 +12,7 @@ import type { MachineAddress, MachineCounts, WorkloadWorld } from "./scenario.ts
 import { type FinalChecks, quiesceWithin, type Role, type ServiceWorld, type SimService } from "./service.ts";
 import type { Simulation } from "./simulation.ts";
 import { drawRoles } from "./topology.ts";
+import { WrongClocks } from "./wrong-clocks.ts";
 
 /** Tracks which machines of one kind have lost data. */
 class RoleBudget implements DiskBudget {
@@ -62,6 +63,7 @@ export class ServiceRun implements RunningService {
   private readonly run: Simulation;
   private readonly service: SimService | undefined;
   private readonly budgets = new Map<NodeId, DiskBudget>();
+  private readonly wrongClocks: WrongClocks;
   private readonly parts: readonly FinalChecks[];
   /** How many machines of each kind there are. */
   readonly counts: MachineCounts;
@@ -95,7 +97,7 @@ export class ServiceRun implements RunningService {
         if (cluster.crash(node, how)) cluster.start(node);
       },
     };
-    this.service = scenario.createService?.({
+    const serviceWorld: ServiceWorld = {
       ...base,
       ...controls,
       draw,
@@ -105,12 +107,20 @@ export class ServiceRun implements RunningService {
       hasLargeState: world.settings["load.largeState"] > 0,
       isIdle: () => !this.isFinished && (this.isQuiet || world.scheduler.now < faults.idleUntil),
       undisturbedSince,
-    });
+    };
+    this.service = scenario.createService?.(serviceWorld);
+    this.wrongClocks = new WrongClocks(serviceWorld, () => this.isFinished);
     this.counts = Object.fromEntries(Object.entries(machines).map(([kind, { length }]) => [kind, length]));
     for (const [kind, peers] of Object.entries(machines)) {
       const role = this.service?.roles[kind];
       if (role === undefined) throw new RangeError(`the scenario's service has no machines called ${kind}`);
-      if (peers.length > 0) this.addKind(cluster, role, peers);
+      if (peers.length === 0) continue;
+      if (scenario.clientRoles?.includes(kind) !== true)
+        this.wrongClocks.addKind(
+          kind,
+          peers.map(({ node }) => node),
+        );
+      this.addKind(cluster, role, peers);
     }
     for (const checker of this.service?.checkers ?? []) world.trace.add(checker);
     const { service } = this;
@@ -125,7 +135,8 @@ export class ServiceRun implements RunningService {
     const votes = groups.length > 0;
     cluster.addKind({
       machines,
-      createNode,
+      createNode: (spec, ports) =>
+        createNode(spec, { ...ports, clock: this.wrongClocks.clockOf(spec.node, ports.clock) }),
       startForeign,
       ...(votes && { voters: { groups, budget: voting } }),
     });
@@ -154,6 +165,7 @@ export class ServiceRun implements RunningService {
   }
 
   start(faults: FaultControls): void {
+    this.wrongClocks.start();
     this.service?.start();
     this.service?.injectFaults?.(faults);
   }

@@ -84,6 +84,8 @@ const periodicFaults = {
   salvage: "a bookie loses some of its files, and is salvaged",
   decommission: "a bookie is decommissioned, erased and added again",
   indexAccident: "a broker's index is corrupted, or deleted while the broker is down",
+  wrongClock:
+    "a minority of each kind of server, or a single one, starts with its clock wrong by any amount, and it jumps",
 } as const;
 
 /** The same, but the knob holds N: the fault takes one in N of the opportunities that its description names. */

@@ -112,6 +112,15 @@ describe("a transaction", () => {
     expect(checksWithin(70)).to.deep.equal(["patient"]);
   });
 
+  it("is checked at its intervals although the clock is a year ahead for a while", () => {
+    begin("a");
+    const wall = broker.clock.wall.bind(broker.clock);
+    broker.clock.wall = () => wall() + 365 * 86_400 * second;
+    expect([checksWithin(5), checksWithin(5)]).to.deep.equal([[], ["a"]]);
+    broker.clock.wall = wall;
+    expect([checksWithin(25), checksWithin(5)]).to.deep.equal([[], ["a"]]);
+  });
+
   it("is refused if it is delayed or does not identify its producer group", () => {
     expect(sendHalf("a", { DELAY: "1" }).remark).to.match(/cannot be delayed/);
     expect(broker.send("t", "a", { TRAN_MSG: "true", UNIQ_KEY: "a" }).remark).to.match(/PGROUP/);

@@ -44,7 +44,12 @@ export class TrimmedGroup {
   readonly world: World;
   private readonly nodes = new Map<NodeId, { readonly node: Node; readonly registers: Registers }>();
 
-  constructor(seed: number, nodes: number, keeping: (node: NodeId) => Retention | undefined) {
+  constructor(
+    seed: number,
+    nodes: number,
+    keeping: (node: NodeId) => Retention | undefined,
+    vary = (_node: NodeId, _ports) => ({}),
+  ) {
     this.world = seededWorld(seed);
     this.cluster = clusterOf(this.world, group, nodes, ({ node: self, address, peers }, ports) => {
       const registers = new Registers();
@@ -57,10 +62,19 @@ export class TrimmedGroup {
         application: registers,
         ...(kept && { keeping: kept }),
       };
+      const { ports: varied, compatibleWith } = vary(self, ports);
       const node = new Node(
-        { self, processId: 0, listen: address, groups: [config], readOnly: false, limits: simulatedLimits },
+        {
+          self,
+          compatibleWith,
+          processId: 0,
+          listen: address,
+          groups: [config],
+          readOnly: false,
+          limits: simulatedLimits,
+        },
         // As in production, recovery applies the committed entries before the node starts.
-        { ...ports, trace: { detailed: false, emit: (event) => ports.trace.emit(event) } },
+        { ...ports, ...varied, trace: { detailed: false, emit: (event) => ports.trace.emit(event) } },
       );
       this.nodes.set(self, { node, registers });
       return node;

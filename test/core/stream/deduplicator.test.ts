@@ -27,7 +27,7 @@ describe("deduplication of stream records", () => {
     });
     fc.assert(
       fc.property(entries, fc.constantFrom(2, 10, 1_000), (batches, runsMax) => {
-        const clock = { wall: () => 0 };
+        const clock = { wall: () => 0, monotonic: () => 0 };
         const live = new Deduplicator(clock, emptyTable(runsMax), 7n, 1);
         const stored: [RecordOrigin, Dlsn][] = [];
         const sequences = { a: 0, b: 0, c: 0, d: 0 };
@@ -58,7 +58,7 @@ describe("deduplication of stream records", () => {
   it("keeps one run of a client that has its results, and none of an idle one", () => {
     let now = 0;
     const table = emptyTable(100);
-    const owner = new Deduplicator({ wall: () => now }, table, 7n, 1);
+    const owner = new Deduplicator({ wall: () => 0, monotonic: () => now }, table, 7n, 1);
     for (let n = 1; n <= 50; n++) owner.seal(1, n - 1, [{ payload, origin: origin("a", n, n) }]);
     expect(table.runCount).to.equal(1);
     now = 901_000_000;
@@ -66,6 +66,18 @@ describe("deduplication of stream records", () => {
     owner.markDurable(2, 0);
     expect(table.runCount).to.equal(0);
     expect(owner.check(origin("a", 50))).to.deep.equal({ session: "7/2:1:0" });
+  });
+
+  it("keeps its clients when the wall clock jumps, and after a takeover by an owner whose clock is ahead", () => {
+    let wall = 0;
+    const clock = { wall: () => wall, monotonic: () => 0 };
+    const owner = new Deduplicator(clock, emptyTable(100), 7n, 1);
+    owner.seal(1, 0, [{ payload, origin: origin("a", 1) }]);
+    wall += 86_400_000_000;
+    const { checkpoint } = decode(owner.seal(2, 0, [{ payload, origin: undefined }]));
+    const successor = new Deduplicator(clock, new WriterTable(checkpoint, 100), 7n, 3);
+    successor.seal(3, 0, [{ payload, origin: undefined }]);
+    expect(successor.check(origin("a", 1))).to.deep.equal({ dlsn: { segment: 1, entryId: 0, slot: 0 } });
   });
 
   it("keeps the format of a trailer, and never takes a user's record for one", () => {

@@ -4,6 +4,7 @@ import { MetadataFault } from "#core/io/metadata";
 import { LedgerFault } from "#core/ledger/fault";
 import { type Dlsn, firstDlsn } from "#core/stream/dlsn";
 import { type StreamFault, streamFaultOf } from "#core/stream/fault";
+import { NamespaceAges } from "#core/stream/namespace-ages";
 import { identifyNamespace } from "#core/stream/proxy-members";
 import { RetentionSweep } from "#core/stream/retention-sweep";
 import type { Retention } from "#core/stream/stream-ports";
@@ -28,6 +29,13 @@ class Kept {
 
   constructor(retention: Retention) {
     this.rig.run(this.ports.store.create("s"));
+    new NamespaceAges({
+      ports: this.ports,
+      metadata: this.ports.metadata,
+      namespace: "/ns",
+      self: "a:1",
+      intervalMin: second,
+    });
     this.writer = this.open(retention);
   }
 
@@ -153,7 +161,7 @@ describe("removal from streams", function () {
     const removals = {
       truncation: (kept: Kept) => truncateStream(kept.ports, "s", behindAll),
       deletion: (kept: Kept) => deleteStream(kept.ports, "s"),
-      retention: (kept: Kept) => removeExpired(kept.ports, "s", hourly, kept.ports.clock.wall() + day),
+      retention: (kept: Kept) => removeExpired(kept.ports, "s", hourly, () => day),
     };
     for (const [name, removal] of Object.entries(removals))
       it(`refuses ${name}, and keeps every record`, () => {
@@ -491,8 +499,6 @@ describe("the retention of an idle stream", () => {
     kept.rig.run(identifyNamespace(ports.metadata, "/ns"));
     return new RetentionSweep({
       ports,
-      metadata: ports.metadata,
-      namespace: "/ns",
       config,
       interval: 5 * second,
     });
@@ -523,7 +529,7 @@ describe("the retention of an idle stream", () => {
     const { rig, ports } = kept;
     const { all } = rig.run(ports.store.read("s"));
     const reporting = sweepOf(kept, false);
-    rig.pass(span + 10 * second);
+    rig.pass(1.4 * span);
     expect(reporting.overdue).to.deep.equal({ count: 1, examples: ["s"] });
     expect(kept.segments()).to.deep.equal([1, 2]);
     sweepOf(kept, true);
@@ -620,7 +626,8 @@ describe("the retention of an idle stream", () => {
     sweepOf(kept, true);
     rig.pass(span - 10 * second);
     expect(kept.scan()).to.deep.equal(range(0, 6));
-    rig.pass(20 * second);
+    // The proxies publish ages once a minute.
+    rig.pass(130 * second);
     expect(kept.scan()).to.deep.equal([]);
   });
 

@@ -72,6 +72,14 @@ describe("the status of a group", () => {
     ]);
   });
 
+  it("shows clocks that disagree", () => {
+    const ahead = reporting({ disagreeingClocks: [{ peer: "n0", offsetSeconds: -90 }] });
+    const found = problems({ groups: [groupWith("log", undefined, undefined, ahead)] });
+    expect(found.map(({ code, text }) => `${code}: ${text}`)).to.deep.equal([
+      "clock-offset: The clock of log node n2 is 90 s ahead of that of n0.",
+    ]);
+  });
+
   it("does not show a peer port as a client port", () => {
     const killed = (server) => ({ ...failed(server), peerAddress: "h1:1" });
     const overview = overviewOf(snapshotOf({ groups: [groupWith("broker", undefined, killed)] }));

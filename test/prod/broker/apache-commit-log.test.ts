@@ -172,17 +172,16 @@ describe("the store of an old RocketMQ master", () => {
     expect((await compareCommitLogs([root, copy("b")], () => undefined)).next?.[0]?.queueOffset).to.equal(17);
   });
 
-  it("does not expire when the wall clock jumps forward", async () => {
-    const centuryMs = 100 * 365 * 86_400_000;
-    const { opened } = await open(copy("a"), { retentionMs: centuryMs });
-    expect(opened.retainedFrom(Date.now() + centuryMs)).to.equal(0);
+  it("expires by the proven age of its import, however old its messages look", async () => {
+    const { opened } = await open(copy("a"), { retentionMs: 1_000 });
+    expect(opened.retainedFrom(999_999)).to.equal(0);
     opened.stop();
   });
 
   it("belongs to its group from then on, until its messages expire", async () => {
     const root = copy("a");
     const { opened } = await open(root, { retentionMs: 1_000 });
-    expect(opened.retainedFrom(Date.now())).to.equal(opened.end);
+    expect(opened.retainedFrom(1_000_000)).to.equal(opened.end);
     fs.renameSync(path.join(root, firstFile), store("moved"));
     const missing = `wrong-directory: ${path.normalize("/a/commitlog/00000000000000000000")} belongs to this group, but is missing`;
     expect(await fault(() => open(root, { hasGroupLog: true }))).to.contain(missing);

@@ -3,6 +3,7 @@ import { ByteReader, ByteWriter } from "#core/base/bytes";
 import { type FaultCode, faultCodes, LogError } from "#core/base/errors";
 import { decodeRequest, encodeRequest } from "#core/commitlog/request-codec";
 import { decodeResponse, encodeResponse } from "#core/commitlog/response-codec";
+import { decodeAgesFrame, encodeAgesFrame } from "#core/node/peers/ages-frame";
 import {
   beginFrame,
   decodeFetch,
@@ -98,6 +99,8 @@ const message: fc.Arbitrary<Message> = fc.oneof(
   fc.record({ type: of("read-index-result"), term: u53, request: u53, index }),
 );
 
+const ages = fc.array(fc.record({ position: u53, age: u53 }), { maxLength: 8 });
+
 const peerFrames: fc.Arbitrary<Uint8Array> = fc.oneof(
   {
     weight: 4,
@@ -136,6 +139,9 @@ const peerFrames: fc.Arbitrary<Uint8Array> = fc.oneof(
   fc
     .record({ group, index, offset: u53, bytes: fc.uint8Array({ maxLength: 200 }) })
     .map((piece) => encodeChunk(piece.group, piece)),
+  fc
+    .record({ group, wall: u53, observed: ages, shown: ages })
+    .map((frame) => encodeAgesFrame(frame.group, frame)),
 );
 
 /** Reads a frame as `core/node/peers/links.ts` and `group.ts` do, all types on one connection. */
@@ -158,6 +164,8 @@ function decodePeerFrame(input: Uint8Array): unknown {
       return decodeChunkRequest(reader);
     case "piece":
       return decodeChunk(reader);
+    case "ages":
+      return decodeAgesFrame(reader);
     case "raft": {
       const decoded = decodeMessage(reader);
       reader.done();

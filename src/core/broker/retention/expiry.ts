@@ -1,6 +1,5 @@
 import { pageSize } from "../../base/page-size.ts";
 import type { Task } from "../../base/task.ts";
-import { millisecond } from "../../base/units.ts";
 import { pause } from "../../io/pause.ts";
 import type { BrokerContext } from "../context.ts";
 import { expireEntry, trimEntry } from "../state/entries.ts";
@@ -12,8 +11,8 @@ const queuesPerStep = 128;
 
 /** Drops from the queues the messages that retention has deleted from the log. */
 export function* expireMessages(context: BrokerContext, carrier: Carrier): Task<void> {
-  const { log, state, clock, index } = context;
-  const before = log.retainedFrom(state.expired, Math.floor(clock.wall() / millisecond));
+  const { log, state, index } = context;
+  const before = log.retainedFrom(state.expired);
   if (before <= state.expired) return;
   // The entry that expires a legacy master's messages also deletes their files.
   if (log.isLegacy(state.expired) && !carrier.mayDeleteLegacy(before)) return;

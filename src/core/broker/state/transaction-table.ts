@@ -7,8 +7,10 @@ export interface Half {
   readonly group: string;
   /** The message's unique key. */
   readonly id: string;
-  /** When the next check is due, in milliseconds since the Unix epoch. */
+  /** When earlier versions check it next, in milliseconds since the Unix epoch. */
   readonly checkAt: number;
+  /** The time until its first check. Earlier versions omit it. */
+  readonly waitMs?: number;
 }
 
 export interface Pending extends Half {

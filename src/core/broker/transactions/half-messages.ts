@@ -42,9 +42,8 @@ export function halfOf(
   );
   if (state.transactions.pending.size >= state.capacity.transactionsMax)
     return refuse(responseCodes.notServing, "the limit of undecided transactions has been reached");
-  return {
-    half: { group, id, checkAt: now + (seconds < 0 ? messaging.transactionTimeoutMs : seconds * 1_000) },
-  };
+  const waitMs = seconds < 0 ? messaging.transactionTimeoutMs : seconds * 1_000;
+  return { half: { group, id, checkAt: now + waitMs, waitMs } };
 }
 
 /** The entry that decides a transaction by copying its half message to its queue, or to the discard topic. */

@@ -13,6 +13,11 @@ import type { Transactions } from "./transactions.ts";
 
 type Due = readonly (readonly [offset: number, Pending])[];
 
+interface Seen {
+  readonly checks: number;
+  readonly at: Micros;
+}
+
 /** The pause between sweeps, with and without undecided transactions. */
 const sweepInterval: Micros = 200 * millisecond;
 const idleInterval: Micros = second;
@@ -26,6 +31,10 @@ export class TransactionChecks {
   private readonly transactions: Transactions;
   readonly proxy: ProxyChecks;
   private sweep: Iterator<[string, Pending]> | undefined;
+  /** Since when this leader has known each pending transaction with its number of checks, on the monotonic clock. */
+  private seen = new Map<number, Seen>();
+  /** The same for those that the current sweep has not reached yet. */
+  private seenEarlier = new Map<number, Seen>();
   private timer: Timer | undefined;
   private isRunning = false;
   private isBusy = false;
@@ -44,6 +53,8 @@ export class TransactionChecks {
   stop(): void {
     this.isRunning = false;
     this.sweep = undefined;
+    this.seen.clear();
+    this.seenEarlier.clear();
     this.timer?.cancel();
     this.proxy.close();
   }
@@ -75,7 +86,6 @@ export class TransactionChecks {
 
   private nextDue(): Due {
     const { state } = this.context;
-    const { now } = this;
     const sweep = this.sweep ?? state.transactions.pending.entries();
     const due: Due[number][] = [];
     this.sweep = sweep;
@@ -83,13 +93,28 @@ export class TransactionChecks {
       const next = sweep.next();
       if (next.done === true) {
         this.sweep = undefined;
+        [this.seenEarlier, this.seen] = [this.seen, new Map()];
         break;
       }
       const [key, pending] = next.value;
-      if (pending.checkAt <= now || (pending.copy ?? Number(key)) < state.expired)
+      if (this.isDue(Number(key), pending) || (pending.copy ?? Number(key)) < state.expired)
         due.push([Number(key), pending]);
     }
     return due;
+  }
+
+  /** Each check brings a transaction closer to being discarded, so only time that is proven to have passed counts. */
+  private isDue(offset: number, { checks, checkAt, waitMs }: Pending): boolean {
+    const { clock, log, messaging } = this.context;
+    const earlier = this.seenEarlier.get(offset);
+    const seen = earlier?.checks === checks ? earlier : { checks, at: clock.monotonic() };
+    this.seen.set(offset, seen);
+    const observed = clock.monotonic() - seen.at;
+    if (checks > 0) return observed >= messaging.transactionCheckIntervalMs * millisecond;
+    const ageMs = Math.max(observed, log.ageOf(offset)) / millisecond;
+    if (waitMs !== undefined) return ageMs >= waitMs;
+    // An earlier version has recorded only the deadline, by its own clock.
+    return ageMs >= (checkAt <= this.now ? messaging.transactionTimeoutMs : this.context.delayMsMax);
   }
 
   /** Asks first and counts afterwards, so that a failover may repeat a check but cannot use one up. */

@@ -11,7 +11,13 @@ import { membersMax } from "../../raft/members.ts";
 import type { RaftView } from "../../raft/view.ts";
 import type { Identity, Stage } from "../../storage/format/identity.ts";
 import type { LogStore, Meta } from "../../storage/log-store.ts";
-import { formatVersionHighest, type Hello, peerVersionLowest, type Refusal } from "../peers/peer-frame.ts";
+import {
+  announcedVersionHighest,
+  formatVersionHighest,
+  type Hello,
+  peerVersionLowest,
+  type Refusal,
+} from "../peers/peer-frame.ts";
 import { bootstrapStep } from "./bootstrap.ts";
 import { DuplicateNodeDetector } from "./duplicate-node-detector.ts";
 
@@ -137,7 +143,7 @@ export class PeerIdentities {
    */
   get formatMax(): number {
     const { compatibleWith } = this.options;
-    if (compatibleWith === undefined) return formatVersionHighest;
+    if (compatibleWith === undefined) return announcedVersionHighest;
     const adopted = [...this.heardFrom.values()].map(({ versionLow }) => versionLow);
     return Math.max(releaseFormats[compatibleWith], this.format, ...adopted);
   }
@@ -146,6 +152,12 @@ export class PeerIdentities {
   allSupport(version: number): boolean {
     if (this.formatMax < version) return false;
     return this.others.every((other) => (this.heardFrom.get(other)?.versionHigh ?? 0) >= version);
+  }
+
+  /** The other members with which this node can use a version. */
+  supporting(version: number): readonly NodeId[] {
+    if (this.formatMax < version) return [];
+    return this.others.filter((other) => (this.heardFrom.get(other)?.versionHigh ?? 0) >= version);
   }
 
   /** A member's latest hello. */

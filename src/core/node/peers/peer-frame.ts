@@ -16,6 +16,10 @@ export const peerVersionLowest = 1;
 export const formatVersionHighest: number = carryingFormatVersion;
 /** A node that announces this version accepts session tokens. They need no switch of the group's format. */
 export const sessionTokenVersion = 5;
+/** A node that announces this version accepts `ages` frames. It is not a directory format. */
+export const agesVersion = 6;
+/** What a node announces unless it stays compatible with an earlier release. */
+export const announcedVersionHighest: number = agesVersion;
 const votersMax = 16;
 const addressBytesMax = 256;
 
@@ -57,6 +61,7 @@ export const frameTypes = {
   offer: 7,
   want: 8,
   piece: 9,
+  ages: 10,
 } as const;
 export type FrameType = keyof typeof frameTypes;
 const typeNames: readonly (FrameType | undefined)[] = [
@@ -70,10 +75,11 @@ const typeNames: readonly (FrameType | undefined)[] = [
   "offer",
   "want",
   "piece",
+  "ages",
 ];
 
 /**
- * The frames that follow the handshake. The last three are sent only once all members support trimmed logs.
+ * The frames that follow the handshake. Those of snapshots are sent only once all members support trimmed logs.
  */
 export type GroupFrameType = Exclude<FrameType, "hello" | "welcome" | "refuse">;
 

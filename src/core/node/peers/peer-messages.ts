@@ -5,6 +5,7 @@ import { decodeMessage } from "../../raft/codec.ts";
 import { type NodeConfig, repairBytesMax } from "../config.ts";
 import { decodeRecords, serveFetch } from "../repair/repair.ts";
 import type { Replica } from "../replica.ts";
+import { decodeAgesFrame } from "./ages-frame.ts";
 import { decodeFetch, type GroupFrameType } from "./peer-frame.ts";
 
 export interface PeerMessagesOptions {
@@ -30,6 +31,7 @@ export class PeerMessages {
   dispatch(replica: Replica, from: NodeId, type: GroupFrameType, reader: ByteReader): void {
     if (type === "offer" || type === "want" || type === "piece")
       return replica.snapshotTransfer.frame(from, type, reader);
+    if (type === "ages") return replica.ages.received(from, decodeAgesFrame(reader));
     if (type === "fetch") return this.onFetch(replica, from, reader);
     if (type === "records") return this.options.received(decodeRecords(reader));
     const message = decodeMessage(reader);

@@ -6,15 +6,16 @@ import type { CommitLog } from "../../commitlog/commit-log.ts";
 import { changeContent, type GroupChange } from "../../commitlog/group-entry.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
 import { isFull } from "../../io/disk.ts";
-import { SteadyWall } from "../../io/steady-wall.ts";
 import { trimmedFormatVersion } from "../../storage/format/format.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
-import { type Retention, type RetentionPoint, RetentionPolicy } from "./retention.ts";
+import { type Retention, RetentionPolicy } from "./retention.ts";
 
 export interface LogCompactorOptions {
   readonly clock: Clock;
   readonly retention: Retention | undefined;
+  /** The proven age of the entries up to an index. */
+  ageOf(index: number): Micros;
   readonly commitLog: CommitLog;
   readonly store: LogStore;
   /** See `Application.neededFrom`. */
@@ -62,7 +63,6 @@ const trimRequestsMax = 1_024;
 export class LogCompactor {
   private readonly options: LogCompactorOptions;
   private readonly policy: RetentionPolicy;
-  private readonly steadyWall: SteadyWall;
   private timer: Timer | undefined;
   private pinnedRetry: Timer | undefined;
   private writing = false;
@@ -71,7 +71,7 @@ export class LogCompactor {
   private diskFull = false;
   private stopped = false;
   /** The latest snapshot that this leader requested. */
-  private requested: RetentionPoint = { end: emptyLogEnd, at: 0 };
+  private requested: LogEnd = emptyLogEnd;
   /** The log's size at the last retention check. */
   private checkedAtPos = 0;
   /** The index before the log's first entry, as last reported. */
@@ -86,8 +86,7 @@ export class LogCompactor {
 
   constructor(options: LogCompactorOptions) {
     this.options = options;
-    this.policy = new RetentionPolicy(options.retention ?? {});
-    this.steadyWall = new SteadyWall(options.clock, options.retention?.ageMax);
+    this.policy = new RetentionPolicy(options.retention ?? {}, options.ageOf);
   }
 
   start(): void {
@@ -104,9 +103,7 @@ export class LogCompactor {
   }
 
   private check(): void {
-    const { commitLog, store, clock } = this.options;
-    this.checkedAtPos = commitLog.appliedEnd.pos;
-    this.policy.observe(store.snapshots.all, clock.monotonic(), this.steadyWall.now());
+    this.checkedAtPos = this.options.commitLog.appliedEnd.pos;
     if (this.options.isReadyLeader() && !this.proposing && !this.stopped) this.decide();
   }
 
@@ -124,20 +121,19 @@ export class LogCompactor {
     const { clock, commitLog, store } = this.options;
     if (!this.policy.isEnabled) return;
     if (commitLog.format < trimmedFormatVersion) return this.proposeFormat(trimmedFormatVersion);
-    const now = { end: commitLog.appliedEnd, at: clock.wall() };
+    const now = commitLog.appliedEnd;
     const snapshots = store.snapshots.all;
-    const expired = this.policy
-      .expired(snapshots, now, commitLog.start.index)
-      .filter(({ end }) => end.index > commitLog.start.index);
+    const expired = snapshots.filter(
+      ({ end }) => end.index > commitLog.start.index && this.policy.isExpired(end, now),
+    );
     const needed = this.options.neededFrom(expired.map(({ end }) => end.index + 1));
     const unneeded = expired.findLast(({ end }) => end.index < needed);
     if (unneeded !== undefined) return this.propose({ kind: "start", before: unneeded.end });
-    const latest = snapshots[snapshots.length - 1];
-    const last =
-      latest !== undefined && latest.end.index > this.requested.end.index ? latest : this.requested;
+    const latest = snapshots.at(-1)?.end;
+    const last = latest !== undefined && latest.index > this.requested.index ? latest : this.requested;
     if (this.writing || !this.policy.isSnapshotDue(last, now)) return;
     this.requested = now;
-    this.propose({ kind: "point", at: now.at });
+    this.propose({ kind: "point", at: clock.wall() });
   }
 
   /** Proposes a format version if this node leads and all members support it. */

@@ -21,22 +21,15 @@ const defaultInterval: Micros = 10 * second;
 /** The start moves from snapshot to snapshot, so the retention window is divided into this many steps. */
 const snapshotsPerWindow = 8;
 
-/** A snapshot or the end of the log, with its time. */
-export interface RetentionPoint {
-  readonly end: LogEnd;
-  readonly at: Micros;
-}
-
-/** The leader's retention decisions, based on its own clock. */
+/** The leader's retention decisions. */
 export class RetentionPolicy {
   private readonly retention: Retention;
-  /** By the snapshot's index, on the monotonic clock. */
-  private firstSeenAt: ReadonlyMap<number, Micros> = new Map();
-  private observedAt: Micros = 0;
-  private steadyNow: Micros = Number.POSITIVE_INFINITY;
+  private readonly ageOf: (index: number) => Micros;
 
-  constructor(retention: Retention) {
+  /** @param ageOf returns the proven age of the entries up to an index. */
+  constructor(retention: Retention, ageOf: (index: number) => Micros) {
     this.retention = retention;
+    this.ageOf = ageOf;
   }
 
   get interval(): Micros {
@@ -63,55 +56,22 @@ export class RetentionPolicy {
   }
 
   /** Whether a snapshot is due, given the previous one and the current end of the log. */
-  isSnapshotDue(last: RetentionPoint, now: RetentionPoint): boolean {
+  isSnapshotDue(last: LogEnd, now: LogEnd): boolean {
     const { ageMax, snapshotBytes = defaultSnapshotBytes } = this.retention;
-    const bytes = now.end.pos - last.end.pos;
+    const bytes = now.pos - last.pos;
     if (bytes <= 0) return false;
     if (bytes >= this.stepBytes) return true;
     return (
       ageMax !== undefined &&
       bytes >= snapshotBytes &&
-      Math.abs(now.at - last.at) >= ageMax / snapshotsPerWindow
+      (last.index < 0 || this.ageOf(last.index) >= ageMax / snapshotsPerWindow)
     );
   }
 
-  /**
-   * Records how long this node has had each snapshot. Its entries are at least that old, whatever any wall clock says.
-   * @param steadyNow from `SteadyWall`.
-   */
-  observe(snapshots: readonly RetentionPoint[], monotonic: Micros, steadyNow: Micros): void {
-    this.observedAt = monotonic;
-    this.steadyNow = steadyNow;
-    this.firstSeenAt = new Map(
-      snapshots.map(({ end }) => [end.index, this.firstSeenAt.get(end.index) ?? monotonic]),
-    );
-  }
-
-  /**
-   * The snapshots up to which all entries have expired.
-   * @param snapshots in log order.
-   * @param startIndex the index before the log's first entry.
-   */
-  expired(
-    snapshots: readonly RetentionPoint[],
-    now: RetentionPoint,
-    startIndex: number,
-  ): readonly RetentionPoint[] {
+  /** Whether the entries up to `end` have expired, if the log ends at `now`. */
+  isExpired(end: LogEnd, now: LogEnd): boolean {
     const { ageMax = Number.POSITIVE_INFINITY, bytesMax = Number.POSITIVE_INFINITY } = this.retention;
-    // A time before that of an earlier snapshot proves no age: the clock may have been behind. If the snapshot at the
-    // log's start is lost, that may be true of any time.
-    const hasBase = startIndex < 0 || snapshots.some(({ end }) => end.index <= startIndex);
-    let latest = hasBase ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
-    const steadyNow = Math.min(now.at, this.steadyNow);
-    let count = 0;
-    for (const [position, { at, end }] of snapshots.entries()) {
-      const observedAge = this.observedAt - (this.firstSeenAt.get(end.index) ?? this.observedAt);
-      const isOld = observedAge >= ageMax || (at >= latest && steadyNow - at >= ageMax);
-      // A time in the future is wrong itself, and says nothing about later snapshots.
-      if (at <= now.at) latest = Math.max(latest, at);
-      if (isOld || now.end.pos - end.pos >= bytesMax) count = position + 1;
-    }
-    return snapshots.slice(0, count);
+    return now.pos - end.pos >= bytesMax || this.ageOf(end.index) >= ageMax;
   }
 }
 

@@ -88,6 +88,15 @@ function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> 
     const when = certificateDays < 0 ? "has expired" : `expires in ${counted(certificateDays, "day")}`;
     yield warning("certificate", `The certificate of ${who} ${when}.`, renewAdvice, server);
   }
+  const clocks = (report.disagreeingClocks ?? []).map(
+    ({ peer, offsetSeconds }) =>
+      `${Math.abs(offsetSeconds)} s ${offsetSeconds > 0 ? "behind" : "ahead of"} that of ${peer}`,
+  );
+  if (clocks.length > 0) {
+    const advice =
+      "Synchronize the clocks, for example with NTP. One wrong clock deletes no data, but it dates new data wrongly.";
+    yield warning("clock-offset", `The clock of ${who} is ${clocks.join(", and ")}.`, advice, server);
+  }
   for (const { task, failures, code, message } of failingTasks) {
     const text = `The task ${task} of ${who} has failed ${counted(failures, "time")} in a row: ${message} (${code}).`;
     yield warning(

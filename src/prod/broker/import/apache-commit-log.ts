@@ -4,13 +4,11 @@ import { type FileHandle, open, rm } from "node:fs/promises";
 import * as path from "node:path";
 import { getU32 } from "../../../core/base/bytes.ts";
 import { LogError } from "../../../core/base/errors.ts";
-import { mebibyte, millisecond } from "../../../core/base/units.ts";
+import { type Micros, mebibyte, millisecond } from "../../../core/base/units.ts";
 import type { ConsumerSettings } from "../../../core/broker/consume/consumer-settings.ts";
 import { legacyMessageBytesMax } from "../../../core/broker/import/apache-records.ts";
 import { beginsMessage } from "../../../core/broker/protocol/message.ts";
 import type { LegacyLog } from "../../../core/broker/raft-log.ts";
-import { SteadyWall } from "../../../core/io/steady-wall.ts";
-import { SystemClock } from "../../ports/clock.ts";
 import { type ImportedFile, type Manifest, readManifest, writeManifest } from "./apache-manifest.ts";
 import { type CommitLogFile, CommitLogReader, commitLogFiles, dledgerDirectory } from "./commit-log-files.ts";
 import { digestsOf, importLegacyLog, type LegacyOptions, stateName } from "./import-apache.ts";
@@ -32,7 +30,6 @@ export class LegacyCommitLog implements LegacyLog {
   private readonly fileOf: FileOf;
   private manifest: Manifest;
   private readonly files = new Map<number, Promise<FileHandle>>();
-  private readonly steadyWall: SteadyWall;
   private isDeleting = false;
 
   private constructor(options: LegacyOptions, fileOf: FileOf, manifest: Manifest) {
@@ -42,7 +39,6 @@ export class LegacyCommitLog implements LegacyLog {
     this.digest = manifest.digest;
     this.options = options;
     this.manifest = manifest;
-    this.steadyWall = new SteadyWall(new SystemClock(options.turns), options.retentionMs * millisecond);
   }
 
   /**
@@ -86,10 +82,10 @@ export class LegacyCommitLog implements LegacyLog {
     return new Map(this.manifest.groups?.map(({ name, settings }) => [name, settings]));
   }
 
-  retainedFrom(now: number): number {
-    const steadyNow = Math.min(now, this.steadyWall.now() / millisecond);
-    const kept = this.manifest.files.find(({ newestAt }) => newestAt + this.options.retentionMs > steadyNow);
-    return kept?.start ?? this.end;
+  /** Only the old master's clock has dated its messages, so their age counts from the import. */
+  retainedFrom(age: Micros): number {
+    if (age >= this.options.retentionMs * millisecond) return this.end;
+    return this.manifest.files[0]?.start ?? this.end;
   }
 
   read(offset: number, done: (message: Uint8Array | undefined) => void): void {

@@ -72,6 +72,8 @@ export class BrokerGroups implements SimService {
         entries: new Map(),
         last: -1,
         messages,
+        waitingSince: new Map(),
+        now: () => world.now() * setup.speed,
         refused: new Set(),
         initialModel: () => master?.expectedState(capacity) ?? new StateModel(capacity),
         spare: new BrokerState(base, capacity),

@@ -5,6 +5,7 @@ import { Dice } from "../../engine/dice.ts";
 import type { ClientHost, CreateNode } from "../../engine/scenario.ts";
 import type { CreateService, ServiceWorld, SimService } from "../../engine/service.ts";
 import { ServiceFault } from "../../engine/service-fault.ts";
+import { provableAgeMax } from "../../engine/wrong-clocks.ts";
 import { simulatedLimits } from "../log/core-node.ts";
 import type { ClientWorld } from "./clients/link.ts";
 import { Participant, type Temperament } from "./clients/participant.ts";
@@ -57,7 +58,12 @@ export const metadataClients: CreateService = (world): SimService => {
   const upgradeAt = dice.pick([0, 0, dice.below(10 * second)]);
   const fail = failIn(world);
   const now = (): Micros => world.now();
-  const history = new MetadataHistory(fail, now, (count) => dice.below(count));
+  const history = new MetadataHistory(
+    fail,
+    now,
+    (count) => dice.below(count),
+    (age) => provableAgeMax(world, age),
+  );
   const { server: peers = [], observer: observers = [] } = world.machines;
   const machines = [...peers, ...observers];
   const servers = machines.map(({ address }) => clientAddress(address));

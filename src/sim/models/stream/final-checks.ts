@@ -1,8 +1,10 @@
 import type { Task } from "../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
+import { StreamFault } from "../../../core/stream/fault.ts";
 import { DirectWriters } from "./direct-writers.ts";
+import { segmentNodeName } from "./stream-formats.ts";
 import { type StreamModel, startOf } from "./stream-model.ts";
-import type { StreamProcess, Target } from "./stream-process.ts";
+import { attempt, type StreamProcess, type Target } from "./stream-process.ts";
 import { CheckedReader } from "./stream-readers.ts";
 import { plans } from "./stream-settings.ts";
 import { StreamWriterClient } from "./stream-writers.ts";
@@ -68,12 +70,16 @@ export class FinalChecks {
   private *applyRetention(target: Target): Task<boolean> {
     const { model } = target;
     const { clock, run } = this.process;
-    const nowMs = Math.floor(clock.wall() / millisecond);
+    const { span = Number.POSITIVE_INFINITY, truncatedOnly } = run.settings.config.retention;
+    const ageOf = yield* attempt(model.name, this.process.store.provenAges());
+    if (ageOf instanceof StreamFault) return false;
     const completed = model.segments.slice(0, model.lastCompleted).map(({ node }) => node);
     const isWritten = yield* this.direct.write(target, "close");
     const due: bigint[] = [];
     for (const node of completed.slice(0, -1)) {
-      const isExpired = run.models.isExpired(node, nowMs, run.models.startedAtMs.get(model.name));
+      const znode = run.models.znodeAt(model.name, `ledgers/${segmentNodeName("logrecs", node.sequence)}`);
+      // A proxy may replace the ages with those that it has read a round earlier.
+      const isExpired = !truncatedOnly && znode !== undefined && ageOf(BigInt(znode.czxid)) > span + second;
       if (node.truncation !== 2 && !isExpired && !run.models.fillsSizeLimit(completed.slice(node.sequence)))
         break;
       due.push(node.ledgerId);

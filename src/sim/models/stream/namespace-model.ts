@@ -1,8 +1,9 @@
-import { type Micros, millisecond } from "../../../core/base/units.ts";
+import type { Micros } from "../../../core/base/units.ts";
 import { ledgerIdOf, ledgerPath } from "../../../core/ledger/metadata/ledger-path.ts";
 import { decodeLedgerMetadata } from "../../../core/ledger/metadata/metadata-codec.ts";
 import type { Retention } from "../../../core/stream/stream-ports.ts";
 import type { ServiceWorld } from "../../engine/service.ts";
+import { provableAgeMax } from "../../engine/wrong-clocks.ts";
 import type { LedgerCluster } from "../ledger/ledger-cluster.ts";
 import { dataOf } from "../metadata/outcomes.ts";
 import { checkRemovable, startSegment, updateSegment } from "./segment-rules.ts";
@@ -47,12 +48,8 @@ export class NamespaceModel {
   private readonly locks = new Map<string, Map<string, string>>();
   /** The times that writers' clocks have shown, in milliseconds. */
   private readonly wallTimes = new Set<number>();
-  private wallMsMax = 0;
-  /** By the clocks of the metadata servers: the latest time, and when each ledger's segment was completed. */
-  private metadataMsMax = 0;
-  private readonly storedAtMs = new Map<bigint, number>();
-  /** By the same clocks, when each stream last started a segment. */
-  readonly startedAtMs: Map<string, number> = new Map();
+  /** The true time at which each ledger's segment was completed. */
+  private readonly completedAt = new Map<bigint, Micros>();
   private readonly world: ServiceWorld;
   private readonly cluster: LedgerCluster;
   private readonly retention: Retention;
@@ -63,7 +60,6 @@ export class NamespaceModel {
     this.retention = retention;
     const { ensemble, root } = cluster;
     ensemble.observe((path) => {
-      this.metadataMsMax = Math.max(this.metadataMsMax, ensemble.view(path)?.znode.mtime ?? 0);
       if (path.startsWith(`${namespace}/.write_proxy/`)) return this.proxyChanged(path);
       const [, stream = "", kind, name] = streamNode.exec(path) ?? [];
       const model = this.streams.get(stream);
@@ -106,7 +102,7 @@ export class NamespaceModel {
     return this.read(`${namespace}/${stream}/<default>/${path}`);
   }
 
-  znodeAt(stream: string, path: string): { readonly ctime: number; readonly mtime: number } | undefined {
+  znodeAt(stream: string, path: string): { readonly czxid: number } | undefined {
     return this.cluster.ensemble.view(`${namespace}/${stream}/<default>/${path}`)?.znode;
   }
 
@@ -117,20 +113,16 @@ export class NamespaceModel {
 
   noteWallTime(ms: number): void {
     this.wallTimes.add(ms);
-    this.wallMsMax = Math.max(this.wallMsMax, ms);
   }
 
   readonly isWallTime = (ms: number): boolean => this.wallTimes.has(ms);
 
-  /** Both the writers' clocks and the metadata servers' must show it. By default, the latest times count. */
-  isExpired(
-    { completedAtMs, ledgerId }: SegmentNode,
-    nowMs: number = this.wallMsMax + 1,
-    metadataMs: number = this.metadataMsMax,
-  ): boolean {
+  /** Whether retention may delete a completed segment, whatever a minority of the clocks shows. */
+  private isExpired({ ledgerId }: SegmentNode): boolean {
     const { span, truncatedOnly } = this.retention;
-    const ageMs = Math.min(nowMs - completedAtMs, metadataMs - (this.storedAtMs.get(ledgerId) ?? metadataMs));
-    return !truncatedOnly && span !== undefined && ageMs * millisecond > span;
+    const now = this.world.now();
+    const age = now - (this.completedAt.get(ledgerId) ?? now);
+    return !truncatedOnly && span !== undefined && provableAgeMax(this.world, age) > span;
   }
 
   /** Whether these completed segments are large enough for all earlier ones to be deleted. */
@@ -207,9 +199,7 @@ export class NamespaceModel {
       if (found !== String(expected))
         model.fail("segments-are-right", `znode ${path} has "${found}", not "${expected}"`, sequence);
     };
-    const createdAtMs = this.znodeAt(model.name, `ledgers/${name}`)?.ctime ?? 0;
     if (node.summary === undefined) {
-      this.startedAtMs.set(model.name, createdAtMs);
       this.owners.set(node.ledgerId, { model, segment: startSegment(model, node) });
       if (!this.ledgers.has(node.ledgerId))
         model.fail("segments-are-right", `its ledger ${node.ledgerId} does not exist`, sequence);
@@ -218,16 +208,14 @@ export class NamespaceModel {
       expect("ledgers", sequence);
       return expect("allocation", "");
     }
-    this.storedAtMs.set(node.ledgerId, createdAtMs);
+    if (!this.completedAt.has(node.ledgerId)) this.completedAt.set(node.ledgerId, this.world.now());
     const isNew = sequence > model.lastCompleted;
-    // A segment is older than those after it, whatever its own completion time.
     const later = model.segments.slice(sequence, model.lastCompleted).map((segment) => segment.node);
     updateSegment(
       model,
       node,
       this.fillsSizeLimit(later) ||
-        ((later.length > 0 || this.retention.expiresIdle === true) &&
-          [node, ...later].some((segment) => this.isExpired(segment))),
+        ((later.length > 0 || this.retention.expiresIdle === true) && this.isExpired(node)),
     );
     if (!isNew) return;
     expect("maxtxid", node.summary.split("/")[1]);

@@ -2,6 +2,7 @@ import { runTask, type Task } from "../../../core/base/task.ts";
 import { type Micros, second } from "../../../core/base/units.ts";
 import { anyVersion } from "../../../core/io/metadata.ts";
 import type { Address } from "../../../core/io/network.ts";
+import { NamespaceAges } from "../../../core/stream/namespace-ages.ts";
 import { announce, encodeMember, identifyNamespace } from "../../../core/stream/proxy-members.ts";
 import { ProxySession } from "../../../core/stream/proxy-session.ts";
 import { RetentionSweep } from "../../../core/stream/retention-sweep.ts";
@@ -28,6 +29,7 @@ class ProxyMachine implements SimNode {
   private readonly stream: StreamProcess;
   private readonly proxy: WriteProxy;
   private readonly sweep: RetentionSweep | undefined;
+  private ages: NamespaceAges | undefined;
   private readonly member: Uint8Array;
   private namespaceId: string | undefined;
   private path: string | undefined;
@@ -52,8 +54,6 @@ class ProxyMachine implements SimNode {
       ? new RetentionSweep({
           proxy: { recover: (name) => this.monitor.recovering(name, this.proxy.recover(name)) },
           ports: stream,
-          metadata,
-          namespace,
           config,
           interval,
         })
@@ -83,6 +83,15 @@ class ProxyMachine implements SimNode {
     if (this.isStopping || this.path !== undefined) return;
     runTask(this.register(), (error, path) => {
       this.path = path;
+      const { stream, self } = this;
+      if (error === undefined && !this.isStopping)
+        this.ages ??= new NamespaceAges({
+          ports: stream,
+          metadata: stream.metadata,
+          namespace,
+          self,
+          intervalMin: second / 2,
+        });
       if (error === undefined) return done();
       const { clock } = this.ports;
       clock.at(clock.monotonic() + 1 * second, () => this.announce(done));
@@ -98,6 +107,7 @@ class ProxyMachine implements SimNode {
   stop(done: () => void): void {
     const { metadata } = this.stream;
     this.isStopping = true;
+    this.ages?.stop();
     this.sweep?.stop();
     this.monitor.stopping();
     const closed = (): void => {

@@ -246,12 +246,9 @@ export class StreamAdmin {
     const follow = process.draw(2) === 0 && process.run.settings.config.retention.expiresIdle !== true;
     const reader = new StreamReader(process, scratch, { dlsn: startOf(1) }, { follow });
     const first = yield* attempt(scratch, reader.next());
-    const { models, settings } = process.run;
+    const { settings } = process.run;
     // The segments are new, although a writer whose clock is ahead finds their completion times old.
     if (settings.config.retention.expiresIdle !== true) yield* this.expectAfterRetention(4, day, 3);
-    const second = models.znodeAt(scratch, `ledgers/${segmentNodeName("logrecs", 2)}`);
-    if (second !== undefined && second.ctime < (models.znodeAt(scratch, "ledgers")?.mtime ?? 0))
-      yield* this.expectAfterRetention(0, 0, 1);
     yield* this.delete(scratch);
     yield* create();
     // If a sweep has expired the first two segments, the reader has already delivered the whole stream.

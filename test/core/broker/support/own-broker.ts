@@ -59,6 +59,7 @@ export class InProcessBroker {
   /** Whether the next append ends before it returns, as a refusal may. */
   isNextAppendImmediate = false;
 
+  private readonly appendedAt: number[] = [];
   private readonly old: LegacyLog | undefined;
 
   /** @param old the log of a master that the group took over. `inherited` is the state imported from it. */
@@ -121,6 +122,7 @@ export class InProcessBroker {
       },
       term: 1,
       termAt: () => 1,
+      ageOf: (index) => this.clock.monotonic() - (this.appendedAt[index] ?? this.clock.monotonic()),
       get isDiskFull() {
         return disk.isFull;
       },
@@ -135,6 +137,7 @@ export class InProcessBroker {
           const error = fault && new LogError(fault, fault);
           if (error !== undefined && error.retry !== "unknown") return done(error, undefined as never);
           const indexes = bodies.map((body) => log.push(body) - 1);
+          for (const index of indexes) this.appendedAt[index] = this.clock.monotonic();
           const outcomes = indexes.map((index) =>
             state.apply({ index, term: 1, body: log[index] ?? noBody }),
           );

@@ -20,6 +20,8 @@ export class InProcessLog {
   readonly bodies: Uint8Array[] = [];
   /** Whether every member supports the latest format. */
   isUpgraded = true;
+  /** When each zxid was applied. */
+  private readonly changedAt: Micros[] = [];
   private readonly clock: Clock;
   private readonly states: MetadataState[] = [];
   /** Entries held until the log is reachable again. */
@@ -52,6 +54,8 @@ export class InProcessLog {
     this.clock.soon(() => {
       const index = this.bodies.push(body) - 1;
       for (const state of this.states) state.apply({ index, term: 1, body });
+      while (this.changedAt.length <= (this.states[0]?.zxid ?? 0))
+        this.changedAt.push(this.clock.monotonic());
     });
   }
 
@@ -70,6 +74,8 @@ export class InProcessLog {
       },
       hasLeader: true,
       isMember: true,
+      ageOf: (zxid) => this.clock.monotonic() - (this.changedAt[zxid] ?? this.clock.monotonic()),
+      pendingCommands: () => [],
       requireFormat: () => this.isUpgraded,
       append: (body) => this.append(body),
       propose: (body) => {

@@ -177,6 +177,7 @@ export class LogTap {
           this.observer.settled();
         });
       },
+      ageOf: (index) => group.ageOf(index),
       termAt: (index) => group.termAt(index),
       append: (batch, done) => {
         const commands = batch.bodies.map(readCommand);
@@ -220,7 +221,7 @@ export class LogTap {
           this.complete(() => done(message));
         });
       },
-      retainedFrom: (now) => log.retainedFrom(now),
+      retainedFrom: (age) => log.retainedFrom(age),
     };
   }
 

@@ -1,5 +1,6 @@
 import { required } from "../../../../core/base/assert.ts";
 import { getU64 } from "../../../../core/base/bytes.ts";
+import type { Micros } from "../../../../core/base/units.ts";
 import type { Capacity } from "../../../../core/broker/capacity.ts";
 import {
   aboutConsumerGroup,
@@ -47,6 +48,10 @@ export interface History {
   readonly messages: Map<number, Message>;
   /** The unique keys of the messages whose sends were refused. */
   readonly refused: Set<string>;
+  /** When each transaction began to wait for a check, by "OFFSET CHECKS". */
+  readonly waitingSince: Map<string, Micros>;
+  /** True time, at the speed of the brokers' clocks. */
+  now(): Micros;
   initialModel(): StateModel;
   /** A state that only receives snapshots. */
   readonly spare: BrokerState;
@@ -204,8 +209,13 @@ export class ReplicaModel implements Application {
     const { command } = committed;
     history.entries.set(index, committed);
     history.last = index;
+    for (const [offset, checks] of command.kind === "checks" ? command.due : []) {
+      const key = `${offset} ${checks + 1}`;
+      if (!history.waitingSince.has(key)) history.waitingSince.set(key, history.now());
+    }
     if (command.kind !== "message") return;
     const commitLogOffset = history.base + index;
+    if (command.note.half !== undefined) history.waitingSince.set(`${commitLogOffset} 0`, history.now());
     history.messages.set(commitLogOffset, { ...command.message, commitLogOffset });
     if (history.refused.has(command.message.properties["UNIQ_KEY"] ?? ""))
       this.fail(

@@ -1,6 +1,7 @@
-import { millisecond } from "../../../../core/base/units.ts";
+import { type Micros, millisecond } from "../../../../core/base/units.ts";
 import { aboutMessage } from "../../../../core/broker/objects.ts";
 import type { Abort, Checks, Half } from "../../../../core/broker/state/transaction-table.ts";
+import { driftMax } from "../../../engine/wrong-clocks.ts";
 import { type Command, messageCommand } from "../model/commands.ts";
 import { delayMsOf } from "../model/delays.ts";
 import { difference } from "../model/difference.ts";
@@ -33,7 +34,7 @@ export function expectHalf(
   if (!isValid || group === undefined || id === undefined) return { code: 13 };
   if (seconds !== "-1" && !(afterMs <= delayMsMax)) return { code: 13 };
   if (context.state().transactions.pending.size >= history.capacity.transactionsMax) return notServing;
-  return { group, id, checkAt: context.nowMs() + afterMs };
+  return { group, id, checkAt: context.nowMs() + afterMs, waitMs: afterMs };
 }
 
 /** The transaction that a request to end one identifies. */
@@ -71,8 +72,7 @@ export class TransactionMonitor {
   private readonly askedLinks = new Map<object, number | undefined>();
   private appends = 0;
   private appendsInFlight = 0;
-  /** The most that the wall clock has been ahead of the monotonic one. It may jump back after the broker reads it. */
-  private leadMs = Number.NEGATIVE_INFINITY;
+  private stepDowns = 0;
 
   constructor(context: MonitorContext) {
     this.context = context;
@@ -82,10 +82,16 @@ export class TransactionMonitor {
     return this.context.state().transactions.all.get(offset);
   }
 
-  private latestMs(): number {
-    const monotonicMs = this.context.monotonic() / millisecond;
-    this.leadMs = Math.max(this.leadMs, this.context.nowMs() - monotonicMs);
-    return monotonicMs + this.leadMs + 2;
+  /** The time from a transaction's start, or its last check, to its next. */
+  private waitOf({ checks, waitMs = 0 }: Transaction): Micros {
+    return (checks > 0 ? this.context.messaging.transactionCheckIntervalMs : waitMs) * millisecond;
+  }
+
+  /** By true time, so no wall clock excuses it. */
+  private isEarly(offset: number, one: Transaction): boolean {
+    const { history } = this.context;
+    const since = history.waitingSince.get(`${offset} ${one.checks}`) ?? history.now();
+    return (history.now() - since) * driftMax < this.waitOf(one);
   }
 
   expectEnd(fields: Fields): Expectation {
@@ -274,7 +280,7 @@ export class TransactionMonitor {
       if (one === undefined || checks >= transactionChecksMax) return `${offset} has no check left`;
       // An earlier count, whose result was unknown, may have been applied meanwhile.
       if (one.decision !== undefined || one.checks > checks) continue;
-      if (one.checkAt > this.latestMs()) return `${offset} is checked before ${one.checkAt}`;
+      if (this.isEarly(offset, one)) return `${offset} is checked before it is due`;
       if (!wasAsked && context.clients().producers(one.group).length > 0)
         return `a check of ${offset} is counted, but no producer was asked`;
     }
@@ -289,7 +295,7 @@ export class TransactionMonitor {
       return "the entry decides no transaction";
     const isCommit = command.note.commits !== undefined;
     if (isCommit && !this.commits.has(offset)) return `no producer has asked to commit ${offset}`;
-    if (!isCommit && (one.checks < context.messaging.transactionChecksMax || one.checkAt > this.latestMs()))
+    if (!isCommit && (one.checks < context.messaging.transactionChecksMax || this.isEarly(offset, one)))
       return `${offset} is discarded before its producer could answer the last check`;
     const copy = { ...decidedCopy(half, isCommit), storedAt: context.nowMs(), storeHost: context.address };
     const note = isCommit ? { commits: offset } : { discards: offset, queues: 1 };
@@ -298,14 +304,14 @@ export class TransactionMonitor {
 
   tick(): void {
     const { context, overdue } = this;
-    this.latestMs();
+    if (this.stepDowns !== context.stepDowns()) overdue.clear();
+    this.stepDowns = context.stepDowns();
     if (!context.isServing()) return overdue.clear();
     if (this.appendsInFlight > 0 || context.log.reads > 0) return;
-    for (const [offset, { checkAt }] of context.state().transactions.pending) {
-      const isDue = checkAt <= context.nowMs() && !context.log.unreadable.has(offset);
-      const ticks = isDue ? (overdue.get(offset) ?? 0) + 1 : 0;
+    for (const [offset, one] of context.state().transactions.pending) {
+      const ticks = context.log.unreadable.has(offset) ? 0 : (overdue.get(offset) ?? 0) + 1;
       overdue.set(offset, ticks);
-      if (ticks > 2 * context.ticksFor(sweepInterval))
+      if (ticks > context.ticksFor(this.waitOf(one)) + 2 * context.ticksFor(sweepInterval))
         context.fail(
           "broker-progress",
           [aboutMessage(offset)],

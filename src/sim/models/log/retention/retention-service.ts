@@ -3,7 +3,6 @@ import { LogError } from "../../../../core/base/errors.ts";
 import { kibibyte, type Micros, millisecond, second } from "../../../../core/base/units.ts";
 import { Client } from "../../../../core/client/client.ts";
 import { clientConfig } from "../../../../core/client/client-config.ts";
-import type { Clock } from "../../../../core/io/clock.ts";
 import type { Retention } from "../../../../core/node/snapshot/retention.ts";
 import { segmentNumber } from "../../../../core/storage/format/segment.ts";
 import { isSnapshotName } from "../../../../core/storage/snapshot-files.ts";
@@ -24,12 +23,6 @@ const retentions: readonly Retention[] = [
   { ...common, ageMax: 4 * second, bytesMax: 128 * kibibyte },
   common,
 ];
-const clockBehindAt: Micros = 20 * second;
-const clockAheadAt: Micros = 30 * second;
-/** Longer than the run. A time that is behind, but later than the previous snapshot's, looks correct after a restart. */
-const clockError: Micros = 60 * second;
-/** A process that starts with a clock that is ahead cannot distinguish that from downtime. */
-const uptimeBeforeJumpMin: Micros = 5 * second;
 const appendEveryMax: Micros = 60 * millisecond;
 const bodyBytesMax = 2 * kibibyte;
 const tailPauseMax: Micros = 800 * millisecond;
@@ -73,8 +66,7 @@ class RetentionService implements SimService {
     this.roles = {
       node: {
         groups: [group],
-        createNode: (spec, ports) =>
-          coreNode({ ...spec, retention }, { ...ports, clock: this.brieflyWrong(ports.clock) }, counter),
+        createNode: (spec, ports) => coreNode({ ...spec, retention }, ports, counter),
       },
     };
     const { clock, network, random, name } = world.client();
@@ -195,27 +187,6 @@ class RetentionService implements SimService {
         this.later(trimEveryMax, () => this.trim());
       },
     );
-  }
-
-  /**
-   * For one second, the wall clock is far behind and runs backwards. For another, it is far ahead. Nothing may expire
-   * early because of that.
-   */
-  private brieflyWrong(clock: Clock): Clock {
-    const jumpsAhead = this.world.now() + uptimeBeforeJumpMin <= clockAheadAt;
-    const isDuring = (start: Micros): boolean =>
-      this.world.now() >= start && this.world.now() < start + second;
-    return {
-      monotonic: () => clock.monotonic(),
-      wall: () => {
-        // The first snapshot has no earlier one that could expose a wrong time.
-        if (this.model.first > 0 && isDuring(clockBehindAt))
-          return clock.wall() - clockError - 2 * (this.world.now() - clockBehindAt);
-        return clock.wall() + (jumpsAhead && isDuring(clockAheadAt) ? clockError : 0);
-      },
-      at: (deadline, fire) => clock.at(deadline, fire),
-      soon: (fire) => clock.soon(fire),
-    };
   }
 
   private fail(checker: string, message: string): void {

@@ -1,8 +1,9 @@
 import { type Micros, millisecond } from "../../../../core/base/units.ts";
 import type { Command } from "../../../../core/commitlog/application.ts";
 import { decodeEntry, type MetadataEntry } from "../../../../core/metadata/log-entry.ts";
-import { type Request, sessionName } from "../model/requests.ts";
+import { type Request, sessionName, znodeName } from "../model/requests.ts";
 import { initialState, type ModelCommand, type ModelState, Step } from "../model/state.ts";
+import type { ModelZnode } from "../model/znodes.ts";
 import { SnapshotChecker } from "./snapshot-checker.ts";
 import type { Fail } from "./violations.ts";
 
@@ -37,10 +38,11 @@ export class MetadataHistory {
   /** The requests in flight, by xid. The xids of a run are unique. */
   readonly exchanges: Map<number, Exchange> = new Map();
   readonly lifetimes: Map<bigint, Lifetime> = new Map();
-  /** The latest time that any server's wall clock has shown. */
-  wallMsMax = 0;
   /** When the first server applied each entry. */
   readonly appliedAt: Map<number, Micros> = new Map();
+  /** When the first server applied each zxid. */
+  private readonly changedAt: Micros[] = [];
+  private readonly provableAgeMax: (age: Micros) => Micros;
   private readonly steps = new Map<number, Step>();
   private readonly proposals = new Map<string, ModelCommand>();
   /** By server process and number: its proposals that are neither committed nor reported as failed, oldest first. */
@@ -52,7 +54,13 @@ export class MetadataHistory {
   private readonly fail: Fail;
   private readonly now: () => Micros;
 
-  constructor(fail: Fail, now: () => Micros, draw: (count: number) => number) {
+  constructor(
+    fail: Fail,
+    now: () => Micros,
+    draw: (count: number) => number,
+    provableAgeMax: (age: Micros) => Micros,
+  ) {
+    this.provableAgeMax = provableAgeMax;
     this.fail = fail;
     this.now = now;
     this.snapshots = new SnapshotChecker(fail, draw);
@@ -86,17 +94,36 @@ export class MetadataHistory {
     this.steps.set(command.index, step);
     this.appliedAt.set(command.index, this.now());
     this.latest = step.after;
+    while (this.changedAt.length <= step.after.zxid) this.changedAt.push(this.now());
+    this.checkTtls(step);
     this.trackSessions(step);
     this.trackHeartbeats(step, decodeEntry(command.body));
     this.snapshots.apply(command, step.after);
     return step;
   }
 
+  /** The true time since a znode's data last changed. */
+  ageOf({ mzxid }: ModelZnode): Micros {
+    return this.now() - (this.changedAt[mzxid] ?? this.now());
+  }
+
+  private checkTtls({ command, before, after }: Step): void {
+    for (const path of command.kind === "sweep" ? command.paths : []) {
+      const znode = before.znodes.get(path);
+      if (znode === undefined || after.znodes.has(path)) continue;
+      const age = this.ageOf(znode);
+      if (this.provableAgeMax(age) < znode.ttl * millisecond)
+        this.fail(
+          "metadata-expiry",
+          [znodeName(path)],
+          `it is deleted after ${age} µs; its TTL is ${znode.ttl} ms`,
+        );
+    }
+  }
+
   private meaningOf({ index, body }: Command): ModelCommand {
     const entry = decodeEntry(body);
     if (entry === undefined) return { kind: "foreign" };
-    if (entry.kind === "sweep" && entry.time > this.wallMsMax + 1_000)
-      this.fail("metadata-state", [], `entry ${index} deletes znodes as of a time that no clock has reached`);
     if (entry.kind === "alive" || entry.kind === "expire" || entry.kind === "sweep") return entry;
     const command = this.proposals.get(tagOf(entry));
     this.proposals.delete(tagOf(entry));

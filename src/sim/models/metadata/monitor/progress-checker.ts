@@ -8,6 +8,9 @@ import type { ServerMonitor } from "./server-monitor.ts";
 
 /** The time allowed for an entry to be committed and applied. */
 const commitWithin: Micros = 1_500 * millisecond;
+/** What drift, thinning and the interval between two marks take from an observed age. */
+const observedShareMin = 0.9;
+const observationDelayMax: Micros = 2 * second;
 
 /**
  * Checks time limits during faults. A limit runs only while a server, its leader and enough others for a
@@ -91,7 +94,7 @@ export class ProgressChecker implements Checker {
     }
   }
 
-  private checkExpiry({ history, limits, wallMs, fail, node }: ServerMonitor, healthyFor: Micros): void {
+  private checkExpiry({ history, limits, fail, node }: ServerMonitor, healthyFor: Micros): void {
     const now = this.world.now();
     for (const [id, { timeoutMs }] of history.latest.sessions) {
       const silentFor = Math.min(healthyFor, now - (history.lifetimes.get(id)?.activeAt ?? now));
@@ -105,7 +108,9 @@ export class ProgressChecker implements Checker {
     }
     const dueSince = new Map<ModelZnode, Micros>();
     for (const [path, znode] of history.latest.znodes) {
-      if (!isExpired(znode, wallMs)) continue;
+      // A server observes age only while it runs.
+      const observed = Math.min(history.ageOf(znode), healthyFor) * observedShareMin - observationDelayMax;
+      if (!isExpired(znode, znode.mtime + observed / millisecond)) continue;
       const since = this.dueSince.get(znode) ?? now;
       dueSince.set(znode, since);
       if (Math.min(healthyFor, now - since) > limits.sweepInterval + limits.tick + commitWithin)

@@ -274,6 +274,8 @@ export class ServerMonitor implements ServerView {
         observeLeader();
         return log.hasLeader;
       },
+      ageOf: (zxid) => log.ageOf(zxid),
+      pendingCommands: () => log.pendingCommands(),
       requireFormat: (version) => this.requireFormat(version),
       propose: (body) => {
         const entry = decodeEntry(body);
@@ -322,7 +324,6 @@ export class ServerMonitor implements ServerView {
     this.timerSteps += 1;
     if (leader === this.node && this.timerSteps % 4 === 3) cues.expiryCheckIn(this.limits.tick / 4);
     if (leader !== "" && this.stableSince > this.now()) cues.recovering(serverId);
-    this.history.wallMsMax = Math.max(this.history.wallMsMax, this.wallMs);
     for (const { model, isHandshakeOverdue } of this.connections)
       if (isHandshakeOverdue) model.mustClose = "its handshake has timed out";
   }
@@ -377,6 +378,7 @@ export class ServerMonitor implements ServerView {
     return {
       apply: (command) => this.apply(machine, command),
       whyNotAppendable: (body) => machine.whyNotAppendable(body),
+      agePosition: () => machine.agePosition(),
       // A few entries, so that a backlog is applied over several turns.
       turnBytesMax: 1_024,
       snapshot: () => inSmallChunks(machine.snapshot()),
@@ -420,7 +422,6 @@ export class ServerMonitor implements ServerView {
       this.fail("metadata-state", [], `entry ${index} has an unknown version, and stops every server`);
       return noOutcome;
     }
-    this.history.wallMsMax = Math.max(this.history.wallMsMax, this.wallMs);
     const step = this.history.stepAt(command);
     if (step.before !== this.state)
       this.fail("metadata-state", [], `${this.node} applies entry ${index} after entry ${this.state.index}`);
