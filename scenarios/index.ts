@@ -1,4 +1,5 @@
 import type { Scenario } from "#sim/engine/scenario";
+import { backupLock } from "./backup-lock.ts";
 import { bitRot } from "./bit-rot.ts";
 import { brokerBacklog } from "./broker-backlog.ts";
 import { brokerDrain } from "./broker-drain.ts";
@@ -112,6 +113,7 @@ export const scenarios: readonly Scenario[] = [
   streamResend,
   streamRetention,
   streamBackup,
+  backupLock,
   retention,
   checkpoint,
   trim,

@@ -1,5 +1,6 @@
 import { Command, Option } from "commander";
-import type { Manifest } from "../../core/backup/manifest.ts";
+import { BackupFault } from "../../core/backup/fault.ts";
+import { freshnessOf, type Manifest } from "../../core/backup/manifest.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { bytesText } from "../../operate/inspect/diagnose/wording.ts";
 import { backUpLedgers } from "../../prod/backup/cluster-source.ts";
@@ -15,7 +16,7 @@ import { type ClientRun, exitCodesHelp, runClient } from "../client/run.ts";
 import { withClientOptions } from "../command/client-options.ts";
 import { type Finish, runActions } from "../command/commander.ts";
 import { printError } from "../command/report.ts";
-import { summaryOf, withProgress } from "./output.ts";
+import { printWarnings, summaryOf, withProgress } from "./output.ts";
 
 const closing = `
 Examples:
@@ -32,6 +33,8 @@ interface Values {
   readonly verify?: string;
   readonly data?: string;
   readonly commitLog?: string;
+  readonly requireCurrent?: boolean;
+  readonly allowRemoved?: boolean;
   readonly namespace?: readonly string[];
   readonly metadata?: string;
   readonly root: string;
@@ -67,6 +70,8 @@ export function backupProgram(finish: Finish = () => undefined): Command {
     )
     .addOption(rootOption())
     .option("--commit-log <directory>", "the storePathCommitLog of a broker with imported messages")
+    .option("--require-current", "fail unless the source proves that it has every acknowledged entry")
+    .option("--allow-removed", "back up a node although it is not a member of its group")
     .addOption(
       new Option("--verify <directory>", "check every file of this backup instead").conflicts([
         "to",
@@ -79,7 +84,7 @@ export function backupProgram(finish: Finish = () => undefined): Command {
   return withClientOptions(withClusterOptions(program)).action(async (values: Values) =>
     finish(
       await runClient(program, (run) =>
-        values.verify === undefined ? backUp(run, values) : verify(run, values.verify),
+        values.verify === undefined ? backUp(run, values) : verify(run, values.verify, values),
       ),
     ),
   );
@@ -92,9 +97,11 @@ async function backUp(run: ClientRun, values: Values): Promise<void> {
       "specify --to DIRECTORY and one of --data, --namespace and --metadata; or --verify DIRECTORY",
     );
   const manifest = await (data
-    ? withProgress(run, (progress) => backUpLog(data, to, progress, values.commitLog))
+    ? withProgress(run, (progress) => backUpLog(data, to, progress, { ...values, timeoutMs: run.timeoutMs }))
     : backUpBookies(run, to, values));
-  const { fields, text } = summaryOf(manifest);
+  const summary = summaryOf(manifest);
+  const { fields, text } = summary;
+  printWarnings(summary);
   const { copiedBytes } = manifest;
   await run.print({ ...fields, copiedBytes }, `${to} holds ${text}. Copied ${bytesText(copiedBytes)}.`);
 }
@@ -119,12 +126,17 @@ async function backUpBookies(
   return manifest;
 }
 
-async function verify(run: ClientRun, from: string): Promise<void> {
-  const { fields, text } = await withProgress(run, (progress) =>
+async function verify(run: ClientRun, from: string, { requireCurrent }: Values): Promise<void> {
+  const manifest = await withProgress(run, (progress) =>
     withBackup(from, progress, async (backup) => {
       await promisedTask(backup.verify());
-      return summaryOf(backup.manifest);
+      return backup.manifest;
     }),
   );
-  await run.print(fields, `${from} is intact, and holds ${text}.`);
+  const { doubt } = freshnessOf(manifest);
+  if (requireCurrent && doubt !== undefined)
+    throw new BackupFault("not-current", `${from} is intact, but ${doubt}`);
+  const summary = summaryOf(manifest);
+  printWarnings(summary);
+  await run.print(summary.fields, `${from} is intact, and holds ${summary.text}.`);
 }

@@ -1,9 +1,13 @@
-import type { Manifest } from "../../core/backup/manifest.ts";
+import { leaseTimeout } from "../../core/backup/lease.ts";
+import { freshnessOf, type Manifest } from "../../core/backup/manifest.ts";
 import { LogError } from "../../core/base/errors.ts";
+import { second } from "../../core/base/units.ts";
 import { bytesText, counted } from "../../operate/inspect/diagnose/wording.ts";
 import type { BackupProgress } from "../../prod/backup/directory.ts";
+import { escapeControls } from "../../prod/base/escape-controls.ts";
 import type { ClientRun } from "../client/run.ts";
 import { ProgressLine } from "../command/progress-line.ts";
+import { printError } from "../command/report.ts";
 
 /** Runs long work with a progress line. Ctrl-C stops it at its next step. */
 export async function withProgress<T>(
@@ -14,9 +18,16 @@ export async function withProgress<T>(
   const line = new ProgressLine(
     () => `${bytesText(done.verified)} verified, ${bytesText(done.copied)} copied`,
   );
+  let hasWaited = false;
   const progress: BackupProgress = (step, bytes) => {
     if (run.signal.aborted) throw new LogError("cancelled", "interrupted");
-    done[step] += bytes;
+    if (step !== "waiting") done[step] += bytes;
+    else if (!hasWaited) {
+      hasWaited = true;
+      printError(
+        `The directory is locked. The lock expires if its owner is silent for ${leaseTimeout / second} s.`,
+      );
+    }
   };
   try {
     return await run.limit("reads", work(progress), Number.POSITIVE_INFINITY);
@@ -25,19 +36,34 @@ export async function withProgress<T>(
   }
 }
 
-/** What a backup holds, as the fields of `--json` and as text. */
-export function summaryOf({ contents, startedAtMs, generation, bytes }: Manifest): {
+export interface Summary {
+  /** For `--json`. */
   readonly fields: object;
   readonly text: string;
-} {
+  readonly warnings: readonly string[];
+}
+
+export function printWarnings({ warnings }: Summary): void {
+  for (const warning of warnings) printError(`Warning: ${escapeControls(warning)}.`);
+}
+
+/** What a backup holds, and how current it is. */
+export function summaryOf(manifest: Manifest): Summary {
+  const { contents, startedAtMs, generation, bytes } = manifest;
+  const { asOfMs, doubt } = freshnessOf(manifest);
+  const asOf = asOfMs === undefined ? null : new Date(asOfMs).toISOString();
+  const warnings = doubt === undefined ? [] : [`the backup may lack acknowledged entries, because ${doubt}`];
   const startedAt = new Date(startedAtMs).toISOString();
-  const common = { startedAt, generation, bytes };
-  const tail = `(${bytesText(bytes)}) as of ${startedAt}`;
-  if (contents.kind === "log")
+  const common = { startedAt, asOf, current: doubt === undefined, warnings, generation, bytes };
+  const tail = `(${bytesText(bytes)})${asOf === null ? ", which may be stale" : ` as of ${asOf}`}`;
+  if (contents.kind === "log") {
+    const { kind, group, node, first, last } = contents;
     return {
-      fields: { ...contents, ...common },
-      text: `entries ${contents.first} to ${contents.last} of group ${contents.group} ${tail}`,
+      fields: { kind, group, node, first, last, ...common },
+      text: `entries ${first} to ${last} of group ${group} ${tail}`,
+      warnings,
     };
+  }
   const { kind, root, namespaces, streams, ledgers, entries } = contents;
   return {
     fields: {
@@ -50,5 +76,6 @@ export function summaryOf({ contents, startedAtMs, generation, bytes }: Manifest
       ...common,
     },
     text: `${counted(streams, "stream")} and ${counted(ledgers, "ledger")} ${tail}`,
+    warnings,
   };
 }

@@ -18,7 +18,7 @@ import { type ClientRun, exitCodesHelp, runClient } from "../client/run.ts";
 import { withClientOptions } from "../command/client-options.ts";
 import { type Finish, runActions } from "../command/commander.ts";
 import { idOf } from "../log/log-options.ts";
-import { summaryOf, withProgress } from "./output.ts";
+import { printWarnings, summaryOf, withProgress } from "./output.ts";
 
 const closing = `
 Examples:
@@ -81,6 +81,7 @@ async function restore(run: ClientRun, values: Values): Promise<void> {
     withBackup(from, progress, async (backup) => {
       const { contents } = backup.manifest;
       const summary = summaryOf(backup.manifest);
+      printWarnings(summary);
       if (contents.kind === "ledgers") {
         await restoreBookies(run, backup, contents, values);
         return summary;

@@ -1,15 +1,21 @@
-import { forEachInPool, type Task, withoutWaiting } from "../base/task.ts";
-import { type Disk, DiskFault } from "../io/disk.ts";
+import { forEachInPool, type Task, wait, withoutWaiting } from "../base/task.ts";
+import { type Disk, DiskFault, isMissing } from "../io/disk.ts";
 import { readWholeFile } from "../ledger/bookie/small-file.ts";
 import { BackupFault, corruptBackup } from "./fault.ts";
-import { decodeManifest, type Manifest, manifestName } from "./manifest.ts";
+import type { BackupLease } from "./lease.ts";
+import { decodeChecked, isManifestName, type Manifest, manifestName } from "./manifest.ts";
 import { type BackupFile, type RecordVisitor, readRecords } from "./record-file.ts";
 
 export interface BackupDirectory {
   readonly disk: Disk;
   readonly path: string;
-  /** Called as work is done. It may throw, to interrupt the work. */
-  progress(step: "verified" | "copied", bytes: number): void;
+  /** Called as work is done, or while a lock is in the way. It may throw, to interrupt the work. */
+  progress(step: "verified" | "copied" | "waiting", bytes: number): void;
+}
+
+/** A directory that this process may write to. */
+export interface BackupDestination extends BackupDirectory {
+  readonly lease: BackupLease;
 }
 
 /** A record of the catalog, in JSON: a log, a ledger or a stream. */
@@ -32,8 +38,8 @@ export class BackupReader<Item extends CatalogItem = CatalogItem> {
   }
 
   static *find<Item extends CatalogItem>(directory: BackupDirectory): Task<BackupReader<Item> | undefined> {
-    const bytes = yield* readWholeFile(directory.disk, `${directory.path}/${manifestName}`);
-    return bytes && new BackupReader(directory, decodeManifest(bytes));
+    const manifest = yield* newestManifest(directory);
+    return manifest && new BackupReader(directory, manifest);
   }
 
   /** @throws BackupFault incomplete-backup. */
@@ -45,9 +51,7 @@ export class BackupReader<Item extends CatalogItem = CatalogItem> {
   }
 
   read(file: BackupFile, visit: RecordVisitor): Task<void> {
-    const { disk, path } = this.directory;
-    if (!backupFilePattern.test(file.name)) throw corruptBackup(file.name, "is not a valid name");
-    return readRecords(disk, `${path}/${filesName}/${file.name}`, file, visit);
+    return readFile(this.directory, file, visit);
   }
 
   forEachItem(visit: (item: Item) => Task<void>, width = 1): Task<void> {
@@ -59,27 +63,62 @@ export class BackupReader<Item extends CatalogItem = CatalogItem> {
 
   /** Reads every byte. */
   verify(): Task<void> {
-    return this.forEachItem(({ files }) => forEachInPool(files, 1, (file) => this.verifyFile(file)));
+    return this.forEachItem(({ files }) =>
+      forEachInPool(files, 1, (file) => verifyFile(this.directory, file)),
+    );
   }
+}
 
-  *isIntact(file: BackupFile): Task<boolean> {
+/** A commit that was interrupted, or could not replace `backup.json`, leaves several manifests. One may be torn. */
+function* newestManifest(directory: BackupDirectory): Task<Manifest | undefined> {
+  const { disk, path } = directory;
+  let newest: Manifest | undefined;
+  let fault: BackupFault | undefined;
+  for (const name of yield* manifestNames(directory)) {
+    const bytes = yield* readWholeFile(disk, `${path}/${name}`);
     try {
-      yield* this.verifyFile(file);
-      return true;
+      const manifest = bytes && decodeChecked<Manifest>(name, bytes);
+      if (manifest !== undefined && manifest.generation > (newest?.generation ?? 0)) newest = manifest;
     } catch (error) {
-      if (error instanceof BackupFault || (error instanceof DiskFault && error.code === "io")) return false;
-      throw error;
+      if (!(error instanceof BackupFault)) throw error;
+      fault ??= error;
     }
   }
+  if (newest === undefined && fault !== undefined) throw fault;
+  return newest;
+}
 
-  private verifyFile(file: BackupFile): Task<void> {
-    const { directory } = this;
-    return this.read(
-      file,
-      withoutWaiting((records) => {
-        directory.progress("verified", totalBytes(records));
-      }),
-    );
+/** `backup.json` comes first, because version 0.4 ignores the others. */
+function* manifestNames({ disk, path }: BackupDirectory): Task<readonly string[]> {
+  try {
+    const names = yield* wait<readonly string[]>((done) => disk.list(path, done));
+    return names.filter(isManifestName).reverse();
+  } catch (error) {
+    if (isMissing(error)) return [];
+    throw error;
+  }
+}
+
+function readFile({ disk, path }: BackupDirectory, file: BackupFile, visit: RecordVisitor): Task<void> {
+  if (!backupFilePattern.test(file.name)) throw corruptBackup(file.name, "is not a valid name");
+  return readRecords(disk, `${path}/${filesName}/${file.name}`, file, visit);
+}
+
+function verifyFile(directory: BackupDirectory, file: BackupFile): Task<void> {
+  return readFile(
+    directory,
+    file,
+    withoutWaiting((records) => directory.progress("verified", totalBytes(records))),
+  );
+}
+
+export function* isIntact(directory: BackupDirectory, file: BackupFile): Task<boolean> {
+  try {
+    yield* verifyFile(directory, file);
+    return true;
+  } catch (error) {
+    if (error instanceof BackupFault || (error instanceof DiskFault && error.code === "io")) return false;
+    throw error;
   }
 }
 

@@ -8,7 +8,7 @@ import { refuseUnfinishedRestore } from "../ledger/metadata/restore-marker.ts";
 import { streamOfLedger } from "../stream/next-ledger.ts";
 import { decodeSegment } from "../stream/segment.ts";
 import { StreamStore } from "../stream/stream-store.ts";
-import type { BackupDirectory } from "./backup-reader.ts";
+import type { BackupDestination } from "./backup-reader.ts";
 import { type BackupWriter, writeBackup } from "./backup-writer.ts";
 import { type BackupCluster, type ClusterItem, itemsInFlightMax } from "./cluster.ts";
 import { BackupFault } from "./fault.ts";
@@ -25,7 +25,7 @@ export interface BackupScope extends Pick<LedgerContents, "namespaces" | "isProt
 export function* backUpCluster(
   cluster: BackupCluster,
   scope: BackupScope,
-  directory: BackupDirectory,
+  directory: BackupDestination,
 ): Task<Manifest> {
   const { clock, store } = cluster.context;
   const { port, root } = store;
@@ -76,6 +76,7 @@ class ClusterBackup {
         for (const id of batch) ids.push(id);
       }),
     );
+    yield* this.ledgers.resume(ids);
     for (const { path } of namespaces) {
       const streams = new StreamStore(this.cluster.streamMetadata, path);
       yield* forEachInPool(yield* streams.listNested(), itemsInFlightMax, (name) =>

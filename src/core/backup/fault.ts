@@ -7,7 +7,12 @@ export type BackupFaultCode =
   /** The directory holds something else, or a backup that this one must not replace. */
   | "wrong-backup"
   /** The target of a restore has data. */
-  | "not-empty";
+  | "not-empty"
+  /** The source cannot prove that it has every acknowledged entry. */
+  | "not-current"
+  | "not-a-member"
+  /** Another backup has taken over the directory. */
+  | "lock-lost";
 
 export class BackupFault extends QuorumlogError<BackupFaultCode> {
   override readonly name = "BackupFault";

@@ -7,7 +7,7 @@ import { LedgerFault } from "../ledger/fault.ts";
 import type { LedgerMetadata } from "../ledger/metadata/ledger-metadata.ts";
 import { encodeLedgerMetadata } from "../ledger/metadata/metadata-codec.ts";
 import { entryHeadOf } from "../ledger/protocol/entry.ts";
-import { totalBytes } from "./backup-reader.ts";
+import { isIntact, totalBytes } from "./backup-reader.ts";
 import type { BackupWriter } from "./backup-writer.ts";
 import {
   type BackupCluster,
@@ -16,6 +16,7 @@ import {
   entriesInFlightMax,
   type LedgerItem,
 } from "./cluster.ts";
+import { fileBytesTarget, type KeptFile } from "./kept-files.ts";
 import { LiveLedger } from "./live-ledger.ts";
 
 const readBytesMax: number = mebibyte;
@@ -25,12 +26,17 @@ export interface CopiedLedger {
   readonly entries: number;
 }
 
-/** Copies the entries of ledgers that the previous backup lacks. */
+/** A file, with its position in the ledger. */
+interface Part extends EntryFile {
+  readonly firstEntryId: number;
+}
+
+/** Copies the entries of ledgers that the previous backup and failed attempts lack. */
 export class LedgerBackup {
   private readonly cluster: BackupCluster;
   private readonly writer: BackupWriter<ClusterItem>;
-  /** By id and creation. */
-  private readonly previousFiles = new Map<string, readonly EntryFile[]>();
+  /** By id and creation: the files that need not be copied again, if they are intact. */
+  private readonly parts = new Map<string, Part[]>();
 
   constructor(cluster: BackupCluster, writer: BackupWriter<ClusterItem>) {
     this.cluster = cluster;
@@ -39,7 +45,23 @@ export class LedgerBackup {
 
   /** Takes note of a ledger of the previous backup. */
   remember({ id, creation, files }: LedgerItem): void {
-    this.previousFiles.set(`${id} ${creation}`, files);
+    const parts = files.map((file, at) => ({
+      ...file,
+      firstEntryId: (files[at - 1]?.lastEntryId ?? -1) + 1,
+    }));
+    this.parts.set(`${id} ${creation}`, parts);
+  }
+
+  /** Takes note of what failed attempts have copied. @param ids the ledgers that still exist. */
+  *resume(ids: readonly bigint[]): Task<void> {
+    const { kept } = this.writer;
+    const existing = new Set(ids.map(String));
+    yield* kept.discard(({ key }) => !existing.has(key.slice(0, key.indexOf(" "))));
+    for (const { key, file } of kept.all as readonly KeptFile<Part>[]) {
+      const parts = this.parts.get(key) ?? [];
+      parts.push(file);
+      this.parts.set(key, parts);
+    }
   }
 
   /** @returns undefined if the ledger has been deleted, or is not wanted. */
@@ -59,11 +81,20 @@ export class LedgerBackup {
   private *copyOpened(ledger: LiveLedger): Task<CopiedLedger> {
     // If the ledger is closed meanwhile, its end may be beyond the bound.
     const { metadata, creation } = ledger.znode;
-    const files = yield* this.intactFiles(`${ledger.id} ${creation}`);
-    const from = (files.at(-1)?.lastEntryId ?? -1) + 1;
-    const bound = yield* ledger.findBound(from);
-    const added = from < bound ? yield* this.copyEntries(ledger, from, bound) : undefined;
-    if (added !== undefined) files.push(added);
+    const key = `${ledger.id} ${creation}`;
+    const files = yield* this.intactFiles(key);
+    const next = (): number => (files.at(-1)?.lastEntryId ?? -1) + 1;
+    const bound = yield* ledger.findBound(next());
+    for (let isAtEnd = false; !isAtEnd && next() < bound; ) {
+      const bytesMax = fileBytesTarget(files.reduce((sum, { bytes }) => sum + bytes, 0));
+      const copied = yield* this.copyEntries(ledger, { from: next(), bound, bytesMax });
+      if (copied.file !== undefined) {
+        files.push(copied.file);
+        yield* this.writer.kept.add({ key, file: copied.file });
+      }
+      if (copied.fault !== undefined) throw copied.fault;
+      isAtEnd = copied.isAtEnd;
+    }
     const { lastEntryId, length } = isClosed(metadata)
       ? metadata
       : (files.at(-1) ?? { lastEntryId: -1, length: 0 });
@@ -76,34 +107,48 @@ export class LedgerBackup {
 
   /** A ledger has one writer, which never changes an entry. Entries from a corrupt file on are copied again. */
   private *intactFiles(key: string): Task<EntryFile[]> {
-    const { previous } = this.writer;
     const files: EntryFile[] = [];
-    for (const file of this.previousFiles.get(key) ?? []) {
-      if (previous === undefined || !(yield* previous.isIntact(file))) break;
-      files.push(file);
+    // A file follows the one that it continues.
+    for (const part of this.parts.get(key) ?? []) {
+      const isNext = part.firstEntryId === (files.at(-1)?.lastEntryId ?? -1) + 1;
+      if (isNext && (yield* isIntact(this.writer.directory, part))) files.push(part);
     }
     return files;
   }
 
-  private *copyEntries(ledger: LiveLedger, from: number, bound: number): Task<EntryFile | undefined> {
+  /** Writes one file. If an entry cannot be read, the file ends before it. */
+  private *copyEntries(
+    ledger: LiveLedger,
+    { from, bound, bytesMax }: { readonly from: number; readonly bound: number; readonly bytesMax: number },
+  ): Task<{ file: Part | undefined; isAtEnd: boolean; fault: LedgerFault | undefined }> {
     const { directory } = this.writer;
     const window = new ReadWindow({ entriesMax: entriesInFlightMax, bytesMax: pageBytes(readBytesMax) });
     let last: Uint8Array | undefined;
+    let fault: LedgerFault | undefined;
+    let isAtEnd = false;
     const file = yield* this.writer.writeFile(`ledger-${ledger.id}`, function* (records) {
-      for (let next = from; next < bound; ) {
-        const count = Math.min(window.size, bound - next);
-        const entries = yield* ledger.read(next, count);
-        yield* records.append(entries);
-        directory.progress("copied", totalBytes(entries));
-        last = entries.at(-1) ?? last;
-        if (entries.length < count) return;
-        window.received(Math.max(...entries.map(({ length }) => length)));
-        next += count;
+      try {
+        for (let next = from, bytes = 0; next < bound && bytes < pageBytes(bytesMax); ) {
+          const count = Math.min(window.size, bound - next);
+          const entries = yield* ledger.read(next, count);
+          yield* records.append(entries);
+          bytes += totalBytes(entries);
+          directory.progress("copied", totalBytes(entries));
+          last = entries.at(-1) ?? last;
+          isAtEnd = entries.length < count;
+          if (isAtEnd) return;
+          window.received(Math.max(...entries.map(({ length }) => length)));
+          next += count;
+        }
+      } catch (error) {
+        if (!(error instanceof LedgerFault && error.code === "bookies-unavailable")) throw error;
+        fault = error;
       }
     });
     // Some of the entries could be those of a new ledger with the same id.
     yield* ledger.refresh();
     const head = last && entryHeadOf(last);
-    return head && { ...file, lastEntryId: head.entryId, length: head.length };
+    const part = head && { ...file, firstEntryId: from, lastEntryId: head.entryId, length: head.length };
+    return { file: part, isAtEnd, fault };
   }
 }

@@ -8,12 +8,26 @@ import type { BackupFile } from "./record-file.ts";
 export const manifestName = "backup.json";
 const formatVersion = 1;
 
+/** The name under which a writer commits its manifest, before it replaces `backup.json`. */
+export const ownManifestName = (token: string): string => `backup-${token}.json`;
+export const isManifestName = (name: string): boolean => /^backup(-[0-9a-f]{16})?\.json$/.test(name);
+
+/** How current a backup is. */
+export interface Freshness {
+  /** The backup has everything that was acknowledged before this time. Undefined if no time is proven. */
+  readonly asOfMs?: number | undefined;
+  /** Why the source could not prove that it was current when the backup began. */
+  readonly doubt?: string | undefined;
+}
+
 export interface LogContents {
   readonly kind: "log";
   readonly group: string;
   readonly node: string;
   readonly first: number;
   readonly last: number;
+  /** Version 0.4 did not record it. */
+  readonly freshness?: Freshness;
 }
 
 export interface LedgerContents {
@@ -39,7 +53,7 @@ export interface LedgerContents {
   readonly entries: number;
 }
 
-/** Describes a complete backup. It is written last, and replaced atomically. */
+/** Describes a complete backup. It is written last. */
 export interface Manifest {
   /** The id of the Raft group or the bookie cluster. */
   readonly cluster: string;
@@ -49,7 +63,7 @@ export interface Manifest {
   readonly contents: LogContents | LedgerContents;
   /** Lists the items, and through them all other files. */
   readonly catalog: BackupFile;
-  /** The size of those files, and of the ones that this generation added. */
+  /** The size of those files, and of the ones that the last attempt copied. */
   readonly bytes: number;
   readonly copiedBytes: number;
 }
@@ -57,22 +71,29 @@ export interface Manifest {
 /** It covers the values, so a tool may change the line endings. */
 const checksumOf = (fields: object): number => crc32(utf8(JSON.stringify(fields)));
 
-export function encodeManifest(manifest: Manifest): Uint8Array {
-  const fields = { formatVersion, ...manifest };
+export function freshnessOf({ contents, startedAtMs }: Manifest): Freshness {
+  // Ledgers are read from a quorum of the metadata servers and of the bookies.
+  if (contents.kind === "ledgers") return { asOfMs: startedAtMs };
+  return contents.freshness ?? { doubt: `version 0.4 did not check whether ${contents.node} was current` };
+}
+
+/** The format of a manifest and of a note of progress. */
+export function encodeChecked(value: object): Uint8Array {
+  const fields = { formatVersion, ...value };
   return utf8(`${JSON.stringify({ ...fields, checksum: checksumOf(fields) }, undefined, 2)}\n`);
 }
 
 /** @throws BackupFault corrupt-backup; LogError wrong-version. */
-export function decodeManifest(bytes: Uint8Array): Manifest {
-  let parsed: Manifest & { readonly formatVersion: unknown; readonly checksum: unknown };
+export function decodeChecked<T>(name: string, bytes: Uint8Array): T {
+  let parsed: { readonly formatVersion: unknown; readonly checksum: unknown };
   try {
     parsed = { ...JSON.parse(new TextDecoder().decode(bytes)) };
   } catch {
-    throw corruptBackup(manifestName, "is not valid JSON");
+    throw corruptBackup(name, "is not valid JSON");
   }
   const { checksum, ...fields } = parsed;
-  if (checksum !== checksumOf(fields)) throw corruptBackup(manifestName, "fails its checksum");
-  if (fields.formatVersion === formatVersion) return fields;
+  if (checksum !== checksumOf(fields)) throw corruptBackup(name, "fails its checksum");
+  if (fields.formatVersion === formatVersion) return fields as T;
   throw new LogError(
     "wrong-version",
     `the backup has format ${fields.formatVersion}: use the version that wrote it`,

@@ -1,3 +1,4 @@
+import { LogError } from "../base/errors.ts";
 import type { Task } from "../base/task.ts";
 import { isMetadataFault } from "../io/metadata.ts";
 import { isUndecodable, StreamFault } from "../stream/fault.ts";
@@ -24,6 +25,11 @@ export function* copyStream(
       const copied = yield* copyOnce(store, name, ledgers);
       if (copied !== undefined) return copied;
     } catch (error) {
+      if (isUndecodable(error) && error.code === "wrong-version")
+        throw new LogError(
+          "wrong-version",
+          `stream ${name} was written by another version: ${error.message}`,
+        );
       if (isUndecodable(error))
         throw new StreamFault("damaged", `stream ${name} is corrupt: ${error.message}`, error);
       if (isMetadataFault(error, "no-node") && !(yield* store.existsAt(store.pathOf(name)))) return undefined;

@@ -410,6 +410,14 @@ export const properties: { readonly [checker: string]: Property } = {
     sentence:
       "A backup, and a restored cluster that clients accept, have every entry that was acknowledged before the backup began.",
   },
+  "backup-has-one-writer": {
+    subject: "service",
+    sentence: "One writer commits each generation of a backup, and only one that stalls loses its lock.",
+  },
+  "backup-keeps-its-progress": {
+    subject: "service",
+    sentence: "A backup does not copy again what the failed attempt before it has copied.",
+  },
   "backup-only-reads": {
     subject: "service",
     sentence: "A backup fences no ledger and changes no metadata.",

@@ -1,18 +1,25 @@
 import fs from "node:fs";
 import path from "node:path";
-import { type BackupDirectory, BackupReader, filesName } from "../../core/backup/backup-reader.ts";
+import {
+  type BackupDestination,
+  type BackupDirectory,
+  BackupReader,
+  filesName,
+} from "../../core/backup/backup-reader.ts";
 import { BackupFault } from "../../core/backup/fault.ts";
-import { manifestName } from "../../core/backup/manifest.ts";
+import type { BackupLease } from "../../core/backup/lease.ts";
+import { isManifestName, manifestName } from "../../core/backup/manifest.ts";
 import { promisedTask } from "../base/promised.ts";
+import { namesIn } from "../base/read-file.ts";
 import { Turns } from "../base/turn.ts";
 import { findLog } from "../copy/find-log.ts";
 import { faultOf } from "../copy/open-to-read.ts";
 import { directoryFault, makeDirectories } from "../ports/directory.ts";
 import { FileDisk } from "../ports/disk.ts";
-import { lockDirectory } from "../ports/lock.ts";
 import { useNativeCrc32 } from "../ports/native-crc32.ts";
-import { lockToRead, OverlayDisk } from "../ports/overlay-disk.ts";
+import { OverlayDisk } from "../ports/overlay-disk.ts";
 import { isLockName } from "../ports/socket-lock.ts";
+import { withReadLock, withWriteLock } from "./destination-lock.ts";
 
 export type BackupProgress = BackupDirectory["progress"];
 
@@ -21,14 +28,14 @@ const harmlessNames = [filesName, `${manifestName}.new`, "lost+found"];
 
 /** Whether a backup to this directory has finished. */
 export function holdsBackup(directory: string): boolean {
-  return fs.existsSync(path.join(directory, manifestName));
+  return namesIn(directory).some(isManifestName);
 }
 
 /** Creates and locks the directory of a backup. @throws BackupFault wrong-backup; LogError. */
 export async function withBackupDirectory<T>(
   to: string,
   progress: BackupProgress,
-  work: (directory: BackupDirectory) => Promise<T>,
+  work: (directory: BackupDestination) => Promise<T>,
   turns: Turns = new Turns(),
 ): Promise<T> {
   const at = path.resolve(to);
@@ -44,9 +51,10 @@ export async function withBackupDirectory<T>(
         `${to} is not a backup, and contains ${other}: use a new directory`,
       );
     if (!names.includes(filesName)) createPrivate(path.join(at, filesName));
-    const lock = await lockDirectory(at);
     const disk = new FileDisk(path.dirname(at), turns);
-    return await work({ disk, path: path.basename(at), progress }).finally(() => lock.release());
+    const locked = (lease: BackupLease): Promise<T> =>
+      work({ disk, path: path.basename(at), progress, lease });
+    return await withWriteLock(at, turns, () => progress("waiting", 0), locked);
   } catch (error) {
     const setting = { key: "--to", value: to, origin: "command line" };
     throw (
@@ -59,10 +67,11 @@ export async function withBackupDirectory<T>(
 /** The files hold all data, and the passwords of ledgers. */
 function createPrivate(directory: string): void {
   makeDirectories(path.dirname(directory));
-  fs.mkdirSync(directory, { mode: 0o700 });
+  // Another backup may be starting too.
+  fs.mkdirSync(directory, { mode: 0o700, recursive: true });
 }
 
-/** Opens a backup, which may be on a read-only disk, and keeps the next one from replacing it. @throws BackupFault, LogError. */
+/** Opens a backup, which may be on a read-only disk, and keeps the next one from deleting it. @throws BackupFault, LogError. */
 export async function withBackup<T>(
   from: string,
   progress: BackupProgress,
@@ -83,8 +92,7 @@ export async function withBackup<T>(
     );
   try {
     const directory = { disk: new OverlayDisk(path.dirname(at)), path: path.basename(at), progress };
-    const release = await lockToRead(at);
-    return await promisedTask(BackupReader.open(directory)).then(work).finally(release);
+    return await withReadLock(at, new Turns(), () => promisedTask(BackupReader.open(directory)).then(work));
   } catch (error) {
     throw faultOf(from, error as Error);
   }

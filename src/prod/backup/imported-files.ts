@@ -1,6 +1,11 @@
 import fs from "node:fs";
 import path from "node:path";
-import { type BackupReader, type CatalogItem, totalBytes } from "../../core/backup/backup-reader.ts";
+import {
+  type BackupReader,
+  type CatalogItem,
+  isIntact,
+  totalBytes,
+} from "../../core/backup/backup-reader.ts";
 import type { BackupWriter } from "../../core/backup/backup-writer.ts";
 import type { BackupFile } from "../../core/backup/record-file.ts";
 import { LogError } from "../../core/base/errors.ts";
@@ -57,15 +62,15 @@ export async function findImportedFiles(
   return [...state.map((file) => ({ file, path: inData(file), isImmutable: false })), ...messages];
 }
 
-/** @param earlier the files of the previous backup. */
+/** @param earlier the files of the previous backup, and of failed attempts. */
 export function* copyImportedFile<Item extends CatalogItem>(
   source: FileSource,
   earlier: readonly BackupFile[],
   writer: BackupWriter<Item>,
 ): Task<ImportedFileCopy> {
-  const known = earlier.filter(isImportedFile).find((one) => one.path.join("/") === source.path.join("/"));
-  if (source.isImmutable && known && writer.previous && (yield* writer.previous.isIntact(known)))
-    return known;
+  for (const known of source.isImmutable ? earlier.filter(isImportedFile) : [])
+    if (known.path.join("/") === source.path.join("/") && (yield* isIntact(writer.directory, known)))
+      return known;
   const disk = new OverlayDisk(path.dirname(source.file));
   const input = yield* wait<DiskFile>((done) => disk.open(path.basename(source.file), "existing", done));
   try {
@@ -77,7 +82,9 @@ export function* copyImportedFile<Item extends CatalogItem>(
         writer.directory.progress("copied", chunk.length);
       }
     });
-    return { ...copy, path: source.path };
+    const file = { ...copy, path: source.path };
+    if (source.isImmutable) yield* writer.kept.add({ key: "imported", file });
+    return file;
   } finally {
     yield* wait<void>((done) => input.close(done));
   }

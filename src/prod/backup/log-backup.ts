@@ -1,24 +1,30 @@
-import { type BackupReader, totalBytes } from "../../core/backup/backup-reader.ts";
+import { type BackupReader, isIntact, totalBytes } from "../../core/backup/backup-reader.ts";
 import { type BackupWriter, writeBackup } from "../../core/backup/backup-writer.ts";
 import { BackupFault, corruptBackup } from "../../core/backup/fault.ts";
-import type { LogContents, Manifest } from "../../core/backup/manifest.ts";
+import { fileBytesTarget } from "../../core/backup/kept-files.ts";
+import { freshnessOf, type LogContents, type Manifest } from "../../core/backup/manifest.ts";
 import type { BackupFile } from "../../core/backup/record-file.ts";
 import { type Entry, endOf, type LogEnd, recordParts } from "../../core/base/entry.ts";
-import { LogError } from "../../core/base/errors.ts";
 import { type Task, withoutWaiting } from "../../core/base/task.ts";
-import { mebibyte } from "../../core/base/units.ts";
 import type { StateHeader } from "../../core/storage/state-file.ts";
 import { promisedTask } from "../base/promised.ts";
 import { withIntactLog } from "../copy/backup.ts";
 import { type BaseSnapshot, type LogSource, snapshotBefore } from "../copy/copy-log.ts";
-import type { LogLocation } from "../copy/find-log.ts";
-import { recoverableLogOf } from "../copy/new-group.ts";
+import { findLog, type LogLocation } from "../copy/find-log.ts";
 import { type ReadableLog, readBatch } from "../copy/open-to-read.ts";
 import { type BackupProgress, withBackupDirectory } from "./directory.ts";
 import { copyImportedFile, type FileSource, findImportedFiles } from "./imported-files.ts";
+import { judgeSource, refuseUnusableLog, type SourcePolicy } from "./log-source.ts";
+import { askSource } from "./source-question.ts";
 
-/** Trimmed entries leave the backup a file at a time. */
-const fileBytesTarget = 64 * mebibyte;
+const defaultTimeoutMs = 10_000;
+
+export interface LogBackupOptions extends SourcePolicy {
+  /** The `storePathCommitLog` of a broker with imported messages. */
+  readonly commitLog?: string | undefined;
+  /** How long a running node may take to prove that it is current. */
+  readonly timeoutMs?: number;
+}
 
 /** The entries after `start`, up to `end`. */
 export interface LogFile extends BackupFile {
@@ -48,29 +54,29 @@ export function* readLogItem(backup: BackupReader<LogItem>): Task<LogItem> {
 }
 
 /** Copies what the backup lacks of a node's log. The node may keep running. @throws BackupFault, LogError. */
-export function backUpLog(
+export async function backUpLog(
   data: string,
   to: string,
   progress: BackupProgress,
-  commitLog?: string,
+  options: LogBackupOptions = {},
 ): Promise<Manifest> {
   const startedAtMs = Date.now();
-  return withIntactLog(data, async (log) => {
-    const { cluster } = log.identity;
-    if (cluster === "")
-      throw new LogError(
-        "wrong-directory",
-        `${data} is not part of a Raft group. Back up another node or, for bookies, use --namespace or --metadata`,
-      );
-    const { flaw } = recoverableLogOf(log);
-    if (flaw !== undefined) throw new LogError("wrong-directory", `${data}: ${flaw}. Back up another node`);
+  const location = findLog(data);
+  const answer = location && (await askSource(location, options.timeoutMs ?? defaultTimeoutMs));
+  return await withIntactLog(data, async (log) => {
+    refuseUnusableLog(data, log);
     const base = await snapshotBefore(log);
-    const imported = await findImportedFiles(log.location, commitLog);
+    const doubt = await judgeSource(log, base, answer, options);
+    const imported = await findImportedFiles(log.location, options.commitLog);
+    const source = { cluster: log.identity.cluster, startedAtMs };
     return await withBackupDirectory(to, progress, (directory) =>
       promisedTask(
-        writeBackup<LogItem>(directory, { cluster, startedAtMs }, (writer) =>
-          copy(log, base, imported, writer),
-        ),
+        writeBackup<LogItem>(directory, source, function* (writer) {
+          const contents = yield* copy(log, base, imported, writer);
+          // The log has every committed entry of the previous backup, so the date of that one still holds.
+          const earlier = writer.previous && freshnessOf(writer.previous.manifest).asOfMs;
+          return { ...contents, freshness: { asOfMs: doubt === undefined ? startedAtMs : earlier, doubt } };
+        }),
       ),
     );
   });
@@ -89,47 +95,64 @@ function* copy(
   } = log;
   const { previous } = writer;
   const before = previous && (yield* readLogItem(previous));
-  const entries = previous && before ? yield* reusableFiles(log, previous, before) : [];
+  if (before !== undefined) refuseOlderLog(end, before.end);
+  const earlier = [...(before?.files ?? []), ...writer.kept.all.map(({ file }) => file)];
+  const entries = yield* reusableFiles(log, earlier.filter(isLogFile), writer);
+  yield* writer.kept.discard(({ file }) => isLogFile(file) && !entries.includes(file));
   for (let copied = entries.at(-1)?.end ?? start; copied.index < end.index; ) {
     const file = yield* copyFile(log, copied, writer);
     entries.push(file);
+    yield* writer.kept.add({ key: "log", file });
     copied = file.end;
   }
   const files: BackupFile[] =
     base === undefined
       ? entries
       : [yield* writer.writeFile("snapshot", (records) => records.append(base.chunks)), ...entries];
-  for (const source of imported) files.push(yield* copyImportedFile(source, before?.files ?? [], writer));
+  for (const source of imported) files.push(yield* copyImportedFile(source, earlier, writer));
   yield* writer.add({ identity, location: { name, below }, start, end, snapshot: base?.snapshot, files });
   return { kind: "log", group: identity.group, node: identity.node, first: start.index + 1, last: end.index };
 }
 
-/** The files of the previous backup that hold a prefix of the log. Its last entries may have been replaced since. */
-function* reusableFiles(log: ReadableLog, previous: BackupReader<LogItem>, before: LogItem): Task<LogFile[]> {
-  const { start, end } = log.recovered;
-  // Raft §5.4.1: only a log that is at least as up to date is sure to have every committed entry of the other.
-  if ((end.term - before.end.term || end.index - before.end.index) < 0)
+/** Raft §5.4.1: only a log that is at least as up to date is sure to have every committed entry of the other. */
+function refuseOlderLog(end: LogEnd, backedUp: LogEnd): void {
+  if ((end.term - backedUp.term || end.index - backedUp.index) < 0)
     throw new BackupFault(
       "wrong-backup",
-      `the node's log ends at ${end.index}, and is older than the backup, which ends at ${before.end.index}: back up the leader`,
+      `the node's log ends at ${end.index}, and is older than the backup, which ends at ${backedUp.index}: back up the leader`,
     );
+}
+
+/**
+ * The files that hold a prefix of the log. Its last entries may have been replaced since they were copied.
+ * @param earlier each follows the one that it continues.
+ */
+function* reusableFiles(
+  log: ReadableLog,
+  earlier: readonly LogFile[],
+  { directory }: BackupWriter<LogItem>,
+): Task<LogFile[]> {
+  const { start, end } = log.recovered;
   const files: LogFile[] = [];
-  for (const file of before.files.filter(isLogFile)) {
+  for (const file of earlier) {
     const { index, term, chainCrc } = file.end;
-    if (index <= start.index) continue;
-    if (index > end.index || (files.length === 0 && file.start.index > start.index)) break;
+    const last = files.at(-1)?.end.index;
+    const isNext = last === undefined ? file.start.index <= start.index : file.start.index === last;
+    if (!isNext || index <= start.index || index > end.index) continue;
     const [entry] = yield* readBatch(log, index, index);
-    if (entry?.term !== term || entry.chainCrc !== chainCrc || !(yield* previous.isIntact(file))) break;
-    files.push(file);
+    if (entry?.term === term && entry.chainCrc === chainCrc && (yield* isIntact(directory, file)))
+      files.push(file);
   }
   return files;
 }
 
+/** Trimmed entries leave the backup a file at a time. */
 function* copyFile(log: ReadableLog, start: LogEnd, writer: BackupWriter<LogItem>): Task<LogFile> {
   const last = log.recovered.end.index;
+  const bytesMax = fileBytesTarget(start.pos - log.recovered.start.pos);
   let end = start;
   const file = yield* writer.writeFile("log", function* (records) {
-    while (end.index < last && end.pos - start.pos < fileBytesTarget) {
+    while (end.index < last && end.pos - start.pos < bytesMax) {
       const entries = yield* readBatch(log, end.index + 1, last);
       const parts = recordParts(entries);
       yield* records.append(parts);

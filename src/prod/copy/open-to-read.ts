@@ -174,6 +174,6 @@ export function faultOf(directory: string, error: Error): Error {
     });
   if (error.code !== "missing")
     return new LogError("disk-error", `${directory}: ${error.message}`, { cause: error });
-  const text = `${directory} does not contain a node's log; specify the node's storePathRootDir or dataDir`;
+  const text = `${directory} does not contain a node's log; specify the node's storePathRootDir or, for a metadata server, its dataLogDir if that is set, and otherwise its dataDir`;
   return new LogError("bad-configuration", text, { cause: error });
 }

@@ -15,7 +15,7 @@ import type { Turns } from "../base/turn.ts";
 import { type DiskMeter, OpenFile } from "./disk-file.ts";
 import { lockDirectory } from "./lock.ts";
 import { PathWatcher } from "./path-watcher.ts";
-import { isLockName } from "./socket-lock.ts";
+import { type Answer, isLockName } from "./socket-lock.ts";
 
 const codes: { readonly [errno: string]: DiskFaultCode } = {
   ENOENT: "missing",
@@ -55,6 +55,8 @@ function retryWhileBusy(
 
 /** A node's directory on the real file system. Every call runs on the thread pool, off the event loop. */
 export class FileDisk implements Disk {
+  /** Answers other processes' questions to the holder of a lock that is taken after this is set. */
+  answer: Answer | undefined;
   private readonly root: string;
   private readonly hasAllDrives: boolean;
   private readonly turns: Turns;
@@ -210,7 +212,7 @@ export class FileDisk implements Disk {
 
   lock(directory: string, done: Done<DiskLock>): void {
     const complete = this.completion("lock", done);
-    lockDirectory(this.resolve(directory)).then(
+    lockDirectory(this.resolve(directory), this.answer).then(
       (lock) =>
         complete(undefined, {
           release: (released) => {

@@ -6,6 +6,7 @@ import { DiskFault } from "../../core/io/disk.ts";
 import { hasSocketFiles, tryKernelLock } from "../base/platform.ts";
 import { checkMarker, lockedElsewhere, markerName, placeMarker, sharedOrigin } from "./machine-lock.ts";
 import {
+  type Answer,
   checkSockets,
   isLockName,
   lockWithSocket,
@@ -32,9 +33,10 @@ const unreleased = new Set<readonly Release[]>();
  * - The kernel's lock, which Node.js cannot take on Linux. macOS needs it too, because there the socket of a
  *   suspended process refuses connections once its backlog is full.
  * - A marker excludes other machines on a shared file system. It never expires, because its owner may be paused.
+ * @param answer see `askHolder`.
  * @throws DiskFault locked, or the file system's error.
  */
-export async function lockDirectory(directory: string): Promise<DirectoryLock> {
+export async function lockDirectory(directory: string, answer?: Answer): Promise<DirectoryLock> {
   const held: Release[] = [];
   unreleased.add(held);
   const release = async (): Promise<void> => {
@@ -44,7 +46,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   try {
     if (hasSocketFiles()) {
       const place = await checkedPlace(directory);
-      held.push(await lockWithSocket(place));
+      held.push(await lockWithSocket(place, answer));
       held.push(await lockInKernel(directory));
       if (place.origin !== undefined) {
         held.push(await placeMarker(directory, place.origin));

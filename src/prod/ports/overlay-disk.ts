@@ -262,7 +262,7 @@ export class OverlayDisk implements Disk {
 }
 
 /** @returns a function that releases the lock. */
-export async function lockToRead(directory: string): Promise<() => Promise<void>> {
+async function lockToRead(directory: string): Promise<() => Promise<void>> {
   try {
     const lock = await lockDirectory(directory);
     return () => lock.release().catch(() => undefined);

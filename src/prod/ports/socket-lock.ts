@@ -5,7 +5,8 @@ import * as os from "node:os";
 import * as path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { DiskFault } from "../../core/io/disk.ts";
-import { withSocketPath } from "../base/platform.ts";
+import { hasSocketFiles, withSocketPath } from "../base/platform.ts";
+import { namesIn } from "../base/read-file.ts";
 import { lockedElsewhere } from "./machine-lock.ts";
 
 /** How long a killed holder may take to release the lock, while its last writes are still in the kernel. */
@@ -20,6 +21,10 @@ const responseMsMax = 250;
 /** Builds before December 2026 wrote their pid to a plain `quorumlog.lock` file. */
 const lockName = /^quorumlog(-[0-9a-f]{16})?\.lock(\.new)?$/;
 const responsePattern = /^(asks|holds) (\d{1,10}) (\S{1,255})$/;
+const messageLengthMax = 4_096;
+
+/** Answers another process's question to the holder of a lock. Both are single lines. */
+export type Answer = (question: string) => Promise<string>;
 
 export interface Place {
   readonly directory: string;
@@ -40,10 +45,10 @@ export function isLockName(name: string): boolean {
  * @returns a function that releases the lock.
  * @throws DiskFault locked, or the file system's error.
  */
-export async function lockWithSocket(place: Place): Promise<() => Promise<void>> {
+export async function lockWithSocket(place: Place, answer?: Answer): Promise<() => Promise<void>> {
   const rivals = new Rivals(place);
   for (;;) {
-    const claim = await Claim.make(place);
+    const claim = await Claim.make(place, answer);
     try {
       if (await claim.tryAcquire(rivals)) return () => claim.release();
     } catch (error) {
@@ -111,20 +116,26 @@ class Claim {
   private readonly directory: string;
   private readonly name: string;
   private readonly server: net.Server;
+  private readonly connections = new Set<net.Socket>();
   private state: "asks" | "holds" = "asks";
 
-  private constructor(directory: string, name: string) {
+  private constructor(directory: string, name: string, answer: Answer | undefined) {
     this.directory = directory;
     this.name = name;
     this.server = net.createServer((socket) => {
+      const response = `${this.state} ${process.pid} ${os.hostname()}`;
       socket.on("error", () => socket.destroy());
       // The prober may be suspended. Its open connection must not keep us from releasing the lock.
-      socket.end(`${this.state} ${process.pid} ${os.hostname()}`, () => socket.destroy());
+      if (answer === undefined) return void socket.end(response, () => socket.destroy());
+      this.connections.add(socket.on("close", () => this.connections.delete(socket)));
+      socket.write(response);
+      answerQuestion(socket, answer);
     });
   }
 
-  static async make({ directory, origin = "" }: Place): Promise<Claim> {
-    const claim = new Claim(directory, `quorumlog-${origin.padEnd(16, randomBytes(8).toString("hex"))}.lock`);
+  static async make({ directory, origin = "" }: Place, answer: Answer | undefined): Promise<Claim> {
+    const name = `quorumlog-${origin.padEnd(16, randomBytes(8).toString("hex"))}.lock`;
+    const claim = new Claim(directory, name, answer);
     const file = path.join(directory, claim.name);
     await withSocketPath(directory, `${claim.name}.new`, (short) => listen(claim.server, short));
     try {
@@ -156,8 +167,48 @@ class Claim {
 
   async release(): Promise<void> {
     await fs.rm(path.join(this.directory, this.name), { force: true });
+    for (const socket of this.connections) socket.destroy();
     await new Promise((resolve) => this.server.close(resolve));
   }
+}
+
+/** A prober asks nothing, and closes the connection. */
+function answerQuestion(socket: net.Socket, answer: Answer): void {
+  let question = "";
+  socket.setEncoding("utf8").on("data", (part: string) => {
+    if (question.endsWith("\n")) return;
+    question += part;
+    if (question.length > messageLengthMax) socket.destroy();
+    else if (question.endsWith("\n")) void answer(question.trim()).then((line) => socket.end(`\n${line}\n`));
+  });
+}
+
+/** Asks the process that holds a directory's lock. @returns undefined if none answers in time. */
+export async function askHolder(
+  directory: string,
+  question: string,
+  timeoutMs: number,
+): Promise<string | undefined> {
+  for (const name of hasSocketFiles() ? namesIn(directory) : []) {
+    if (!isLockName(name) || !name.endsWith(".lock")) continue;
+    const response = await withSocketPath(directory, name, (at) => exchange(at, `${question}\n`, timeoutMs));
+    const answer = /^holds .*\n(.*)\n$/.exec(response)?.[1];
+    if (answer !== undefined) return answer;
+  }
+  return undefined;
+}
+
+function exchange(at: string, request: string, timeoutMs: number): Promise<string> {
+  return new Promise((resolve) => {
+    const socket = net.connect(at).setEncoding("utf8");
+    let response = "";
+    socket.setTimeout(timeoutMs, () => socket.destroy());
+    socket.on("data", (part: string) => {
+      response = (response + part).slice(0, messageLengthMax);
+    });
+    socket.on("error", () => socket.destroy()).once("close", () => resolve(response));
+    socket.write(request);
+  });
 }
 
 /** Changes nothing. @throws DiskFault locked. */
@@ -203,6 +254,8 @@ function probe(at: string): Promise<Omit<Contender, "name"> | "refused" | "remov
     socket.setTimeout(responseMsMax, () => socket.destroy());
     socket.on("data", (bytes) => {
       response = (response + bytes.toString("utf8")).slice(0, 512);
+      // The holder may be waiting for a question.
+      socket.end();
     });
     socket.on("error", (error: NodeJS.ErrnoException) => {
       if (error.code === "ECONNREFUSED" || error.code === "ENOTSOCK") resolve("refused");

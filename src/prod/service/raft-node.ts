@@ -6,6 +6,7 @@ import type { Trace } from "../../core/io/trace.ts";
 import type { NodeConfig, PeerAddress } from "../../core/node/config.ts";
 import { Node } from "../../core/node/node.ts";
 import type { GroupStatus } from "../../core/node/status.ts";
+import { answerBackup } from "../backup/source-question.ts";
 import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
 import { refuseOtherLog, refuseUnfinishedLog } from "../copy/put-in-place.ts";
@@ -96,6 +97,10 @@ export class RaftNode {
     this.disk = new FileDisk(directory, turns, this.metrics.disk, (file) =>
       logger.warn({ file }, "no file descriptor is left, and the log is waiting for one: see ulimit -n"),
     );
+    this.disk.answer = (question) => {
+      turns.enter();
+      return answerBackup(question, this.node.groups.values(), this.clock);
+    };
     // Metrics need an event for every append, which is wasted work if they are not served.
     const counted = options.httpPort === 0 ? [] : [this.metrics];
     this.trace = fanOut([...counted, new TraceLog(logger), this.refusals, ...(listener ? [listener] : [])]);

@@ -110,6 +110,7 @@ const occasionalFaults = {
   lostLock: "a ledger's repair loses its under-replication lock during a copy",
   cancelledBackup: "a ledger is copied, and the backup or the restore is cancelled",
   backupPowerLoss: "a backup or a restore is interrupted by a power loss",
+  stalledBackup: "a backup opens, renames or removes a file, and stalls until its lock has expired",
   brokerClockError: "a run's brokers have wall clocks that are wrong for a moment every few seconds",
   brokerDiskLimit: "a run's brokers exceed their disk limit for a second",
   brokerReadError: "a broker's read of a message fails; that of a delayed message more often",

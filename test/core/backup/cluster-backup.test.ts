@@ -3,6 +3,7 @@ import { BackupReader } from "#core/backup/backup-reader";
 import { untilAvailable } from "#core/backup/cluster";
 import { backUpCluster } from "#core/backup/cluster-backup";
 import { claimCluster, restoreCluster } from "#core/backup/cluster-restore";
+import { leaseTimeout, withLease } from "#core/backup/lease";
 import { wait } from "#core/base/task";
 import { second } from "#core/base/units";
 import { DiskFault } from "#core/io/disk";
@@ -48,7 +49,19 @@ class BackedUp {
 
   backUp(namespaces = [{ path: "/ns" }]) {
     const scope = { namespaces, isProtected: false, onForeignLedger: (stream) => this.foreign.add(stream) };
-    return this.rig.run(backUpCluster(this.cluster, scope, this.directory));
+    const { directory, ports } = this;
+    const lock = {
+      ...directory,
+      clock: ports.clock,
+      random: this.rig.world.randomPort(ports.process),
+      hasLocalLock: true,
+      timeout: leaseTimeout,
+      waiting: () => undefined,
+    };
+    this.rig.ask((done) => directory.disk.makeDirectory(directory.path, done));
+    return this.rig.run(
+      withLease(lock, (lease) => backUpCluster(this.cluster, scope, { ...directory, lease })),
+    );
   }
 
   restore() {
@@ -100,13 +113,16 @@ describe("the backup of streams", () => {
   });
 
   it("names a stream whose segment it cannot decode", () => {
-    for (const text of ["5;x", "9;1;0;1"]) {
+    for (const [text, problem] of [
+      ["5;x", "is corrupt"],
+      ["9;1;0;1", "was written by another version"],
+    ]) {
       const one = new BackedUp();
       one.write(1);
       const { store, metadata } = one.ports;
       const path = `${store.pathOf("s")}/ledgers/${one.rig.run(store.read("s")).names[0]}`;
       one.rig.ask((done) => metadata.set(path, new TextEncoder().encode(text), -1, done));
-      expect(() => one.backUp()).to.throw("stream s is corrupt");
+      expect(() => one.backUp()).to.throw(`stream s ${problem}`);
     }
   });
 
@@ -150,6 +166,33 @@ describe("the backup of streams", () => {
     expect(one.backUp().contents.ledgers).to.equal(2);
     one.rig.run(one.ports.store.forget("s", last));
     expect(() => one.backUp()).to.throw(`would lose ledger ${last.ledgerId}, which still exists`);
+  });
+
+  it("keeps what a failed attempt has copied, unless it is corrupt", () => {
+    for (const isCorrupt of [false, true]) {
+      const one = new BackedUp();
+      const positions = one.write(9);
+      const { disk } = one.directory;
+      const open = disk.open.bind(disk);
+      let ledgerFiles = 0;
+      disk.open = (path, mode, done) =>
+        mode === "new" && /\.ledger/.test(path) && ++ledgerFiles === 3
+          ? one.ports.clock.soon(() => done(new DiskFault("full", "no space")))
+          : open(path, mode, done);
+      expect(() => one.backUp()).to.throw("no space");
+      const kept = one.rig
+        .ask((done) => disk.list("backup/files", done))
+        .filter((name) => /ledger/.test(name));
+      expect(kept).to.have.length(2);
+      for (const name of isCorrupt ? kept : []) {
+        const file = one.rig.ask((done) => disk.open(`backup/files/${name}`, "existing", done));
+        one.rig.ask((done) => file.write(20, [Uint8Array.of(255, 255)], done));
+      }
+      one.backUp();
+      expect(ledgerFiles).to.equal(isCorrupt ? 6 : 4);
+      one.restore();
+      expect(one.positions()).to.deep.equal(positions);
+    }
   });
 
   it("copies a ledger again if its file cannot be read", () => {

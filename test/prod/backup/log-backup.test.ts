@@ -100,7 +100,10 @@ describe("the backup of a log @slow", function () {
   });
 
   it("is refused if any file is changed, truncated or missing", async () => {
-    const names = fs.readdirSync(at("backup/files")).map((name) => `files/${name}`);
+    const names = fs
+      .readdirSync(at("backup/files"))
+      .filter((name) => !name.endsWith(".progress"))
+      .map((name) => `files/${name}`);
     expect(names).to.have.length(3);
     for (const name of [...names, "backup.json"]) {
       const file = at(`backup/${name}`);
@@ -138,7 +141,8 @@ describe("the backup of a log @slow", function () {
   });
 
   it("copies a corrupt file again", async () => {
-    fs.truncateSync(at("backup/files/1-1.log"), 100);
+    const name = fs.readdirSync(at("backup/files")).find((one) => one.endsWith(".log"));
+    fs.truncateSync(at(`backup/files/${name}`), 100);
     await backUpLog(at("data"), at("backup"), proceed);
     await verify("backup");
   });

@@ -1,13 +1,18 @@
-import { type BackupDirectory, BackupReader } from "../../../../core/backup/backup-reader.ts";
+import {
+  type BackupDestination,
+  type BackupDirectory,
+  BackupReader,
+} from "../../../../core/backup/backup-reader.ts";
 import type { ClusterItem } from "../../../../core/backup/cluster.ts";
 import { backUpCluster } from "../../../../core/backup/cluster-backup.ts";
 import { restoreCluster } from "../../../../core/backup/cluster-restore.ts";
 import { BackupFault } from "../../../../core/backup/fault.ts";
+import { type LeasePorts, withLease } from "../../../../core/backup/lease.ts";
 import type { LedgerContents } from "../../../../core/backup/manifest.ts";
 import { assert } from "../../../../core/base/assert.ts";
 import type { NodeId } from "../../../../core/base/brand.ts";
 import { LogError } from "../../../../core/base/errors.ts";
-import { runSteps, type Task, withoutWaiting } from "../../../../core/base/task.ts";
+import { runSteps, type Task, wait, withoutWaiting } from "../../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../../core/base/units.ts";
 import { asFault } from "../../../../core/io/faults.ts";
 import type { Metadata } from "../../../../core/io/metadata.ts";
@@ -28,6 +33,7 @@ import type { TargetCluster } from "./target-cluster.ts";
 /** The rest of the run is for the restore. */
 const backupsUntil: Micros = 12 * second;
 const timeout: Micros = second;
+const leaseTimeout: Micros = 450 * millisecond;
 const binding: Binding = {
   bkZkServers: "",
   bkLedgersPath: "",
@@ -89,6 +95,15 @@ export class BackupOperator {
         throw new LogError("cancelled", "interrupted");
     };
     const directory = { disk: ports.disk, path: "backup", progress };
+    // The claim of an earlier life expires, as on a shared file system.
+    const lease: LeasePorts = {
+      ...directory,
+      clock: ports.clock,
+      random: ports.random,
+      hasLocalLock: false,
+      timeout: leaseTimeout,
+      waiting: () => undefined,
+    };
     const cutPower = (): void => {
       if (!run.isFinished && ports.process.life === life) world.restart(node, "power");
     };
@@ -99,7 +114,7 @@ export class BackupOperator {
         if (this.powerLosses.strikes()) world.at(world.now() + dice.below(600 * millisecond), cutPower);
         if (backup?.manifest.generation === this.acknowledgedGeneration && world.now() > backupsUntil)
           yield* this.restore(ports, target, backup);
-        else yield* this.backUp(source, directory);
+        else yield* this.backUp(source, directory, lease);
       } catch (error) {
         const { code, message } = asFault(error);
         this.lastFault = message;
@@ -109,7 +124,12 @@ export class BackupOperator {
     }
   }
 
-  private *backUp(source: StreamProcess, directory: BackupDirectory): Task<void> {
+  private *backUp(source: StreamProcess, directory: BackupDirectory, ports: LeasePorts): Task<void> {
+    yield* wait<void>((done) => directory.disk.makeDirectory(directory.path, done));
+    yield* withLease(ports, (lease) => this.backUpTo(source, { ...directory, lease }));
+  }
+
+  private *backUpTo(source: StreamProcess, directory: BackupDestination): Task<void> {
     const context = yield* source.ledgers.begin();
     const expected = new ExpectedBackup(this.run, this.ledgers);
     this.expected.set(Math.floor(context.clock.wall() / millisecond), expected);
