@@ -103,10 +103,10 @@ function* keepProgress(
   kept: KeptFiles,
 ): Task<void> {
   try {
+    yield* directory.lease.check();
     // On a full disk, this makes space for the note.
     yield* removeUnused(directory, previous, kept.names);
     yield* kept.flush();
-    yield* directory.lease.check();
   } catch (error) {
     if (asFault(error).code === "lock-lost") throw error;
   }

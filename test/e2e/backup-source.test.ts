@@ -1,0 +1,165 @@
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect } from "chai";
+import { eventually, program, type TestCluster, testCluster } from "./support/cluster.ts";
+import { jsonOf, quorumlog, run } from "./support/run.ts";
+
+describe("e2e: how current the backup of a Raft group is", function () {
+  this.timeout(90_000);
+  let cluster: TestCluster;
+  let client: ReturnType<TestCluster["client"]>;
+  let root: string;
+  const backUp = (n: number, to: string, ...more: string[]) =>
+    quorumlog(["backup", "--data", cluster.nodes[n].data, "--to", path.join(root, to), ...more]);
+  const verify = (name: string, ...more: string[]) =>
+    quorumlog(["backup", "--verify", path.join(root, name), ...more]);
+
+  before(async () => {
+    root = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-source-"));
+    cluster = await testCluster(3);
+    await cluster.startAll();
+    client = cluster.client();
+    await client.append("first");
+    await client.transfer("n0");
+  });
+
+  after(async () => {
+    await cluster.dispose();
+    fs.rmSync(root, { recursive: true });
+  });
+
+  it("dates a follower's backup by its proof, and keeps that date once the node has stopped", async () => {
+    const { index } = await client.append("second");
+    const proven = jsonOf(await backUp(1, "dated", "--require-current", "--json"));
+    expect(proven).to.deep.include({ current: true, asOf: proven.startedAt, warnings: [] });
+    expect(proven.last).to.be.at.least(index);
+    await cluster.nodes[1].kill();
+    await client.append("third");
+    const refused = await backUp(1, "dated", "--require-current");
+    expect([refused.code, refused.stderr]).to.satisfy(
+      ([code, text]) => code === 1 && /not-current/.test(text),
+    );
+    for (const result of [await backUp(1, "dated", "--json"), await verify("dated", "--json")]) {
+      expect(result.stderr).to.match(/Warning: .* n1 .* is not running/);
+      expect(jsonOf(result)).to.include({ current: false, asOf: proven.asOf, generation: 2 });
+    }
+    expect((await verify("dated", "--require-current")).code).to.equal(1);
+    expect(String((await backUp(1, "undated")).stdout))
+      .to.contain("may be stale")
+      .and.not.contain("as of");
+  });
+
+  it("does not trust a leader that has lost its majority", async () => {
+    await cluster.nodes[2].kill();
+    const result = await backUp(0, "alone", "--timeout", "1s", "--json");
+    expect(jsonOf(result)).to.include({ current: false, asOf: null });
+    expect(result.stderr).to.match(/no leader|majority/);
+    await Promise.all([1, 2].map((n) => cluster.nodes[n].start()));
+  });
+
+  it("refuses a removed node, whether it runs or not, unless that is allowed", async () => {
+    await client.removeMember("n2");
+    await eventually("the removal on n2", async () =>
+      (await backUp(2, "probe")).code === 1 ? true : undefined,
+    );
+    for (const isRunning of [true, false]) {
+      if (!isRunning) await cluster.nodes[2].kill();
+      expect((await backUp(2, "removed")).stderr).to.match(/not-a-member[\s\S]*--allow-removed/);
+    }
+    expect(fs.existsSync(path.join(root, "removed"))).to.equal(false);
+    const allowed = await backUp(2, "removed", "--allow-removed", "--json");
+    expect(jsonOf(allowed).warnings[0]).to.contain("n2 was removed");
+  });
+
+  it("refuses a node that never received its removal", async () => {
+    await client.transfer("n0");
+    await client.addMember("n2", cluster.nodes[2].address);
+    await cluster.nodes[2].start();
+    await eventually(
+      "n2's vote",
+      async () => (await client.members()).every(({ directory }) => directory) || undefined,
+    );
+    await cluster.convergedCrc(client);
+    await cluster.nodes[2].kill();
+    await client.removeMember("n2");
+    for (const server of cluster.nodes.slice(0, 2)) await server.kill().then(() => server.start());
+    cluster.nodes[2].spawn();
+    await eventually(
+      "n2's start",
+      () => client.status("n2", { timeoutMs: 1_000 }).catch(() => undefined),
+      60_000,
+    );
+    expect((await backUp(2, "unaware", "--timeout", "5s")).stderr).to.contain("not-a-member");
+  });
+});
+
+describe("e2e: backups to a mount without sockets, whose renames replace no file", function () {
+  this.timeout(120_000);
+  let cluster: TestCluster;
+  let share: string;
+  const preload = fileURLToPath(new URL("./support/mount.cjs", import.meta.url));
+  const on = (env: Record<string, string>, ...args: string[]) =>
+    run(process.execPath, ["--require", preload, program, ...args, "--json"], {
+      env: { SHARE: share, ...env },
+      timeoutMs: 100_000,
+    });
+  const backUp = (env: Record<string, string>, name = "log") =>
+    on(env, "backup", "--data", cluster.nodes[0].data, "--to", path.join(share, name));
+
+  before(async () => {
+    share = path.join(fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-mount-"))), "share");
+    cluster = await testCluster(1);
+    await cluster.startAll();
+    await cluster.client().append("entry");
+  });
+
+  after(async () => {
+    await cluster.dispose();
+    fs.rmSync(path.dirname(share), { recursive: true });
+  });
+
+  it("restores after a machine has died during a backup", async () => {
+    for (const generation of [1, 2])
+      expect(jsonOf(await backUp({ HOST: "a" }, "dead"))).to.include({ generation });
+    expect((await backUp({ HOST: "a", SIGNAL: "SIGKILL" }, "dead")).code).to.equal(null);
+    const restored = await on(
+      { HOST: "b" },
+      "restore",
+      "--from",
+      `${share}/dead`,
+      "--data",
+      `${share}/../restored`,
+    );
+    expect(jsonOf(restored)).to.include({ generation: 2 });
+  });
+
+  it("takes over from a paused writer, which then neither commits nor deletes", async () => {
+    jsonOf(await backUp({ HOST: "a" }));
+    const paused = backUp({ HOST: "a", SIGNAL: "SIGSTOP" });
+    await eventually("the pause", async () => fs.existsSync(`${share}.SIGSTOP`) || undefined);
+    const next = await backUp({ HOST: "b" });
+    process.kill(Number(fs.readFileSync(`${share}.SIGSTOP`, "utf8")), "SIGCONT");
+    expect((await paused).stderr).to.contain("lock-lost");
+    const { startedAt } = jsonOf(next);
+    expect(jsonOf(await on({}, "backup", "--verify", `${share}/log`))).to.include({
+      startedAt,
+      generation: 2,
+    });
+  });
+
+  it("respects a lock of version 0.4 until nothing has been written for an hour", async () => {
+    jsonOf(await backUp({}, "old"));
+    const marker = `${share}/old/quorumlog-0000000000000000.lock`;
+    fs.mkdirSync(marker);
+    fs.writeFileSync(`${marker}/0123456789@gone`, "");
+    expect((await backUp({}, "old")).stderr).to.contain("in use by a process on gone");
+    expect((await on({}, "backup", "--verify", `${share}/old`)).code).to.equal(0);
+    const past = Date.now() / 1_000 - 4_000;
+    const files = fs.readdirSync(`${share}/old/files`).map((name) => `${share}/old/files/${name}`);
+    for (const file of [marker, ...files]) fs.utimesSync(file, past, past);
+    expect(jsonOf(await backUp({}, "old"))).to.include({ generation: 2 });
+    expect(fs.readdirSync(`${share}/old`).filter((name) => name.includes("lock"))).to.deep.equal([]);
+  });
+});
