@@ -2506,6 +2506,7 @@ declare const occasionalFaults: {
   readonly lostLock: "a ledger's repair loses its under-replication lock during a copy";
   readonly cancelledBackup: "a ledger is copied, and the backup or the restore is cancelled";
   readonly backupPowerLoss: "a backup or a restore is interrupted by a power loss";
+  readonly stalledBackup: "a backup opens, renames or removes a file, and stalls until its lock has expired";
   readonly brokerClockError: "a run's brokers have wall clocks that are wrong for a moment every few seconds";
   readonly brokerDiskLimit: "a run's brokers exceed their disk limit for a second";
   readonly brokerReadError: "a broker's read of a message fails; that of a delayed message more often";

@@ -12,10 +12,10 @@ import { withIntactLog } from "../copy/backup.ts";
 import { type BaseSnapshot, type LogSource, snapshotBefore } from "../copy/copy-log.ts";
 import { findLog, type LogLocation } from "../copy/find-log.ts";
 import { type ReadableLog, readBatch } from "../copy/open-to-read.ts";
+import { askSource } from "../service/backup-question.ts";
 import { type BackupProgress, withBackupDirectory } from "./directory.ts";
 import { copyImportedFile, type FileSource, findImportedFiles } from "./imported-files.ts";
 import { judgeSource, refuseUnusableLog, type SourcePolicy } from "./log-source.ts";
-import { askSource } from "./source-question.ts";
 
 const defaultTimeoutMs = 10_000;
 

@@ -1,6 +1,6 @@
 import { BackupFault } from "../../core/backup/fault.ts";
-import { notListed, type SourceProof } from "../../core/backup/source-proof.ts";
 import { LogError } from "../../core/base/errors.ts";
+import { notListed, type SourceProof } from "../../core/node/source-proof.ts";
 import { membersOf } from "../../core/raft/members.ts";
 import type { BaseSnapshot } from "../copy/copy-log.ts";
 import { recoverableLogOf } from "../copy/new-group.ts";

@@ -3,7 +3,7 @@ import { type Micros, millisecond } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
 import { asFault, isShutdown } from "../io/faults.ts";
 import { pause } from "../io/pause.ts";
-import type { Group } from "../node/group.ts";
+import type { Group } from "./group.ts";
 
 const retryDelay: Micros = 50 * millisecond;
 

@@ -1,8 +1,9 @@
 /** A backup asks a running node for a `SourceProof` through the lock of its directory, which needs no credentials. */
-import { proveCurrent, type SourceProof } from "../../core/backup/source-proof.ts";
+
 import { millisecond } from "../../core/base/units.ts";
 import type { Clock } from "../../core/io/clock.ts";
 import type { Group } from "../../core/node/group.ts";
+import { proveCurrent, type SourceProof } from "../../core/node/source-proof.ts";
 import { promisedTask } from "../base/promised.ts";
 import type { LogLocation } from "../copy/find-log.ts";
 import { askHolder } from "../ports/socket-lock.ts";
