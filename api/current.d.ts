@@ -780,6 +780,13 @@ interface Floor {
   readonly faults: number;
 }
 
+interface GapsEvent extends At {
+  readonly kind: "gaps";
+  readonly change: "incomplete" | "lost" | "complete";
+  readonly from: number;
+  readonly to: number;
+}
+
 interface GetOperation extends Call {
   readonly kind: "get";
   readonly index: number;
@@ -999,6 +1006,9 @@ declare class LogClient {
   readIndex(options?: CallOptions, node?: string): Promise<number>;
   status(node?: string, options?: CallOptions): Promise<NodeStatus>;
   trim(before: number, options?: CallOptions): Promise<number>;
+  acceptLoss(last: number, options?: CallOptions & {
+    readonly force?: boolean;
+  }): Promise<number>;
   members(options?: CallOptions): Promise<readonly MemberStatus[]>;
   addMember(node: string, address: string, options?: CallOptions): Promise<readonly MemberStatus[]>;
   removeMember(node: string, options?: CallOptions): Promise<readonly MemberStatus[]>;
@@ -2223,7 +2233,7 @@ interface Trace {
   emit(event: TraceEvent): void;
 }
 
-type TraceEvent = RecoveredEvent | RoleEvent | VoteEvent | VoteRefusedEvent | HardStateEvent | AppendEvent | TruncateEvent | SyncEvent | SnapshotEvent | RestoredEvent | StartEvent | MembersEvent | MatchEvent | CommitEvent | ApplyEvent | ReadArrivedEvent | ReadEvent | ReadsAbortedEvent | SessionEvent | DuplicateEvent | RefuseEvent | TransferEvent | TimeoutsEvent | DamageEvent | StandingEvent | IntakeEvent | BacklogEvent | DiskEvent | PeerEvent | ClientEvent | ServiceEvent | FaultEvent;
+type TraceEvent = RecoveredEvent | RoleEvent | VoteEvent | VoteRefusedEvent | HardStateEvent | AppendEvent | TruncateEvent | SyncEvent | SnapshotEvent | RestoredEvent | StartEvent | MembersEvent | MatchEvent | CommitEvent | ApplyEvent | ReadArrivedEvent | ReadEvent | ReadsAbortedEvent | SessionEvent | DuplicateEvent | RefuseEvent | TransferEvent | TimeoutsEvent | DamageEvent | GapsEvent | StandingEvent | IntakeEvent | BacklogEvent | DiskEvent | PeerEvent | ClientEvent | ServiceEvent | FaultEvent;
 
 type TraceKind = TraceEvent["kind"];
 
@@ -2585,6 +2595,8 @@ declare const situations: {
   readonly "crash-in-snapshot": "a node crashed while it wrote a snapshot";
   readonly "started-from-snapshot": "a node restarted from a snapshot";
   readonly "started-from-checkpoint": "a node restarted from a checkpoint and read only the end of its log";
+  readonly "member-incomplete": "a member lacked retained entries";
+  readonly "gap-filled": "an incomplete member had every retained entry again";
   readonly "start-outran-log": "a log ended before the group's first index, and was replaced by a leader's snapshot";
   readonly "vote-replaced": "a new directory got the vote of a lost one";
   readonly "old-disk-back": "a directory regained the vote that it had lost to another";
@@ -2659,6 +2671,7 @@ declare const startedFaults: {
   readonly strandEntry: "a leader is isolated as it appends an entry of its own, and later leads again";
   readonly finalOutage: "about this long before the faults end, a follower crashes and later needs a corrupt snapshot";
   readonly crashDuringFetch: "a node restarts just after it has requested copies of its corrupt records";
+  readonly replaceDisks: "disks are replaced one at a time, whenever the members' status allows it";
 };
 
 declare const times: readonly ["network.latencyMin", "network.latencyMax", "network.slowMax", "network.stallMax", "network.timeout", "disk.writeMin", "disk.writeMax", "disk.readMin", "disk.readMax", "disk.syncMin", "disk.syncMax", "disk.slowMax", "disk.stallMax", "clock.skewMax", "clock.jumpMax", "process.downMin", "process.downMax", "process.pauseMax"];

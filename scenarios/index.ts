@@ -40,6 +40,7 @@ import { partitions } from "./partition.ts";
 import { powerLoss } from "./power-loss.ts";
 import { program } from "./program.ts";
 import { readonly } from "./readonly.ts";
+import { replaceDisks } from "./replace-disks.ts";
 import { retention } from "./retention.ts";
 import { rivalTails } from "./rival-tails.ts";
 import { singleFault } from "./single-fault.ts";
@@ -118,6 +119,7 @@ export const scenarios: readonly Scenario[] = [
   checkpoint,
   trim,
   corruptSnapshot,
+  replaceDisks,
   streamPartition,
   swarm,
 ];

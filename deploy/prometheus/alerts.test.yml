@@ -226,6 +226,30 @@ tests:
         eval_time: 30m
         exp_samples:
           - { labels: '{alertname="QuorumlogRecordsCorrupt",job="quorumlog-log"}', value: 1 }
+  - name: QuorumlogMemberIncomplete
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_missing_entries{job="quorumlog-log",instance="a"}', values: 5x40 }
+      - { series: 'quorumlog_lost_entries{job="quorumlog-log",instance="a"}', values: 0x40 }
+      - { series: 'quorumlog_missing_entries{job="quorumlog-ok",instance="b"}', values: 0x40 }
+      - { series: 'quorumlog_lost_entries{job="quorumlog-ok",instance="b"}', values: 0x40 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogMemberIncomplete",job="quorumlog-log"}', value: 1 }
+  - name: QuorumlogEntriesLost
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_missing_entries{job="quorumlog-log",instance="a"}', values: 5x40 }
+      - { series: 'quorumlog_lost_entries{job="quorumlog-log",instance="a"}', values: 5x40 }
+      - { series: 'quorumlog_missing_entries{job="quorumlog-ok",instance="b"}', values: 0x40 }
+      - { series: 'quorumlog_lost_entries{job="quorumlog-ok",instance="b"}', values: 0x40 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogEntriesLost",job="quorumlog-log"}', value: 1 }
   - name: QuorumlogDiskFull
     interval: 1m
     input_series:

@@ -169,6 +169,20 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} found corrupt records.'
           description: Make sure that its peers are up, so that it can repair them. If it recurs, replace the disk.
+      - alert: QuorumlogMemberIncomplete
+        expr: quorumlog_missing_entries > quorumlog_lost_entries
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} lacks retained entries.'
+          description: It fetches them from its peers. Start all members, and replace no disk until it is complete.
+      - alert: QuorumlogEntriesLost
+        expr: quorumlog_lost_entries > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: No member of {{ $labels.group }} has {{ $value }} of its retained entries.
+          description: See "Incomplete members" in docs/OPERATIONS.md.
       - alert: QuorumlogDiskFull
         expr: quorumlog_intake{intake="full"} == 1
         labels: { severity: critical }

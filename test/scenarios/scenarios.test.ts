@@ -51,13 +51,14 @@ describe("the scenarios", () => {
     // Only services have hand-overs and metadata clients.
     const streams = swarm.services?.find(({ name }) => name === "stream-failover");
     expect(streams?.disturbances).to.include.keys("interruptHandOver", "metadataOutage", "race");
-    // Swarm runs the scenarios that change members too. The last two need the retention of `corrupt-snapshot`.
+    // Swarm runs the scenarios that change members too. The last three need retention.
     const ofMembers = [
       "lostDisk",
       "changeMembers",
       "interruptMembershipChange",
       "strandEntry",
       "swapDisks",
+      "replaceDisks",
       "finalOutage",
     ];
     const elsewhere = ["duplicateProcess", "interruptHandOver", "metadataOutage", "race", ...ofMembers];

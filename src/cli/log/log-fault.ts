@@ -37,6 +37,7 @@ const unknownOutcomes: { readonly [command in LogRequest["command"]]?: string } 
   add: unknownMembers,
   remove: unknownMembers,
   trim: "the trim may still complete. It is safe to run the command again, with a longer --timeout.",
+  "accept-loss": "the log's start may have moved. It is safe to run the command again.",
   readonly: "the node's mode may have changed. It is safe to run the command again.",
 };
 

@@ -35,6 +35,7 @@ export type LogRequest =
   | (CommonOptions & { readonly command: "status" })
   | (CommonOptions & { readonly command: "transfer"; readonly to: string })
   | (CommonOptions & { readonly command: "trim"; readonly before: number })
+  | (CommonOptions & { readonly command: "accept-loss"; readonly last: number; readonly force: boolean })
   | (CommonOptions & { readonly command: "members" })
   | (CommonOptions & { readonly command: "add"; readonly node: string; readonly address: string })
   | (CommonOptions & { readonly command: "remove"; readonly node: string })
@@ -54,6 +55,7 @@ export const logCommands: readonly LogRequest["command"][] = [
   "transfer",
   "readonly",
   "trim",
+  "accept-loss",
   "members",
   "add",
   "remove",
@@ -211,6 +213,15 @@ function defineOperations(program: Command, take: (request: LogRequest) => void)
     .requiredOption("--before <n>", "the first index to keep", indexOf)
     .action((values: Values & { before: number }, command: Command) => {
       take({ command: "trim", before: values.before, ...common(values, command) });
+    });
+
+  define(program, "accept-loss", "Let the log begin after entries that no member has.")
+    .addArgument(
+      new Argument("<last>", "the last lost index, as `quorumlog status` shows it").argParser(indexOf),
+    )
+    .option("--force", "even if a member does not respond, or earlier entries still exist; all are deleted")
+    .action((last: number, values: Values & { force?: true }, command: Command) => {
+      take({ command: "accept-loss", last, force: values.force === true, ...common(values, command) });
     });
 
   define(program, "members", "Show the group's voters and learners.").action(

@@ -110,6 +110,8 @@ async function execute(request: LogRequest, signal: AbortSignal, reading: Readin
         return await setReadOnly(client, request, signal);
       case "trim":
         return await trim(client, request, signal);
+      case "accept-loss":
+        return await acceptLoss(client, request, signal);
       case "members":
       case "add":
       case "remove":
@@ -282,6 +284,16 @@ async function trim(client: LogClient, { before, json }: Of<"trim">, signal: Abo
   const first = await client.trim(before, { signal });
   const why = first < before ? `: there is no snapshot between that and ${before}` : "";
   print(json ? JSON.stringify({ first }) : `the log begins at index ${first}${why}`);
+  return exitCodes.ok;
+}
+
+async function acceptLoss(
+  client: LogClient,
+  { last, force, json }: Of<"accept-loss">,
+  signal: AbortSignal,
+): Promise<number> {
+  const first = await client.acceptLoss(last, { force, signal });
+  print(json ? JSON.stringify({ first }) : `the log begins at index ${first}`);
   return exitCodes.ok;
 }
 

@@ -25,6 +25,7 @@ export type CallRequest =
   | { readonly kind: "status" }
   | { readonly kind: "transfer"; readonly to: NodeId }
   | { readonly kind: "trim"; readonly before: number }
+  | { readonly kind: "accept-loss"; readonly last: number; readonly force: boolean }
   | { readonly kind: "members" }
   | { readonly kind: "change-members"; readonly change: ChangeMembers["change"] }
   | { readonly kind: "set-read-only"; readonly readOnly: boolean };

@@ -170,9 +170,12 @@ export class Client {
 
   /** Allows the entries before an index to be deleted. `done` receives the log's new first index. */
   trim(before: number, options: CallOptions, done: Done<number>): CancelHandle {
-    const first = (response: CallResponse): number | undefined =>
-      response.kind === "trim" ? response.first : undefined;
-    return this.send({ kind: "trim", before }, "leader", options, done, first);
+    return this.send({ kind: "trim", before }, "leader", options, done, firstIndexIn);
+  }
+
+  /** Moves the log's start past entries that no member has. `done` receives the new first index. */
+  acceptLoss(last: number, force: boolean, options: CallOptions, done: Done<number>): CancelHandle {
+    return this.send({ kind: "accept-loss", last, force }, "leader", options, done, firstIndexIn);
   }
 
   /** Gets the group's members, as its leader sees them. */
@@ -386,3 +389,7 @@ function completeAppend(
 
 /** A placeholder for the value that accompanies an error. */
 const noResult: AppendResult = { term: -1, indexes: [] };
+
+function firstIndexIn(response: CallResponse): number | undefined {
+  return response.kind === "trim" ? response.first : undefined;
+}

@@ -34,6 +34,7 @@ type NewCall = Omit<PendingCall, "pace" | "attempts">;
 /** Calls that change something, by what to report when their outcome is unknown. `LogClient` does so for transfers. */
 const changes: { readonly [kind in CallRequest["kind"]]?: string } = {
   trim: "the log may or may not be trimmed",
+  "accept-loss": "the loss may or may not be accepted",
   "change-members": "the members may or may not change",
   "set-read-only": "the node's read-only mode may or may not change",
 };
@@ -360,6 +361,8 @@ function wireRequestOf(request: CallRequest): Unnumbered<ClientRequest> {
       return { type: "transfer", to: request.to };
     case "trim":
       return { type: "trim", before: request.before };
+    case "accept-loss":
+      return { type: "accept-loss", last: request.last, force: request.force };
     case "members":
       return { type: "members" };
     case "change-members":
@@ -384,7 +387,9 @@ function callResponseOf(request: CallRequest, response: ClientResponse): CallRes
     case "transferred":
       return request.kind === "transfer" ? { kind: "transfer" } : undefined;
     case "trimmed":
-      return request.kind === "trim" ? { kind: "trim", first: response.first } : undefined;
+      return request.kind === "trim" || request.kind === "accept-loss"
+        ? { kind: "trim", first: response.first }
+        : undefined;
     case "members-report":
       return request.kind === "members" || request.kind === "change-members"
         ? { kind: "members", members: response.members }

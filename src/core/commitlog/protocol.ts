@@ -33,6 +33,7 @@ export type ClientRequest =
   | TransferLeadership
   | SetReadOnly
   | Trim
+  | AcceptLoss
   | Members
   | ChangeMembers
   | Ping;
@@ -136,6 +137,16 @@ export interface Trim {
   readonly type: "trim";
   readonly requestId: number;
   readonly before: number;
+}
+
+/** Moves the log's start past entries that no member has. The response is that of `trim`. Since release 0.5. */
+export interface AcceptLoss {
+  readonly type: "accept-loss";
+  readonly requestId: number;
+  /** The last of the lost entries. */
+  readonly last: number;
+  /** Proceed although a member has not reported, or earlier entries still exist. */
+  readonly force: boolean;
 }
 
 /** Lists the group's members. The leader has the most complete information. */

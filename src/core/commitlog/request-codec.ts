@@ -35,6 +35,7 @@ export const requestTypes: { readonly [type in ClientRequest["type"]]: number } 
   trim: 11,
   members: 12,
   "change-members": 13,
+  "accept-loss": 14,
 };
 const requestOf: readonly (ClientRequest["type"] | undefined)[] = inverse(requestTypes);
 
@@ -66,6 +67,9 @@ export function encodeRequest(w: ByteWriter, m: ClientRequest): void {
       return;
     case "trim":
       w.u64(m.before);
+      return;
+    case "accept-loss":
+      w.u64(m.last).u8(m.force ? 1 : 0);
       return;
     case "change-members":
       w.u8(changes.indexOf(m.change.kind)).ascii(m.change.node);
@@ -131,6 +135,8 @@ function requestFields(r: ByteReader, type: ClientRequest["type"], requestId: nu
       return { type, requestId, readOnly: r.flag() };
     case "trim":
       return { type, requestId, before: r.u64() };
+    case "accept-loss":
+      return { type, requestId, last: r.u64(), force: r.flag() };
     case "change-members":
       return { type, requestId, change: decodeChange(r) };
     case "open-session":

@@ -228,6 +228,17 @@ export interface DamageEvent extends At {
   readonly change: "found" | "mended" | "cut";
 }
 
+/**
+ * The node has found that it lacks retained entries between `from` and `to`, or that no member has them. Both are -1
+ * once it has every entry again.
+ */
+export interface GapsEvent extends At {
+  readonly kind: "gaps";
+  readonly change: "incomplete" | "lost" | "complete";
+  readonly from: number;
+  readonly to: number;
+}
+
 /** The node state changed: the node bootstrapped, was found wiped, was repaired, or failed. */
 export interface StandingEvent extends At {
   readonly kind: "standing";
@@ -334,6 +345,7 @@ export type TraceEvent =
   | TransferEvent
   | TimeoutsEvent
   | DamageEvent
+  | GapsEvent
   | StandingEvent
   | IntakeEvent
   | BacklogEvent

@@ -291,6 +291,8 @@ export class ClientConnection implements ConnectionEvents {
         );
       case "trim":
         return group.trim(request.before, reply(trimmedResponse(requestId)));
+      case "accept-loss":
+        return group.acceptLoss(request, reply(trimmedResponse(requestId)));
       case "members":
         return group.members(undefined, reply(membersResponse(requestId)));
       case "change-members":

@@ -13,6 +13,7 @@ import type { MemberStatus } from "../commitlog/protocol.ts";
 import type { Roster } from "../commitlog/roster.ts";
 import type { DiskFault } from "../io/disk.ts";
 import type { MembersChange } from "../raft/members.ts";
+import type { LossAcceptance } from "./backfill/gap-requests.ts";
 import {
   commitLogLimits,
   type GroupConfig,
@@ -366,6 +367,12 @@ export class Group implements LinkGroup {
       // Raft takes no proposal while it reports a read.
       this.ports.clock.soon(start);
     });
+  }
+
+  acceptLoss(acceptance: LossAcceptance, done: Done<number>): void {
+    if (!this.serving(done)) return;
+    if (this.live.leadership.admission !== undefined) this.live.gaps.acceptLoss(acceptance, done);
+    else done(new LogError("not-leader", "only the leader moves the log's start"), 0);
   }
 
   /** Reports the members as this node sees them. With a change, waits until it is committed. */

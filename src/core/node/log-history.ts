@@ -25,8 +25,9 @@ export function logHistory(replica: {
     firstIndex: commitLog.start.index + 1,
     // Most callers want only `firstIndex`.
     get startingPoints() {
+      const { contiguousStart } = store;
       return [-1, ...store.snapshots.all.map(({ end }) => end.index)].filter(
-        (index) => index >= store.start.index,
+        (index) => index >= contiguousStart.index,
       );
     },
     *snapshotAt(index) {

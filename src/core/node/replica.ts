@@ -10,7 +10,9 @@ import { DiskFault, isFull } from "../io/disk.ts";
 import { asFault, type Fault } from "../io/faults.ts";
 import type { Participation } from "../raft/event.ts";
 import type { MembersChange } from "../raft/members.ts";
+import { rangeAt } from "../storage/entry-range.ts";
 import { Applier } from "./applier.ts";
+import { GapRepair } from "./backfill/gap-repair.ts";
 import { type GroupConfig, joins, type NodeConfig, sortedVoters } from "./config.ts";
 import { DiskSpace } from "./disk-space.ts";
 import { EffectRunner } from "./effects.ts";
@@ -71,6 +73,7 @@ export class Replica {
   readonly checkpoints: Checkpoints;
   readonly scrubber: Scrubber;
   readonly snapshotTransfer: SnapshotTransfer;
+  readonly gaps: GapRepair;
   readonly membershipChanger: MembershipChanger;
   private readonly options: ReplicaOptions;
 
@@ -87,9 +90,16 @@ export class Replica {
     this.ages = this.makeAges();
     this.compactor = this.makeCompactor();
     this.checkpoints = this.makeCheckpoints();
-    this.scrubber = new Scrubber(options.ports.clock, options.health, this.opened);
+    this.scrubber = new Scrubber(
+      options.ports.clock,
+      options.health,
+      this.opened,
+      () => this.commitLog.start.index,
+    );
     this.snapshotTransfer = this.makeSnapshotTransfer();
+    this.gaps = this.makeGapRepair();
     this.membershipChanger = this.makeMembershipChanger();
+    if (this.opened.recovered.restored.index >= 0 || this.opened.store.start.index >= 0) this.gaps.start();
   }
 
   private get at(): { readonly node: NodeId; readonly group: GroupId } {
@@ -132,7 +142,12 @@ export class Replica {
         diverged: (index) => health.diverged(index),
         behind: (peer) => this.snapshotTransfer.provide(peer),
         loaded: (peer) => health.readSucceeded(peer),
-        loadFailed: (peer, index, error) => health.readFailed(index, error, peer),
+        loadFailed: (peer, index, error) => {
+          const gap = rangeAt(this.opened.store.gaps, index);
+          if (gap === undefined || index <= this.opened.store.start.index)
+            health.readFailed(index, error, peer);
+          else this.snapshotTransfer.provide(peer, gap.after.index);
+        },
       },
     });
   }
@@ -276,6 +291,7 @@ export class Replica {
       startMoved: ({ index }) => {
         ports.trace.emit({ kind: "start", ...this.at, first: index + 1 });
         this.snapshotTransfer.checkBase();
+        this.gaps.start();
       },
       format: () => identities.format,
       allSupport: (version) => identities.allSupport(version),
@@ -313,6 +329,23 @@ export class Replica {
       isLeader: () => leadership.admission !== undefined,
       propose: (content, done) => leadership.configure(content, done),
       transfer: (to, done) => runner.transfer(to, done),
+      checkRemoval: (node) => this.gaps.checkRemoval(node),
+    });
+  }
+
+  private makeGapRepair(): GapRepair {
+    const { health, links } = this.options;
+    const { group } = this.at;
+    return new GapRepair({
+      ...this.options,
+      group,
+      snapshotTransfer: this.snapshotTransfer,
+      base: () => this.compactor.base,
+      latestHello: (node) => this.identities.latestHello(node),
+      send: (to, frame) => links().send(to, group, "bulk", frame),
+      mayWrite: () => health.standing !== "failed",
+      writeFailed: (error) => void this.checkSnapshotError(error),
+      propose: (content, done) => this.leadership.configure(content, done),
     });
   }
 
@@ -344,16 +377,24 @@ export class Replica {
         this.options.ports.tasks?.count("snapshot-transfer", fault);
       },
       ignoreCorruptionUpTo: (end) => this.ignoreCorruptionUpTo(end),
+      commitIndexes: () => ({
+        own: this.opened.raft.view.commitIndex,
+        group: this.opened.raft.view.knownCommit,
+      }),
+      keepRetained: (sender, end) => this.gaps.keepRetained(sender, end),
+      holdingsRequested: (peer) => this.gaps.completeness.answer(peer),
+      offered: (peer, index) => this.gaps.backfill.offered(peer, index),
       restorer: () => this.commitLog.restorer(),
       arrived: (snapshot, restorer) => this.restore(snapshot.end, restorer),
     });
   }
 
-  /** The entries up to `end` are trimmed or covered by a snapshot, so their corruption no longer matters. */
+  /** The entries up to `end` are trimmed or covered by a snapshot. Retained ones that are corrupt become gaps. */
   private ignoreCorruptionUpTo(end: LogEnd): void {
     const { store } = this.opened;
     const corruptIndexes = store.corruptIndexes();
     store.ignoreCorruptionUpTo(end);
+    this.gaps.start();
     for (const { first: from, last } of corruptIndexes) {
       const to = Math.min(last, end.index);
       if (from <= to) this.options.ports.trace.emit({ kind: "damage", ...this.at, from, to, change: "cut" });
@@ -400,18 +441,17 @@ export class Replica {
       fromWindow: (first, bytes) => opened.raft.entriesFrom(first, bytes),
       fromDisk: (first, limit, done) =>
         opened.store.read(first, limit, (error, value) => {
-          if (error !== undefined) health.readFailed(first, error, "");
-          // A log that was replaced by a later snapshot lacks entries that other nodes still have.
-          const isTrimmed = error instanceof LogError && error.code === "index-below-start";
-          if (isTrimmed && first > commitLog.start.index)
-            done(new LogError("unavailable", `entry ${first} is not on this node`), value);
-          else done(error, value);
+          if (error === undefined) return done(error, value);
+          const gapFault = this.gaps.completeness.readFault(first);
+          if (gapFault === undefined) health.readFailed(first, error, "");
+          done(gapFault ?? error, value);
         }),
       manyFromDisk: (indexes, bytesMax, done) =>
         opened.store.readMany(indexes, bytesMax, (error, outcomes = []) => {
           const at = outcomes.findIndex((outcome) => outcome instanceof Error);
           const failure = outcomes[at];
-          if (failure instanceof Error) health.readFailed(indexes[at] as number, failure, "");
+          if (failure instanceof Error && !rangeAt(opened.store.gaps, indexes[at] as number))
+            health.readFailed(indexes[at] as number, failure, "");
           done(error, outcomes);
         }),
     });
@@ -474,7 +514,8 @@ export class Replica {
     this.scrubber.stop();
     const derived = this.options.groupConfig.application?.derived;
     const closed = derived === undefined ? done : (): void => derived.close(done);
-    const close = (): void => this.snapshotTransfer.stop(() => this.opened.store.close(closed));
+    const close = (): void =>
+      this.gaps.stop(() => this.snapshotTransfer.stop(() => this.opened.store.close(closed)));
     this.checkpoints.stop(() => this.compactor.stop(() => this.ages.stop(close)));
   }
 }

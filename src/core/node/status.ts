@@ -2,6 +2,8 @@ import type { GroupId, NodeId } from "../base/brand.ts";
 import type { MemberStatus, NodeStatus } from "../commitlog/protocol.ts";
 import type { Standing } from "../io/trace.ts";
 import type { RaftView } from "../raft/view.ts";
+import { firstAndLast, type IndexSpan } from "../storage/entry-range.ts";
+import type { Completeness } from "./backfill/completeness.ts";
 import type { PeerIdentities } from "./membership/peer-identities.ts";
 
 /** Recovery progress. Both values are 0 until the scan starts. */
@@ -31,6 +33,10 @@ export interface GroupStatus extends NodeStatus {
   readonly ready: boolean;
   /** The group's members, as this node knows them. */
   readonly members: readonly MemberStatus[];
+  /** The retained entries that this node lacks. It fetches them, and until then is not a copy of the log. */
+  readonly missing: readonly IndexSpan[];
+  /** The part of `missing` that no member has. */
+  readonly lost: readonly IndexSpan[];
   /** This node was removed from the group. */
   readonly removed: boolean;
   /** Peers report a newer configuration, and this node has no leader: it may have been removed. */
@@ -57,6 +63,7 @@ export interface StatusParts {
   readonly waitingTails: number;
   readonly sessions: number;
   readonly members?: readonly MemberStatus[];
+  readonly completeness?: Pick<Completeness, "gaps" | "lost"> | undefined;
   /** Peers report a newer configuration than the one in this node's log. */
   readonly outdated?: boolean;
 }
@@ -68,6 +75,7 @@ interface StatusSources {
   readonly commitLog: { readonly appliedIndex: number; readonly sessions: { readonly size: number } };
   readonly leadership: { readonly inFlight: number };
   readonly reads: { readonly pending: number; readonly waitingTails: number };
+  readonly gaps: { readonly completeness: Completeness };
   readonly membershipChanger: { status(): readonly MemberStatus[] };
 }
 
@@ -90,6 +98,7 @@ export function partsOf(
     waitingTails: replica?.reads.waitingTails ?? 0,
     sessions: replica?.commitLog.sessions.size ?? 0,
     members: replica?.membershipChanger.status() ?? [],
+    completeness: replica?.gaps.completeness,
     outdated: (replica?.identities.peersWithNewerConfiguration().length ?? 0) > 0,
   };
 }
@@ -129,6 +138,8 @@ export function groupStatus(parts: StatusParts): GroupStatus {
     uncommittedBytes: view?.uncommittedBytes ?? 0,
     sessions: parts.sessions,
     members: parts.members ?? [],
+    missing: parts.completeness?.gaps.map(firstAndLast) ?? [],
+    lost: parts.completeness?.lost.map(firstAndLast) ?? [],
     removed,
     outdated,
     ready: parts.standing === "member" && view !== undefined && view.leader !== "",

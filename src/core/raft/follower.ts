@@ -127,7 +127,7 @@ export function restored(s: RaftState, end: LogEnd, members: MembersAt | undefin
   // The snapshot may arrive before any Raft message of its leader.
   if (end.term > s.term) becomeFollower(s, end.term, "", "higher-term");
   const { log } = s;
-  const replaced = end.index > log.lastIndex || !log.matchesTerm(end.index, end.term);
+  const replaced = !log.mayContain(end);
   const { index, term, chainCrc } = end;
   s.trace.emit({ kind: "restored", node: s.self, group: s.group, index, term, chainCrc, replaced });
   restoreMembers(s, members, replaced);

@@ -85,6 +85,10 @@ export class RaftLog {
     return (this.runTerm[run] as number) <= term && term <= (this.runTermMax[run] as number);
   }
 
+  mayContain({ index, term }: LogEnd): boolean {
+    return index <= this.lastIndex && this.matchesTerm(index, term);
+  }
+
   /**
    * Given a term match at `index`, returns the index up to which the logs are proven equal. A match within
    * bounds proves nothing, but a match at a later entry with a known term does, by Log Matching (Raft §5.3).

@@ -303,6 +303,11 @@ export class Raft {
     return log.termAt(Math.max(index, log.start.index));
   }
 
+  /** Whether the log may have this entry, so that a snapshot that ends with it would not replace the log. */
+  mayContain(end: LogEnd): boolean {
+    return this.state.log.mayContain(end);
+  }
+
   /**
    * In-memory entries from `first` on, up to `bytesMax`, but at least one if any exists.
    * @returns undefined if `first` was evicted (read it from disk), or an empty list if it is beyond the end.

@@ -1,5 +1,6 @@
 import { assert } from "../base/assert.ts";
 import { emptyLogEnd, type LogEnd } from "../base/entry.ts";
+import { type EntryRange, union } from "./entry-range.ts";
 import { type BatchHeader, batchBytes } from "./format/batch.ts";
 import {
   alignUp,
@@ -57,6 +58,24 @@ export interface CorruptRange extends CorruptRangeEnds {
 export interface LocatedBatch {
   readonly filePosition: FilePosition;
   readonly header: BatchHeader;
+}
+
+/**
+ * Whether a log may have uncommitted entries before this range, although nothing shows that it conflicts with the
+ * committed entry `end`. Equal terms at either end of the range would prove that one leader wrote both logs.
+ *
+ *     this log   ... 4:t1 [ 5:?  6:?  7:? ] 8:t5      4 may or may not be the committed entry
+ *     committed  ... 4:?    5:?  6:t3
+ *
+ * @param commitIndex the log is known to be committed up to here.
+ */
+export function mayHideConflict(
+  { before, after }: CorruptRangeEnds,
+  end: LogEnd,
+  commitIndex: number,
+): boolean {
+  const isWithin = before.index < end.index && end.index < after.index;
+  return isWithin && before.term < end.term && end.term < after.term && before.index > commitIndex;
 }
 
 export function indexesOf(range: CorruptRange): CorruptIndexes {
@@ -120,8 +139,10 @@ export function rangeOfBadBody(
 /** The corrupt ranges of one log, ascending and disjoint. */
 export class CorruptRanges {
   private list: CorruptRange[] = [];
-  /** Records up to here are no longer needed. */
+  /** Records up to here are not needed to recover the state, or by Raft. */
   obsoleteUpTo: LogEnd = emptyLogEnd;
+  /** The corrupt records up to `obsoleteUpTo`. They are not repaired in place, but may still be retained. */
+  ignored: readonly EntryRange[] = [];
 
   get ranges(): CorruptIndexes[] {
     return this.list.map(indexesOf);
@@ -176,15 +197,24 @@ export class CorruptRanges {
     this.list = this.list.flatMap((range) => this.needed(range) ?? []);
   }
 
-  /** @returns the part of the range that is still needed. */
+  /** The records up to `end` were removed. */
+  trim(end: LogEnd): void {
+    this.forget(end);
+    this.ignored = this.ignored.filter(({ after }) => after.index > end.index);
+  }
+
+  /** Records the obsolete part of a range as ignored. @returns the rest. */
   private needed(range: CorruptRange): CorruptRange | undefined {
     const { obsoleteUpTo } = this;
     if (range.before.index >= obsoleteUpTo.index) return range;
+    const after = range.after.index < obsoleteUpTo.index ? range.after : obsoleteUpTo;
+    this.ignored = union([...this.ignored, { before: range.before, after }]);
     return range.after.index <= obsoleteUpTo.index ? undefined : prefixDropped(range, obsoleteUpTo);
   }
 
   clear(): void {
     this.list = [];
+    this.ignored = [];
   }
 
   remove(range: CorruptRange): void {

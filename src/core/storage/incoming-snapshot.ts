@@ -38,12 +38,17 @@ export class IncomingSnapshot {
   /**
    * Syncs and verifies the complete file, then gives it its final name.
    * @param reader receives the chunks, and throws if they do not form one valid snapshot.
+   * @param beforePublish runs while a restart would still ignore the file.
    */
-  *finish(reader: { add(chunk: Uint8Array): void; checkComplete(): void }): Task<void> {
+  *finish(
+    reader: { add(chunk: Uint8Array): void; checkComplete(): void },
+    beforePublish?: Task<void>,
+  ): Task<void> {
     yield* wait<void>((done) => this.file?.sync(done));
     this.close();
     yield* this.readBack((chunk) => reader.add(chunk));
     reader.checkComplete();
+    if (beforePublish !== undefined) yield* beforePublish;
     yield* this.staging.publish(this.offer);
   }
 

@@ -1,11 +1,13 @@
 import { assert } from "../base/assert.ts";
-import type { Entry, LogEnd } from "../base/entry.ts";
+import { type Entry, emptyLogEnd, type LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import { type Done, runTask, type Task } from "../base/task.ts";
 import { DiskFault, isFull } from "../io/disk.ts";
 import { rethrowBug } from "../io/faults.ts";
+import type { BackfillFiles } from "./backfill-files.ts";
 import type { CorruptIndexes, CorruptRange, CorruptRangeEnds } from "./corruption.ts";
 import type { ReadOutcomes } from "./direct-reader.ts";
+import { type EntryRange, subtract, union } from "./entry-range.ts";
 import { type Identity, writeIdentity } from "./format/identity.ts";
 import type { Meta } from "./format/meta.ts";
 import type { ReadLimit, ReadResult } from "./log-reader.ts";
@@ -41,6 +43,7 @@ const operationsMax = 16_384;
  */
 export class LogStore {
   readonly snapshots: SnapshotFiles;
+  readonly backfill: BackfillFiles;
   private readonly options: StoreOptions;
   private readonly events: StoreEvents;
   readonly meta: MetaFile;
@@ -66,6 +69,7 @@ export class LogStore {
     this.events = events;
     this.meta = opened.meta;
     this.snapshots = opened.snapshots;
+    this.backfill = opened.backfill;
     this.ends = new SyncedEnds((end) => this.meta.noteCommitted(end));
     this.preallocator = new SegmentPreallocator(opened, options.reserveBytes, {
       changed: () => this.onPreallocatorChanged(),
@@ -81,7 +85,7 @@ export class LogStore {
     };
     const tableFailed = (error: Error): void => this.fail(error, "write offset table");
     this.writer = new LogWriter(opened, options, this.preallocator, onCorruption, tableFailed);
-    this.reads = new ReadQueue(this.writer, options, () => this.expected);
+    this.reads = new ReadQueue(this.writer, this.backfill, options, () => this.expected);
     this.lastIndex = opened.scan.end.index;
     this.durable = this.lastIndex;
     this.preallocator.ensureNext();
@@ -217,7 +221,22 @@ export class LogStore {
     return this.writer.files.start.end;
   }
 
-  /** Ignores corruption up to `end`, which is committed and no longer needed. */
+  /**
+   * The entries that are known to be in neither the segments nor the backfill files, and that no repair will restore.
+   * They include those that retention has deleted.
+   */
+  get gaps(): readonly EntryRange[] {
+    const replacement = this.queue.findLast((waiting) => waiting.kind === "replace");
+    const trimmed = { before: emptyLogEnd, after: replacement?.end ?? this.start };
+    return subtract(union([trimmed, ...this.writer.corruptRanges.ignored]), this.backfill.ranges);
+  }
+
+  /** The log end after which every entry is on disk, in a segment or a backfill file. */
+  get contiguousStart(): LogEnd {
+    return this.gaps.at(-1)?.after ?? emptyLogEnd;
+  }
+
+  /** Stops repairing corruption up to `end`, which a snapshot covers. Those entries count as `gaps`. */
   ignoreCorruptionUpTo(end: LogEnd): void {
     this.writer.corruptRanges.forget(end);
   }

@@ -2,6 +2,7 @@ import { assert } from "../base/assert.ts";
 import { LogError } from "../base/errors.ts";
 import { type Done, runTask, type Task } from "../base/task.ts";
 import { DiskFault } from "../io/disk.ts";
+import type { BackfillFiles } from "./backfill-files.ts";
 import { DirectReader, type ReadOutcomes } from "./direct-reader.ts";
 import { type ReadLimit, type ReadResult, readEntries } from "./log-reader.ts";
 import type { LogWriter } from "./log-writer.ts";
@@ -36,6 +37,7 @@ const runningMax = 16;
  */
 export class ReadQueue {
   private readonly writer: LogWriter;
+  private readonly backfill: BackfillFiles;
   private readonly expected: () => Expected;
   private waiting: WaitingRead[] = [];
   private running = 0;
@@ -45,8 +47,14 @@ export class ReadQueue {
   private readonly soon: (run: () => void) => void;
   private rebuilding = false;
 
-  constructor(writer: LogWriter, { readBytesMax, soon }: StoreOptions, expected: () => Expected) {
+  constructor(
+    writer: LogWriter,
+    backfill: BackfillFiles,
+    { readBytesMax, soon }: StoreOptions,
+    expected: () => Expected,
+  ) {
     this.writer = writer;
+    this.backfill = backfill;
     this.expected = expected;
     this.soon = soon ?? ((run) => this.dummyCall(run));
     this.reader = new DirectReader(writer, readBytesMax, (segment) => this.rebuildTable(segment));
@@ -63,12 +71,20 @@ export class ReadQueue {
       (highest, index) => (index > highest && index <= queued ? index : highest),
       -1,
     );
-    this.waiting.push({ needs, task: (last) => this.reader.many(indexes, bytesMax, last), done });
+    this.waiting.push({ needs, task: (last) => this.readListed(indexes, bytesMax, last), done });
     this.resume();
   }
 
+  /** Reads the leading indexes that are all in the segments, or all in a backfill file. */
+  private readListed(indexes: readonly number[], bytesMax: number, last: number): Task<ReadOutcomes> {
+    const at = this.backfill.isEmpty ? -1 : indexes.findIndex((index) => this.backfill.has(index));
+    if (at === 0) return this.backfill.readMany(indexes, bytesMax);
+    return this.reader.many(at < 0 ? indexes : indexes.slice(0, at), bytesMax, last);
+  }
+
   private *readRange(first: number, limit: ReadLimit, last: number): Task<ReadResult> {
-    const { writer } = this;
+    const { writer, backfill } = this;
+    if (backfill.has(first)) return yield* backfill.read(first, limit);
     const firstIndex = writer.files.start.end.index + 1;
     if (first < firstIndex) {
       const text = `entry ${first} was removed: the log begins at ${firstIndex}`;

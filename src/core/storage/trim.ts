@@ -40,7 +40,7 @@ export function* trimLog({ writer, meta }: TrimTarget, index: number): Task<void
   writer.files.start = start;
   writer.index.dropBefore(positionOf(start.filePosition.segment, start.filePosition.offset));
   writer.tables?.trimmed();
-  writer.corruptRanges.forget(start.end);
+  writer.corruptRanges.trim(start.end);
   yield* writer.files.removeTrimmed();
 }
 

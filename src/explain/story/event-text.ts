@@ -46,6 +46,9 @@ export function eventText(event: TraceEvent): string {
 
 function rareText(event: TraceEvent): string {
   switch (event.kind) {
+    case "gaps":
+      if (event.change === "complete") return `${event.node} has every retained entry again`;
+      return `${event.node} lacks ${spanText(event.from, event.to)}${event.change === "lost" ? ", like all members" : ""}`;
     case "damage":
       return `${event.node} ${corruptionVerbs[event.change]} corrupt ${spanText(event.from, event.to)}`;
     case "timeouts":

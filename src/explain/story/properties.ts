@@ -173,7 +173,11 @@ export const properties: { readonly [checker: string]: Property } = {
   },
   "retained-entries": {
     subject: "entries",
-    sentence: "A follower that catches up from a snapshot receives every entry that the group retains.",
+    sentence: "A member has every entry that the group retains, or reports that it is incomplete.",
+  },
+  "members-are-complete": {
+    subject: "entries",
+    sentence: "After the faults, every member has every entry that the group retains.",
   },
   "valid-bootstrap": {
     subject: "votes",

@@ -187,5 +187,9 @@ function shorterLines(others: readonly Stall[]): string[] {
 }
 
 function isRare(event: TraceEvent): boolean {
-  return event.kind === "damage" || (event.kind === "standing" && !adopting.test(event.reason));
+  return (
+    event.kind === "damage" ||
+    event.kind === "gaps" ||
+    (event.kind === "standing" && !adopting.test(event.reason))
+  );
 }

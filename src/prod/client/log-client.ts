@@ -246,6 +246,26 @@ export class LogClient {
     });
   }
 
+  /**
+   * Accepts the loss of entries that no member has: the log will begin after `last`, the last of them. It fails
+   * with `bad-configuration` if some member has them. Without `force`, it also fails while a member does not respond,
+   * or if it would delete earlier entries that still exist.
+   * @returns the index of the first retained entry.
+   */
+  acceptLoss(last: number, options: CallOptions & { readonly force?: boolean } = {}): Promise<number> {
+    const { force, ...callOptions } = options;
+    return this.call(callOptions, (done, started) => {
+      started(
+        this.client.acceptLoss(
+          checkedIndex(last),
+          force === true,
+          { timeout: this.micros(callOptions) },
+          done,
+        ),
+      );
+    });
+  }
+
   /** The members of the group, as its leader sees them. */
   members(options: CallOptions = {}): Promise<readonly MemberStatus[]> {
     return this.call(options, (done, started) =>

@@ -40,6 +40,8 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_member_vote", "gauge", ["group", "member"], "1 for a voter, 0 for a learner that is still catching up."],
     ["quorumlog_term", "gauge", ["group"], "The Raft term. Steady growth means that no leader lasts."],
     ["quorumlog_first_index", "gauge", ["group"], "The first retained entry: 0 until retention or `quorumlog log trim` deletes entries."],
+    ["quorumlog_missing_entries", "gauge", ["group"], "Retained entries that the node lacks. It fetches them from its peers, and until then is not a copy of the log."],
+    ["quorumlog_lost_entries", "gauge", ["group"], "The missing entries that no member has."],
     ["quorumlog_last_index", "gauge", ["group"], "The last entry in the node's log, committed or not; -1 if the log is empty."],
     ["quorumlog_commit_index", "gauge", ["group"], "The last entry that the node knows to be committed. The difference from the leader's value is the node's lag."],
     ["quorumlog_applied_index", "gauge", ["group"], "The last entry applied to the state machine. It is below the commit index only while the node catches up."],

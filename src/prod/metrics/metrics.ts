@@ -1,4 +1,5 @@
 import type { Trace, TraceEvent } from "../../core/io/trace.ts";
+import type { IndexSpan } from "../../core/storage/entry-range.ts";
 import { LabelledCounts } from "./counters.ts";
 import { DiskCounts } from "./disk-counts.ts";
 import { countRare, GroupCounts } from "./group-counts.ts";
@@ -19,6 +20,8 @@ export interface GroupGauges {
   readonly waitingTails: number;
   readonly uncommittedBytes: number;
   readonly sessions: number;
+  readonly missing: readonly IndexSpan[];
+  readonly lost: readonly IndexSpan[];
   readonly members: readonly { readonly node: string; readonly directory: string }[];
 }
 
@@ -150,6 +153,10 @@ export class Metrics extends ProcessMetrics implements Trace {
         for (const { node, directory } of members) add(directory === "" ? 0 : 1, { group, member: node });
     });
     gauge("quorumlog_first_index", ({ group }) => this.countsOf(group).firstIndex);
+    const entriesIn = (spans: readonly IndexSpan[]): number =>
+      spans.reduce((count, { first, last }) => count + last + 1 - first, 0);
+    gauge("quorumlog_missing_entries", ({ missing }) => entriesIn(missing));
+    gauge("quorumlog_lost_entries", ({ lost }) => entriesIn(lost));
     for (const [name, field] of groupGauges) gauge(name, (group) => group[field]);
   }
 

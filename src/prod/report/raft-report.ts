@@ -1,6 +1,6 @@
 import { type GroupConfig, isObserver } from "../../core/node/config.ts";
 import type { GroupStatus } from "../../core/node/status.ts";
-import type { RaftReport } from "./report.ts";
+import { type RaftReport, reportedSpansMax } from "./report.ts";
 
 /** @param clientAddresses returns the known client ports of a member. */
 export function raftReport(
@@ -18,6 +18,8 @@ export function raftReport(
     ...{ node, group, cluster, role, standing, intake, term, leader, commitIndex, voters },
     format: status.format,
     storedIndex: Math.min(status.appliedIndex, status.durableIndex),
+    missing: status.missing.slice(-reportedSpansMax),
+    lost: status.lost.slice(-reportedSpansMax),
     members: members.map((member) => ({
       ...member,
       isObserver: !member.isVoter && isObserver(member.node, config),

@@ -8,6 +8,7 @@ import {
   text,
 } from "../../core/broker/protocol/shapes.ts";
 import type { Quorums } from "../../core/ledger/client/schedule.ts";
+import type { IndexSpan } from "../../core/storage/entry-range.ts";
 import type { OverdueStreams } from "../../core/stream/retention-sweep.ts";
 
 /**
@@ -105,6 +106,9 @@ export interface Traffic {
   readonly seconds: number;
 }
 
+/** A report lists only this many of the last ranges. */
+export const reportedSpansMax = 256;
+
 export interface RaftReport {
   readonly node: string;
   readonly group: string;
@@ -118,6 +122,10 @@ export interface RaftReport {
   readonly commitIndex: number;
   /** The last entry that is both synced and applied. */
   readonly storedIndex: number;
+  /** The retained entries that it lacks. Releases up to 0.4 do not report them. */
+  readonly missing?: readonly IndexSpan[] | undefined;
+  /** The part of `missing` that no member has. */
+  readonly lost?: readonly IndexSpan[] | undefined;
   /** The format version of its directory. */
   readonly format?: number | undefined;
   /** The voters of the latest configuration, committed or not. */
@@ -185,6 +193,8 @@ const number: Shape<number> = (value, path) => {
   throw new InvalidRequest(`${path} must be a number`);
 };
 
+const spans = list(record<IndexSpan>({ first: number, last: number }), reportedSpansMax);
+
 const reportShape = record<ServerReport>({
   role: name,
   version: name,
@@ -210,6 +220,8 @@ const reportShape = record<ServerReport>({
       leader: name,
       commitIndex: number,
       storedIndex: number,
+      missing: optional(spans),
+      lost: optional(spans),
       format: optional(number),
       voters: names,
       members: list(

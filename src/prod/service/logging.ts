@@ -143,6 +143,17 @@ function logLineOf(event: TraceEvent): readonly [Level, string] | undefined {
         event.change === "failed" ? "warn" : "info",
         `leadership transfer to ${event.to}: ${event.change}${event.reason ? `, because ${transferReasons[event.reason]}` : ""}`,
       ];
+    case "gaps":
+      if (event.change === "complete") return ["info", "this node has every retained entry again"];
+      return event.change === "lost"
+        ? [
+            "error",
+            `no member has some or all of the entries ${event.from} to ${event.to}; see quorumlog status`,
+          ]
+        : [
+            "warn",
+            `this node lacks some or all of the entries ${event.from} to ${event.to}; fetching them from its peers`,
+          ];
     case "damage":
       return [
         event.change === "mended" ? "info" : "error",

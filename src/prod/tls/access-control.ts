@@ -94,6 +94,7 @@ const actionOfRequest: { readonly [type in ClientRequest["type"]]: Action } = {
   transfer: "admin",
   "set-read-only": "admin",
   trim: "admin",
+  "accept-loss": "admin",
   members: "read",
   "change-members": "admin",
 };

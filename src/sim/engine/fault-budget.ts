@@ -15,7 +15,7 @@ export interface DiskBudget {
 /**
  * Limits how many voters may lose data: in a recoverable run, at most a minority at a time. A corrupt disk
  * counts until it is repaired. A wiped disk counts until a committed entry gives the vote to the new
- * directory.
+ * directory. A member that lacks retained entries counts until it has fetched them.
  *
  * This is enough because committed data is synced on a majority, and at most a minority cannot read what it
  * synced. An intact copy of every committed record therefore remains, and so does a majority of intact voters
@@ -28,17 +28,21 @@ export class FaultBudget implements DiskBudget {
   private readonly corrupt = new Set<NodeId>();
   private readonly lost = new Set<NodeId>();
   private readonly hasVote: (node: NodeId) => boolean;
+  private readonly incomplete: () => readonly NodeId[];
 
   /**
    * @param isWhole whether all corruption on a node's disk has been repaired.
    * @param hasVote whether the node's current directory has the vote in all its groups.
+   * @param incomplete the voters that lack retained entries.
    */
   constructor(
     kind: FaultBudgetKind,
     voters: number,
     isWhole: (node: NodeId) => boolean = (): boolean => false,
     hasVote: (node: NodeId) => boolean = (): boolean => false,
+    incomplete: () => readonly NodeId[] = (): readonly NodeId[] => [],
   ) {
+    this.incomplete = incomplete;
     this.kind = kind;
     this.voters = voters;
     this.isWhole = isWhole;
@@ -54,7 +58,7 @@ export class FaultBudget implements DiskBudget {
   allows(node: NodeId): boolean {
     this.forgetRepaired();
     if (!this.recoverable || this.lost.has(node)) return true;
-    const affected = new Set([...this.corrupt, ...this.lost]);
+    const affected = new Set([...this.corrupt, ...this.lost, ...this.incomplete()]);
     affected.delete(node);
     return affected.size < failuresTolerated(this.voters);
   }
@@ -62,7 +66,7 @@ export class FaultBudget implements DiskBudget {
   /** Whether data is missing from this voter's disk. */
   hasLostData(node: NodeId): boolean {
     this.forgetRepaired();
-    return this.corrupt.has(node) || this.lost.has(node);
+    return this.corrupt.has(node) || this.lost.has(node) || this.incomplete().includes(node);
   }
 
   private forgetRepaired(): void {

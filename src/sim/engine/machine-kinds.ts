@@ -40,6 +40,11 @@ export class MachineKinds extends Machines {
     for (const { node, address } of kind.machines) this.add(node, address, program);
   }
 
+  /** Whether the machine's logs have every retained entry up to their ends. */
+  isComplete(_node: NodeId): boolean {
+    return true;
+  }
+
   /** Whether all corruption in the machine's logs has been repaired. */
   isWhole(_node: NodeId): boolean {
     return true;

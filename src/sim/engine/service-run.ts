@@ -131,7 +131,13 @@ export class ServiceRun implements RunningService {
     const { createNode, startForeign, groups = [] } = role;
     const nodes = machines.map(({ node }) => node);
     // As for the log: committed data is on a majority, so a minority may lose data.
-    const voting = new FaultBudget("recoverable", nodes.length, (node) => cluster.isWhole(node));
+    const voting = new FaultBudget(
+      "recoverable",
+      nodes.length,
+      (node) => cluster.isWhole(node),
+      undefined,
+      () => nodes.filter((node) => !cluster.isComplete(node)),
+    );
     const votes = groups.length > 0;
     cluster.addKind({
       machines,

@@ -40,6 +40,8 @@ export const situations = {
   "crash-in-snapshot": "a node crashed while it wrote a snapshot",
   "started-from-snapshot": "a node restarted from a snapshot",
   "started-from-checkpoint": "a node restarted from a checkpoint and read only the end of its log",
+  "member-incomplete": "a member lacked retained entries",
+  "gap-filled": "an incomplete member had every retained entry again",
   "start-outran-log": "a log ended before the group's first index, and was replaced by a leader's snapshot",
   "vote-replaced": "a new directory got the vote of a lost one",
   "old-disk-back": "a directory regained the vote that it had lost to another",

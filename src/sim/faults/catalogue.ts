@@ -72,6 +72,7 @@ const startedFaults = {
   strandEntry: "a leader is isolated as it appends an entry of its own, and later leads again",
   finalOutage: "about this long before the faults end, a follower crashes and later needs a corrupt snapshot",
   crashDuringFetch: "a node restarts just after it has requested copies of its corrupt records",
+  replaceDisks: "disks are replaced one at a time, whenever the members' status allows it",
 } as const;
 
 /** Faults that a service injects itself, with a `ServiceFault`. The knob holds the mean interval. */
@@ -167,6 +168,7 @@ const sizes: { readonly [name in NemesisFault]?: { readonly min: number; readonl
   corruptSnapshots: { min: 2 },
   reuseAddresses: { min: 3 },
   swapDisks: { min: 2 },
+  replaceDisks: { min: 3 },
   changeMembers: { min: 3 },
   finalOutage: { min: 3 },
 };

@@ -66,7 +66,7 @@ const noObjects: readonly string[] = [];
 /** Rare events that determine what a process does next. */
 const causeKinds: readonly TraceKind[] = [
   ...(["service", "role", "truncate", "snapshot", "restored"] as const),
-  ...(["start", "members", "transfer", "damage", "recovered"] as const),
+  ...(["start", "members", "transfer", "damage", "gaps", "recovered"] as const),
 ];
 
 function causeName(event: TraceEvent): string {

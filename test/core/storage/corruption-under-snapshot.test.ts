@@ -73,4 +73,34 @@ describe("corruption that a snapshot covers", () => {
         );
       }
     });
+
+  it("leaves a snapshot unused if it hides whether the log before it is the committed one", () => {
+    // The snapshot's term lies between those at the ends of the corrupt range, so either may be true.
+    const end = endOf(entriesOf([[3, [40, 60, 0, 17]]], emptyLogEnd)[3]);
+    const { disk, all } = logOf([
+      [
+        [1, [40, 60, 0]],
+        [5, [17, 300]],
+      ],
+      [[5, [10, 20]]],
+    ]);
+    const { snapshots } = new TestLog(disk, options).store;
+    runTask(
+      snapshots.write({ end, at: 0 }, [].values(), (done) => done(undefined, undefined)),
+      () => undefined,
+    );
+    disk.run();
+    const name = segmentsOf(disk)[0] as string;
+    const at = segmentHeaderBytes + batchHeaderBytes + all[2].pos;
+    disk.putFile(name, disk.content(name).fill(255, at, at + 8));
+
+    const { recovered } = new TestLog(
+      disk.crashed(() => 0),
+      options,
+      identity,
+      () => undefined,
+    );
+    expect(recovered.damage).to.deep.equal([{ first: 2, last: 4 }]);
+    expect([recovered.restored.index, recovered.end.index]).to.deep.equal([-1, 6]);
+  });
 });

@@ -40,6 +40,20 @@ function snapshotWith(all: readonly { membership: string; ailment?: string }[]):
 }
 
 describe("whether members of a group are safe to stop", () => {
+  it("does not depend on entries that no member has, which are a critical problem", () => {
+    const group = groupOf(three);
+    const lost = [{ first: 10, last: 19 }];
+    const withMissing = (last: number): Snapshot => {
+      const servers = group.servers.map((server) =>
+        withRaft(server, { missing: [{ first: 10, last }], lost }),
+      );
+      return snapshotOf({ groups: [{ ...group, servers }] });
+    };
+    expect([reasons(withMissing(19), "n1"), codes(withMissing(19))]).to.deep.equal(["", ["entries-lost"]]);
+    expect(reasons(withMissing(25), "n1")).to.include("n2 lacks entries 20 to 25");
+    expect(codes(withMissing(25))).to.include("incomplete");
+  });
+
   it("is yes exactly if the leader reports, and a majority of the voters remains and is healthy", () => {
     const seen = new Set<boolean>();
     fc.assert(

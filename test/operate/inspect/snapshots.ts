@@ -50,6 +50,7 @@ export const ailments: { readonly [name: string]: (server: RaftServer) => RaftSe
   failed: (server) => withRaft(server, { standing: "failed" }, ["group default is failed"]),
   full: (server) => withRaft(server, { intake: "full" }, ["the disk is full"]),
   lagging: (server) => withRaft(server, { storedIndex: 99 }),
+  incomplete: (server) => withRaft(server, { missing: [{ first: 10, last: 19 }], lost: [] }),
   partitioned: (server) => withRaft(server, { leader: "" }, ["group default has no leader"]),
   stopping: (server) => withRaft(server, {}, ["the node is stopping"]),
   stalled: (server) => ({

@@ -3,6 +3,7 @@ import { ByteReader, ByteWriter } from "#core/base/bytes";
 import { type FaultCode, faultCodes, LogError } from "#core/base/errors";
 import { decodeRequest, encodeRequest } from "#core/commitlog/request-codec";
 import { decodeResponse, encodeResponse } from "#core/commitlog/response-codec";
+import { decodeHoldings } from "#core/node/backfill/holdings";
 import { decodeAgesFrame, encodeAgesFrame } from "#core/node/peers/ages-frame";
 import {
   beginFrame,
@@ -162,6 +163,8 @@ function decodePeerFrame(input: Uint8Array): unknown {
       return decodeOffer(reader);
     case "want":
       return decodeChunkRequest(reader);
+    case "holdings":
+      return decodeHoldings(reader);
     case "piece":
       return decodeChunk(reader);
     case "ages":

@@ -1,11 +1,12 @@
 import type { NodeId } from "../../base/brand.ts";
 import type { EntryContent } from "../../base/entry.ts";
 import { type FaultCode, LogError } from "../../base/errors.ts";
-import type { Done } from "../../base/task.ts";
+import { type Done, runTask, type Task } from "../../base/task.ts";
 import { type Micros, millisecond, second } from "../../base/units.ts";
 import { changeContent } from "../../commitlog/group-entry.ts";
 import type { MemberStatus } from "../../commitlog/protocol.ts";
 import type { Clock } from "../../io/clock.ts";
+import { rethrowBug } from "../../io/faults.ts";
 import type { Member, MembersChange } from "../../raft/members.ts";
 import type { RaftView } from "../../raft/view.ts";
 import { trimmedFormatVersion } from "../../storage/format/format.ts";
@@ -46,6 +47,8 @@ export interface MembershipChangerOptions {
   isLeader(): boolean;
   /** Appends a configuration entry. Calls `done` once it is applied. */
   propose(content: EntryContent, done: Done<unknown>): void;
+  /** Throws a `LogError` if the other voters have too few copies of a retained entry. */
+  checkRemoval(node: NodeId): Task<void>;
   /** Transfers leadership. */
   transfer(to: NodeId, done: (code: FaultCode | "ok") => void): void;
 }
@@ -238,6 +241,7 @@ export class MembershipChanger {
   change(change: MembersChange, done: Done<readonly MemberStatus[]>): void {
     // Another leader may still commit what this one has proposed.
     let proposed = false;
+    let hasEnoughCopies = change.kind !== "remove";
     const fail = (code: FaultCode, why: string): void =>
       done(new LogError(code, why, proposed ? { retry: "unknown" } : {}), []);
     const { clock, isLeader, identities, self, groupFormat } = this.options;
@@ -262,6 +266,13 @@ export class MembershipChanger {
       }
       if (next === membersView.members)
         return this.options.view.isChanging ? retryLater() : done(undefined, this.status());
+      if (!hasEnoughCopies)
+        return runTask(this.options.checkRemoval(change.node), (error) => {
+          rethrowBug(error);
+          hasEnoughCopies = error === undefined;
+          if (hasEnoughCopies || this.stopped || !isLeader()) check();
+          else done(error, []);
+        });
       if (change.kind === "remove" && change.node === self) return this.transferAndLeave(fail);
       if (this.propose(next, retryLater)) proposed = true;
       else retryLater();

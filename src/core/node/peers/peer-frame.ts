@@ -20,6 +20,8 @@ export const sessionTokenVersion = 5;
 export const agesVersion = 6;
 /** What a node announces unless it stays compatible with an earlier release. */
 export const announcedVersionHighest: number = agesVersion;
+/** A node that announces this version responds to a request for its holdings. */
+export const holdingsVersion = 6;
 const votersMax = 16;
 const addressBytesMax = 256;
 
@@ -62,21 +64,11 @@ export const frameTypes = {
   want: 8,
   piece: 9,
   ages: 10,
+  holdings: 11,
 } as const;
 export type FrameType = keyof typeof frameTypes;
-const typeNames: readonly (FrameType | undefined)[] = [
-  undefined,
-  "hello",
-  "welcome",
-  "refuse",
-  "raft",
-  "fetch",
-  "records",
-  "offer",
-  "want",
-  "piece",
-  "ages",
-];
+const typeNames: (FrameType | undefined)[] = [];
+for (const [name, number] of Object.entries(frameTypes)) typeNames[number] = name as FrameType;
 
 /**
  * The frames that follow the handshake. Those of snapshots are sent only once all members support trimmed logs.

@@ -2,6 +2,8 @@ import type { GroupId, NodeId } from "../../base/brand.ts";
 import type { ByteReader } from "../../base/bytes.ts";
 import type { Micros } from "../../base/units.ts";
 import { decodeMessage } from "../../raft/codec.ts";
+import { rangeAt } from "../../storage/entry-range.ts";
+import { decodeHoldings } from "../backfill/holdings.ts";
 import { type NodeConfig, repairBytesMax } from "../config.ts";
 import { decodeRecords, serveFetch } from "../repair/repair.ts";
 import type { Replica } from "../replica.ts";
@@ -33,7 +35,12 @@ export class PeerMessages {
       return replica.snapshotTransfer.frame(from, type, reader);
     if (type === "ages") return replica.ages.received(from, decodeAgesFrame(reader));
     if (type === "fetch") return this.onFetch(replica, from, reader);
-    if (type === "records") return this.options.received(decodeRecords(reader));
+    if (type === "holdings") return replica.gaps.completeness.received(from, decodeHoldings(reader));
+    if (type === "records") {
+      const copies = decodeRecords(reader);
+      this.options.received(copies);
+      return replica.gaps.backfill.received(from, copies);
+    }
     const message = decodeMessage(reader);
     reader.done();
     const { diskSpace, runner } = replica;
@@ -45,7 +52,7 @@ export class PeerMessages {
     const { group, config, send } = this.options;
     const range = decodeFetch(reader);
     // Our log no longer has those records. After a restart, the applied start may not show that yet.
-    if (range.first <= opened.store.start.index) return snapshotTransfer.provide(from);
+    if (rangeAt(opened.store.gaps, range.first)) return snapshotTransfer.provide(from, range.first);
     // Those records are obsolete: offer the snapshot that covers them.
     if (range.first <= commitLog.start.index && snapshotTransfer.offer(from, range.first)) return;
     // Half of the peer's limit, because it adds the response to a partial chunk that it already holds.

@@ -1,6 +1,7 @@
 import { LogError } from "../../base/errors.ts";
 import { type Micros, mebibyte, millisecond } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
+import { rangeAt, union } from "../../storage/entry-range.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { Health } from "../health.ts";
 import type { OpenedGroup } from "../open-group.ts";
@@ -22,13 +23,16 @@ export class Scrubber {
   private readonly clock: Clock;
   private readonly health: Health;
   private readonly store: LogStore;
+  /** The index before the group's first entry. */
+  private readonly startIndex: () => number;
   /** The last entry that recovery skipped. */
   private readonly last: number;
   private next: number;
   private timer: Timer | undefined;
   private stopped = false;
 
-  constructor(clock: Clock, health: Health, { recovered, store }: OpenedGroup) {
+  constructor(clock: Clock, health: Health, { recovered, store }: OpenedGroup, startIndex: () => number) {
+    this.startIndex = startIndex;
     this.clock = clock;
     this.health = health;
     this.store = store;
@@ -42,22 +46,24 @@ export class Scrubber {
   }
 
   private get firstRetained(): number {
-    return Math.max(this.store.start.index, this.store.writer.corruptRanges.obsoleteUpTo.index) + 1;
+    return Math.max(this.store.start.index, this.startIndex()) + 1;
   }
 
   private read(): void {
     const { health, store } = this;
-    // Skip trimmed entries, and known corruption, which `Repair` handles.
+    // Skip trimmed entries, and known corruption, which `Repair` or `Backfill` handles.
     this.next = Math.max(this.next, this.firstRetained);
-    for (const { first, last } of store.corruptIndexes())
-      if (first <= this.next && this.next <= last) this.next = last + 1;
+    const { all, ignored } = store.writer.corruptRanges;
+    const known = union([...all, ...ignored, ...store.backfill.ranges]);
+    this.next = (rangeAt(known, this.next)?.after.index ?? this.next - 1) + 1;
     if (this.next > this.last) return;
     const { next } = this;
     store.read(next, { last: this.last, bytesMax: chunkBytes, scrub: true }, (error, value) => {
       if (this.stopped) return;
       if (error !== undefined) {
-        // A record that was trimmed during the read needs no repair.
-        if (next >= this.firstRetained) health.readFailed(next, error, scrubberReader);
+        // A record that was trimmed during the read needs no repair, and neither does a gap.
+        if (next >= this.firstRetained && !rangeAt(store.gaps, next))
+          health.readFailed(next, error, scrubberReader);
         return this.schedule(error instanceof LogError ? pause : retryDelay);
       }
       health.readSucceeded(scrubberReader);

@@ -23,8 +23,8 @@ const deferralMax: Micros = 3 * second;
 
 /**
  * Replaces a corrupt or missing base, the snapshot at or before the log's start, with a peer's copy. A later
- * snapshot is no substitute: a follower that starts from it never receives the retained entries before it, and a
- * program cannot replay them.
+ * snapshot is no substitute: a follower that starts from it is incomplete until it has fetched the retained entries
+ * before it, and a program cannot replay them.
  */
 export class BaseRepair {
   private readonly options: BaseRepairOptions;
@@ -46,15 +46,15 @@ export class BaseRepair {
   /** Whether this snapshot, together with the local entries, would represent the whole log again. */
   needs({ end }: SnapshotFile): boolean {
     const { store, startIndex } = this.options;
-    return this.isMissing && store.start.index <= end.index && end.index <= startIndex();
+    return this.isMissing && store.contiguousStart.index <= end.index && end.index <= startIndex();
   }
 
   /** Asks the peers for a base until this node has one. Call it whenever that may have changed. */
   check(): void {
     const { group, clock, store, startIndex, others, send } = this.options;
     if (!this.isMissing) return this.deferrals.clear();
-    // A node that lacks retained entries has no use for a base.
-    if (this.timer !== undefined || this.stopped || store.start.index > startIndex()) return;
+    // A node that lacks retained entries has no use for a base yet.
+    if (this.timer !== undefined || this.stopped || store.contiguousStart.index > startIndex()) return;
     this.timer = clock.at(clock.monotonic() + requestInterval, () => {
       this.timer = undefined;
       this.check();

@@ -53,6 +53,13 @@ export function encodeBaseRequest(group: GroupId, index: number): Uint8Array {
   return encodeChunkRequest(group, { index, offset: baseRequestOffset });
 }
 
+/** A chunk request with this offset asks for the receiver's `Holdings`. Release 0.4 and earlier ignore it. */
+export const holdingsRequestOffset: number = offerRequestOffset - 2;
+
+export function encodeHoldingsRequest(group: GroupId): Uint8Array {
+  return encodeChunkRequest(group, { index: 0, offset: holdingsRequestOffset });
+}
+
 export function decodeChunkRequest(reader: ByteReader): ChunkRequest {
   const request = { index: reader.index(), offset: reader.u64() };
   reader.done();

@@ -5,10 +5,16 @@ import { type Micros, second } from "../../base/units.ts";
 import type { Restorer } from "../../commitlog/application.ts";
 import type { LogRestorer } from "../../commitlog/commit-log.ts";
 import type { Clock } from "../../io/clock.ts";
+import { mayHideConflict } from "../../storage/corruption.ts";
 import type { IncomingSnapshot } from "../../storage/incoming-snapshot.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
-import { encodeChunkRequest, type SnapshotChunk } from "./snapshot-frame.ts";
+import {
+  encodeChunkRequest,
+  encodeHoldingsRequest,
+  encodeOfferRequest,
+  type SnapshotChunk,
+} from "./snapshot-frame.ts";
 
 export interface SnapshotReceiverOptions {
   readonly group: GroupId;
@@ -18,7 +24,11 @@ export interface SnapshotReceiverOptions {
   appliedIndex(): number;
   send(to: NodeId, frame: Uint8Array): void;
   failed(error: Error): void;
-  /** The entries up to `end` are obsolete. */
+  /** The last entry that this node knows to be committed, and the last that it has heard of. */
+  commitIndexes(): { readonly own: number; readonly group: number };
+  /** Saves the retained entries that an installation would discard. */
+  keepRetained(from: NodeId, end: LogEnd): Task<void>;
+  /** Raft needs no entry up to `end`. Corrupt ones that are retained become gaps. */
   ignoreCorruptionUpTo(end: LogEnd): void;
   /** Whether to fetch and keep a snapshot although the state is later. */
   needsAsBase(offer: SnapshotFile): boolean;
@@ -66,22 +76,38 @@ export class SnapshotReceiver {
     const { store, appliedIndex, needsAsBase } = this.options;
     if (this.busy || this.stopped) return;
     const isBase = needsAsBase(offer);
-    // We already have this state, so the offer must answer a repair request for records that are now
-    // obsolete.
-    if (offer.end.index <= appliedIndex() && !isBase) return this.options.ignoreCorruptionUpTo(offer.end);
+    if (offer.end.index <= appliedIndex() && !isBase) {
+      // We already have this state, so the offer may answer a repair request for records that the peer lacks.
+      if (store.corruptRange() !== undefined) this.options.ignoreCorruptionUpTo(offer.end);
+      return;
+    }
     // There would be a gap between this snapshot and our log. The peer has a later one, or soon will.
-    if (offer.end.index < store.start.index) return;
+    if (offer.end.index < store.start.index && !isBase) return;
+    if (this.requestsLater(from, offer)) return;
     const { download } = this;
     if (download !== undefined && download.from === from && isSame(download.offer, offer))
       return this.requestChunk(download);
     // A repair asks several peers. If each offer restarted the download, it might never complete.
     if (this.isActive && (isBase || (download?.from !== from && store.corruptRange() !== undefined))) return;
     download?.part.close();
+    // The response shows whether the group's start is before this snapshot.
+    this.options.send(from, encodeHoldingsRequest(this.options.group));
     const part = store.snapshots.receive(offer);
     this.run(part.begin(), () => {
       this.download = { from, offer, part };
       this.requestChunk(this.download);
     });
+  }
+
+  /** Asks for a later snapshot if corruption hides whether our log leads to this one. @returns whether it does. */
+  private requestsLater(from: NodeId, { end }: SnapshotFile): boolean {
+    const { group, store, commitIndexes, send } = this.options;
+    const committed = commitIndexes();
+    const range = store.writer.corruptRanges.all.find((one) => mayHideConflict(one, end, committed.own));
+    if (range === undefined) return false;
+    const index = Math.min(range.after.index, committed.group);
+    if (index > end.index) send(from, encodeOfferRequest(group, index));
+    return true;
   }
 
   private requestChunk({ from, offer, part }: Download): void {
@@ -100,12 +126,15 @@ export class SnapshotReceiver {
     });
   }
 
-  private finish({ part, offer }: Download): void {
+  private finish({ from, part, offer }: Download): void {
     // The state is built while the file is read back. Meanwhile the node keeps serving from the current one.
     const restorer = this.options.restorer();
-    this.run(part.finish(restorer), () => {
+    this.run(part.finish(restorer, this.options.keepRetained(from, offer.end)), () => {
       this.download = undefined;
-      if (offer.end.index > this.options.appliedIndex()) this.options.arrived(offer, restorer);
+      if (offer.end.index <= this.options.appliedIndex()) return;
+      // The corruption was found during the download.
+      if (this.requestsLater(from, offer)) this.options.store.snapshots.markCorrupt(offer);
+      else this.options.arrived(offer, restorer);
     });
   }
 

@@ -3,14 +3,19 @@ import type { ByteReader } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
 import type { SnapshotFile } from "../../storage/snapshot-files.ts";
 import { BaseRepair, type BaseRepairOptions } from "./base-repair.ts";
-import { decodeChunk, decodeChunkRequest, decodeOffer } from "./snapshot-frame.ts";
+import { decodeChunk, decodeChunkRequest, decodeOffer, holdingsRequestOffset } from "./snapshot-frame.ts";
 import { SnapshotReceiver, type SnapshotReceiverOptions } from "./snapshot-receiver.ts";
 import { SnapshotSender, type SnapshotSenderOptions } from "./snapshot-sender.ts";
 
 export type SnapshotTransferOptions = Omit<
   SnapshotSenderOptions & SnapshotReceiverOptions & BaseRepairOptions,
   "discard" | "needsAsBase"
->;
+> & {
+  /** A peer asks which entries this node has. */
+  holdingsRequested(peer: NodeId): void;
+  /** A peer has offered the snapshot at this index. */
+  offered(peer: NodeId, index: number): void;
+};
 
 /** Both directions of snapshot transfer, for members whose log ends before the group's start. */
 export class SnapshotTransfer {
@@ -39,10 +44,13 @@ export class SnapshotTransfer {
     return this.sender.offer(peer, first);
   }
 
-  /** The peer needs entries from before this node's log starts. Takes a snapshot if none covers them. */
-  provide(peer: NodeId): void {
+  /**
+   * The peer needs an entry that this node lacks. Takes a snapshot if none covers it.
+   * @param index by default, the last before this node's segments.
+   */
+  provide(peer: NodeId, index = -1): void {
     if (this.baseRepair.defers(peer, this.receiver.isActive)) return;
-    this.sender.provide(peer, this.options.store.start.index);
+    this.sender.provide(peer, Math.max(index, this.options.store.start.index));
   }
 
   /** Call it when the log's start has moved, or has been recovered at startup. */
@@ -59,12 +67,21 @@ export class SnapshotTransfer {
       tasks?.count("snapshot", new LogError("damaged", `${path} is corrupt or missing`));
     store.snapshots.markCorrupt(snapshot);
     this.baseRepair.check();
+    // Without any snapshot from which the log continues, the next start would depend on a peer's.
+    const isCovered = store.snapshots.all.some(({ end }) => end.index >= store.start.index);
+    if (!isCovered && store.start.index >= 0) this.options.takeSnapshot(store.start.index);
   }
 
   frame(from: NodeId, type: "offer" | "want" | "piece", reader: ByteReader): void {
-    if (type === "offer") this.receiver.offered(from, decodeOffer(reader));
-    else if (type === "want") this.sender.onChunkRequest(from, decodeChunkRequest(reader));
-    else this.receiver.received(from, decodeChunk(reader));
+    if (type === "piece") return this.receiver.received(from, decodeChunk(reader));
+    if (type === "offer") {
+      const offer = decodeOffer(reader);
+      this.receiver.offered(from, offer);
+      return this.options.offered(from, offer.end.index);
+    }
+    const request = decodeChunkRequest(reader);
+    if (request.offset === holdingsRequestOffset) this.options.holdingsRequested(from);
+    else this.sender.onChunkRequest(from, request);
   }
 
   /** @param done is called once no write is in progress. */

@@ -2,8 +2,9 @@ import { emptyLogEnd, type LogEnd } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
 import { type Task, wait } from "../../base/task.ts";
 import { type Disk, DiskFault, isFull } from "../../io/disk.ts";
+import { BackfillFiles } from "../backfill-files.ts";
 import { Checkpoint, type ReadCheckpoint } from "../checkpoint.ts";
-import type { CorruptRangeEnds } from "../corruption.ts";
+import { type CorruptRangeEnds, mayHideConflict } from "../corruption.ts";
 import { toFilePosition } from "../format/format.ts";
 import {
   checkIdentity,
@@ -99,6 +100,12 @@ function* readDirectory(
   }
   const snapshots = new SnapshotFiles(disk, directory, options.snapshotReadBytes);
   yield* snapshots.open(names);
+  yield* skipUndecidedSnapshots(files, meta.record, snapshots, options);
+  const backfill = new BackfillFiles(
+    { disk, seed: files.seed, readBytesMax: options.readBytesMax },
+    directory,
+  );
+  yield* backfill.open(names);
   const checkpoint = new Checkpoint(files);
   const stored = { files, snapshots, checkpoint, names };
   const { restored, manifest } = yield* restoreState(stored, meta.record, events.restorer);
@@ -124,8 +131,31 @@ function* readDirectory(
   // Remove the checkpoint, so that the next recovery finds the same corruption.
   if (read === undefined || recovered.scan.corruptRanges.all.length > 0) yield* checkpoint.remove();
   const readFrom = recoveryStart(files, read).end;
-  const states = { replayed: replay.index, snapshots, checkpoint, restored, readFrom };
+  const states = { replayed: replay.index, snapshots, backfill, checkpoint, restored, readFrom };
   return { ...recovered, ...states };
+}
+
+/**
+ * A crash may have interrupted the replacement of a log that conflicts with a received snapshot. If corruption now
+ * hides whether it does, the snapshot is not used: the node repairs its log, or fetches a later one.
+ */
+function* skipUndecidedSnapshots(
+  files: LogFiles,
+  record: MetaRecord,
+  snapshots: SnapshotFiles,
+  options: StoreOptions,
+): Task<void> {
+  const marked = record.committed?.previous ?? emptyLogEnd;
+  const committed = marked.index > files.start.end.index ? marked : files.start.end;
+  // Only a change of term since then makes the extra scan necessary.
+  const candidates = snapshots.all.filter(
+    ({ end }) => end.index > committed.index && end.term > committed.term,
+  );
+  if (candidates.length === 0) return;
+  const { corruptRanges } = yield* scanLog(files, record, options);
+  for (const snapshot of candidates)
+    if (corruptRanges.all.some((range) => mayHideConflict(range, snapshot.end, committed.index)))
+      snapshots.markCorrupt(snapshot);
 }
 
 /** Whether the ends of the corrupt range that hides an entry prove that it is not the one that `end` describes. */

@@ -1,4 +1,5 @@
 import type { LogEnd } from "../../base/entry.ts";
+import type { BackfillFiles } from "../backfill-files.ts";
 import type { Checkpoint } from "../checkpoint.ts";
 import type { LogFiles } from "../log-files.ts";
 import type { MetaFile } from "../meta-file.ts";
@@ -16,6 +17,7 @@ export interface OpenedLog extends Recovery {
   /** The segments that have an offset table file, valid or not. */
   readonly tabled: readonly number[];
   readonly snapshots: SnapshotFiles;
+  readonly backfill: BackfillFiles;
   readonly checkpoint: Checkpoint;
   /** The end of the snapshot that the state was restored from; the end of an empty log if there was none. */
   readonly restored: LogEnd;

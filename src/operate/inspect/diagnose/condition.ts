@@ -1,4 +1,13 @@
 import { permissions } from "../../../core/broker/protocol/codes.ts";
+import {
+  describeEntries,
+  firstAndLast,
+  type IndexRange,
+  type IndexSpan,
+  indexRange,
+  subtract,
+  union,
+} from "../../../core/storage/entry-range.ts";
 import type { ServerReport } from "../../../prod/report/report.ts";
 import { type Bookie, isObserved, type RaftGroup, type RaftServer, type Server } from "../snapshot.ts";
 import { counted } from "./wording.ts";
@@ -73,6 +82,19 @@ export function lagOf({ report }: RaftServer, leader: RaftServer | undefined): n
   return own && leading && Math.max(0, leading.commitIndex - own.storedIndex);
 }
 
+const rangesOf = (spans: readonly IndexSpan[] = []): IndexRange[] =>
+  spans.map(({ first, last }) => indexRange(first, last));
+
+/** The retained entries that a member lacks, except those that no member has. */
+export function fetchableEntries({ report }: RaftServer): readonly IndexSpan[] {
+  return subtract(rangesOf(report?.raft?.missing), rangesOf(report?.raft?.lost)).map(firstAndLast);
+}
+
+export function lostEntries({ servers }: RaftGroup): readonly IndexSpan[] {
+  const members = servers.filter(({ membership }) => membership !== "outsider");
+  return union(members.flatMap(({ report }) => rangesOf(report?.raft?.lost))).map(firstAndLast);
+}
+
 /** Why a voter does not count towards a quorum that can commit immediately; undefined if it does. */
 export function unfitVoter(server: RaftServer, leader: RaftServer): string | undefined {
   const [own, leading] = [server.report?.raft, leader.report?.raft];
@@ -84,7 +106,11 @@ export function unfitVoter(server: RaftServer, leader: RaftServer): string | und
   if (own.intake === "full" || server.report?.broker?.diskShortage !== undefined) return "has a full disk";
   if (own.leader !== leader.node || own.term !== (leading ?? own).term) return "does not follow the leader";
   if (server.clientFailure !== undefined) return "cannot be reached by clients";
-  if ((server.report?.broker?.indexGaps ?? 0) > 0) return "is rebuilding its message index";
+  const missing = fetchableEntries(server);
+  if (missing.length > 0) return `lacks ${describeEntries(missing)}`;
+  // No broker can index the messages in lost entries.
+  if ((server.report?.broker?.indexGaps ?? 0) > 0 && (own.lost ?? []).length === 0)
+    return "is rebuilding its message index";
   const lag = lagOf(server, leader) ?? 0;
   return lag > 0 ? `is ${counted(lag, "entry", "entries")} behind` : unfit(server);
 }

@@ -1,5 +1,16 @@
+import { describeEntries } from "../../../core/storage/entry-range.ts";
 import { clientAddressOf, type RaftGroup, type RaftServer } from "../snapshot.ts";
-import { isOpaque, isStalled, lagOf, leaderOf, majorityOf, rejectsConnections, unfit } from "./condition.ts";
+import {
+  fetchableEntries,
+  isOpaque,
+  isStalled,
+  lagOf,
+  leaderOf,
+  lostEntries,
+  majorityOf,
+  rejectsConnections,
+  unfit,
+} from "./condition.ts";
 import { critical, note, type Problem, warning } from "./problem.ts";
 import { called, counted, groupTitle, listed } from "./wording.ts";
 
@@ -115,6 +126,13 @@ export function* groupProblems(group: RaftGroup): Iterable<Problem> {
   const leader = leaderOf(group);
   const problem = writeProblem(group);
   if (problem !== undefined) yield problem;
+  const lost = lostEntries(group);
+  if (lost.length > 0)
+    yield critical(
+      "entries-lost",
+      `No member of ${groupTitle(group)} has ${describeEntries(lost)}, which it should retain.`,
+      `Restore a backup, or accept the loss with \`quorumlog log accept-loss ${lost.at(-1)?.last}\`.`,
+    );
   yield* configurationProblems(group);
   for (const server of servers) {
     const raft = server.report?.raft;
@@ -131,6 +149,13 @@ export function* groupProblems(group: RaftGroup): Iterable<Problem> {
     } else if (leader !== undefined && raft.leader !== leader.node && raft.standing === "member") {
       const advice = "If this lasts, check the network between the two.";
       yield warning("cut-off", `${who} does not follow the leader ${leader.name}.`, advice, server);
+    }
+    const missing = fetchableEntries(server);
+    if (missing.length > 0) {
+      const text = `${who} is not a complete copy: it lacks ${describeEntries(missing)}.`;
+      const advice =
+        "It fetches them from any member that has them. Start all members, and replace no disk until then.";
+      yield warning("incomplete", text, advice, server);
     }
     if (raft.intake === "read-only")
       yield note(

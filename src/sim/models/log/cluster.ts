@@ -1,4 +1,6 @@
 import { type GroupId, type NodeId, nodeId } from "../../../core/base/brand.ts";
+import { Node } from "../../../core/node/node.ts";
+import type { GroupStatus } from "../../../core/node/status.ts";
 import type { Report, Topology } from "../../engine/checker.ts";
 import type { FaultBudget } from "../../engine/fault-budget.ts";
 import { type MachineKind, MachineKinds } from "../../engine/machine-kinds.ts";
@@ -8,6 +10,7 @@ import type { World } from "../../world/world.ts";
 import { DiskCorruption } from "./disk-corruption.ts";
 import { DuplicateProcesses } from "./duplicate-processes.ts";
 import { Operator } from "./operator.ts";
+import { RetainedCopies } from "./retained-copies.ts";
 
 export interface ClusterOptions {
   /** The number of initial members of each group. */
@@ -31,6 +34,7 @@ export class Cluster extends MachineKinds {
   readonly topology: Topology;
   /** Processes that run under the id of another running node. */
   readonly seconds: DuplicateProcesses;
+  readonly copies: RetainedCopies = new RetainedCopies((node) => this.diskOf(node).tree);
   /** The corruption injector of each voting machine. */
   private readonly corruptions = new Map<NodeId, DiskCorruption>();
 
@@ -40,6 +44,7 @@ export class Cluster extends MachineKinds {
   ) {
     super(world, report);
     this.groups = groups;
+    world.trace.add(this.copies);
     this.operator = new Operator(world, {
       nodes: () => this.nodes,
       machines: () => this.machines,
@@ -100,6 +105,18 @@ export class Cluster extends MachineKinds {
   /** The corruption injector for a machine's logs. Undefined if the machine votes in no group. */
   decayOf(node: NodeId): DiskCorruption | undefined {
     return this.corruptions.get(node);
+  }
+
+  /** What a running node of the log reports about a group. */
+  statusOf(node: NodeId, group: GroupId): GroupStatus | undefined {
+    const { instance } = this.of(node);
+    return this.hasStarted(node) && instance instanceof Node
+      ? instance.groups.get(group)?.status()
+      : undefined;
+  }
+
+  override isComplete(node: NodeId): boolean {
+    return this.groupsOf(node).every((group) => this.copies.gaps(node, group).length === 0);
   }
 
   override isWhole(node: NodeId): boolean {

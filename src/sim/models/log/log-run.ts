@@ -1,5 +1,5 @@
 import { groupId } from "../../../core/base/brand.ts";
-import type { Micros } from "../../../core/base/units.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
 import type { EndOfRun, NodeAtEnd } from "../../engine/checker.ts";
 import { loadOf } from "../../engine/effective.ts";
 import { FaultBudget } from "../../engine/fault-budget.ts";
@@ -11,6 +11,7 @@ import type { Simulation } from "../../engine/simulation.ts";
 import { drawGroups, drawNodes } from "../../engine/topology.ts";
 import { checkActions } from "./checker/actions.ts";
 import { allCheckers, type Checkers } from "./checker/all.ts";
+import { MembersAreComplete } from "./checker/liveness/members-are-complete.ts";
 import { Cluster } from "./cluster.ts";
 import { coreNode } from "./core-node.ts";
 import { DiskOracle } from "./disk-oracle.ts";
@@ -23,13 +24,14 @@ import { Settled } from "./settled.ts";
 import { Situations } from "./situations.ts";
 import { createWorkload } from "./workload/workload.ts";
 
+/** With the simulator's small limits, a backfill takes a round trip for each entry or two. */
+const backfillWithin: Micros = 120 * second;
+
 /**
  * The log in a run: its nodes, clients and checkers. The checkers also cover the Raft groups of the scenario's
  * service, which runs beside it.
  */
 export class LogRun implements RunningService {
-  /** The time limit of the scenario's service applies. */
-  readonly restWithin: Micros = 0;
   readonly cluster: Cluster;
   readonly service: ServiceRun;
   readonly situations: Situations;
@@ -51,6 +53,7 @@ export class LogRun implements RunningService {
       nodes,
       (node) => cluster.isWhole(node),
       (node) => checkers.model.countsOn(node) && !cluster.seconds.mayLoseVote(node),
+      () => cluster.nodes.filter((node) => !cluster.isComplete(node)),
     );
     const cluster = new Cluster(world, {
       report,
@@ -75,8 +78,7 @@ export class LogRun implements RunningService {
     this.situations = new Situations(checkers.model);
     for (const reader of [this.situations, ...checkers.all]) world.trace.add(reader);
     // Another implementation of the node has other files and frames.
-    if (options.createNode === undefined)
-      checkActions(report, checkers.model, world, (node) => cluster.diskOf(node));
+    if (options.createNode === undefined) checkActions(report, checkers.model, world, cluster);
     this.nemesis = new GroupNemesis(world, cluster, service.nemesisOptions(budget), service.voters);
     world.trace.add({
       kinds: ["role"],
@@ -89,7 +91,12 @@ export class LogRun implements RunningService {
     this.nemesis.clients = workload;
     this.settled = new Settled(checkers.model, cluster);
     this.recovery = new Recovery(run, { cluster, budget, checkers, workload, settled: this.settled });
-    run.begin(this.nemesis, [this, service], logFaults);
+    run.begin(this.nemesis, [this, service], logFaults(cluster, report));
+  }
+
+  /** Unless a member is still fetching retained entries, the time limit of the scenario's service applies. */
+  get restWithin(): Micros {
+    return this.settled.anyMemberIncomplete() ? backfillWithin : 0;
   }
 
   get acked(): number {
@@ -131,7 +138,7 @@ export class LogRun implements RunningService {
 
   /** A group that cannot be read is not expected to converge. */
   isSettled(): boolean {
-    return this.recovery.isStalled || this.settled.isSettled();
+    return this.recovery.isStalled || (this.settled.isSettled() && !this.settled.anyMemberIncomplete());
   }
 
   nodesAtEnd(): readonly NodeAtEnd[] {
@@ -140,6 +147,10 @@ export class LogRun implements RunningService {
 
   checkEnd(end: EndOfRun): void {
     this.situations.atEnd(end.histories, (history) => this.checkers.applied.of(history.group).keys);
-    for (const checker of this.checkers.all) if (!this.run.over) checker.atEnd?.(end);
+    const { report, scenario } = this.run;
+    // Beyond the budget, entries may really be lost.
+    const completeness =
+      scenario.budget === "unrestricted" ? [] : [new MembersAreComplete(report, this.cluster.copies)];
+    for (const checker of [...this.checkers.all, ...completeness]) if (!this.run.over) checker.atEnd?.(end);
   }
 }

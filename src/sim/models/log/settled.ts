@@ -66,6 +66,12 @@ export class Settled {
     );
   }
 
+  anyMemberIncomplete(): boolean {
+    return this.groups.some((group) =>
+      this.members(group).some(({ node }) => this.cluster.copies.gaps(node, group).length > 0),
+    );
+  }
+
   /** Whether all members have synced, committed and applied the same last index. */
   isSettled(): boolean {
     if (this.anyMemberUnavailable()) return false;

@@ -51,6 +51,7 @@ export class Situations implements TraceReader {
     "snapshot",
     "start",
     "restored",
+    "gaps",
     "commit",
     "fault",
   ];
@@ -138,6 +139,8 @@ export class Situations implements TraceReader {
       case "restored":
         if (event.replaced) this.count("start-outran-log");
         return;
+      case "gaps":
+        return this.count(event.change === "complete" ? "gap-filled" : "member-incomplete");
       case "duplicate":
         return this.count("retry-deduplicated");
       case "reads-aborted":

@@ -1,4 +1,5 @@
 import type { GroupId, NodeId } from "../../../core/base/brand.ts";
+import { backfillHeaderBytes, rangeInName } from "../../../core/storage/format/backfill.ts";
 import { isSnapshotName } from "../../../core/storage/snapshot-files.ts";
 import type { FaultBudget } from "../../engine/fault-budget.ts";
 import type { DiskWorld } from "../../world/disk.ts";
@@ -52,6 +53,12 @@ export class SnapshotCorruption {
     const files = this.filesOf(node, group).filter((_, i) => all || random.draw(1 + i) % 2 === 0);
     if (files.length === 0 || !this.options.budget.mayCorrupt(node)) return false;
     this.inject(node, group, files, value);
+    // A backfill file is a copy of retained entries, so the budget counts its node until it has them again.
+    for (const [i, file] of this.backfillFilesOf(node, group).entries())
+      if (random.draw(100 + 2 * i) % 2 === 0)
+        file.flip(
+          8 * backfillHeaderBytes + (random.draw(101 + 2 * i) % (8 * (file.length - backfillHeaderBytes))),
+        );
     return true;
   }
 
@@ -123,6 +130,13 @@ export class SnapshotCorruption {
   private startOf(node: NodeId, group: GroupId): number {
     const disk = this.options.disks.get(node);
     return (disk && LogMap.of(disk.tree, group, 0)?.before?.index) ?? -1;
+  }
+
+  private backfillFilesOf(node: NodeId, group: GroupId): SimFile[] {
+    const directory = this.options.disks.get(node)?.tree.directory(group);
+    return [...(directory?.durable ?? [])].flatMap(([name, file]) =>
+      rangeInName("backfill", name) ? [file] : [],
+    );
   }
 
   private filesOf(node: NodeId, group: GroupId): StateFile[] {

@@ -22,6 +22,7 @@ function rosterUnder(leader: string, votes = true): MembershipChanger {
     lastIndex: 3,
   };
   return new MembershipChanger({
+    *checkRemoval() {},
     self: nodes[0],
     configured: nodes.map((node) => ({ node, address: `${node}:1` })),
     observers: [],
@@ -76,6 +77,7 @@ describe("a leader that is asked to remove n1 before n2 has responded to it", ()
     const timers: (() => void)[] = [];
     const results: string[] = [];
     const changer = new MembershipChanger({
+      *checkRemoval() {},
       self: nodes[0],
       configured: nodes.map((node) => ({ node, address: `${node}:1` })),
       observers: [],

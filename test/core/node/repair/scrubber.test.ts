@@ -7,16 +7,22 @@ function scrub(trimmedUpTo: number) {
   const [timers, reads, reported] = [[], [], []];
   const clock = { monotonic: () => 0, at: (_, act) => timers.push(act) };
   const health = { readFailed: (index) => reported.push(index) };
-  const corruptRanges = { obsoleteUpTo: { index: 0 } };
+  let startIndex = 0;
   const store = {
     start: { index: 0 },
-    writer: { corruptRanges },
-    corruptIndexes: () => [],
+    writer: { corruptRanges: { all: [], ignored: [] } },
+    backfill: { ranges: [] },
+    gaps: [],
     read: (first, _, done) => reads.push({ first, done }),
   };
-  new Scrubber(clock, health, { store, recovered: { start: store.start, readFrom: { index: 9 } } });
+  new Scrubber(
+    clock,
+    health,
+    { store, recovered: { start: store.start, readFrom: { index: 9 } } },
+    () => startIndex,
+  );
   timers.shift()();
-  corruptRanges.obsoleteUpTo = { index: trimmedUpTo };
+  startIndex = trimmedUpTo;
   reads[0].done(new LogError("damaged", "records 1 to 1 cannot be read"));
   timers.shift()();
   return { reported, continuesAt: reads[1].first };

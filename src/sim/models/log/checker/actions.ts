@@ -1,8 +1,7 @@
-import type { NodeId } from "../../../../core/base/brand.ts";
 import type { Report } from "../../../engine/checker.ts";
 import { brokenPrecondition } from "../../../engine/precondition.ts";
-import type { DiskWorld } from "../../../world/disk.ts";
 import type { World } from "../../../world/world.ts";
+import type { Cluster } from "../cluster.ts";
 import { DurableLog } from "./files/durable-log.ts";
 import { GroupFiles } from "./files/group-files.ts";
 import { RetainedEntries } from "./files/retained-entries.ts";
@@ -24,11 +23,11 @@ export function checkActions(
   report: Report,
   model: ClusterModel,
   world: World,
-  diskOf: (node: NodeId) => DiskWorld,
+  cluster: Pick<Cluster, "diskOf">,
 ): void {
   const logs = new Map<Member, DurableLog>();
   for (const { group, members } of model.groups)
-    for (const member of members) logs.set(member, new DurableLog(diskOf(member.node), group));
+    for (const member of members) logs.set(member, new DurableLog(cluster.diskOf(member.node), group));
   const firstReadRequests = new Map([...logs.keys()].map((member) => [member, new Set<number>()]));
   const wire = new PeerWire(model, (member) => {
     const log = logs.get(member) as DurableLog;

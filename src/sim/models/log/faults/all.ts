@@ -1,4 +1,6 @@
+import type { Report } from "../../../engine/checker.ts";
 import type { FaultStarts } from "../../../faults/plan.ts";
+import type { Cluster } from "../cluster.ts";
 import { aimedCrash, crashDuringTruncation } from "./aimed-crash.ts";
 import { allReadOnly } from "./all-read-only.ts";
 import { changeMembers } from "./change-members.ts";
@@ -21,13 +23,14 @@ import { loseTruncation } from "./lose-truncation.ts";
 import { interruptMembershipChange, lostDisk } from "./lost-disk.ts";
 import { nearlyFull } from "./nearly-full.ts";
 import { readOnly } from "./read-only.ts";
+import { replaceDisks } from "./replace-disks.ts";
 import { sessionStorm } from "./session-storm.ts";
 import { staleTermResponses } from "./stale-term-responses.ts";
 import { strandEntry } from "./strand-entry.ts";
 import { swapDisks } from "./swap-disks.ts";
 
 /** The faults that are aimed at Raft groups and their files. */
-export const logFaults: FaultStarts = {
+export const logFaults = (cluster: Cluster, report: Report): FaultStarts => ({
   aimedCrash,
   allReadOnly,
   changeMembers,
@@ -52,8 +55,9 @@ export const logFaults: FaultStarts = {
   lostDisk,
   nearlyFull,
   readOnly,
+  replaceDisks: (world, every) => replaceDisks(world, every, cluster, report),
   sessionStorm,
   staleTermResponses,
   strandEntry,
   swapDisks,
-};
+});

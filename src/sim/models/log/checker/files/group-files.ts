@@ -5,6 +5,7 @@ import { changeOf } from "../../../../../core/commitlog/group-entry.ts";
 import { readSnapshot } from "../../../../../core/commitlog/log-snapshot.ts";
 import type { SessionRecord } from "../../../../../core/commitlog/session-table.ts";
 import type { AppendEvent, DamageEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
+import { rangeInName } from "../../../../../core/storage/format/backfill.ts";
 import { decodeIdentity } from "../../../../../core/storage/format/identity.ts";
 import { stateHeaderBytes, takeChunks } from "../../../../../core/storage/state-file.ts";
 import type { Checker, Report } from "../../../../engine/checker.ts";
@@ -14,7 +15,7 @@ import type { SimFile } from "../../../../world/sim-file.ts";
 import { parseSnapshotFault, snapshotFault } from "../../snapshot-corruption.ts";
 import type { ClusterModel, GroupModel, Member } from "../model/cluster-model.ts";
 import { type DurableLog, numberInName, stateEnd, unlessCorrupt } from "./durable-log.ts";
-import { type Change, inheritedNames, rule, watchFiles } from "./file-rules.ts";
+import { allow, type Change, inheritedNames, rule, watchFiles } from "./file-rules.ts";
 import { type LogOwner, logFileRules } from "./log-file-rules.ts";
 
 /** What the members of a group have done together. */
@@ -100,6 +101,8 @@ class MemberFiles implements LogOwner {
       rule("remove", /^snapshot-/, "removes-only-obsolete", (_, name) =>
         this.checkSnapshot(numberInName(name) + 1, group.startIndex),
       ),
+      rule("remove", /^backfill-[\d-]+$/, "removes-only-obsolete", (_, name) => this.checkObsolete(name)),
+      allow("remove", /^lost-/),
       rule("rename", /^(snapshot|checkpoint)\.new$/, "valid-snapshot", ({ file }, name) =>
         this.checkTaken(file, name),
       ),
@@ -234,6 +237,12 @@ class MemberFiles implements LogOwner {
       expected: `a synced snapshot at index ${first}${first === last ? "" : ` or later${limit}`}`,
       actual: `its synced snapshots are: ${listOrNone(snapshots)}`,
     };
+  }
+
+  private checkObsolete(backfillName: string): Mismatch | undefined {
+    const { startIndex } = this.group;
+    if ((rangeInName("backfill", backfillName)?.after.index ?? -1) <= startIndex) return undefined;
+    return { expected: "a file without retained entries", actual: `the first index is ${startIndex + 1}` };
   }
 
   private checkTaken(file: SimFile, name: string): Mismatch | undefined {

@@ -17,7 +17,7 @@ interface GroupFacts {
 }
 
 /**
- * A follower that catches up from a snapshot receives every retained entry, even if the leader's snapshots are
+ * A follower that catches up from a snapshot needs no backfill, even if the leader's snapshots are
  * corrupt. Other faults can keep the leader from a peer's copy, so this applies only to followers that were
  * down from that corruption until all faults ended.
  */
@@ -92,7 +92,7 @@ export class RetainedEntries extends ClusterChecker {
     this.report.fail(
       brokenPrecondition(this.name, `${follower.node} replaces its log with the snapshot ${event.index}`, {
         expected: `a snapshot before the first index ${facts.startIndex + 1}, such as that of ${source.node}`,
-        actual: `it will never have the entries from ${facts.startIndex + 1} to ${event.index}`,
+        actual: `it must fetch the entries from ${facts.startIndex + 1} to ${event.index}`,
       }),
     );
   }
