@@ -6,12 +6,13 @@ import { InputError } from "../../prod/base/command-fault.ts";
 /** In the worst case, a six-character escape for each byte, plus the surrounding JSON. */
 const lineCharsMax = entryBodyBytesMax * 6 + 1_024;
 
-/** The entries that `dump --json` or `log tail --json` printed. @throws InputError. */
+/** The entries that `dump --json` or `log tail --json` printed. Blank lines are skipped. @throws InputError. */
 export async function* printedEntries(input: Readable): AsyncGenerator<Uint8Array> {
   let line = 0;
   for await (const text of linesOf(input)) {
     line += 1;
-    yield bodyOf(text, line);
+    // Each export may begin with a byte order mark, which `trim` removes too.
+    if (text.trim() !== "") yield bodyOf(text.trim(), line);
   }
 }
 
