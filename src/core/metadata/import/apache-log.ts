@@ -7,6 +7,7 @@ import {
   fieldBytesMax,
   fileHeaderBytes,
   Input,
+  isTornHeader,
   isZero,
   type Parser,
   restOf,
@@ -26,7 +27,11 @@ const recordHeaderBytes = 12;
 export function* parseLog(take: (transaction: LoggedTransaction) => void): Parser<number | undefined> {
   const input = new Input();
   const header = yield* input.takeUpTo(fileHeaderBytes);
-  if (isZero(restOf(header)) && (yield* input.isRestZero())) return undefined;
+  // A full disk or a crash can leave part of the header, and no transaction.
+  if (isTornHeader(restOf(header), "ZKLG")) {
+    if (yield* input.isRestZero()) return undefined;
+    throw corrupt("the file does not begin with a complete header");
+  }
   checkFileHeader(header, "ZKLG");
   for (;;) {
     const { offset } = input;

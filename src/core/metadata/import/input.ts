@@ -100,6 +100,13 @@ export function checkFileHeader(r: ByteReader, magic: "ZKSN" | "ZKLG"): void {
   if (version !== fileVersion) throw corrupt(`the file has format version ${version}, not ${fileVersion}`);
 }
 
+/** Whether the bytes are the start of a header, up to where the file ends or zeros follow. */
+export function isTornHeader(bytes: Uint8Array, magic: "ZKLG"): boolean {
+  const known = [...Array.from(magic, (letter) => letter.charCodeAt(0)), 0, 0, 0, fileVersion];
+  const differs = known.findIndex((byte, at) => bytes[at] !== byte);
+  return differs < 0 ? bytes.length < fileHeaderBytes : isZero(bytes.subarray(differs));
+}
+
 /** Reads a zxid or a time. This server keeps them in 53 bits. */
 export function wholeNumber(r: ByteReader, what: string): number {
   const value = long.get(r);

@@ -32,6 +32,8 @@ export class Destination {
   private readonly staging: string;
   private readonly ids: readonly number[];
   private lock: DirectoryLock | undefined;
+  /** Set while a commit is incomplete. The staging directory then keeps servers from starting empty. */
+  private isCommitting = false;
 
   constructor(directory: string, ids: readonly number[]) {
     this.directory = path.resolve(directory);
@@ -117,18 +119,21 @@ export class Destination {
 
   /** Moves what `write` wrote into place. Each rename publishes all the data of one server. */
   async commit(): Promise<void> {
+    this.isCommitting = true;
     await this.guarded(async () => {
       const names = this.isSingle ? ["myid", ownDirectory] : this.ids.map((id) => this.dataDirOf(id, ""));
       for (const name of names)
         renameWhenFree(path.join(this.staging, name), path.join(this.directory, name));
       syncDirectory(this.directory);
     });
+    this.isCommitting = false;
   }
 
-  /** Removes whatever was not committed. */
+  /** Removes whatever was not committed, unless a commit has failed. */
   async close(): Promise<void> {
     if (this.lock === undefined) return;
     await this.lock.release();
+    if (this.isCommitting) return;
     fs.rmSync(this.staging, { recursive: true, force: true });
     syncDirectory(this.directory);
   }

@@ -7,6 +7,7 @@ import { gzipSync } from "node:zlib";
 import { expect } from "chai";
 import { ApacheModel } from "#bench/metadata/apache-model";
 import { LogError } from "#core/base/errors";
+import { refuseUnaccountedData, unfinishedImport } from "#prod/metadata/data-directory";
 import { type ImportOptions, importZookeeper } from "#prod/metadata/import/import-zookeeper";
 import { skipLoudly } from "../../../support/skip.ts";
 import { projectRoot } from "../../../support/sources.ts";
@@ -70,6 +71,15 @@ describe("importZookeeper", () => {
     ["purged files", () => remove("snapshot.0", "snapshot.a", "log.1", "log.b")],
     ["logs without a snapshot", () => remove("snapshot.0", "snapshot.a", "snapshot.14")],
     ["an empty last log", () => fs.writeFileSync(inner("log.1f"), "")],
+    ...[2, 4, 8, 15].flatMap((length) =>
+      [0, 100].map((zeros) => [
+        `a last log with ${length} bytes of its header and ${zeros} zeros`,
+        () => {
+          const header = fs.readFileSync(inner("log.15")).subarray(0, length);
+          fs.writeFileSync(inner("log.1f"), Buffer.concat([header, Buffer.alloc(zeros)]));
+        },
+      ]),
+    ),
     ["transactions that were logged twice", () => fs.copyFileSync(inner("log.15"), inner("log.16"))],
     ["an invalid newest snapshot", () => flip("snapshot.14", 200), /snapshot\.14: .*an older snapshot/],
     [
@@ -97,6 +107,18 @@ describe("importZookeeper", () => {
       expect(summary.warnings.join()).to.match(warning ?? /^$/);
     });
 
+  it("keeps a server from starting empty after a commit that failed", async () => {
+    // A directory that is not empty makes the rename fail.
+    const progress = () => {
+      if (fs.existsSync(path.join(to, unfinishedImport, "myid")))
+        fs.mkdirSync(path.join(to, "myid", "in-the-way"), { recursive: true });
+    };
+    expect(await refusal({ progress })).to.contain("cannot write");
+    fs.rmSync(path.join(to, "myid"), { recursive: true });
+    expect(() => refuseUnaccountedData({ dataDir: to, dataLogDir: to })).to.throw("has not finished");
+    expect(await run({ to })).to.include({ znodes: 33 });
+  });
+
   const refused: [string, () => void, RegExp][] = [
     [
       "a missing log",
@@ -110,6 +132,7 @@ describe("importZookeeper", () => {
     ],
     ["logs that end before the snapshot", () => remove("log.15", "log.b"), /^damaged: the log ends at 0xa/],
     ["a gap before an empty log", () => fs.writeFileSync(inner("log.20"), ""), /^damaged: .*gap/],
+    ["a last log with part of another header", () => fs.writeFileSync(inner("log.1f"), "ZKSN"), /^damaged: /],
     ["a corrupt record", () => flip("log.15", 60), /^damaged: .*log\.15: the record at offset 16/],
     ["no logs", () => remove("log.1", "log.b", "log.15"), /^bad-configuration: .*--from-log/],
     [
