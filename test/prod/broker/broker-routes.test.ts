@@ -98,6 +98,36 @@ describe("the routes of a gRPC proxy", function () {
     expect((await pop()).fields.from).to.equal("successor");
   });
 
+  it("send a message group to one broker group while name servers disagree about its permission", async () => {
+    const received = new Map<string, string[]>();
+    const registrar = new RemotingClient();
+    ends.push(() => registrar.close());
+    const servers = [await nameServer(), await nameServer()];
+    for (const brokerName of ["a", "b"]) {
+      const { address: brokerAddr } = await serve(({ body }, reply) => {
+        const text = new TextDecoder().decode(body);
+        received.set(text, [...(received.get(text) ?? []), brokerName]);
+        reply({});
+      });
+      const fields = { brokerName, brokerAddr, clusterName: "RaftCluster", brokerId: "0" };
+      for (const [at, { address }] of servers.entries()) {
+        const perm = at === 1 && brokerName === "a" ? 4 : 6;
+        await registrar.send(address, requests.registerBroker, fields, topicsOf("orders", perm));
+      }
+    }
+    const proxies = [servers, servers.toReversed()].map(
+      (all) => new GrpcSends(routesOf(...all), undefined, 1_000),
+    );
+    const messages = Array.from({ length: 8 }, (_, n) => ({
+      topic: { name: "orders" },
+      userProperties: {},
+      systemProperties: { messageId: "id", messageGroup: `group ${n}`, messageType: 2 },
+      body: Buffer.from(`group ${n}`),
+    }));
+    for (const proxy of proxies) await proxy.send({ messages }, "client");
+    expect([...received.values()].map((names) => names.join(""))).to.deep.equal(messages.map(() => "bb"));
+  });
+
   it("outlive the name servers @slow", async () => {
     const names = await nameServer(leader);
     const routes = routesOf(names);

@@ -11,6 +11,7 @@ import { addressedTo } from "../addressees.ts";
 import { isWritable, queryRoutes, type TopicRoute } from "../name-servers.ts";
 import { RemotingClient } from "../remoting-client.ts";
 import { LongPolls } from "./long-polls.ts";
+import { WriteDenials } from "./write-denials.ts";
 
 /** Selects the group with this name, or any group if no name is given. */
 export const routeNamed =
@@ -68,6 +69,7 @@ export class BrokerRoutes {
     string,
     { readonly routes: readonly CachedRoute[]; readonly at: number }
   >();
+  private readonly denials = new WriteDenials();
   /** When each broker last failed to act as a leader, unless it has succeeded since. */
   private readonly failedAt = new Map<string, number>();
 
@@ -99,7 +101,7 @@ export class BrokerRoutes {
       return found;
     }
     const at = performance.now();
-    const routes = stableRoutes(found, this.cached.get(topic)?.routes ?? [], at);
+    const routes = stableRoutes(this.denials.applyTo(topic, found), this.cached.get(topic)?.routes ?? [], at);
     this.cached.set(topic, { routes, at });
     return routes;
   }
@@ -140,14 +142,21 @@ export class BrokerRoutes {
     return new Promise((resolve, reject) => {
       let stragglerTimer: NodeJS.Timeout | undefined;
       const queries = this.services.map(async (service) => {
+        let routes: readonly TopicRoute[] = [];
         try {
-          for (const route of await queryRoutes(this.client, service, topic, responseMsMax))
+          routes = await queryRoutes(this.client, service, topic, responseMsMax);
+          for (const route of routes)
             if (isNamesake(route)) namesakes.set(route.name, route);
             else if (failedAt(route) <= failedAt(found.get(route.name))) found.set(route.name, route);
           stragglerTimer ??= setTimeout(conclude, stragglerMsMax).unref();
         } catch (error) {
           faults.push(error as Error);
         }
+        // This response may come after the lookup has returned.
+        const own = routes.filter((route) => !isNamesake(route));
+        if (this.denials.record(topic, service, own)) this.expire(topic);
+        // The first choice among several groups needs the permissions of all name servers.
+        if (known.length === 0 && found.size > 1) return;
         const isGood = ({ name }: TopicRoute): boolean => failedAt(found.get(name)) === -Infinity;
         if (found.size > 0 && [...known, ...found.values()].every(isGood)) resolve([...found.values()]);
       });
