@@ -30,6 +30,7 @@ import {
   type ServiceSettings,
   serviceSettingsOf,
 } from "../config/service-keys.ts";
+import { refuseForeignStorageKeys } from "../config/storage-keys.ts";
 import { readTiming, type Timing, timingRules } from "../config/timing-keys.ts";
 import { readServerTls, servingOn, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
@@ -183,6 +184,7 @@ export function loadBrokerSettings(
       : undefined,
     warnings: config.warnings,
   };
+  refuseForeignStorageKeys(config, "a broker", [settings.directory]);
   config.check();
   return { ...settings, operation: operationOf(config, settings), vipPort: vipPortOf(config, settings) };
 }

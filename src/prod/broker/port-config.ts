@@ -10,6 +10,7 @@ import {
   type ServiceSettings,
   serviceSettingsOf,
 } from "../config/service-keys.ts";
+import { refuseForeignStorageKeys } from "../config/storage-keys.ts";
 import { readServerTls, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 import { type AclSettings, aclRules, readAclSettings } from "./access/acl-settings.ts";
@@ -82,6 +83,7 @@ export function loadNameServerSettings(
 ): PortSettings {
   const config = readApacheConfig(file, nameServerRules, rocketmqNameServerKeys, environment);
   const settings = { ...listening(config), port: config.get("listenPort") };
+  refuseForeignStorageKeys(config, "a name server");
   config.check();
   return settings;
 }
@@ -101,6 +103,7 @@ export function loadGrpcProxySettings(
     bodyBytesMax: config.get("maxMessageSize"),
     nameServers: nameServersOf(config, environment),
   };
+  refuseForeignStorageKeys(config, "a gRPC proxy");
   config.check();
   return settings;
 }

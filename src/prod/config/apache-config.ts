@@ -14,6 +14,7 @@ import {
 import { ConfigReader, type GivenSetting, shown } from "./reader.ts";
 import type { RulesOf } from "./rules.ts";
 import { holdVariable } from "./service-keys.ts";
+import { isStorageKey } from "./storage-keys.ts";
 
 /**
  * Reads a configuration file that was written for an Apache server. Each key is honoured (it has a rule),
@@ -38,7 +39,8 @@ export function readApacheConfig<Values>(
   for (const setting of file === undefined ? [] : config.takeFile(contentsOf(file, classifier, table))) {
     const { key, value, origin } = setting;
     const found = classifier.classOf(key);
-    if (found.kind === "unknown") unknown.push(setting);
+    if (isStorageKey(key) && ["unknown", "misspelt"].includes(found.kind)) config.foreign.push(setting);
+    else if (found.kind === "unknown") unknown.push(setting);
     else if (found.kind === "misspelt")
       config.problem(`unknown key ${shown(key)} (${origin}); did you mean ${shown(found.intended)}?`);
     else if (found.kind === "restricted" && !accepts(found.restriction, value))
@@ -73,7 +75,11 @@ export function readApacheConfig<Values>(
 
 function contentsOf(file: string, classifier: KeyClassifier, { isJson }: KeyTable): ConfigFile {
   try {
-    return readApacheFile(file, (key) => classifier.classOf(key).kind !== "unknown", isJson === true);
+    return readApacheFile(
+      file,
+      (key) => isStorageKey(key) || classifier.classOf(key).kind !== "unknown",
+      isJson === true,
+    );
   } catch (error) {
     throw new LogError(
       "bad-configuration",

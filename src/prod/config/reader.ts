@@ -46,6 +46,8 @@ export class ConfigReader<Values> {
   readonly file: string;
   readonly warnings: string[] = [];
   readonly problems: string[] = [];
+  /** The settings of the file that have no rule here, but one on another of our servers. */
+  readonly foreign: Setting[] = [];
   /** The file sets no key at all. */
   isEmpty = true;
   private readonly rules: Rules;

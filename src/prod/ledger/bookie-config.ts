@@ -21,6 +21,7 @@ import {
   wholeNumber,
 } from "../config/rules.ts";
 import { holdRules, logRules } from "../config/service-keys.ts";
+import { refuseForeignStorageKeys } from "../config/storage-keys.ts";
 import { bookieDirectories } from "./bookie-directories.ts";
 import { type BookieSecurity, readBookieSecurity, securityRules } from "./bookie-security.ts";
 
@@ -162,6 +163,11 @@ export function loadBookieSettings(
     compatibleWith: config.get("compatibleWith") || undefined,
     warnings: config.warnings,
   };
+  refuseForeignStorageKeys(config, "a bookie", [
+    settings.journalDirectory,
+    settings.ledgerDirectory,
+    ...settings.extraLedgerDirectories,
+  ]);
   config.check();
   return settings;
 }

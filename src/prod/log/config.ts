@@ -13,12 +13,12 @@ import { joinAddress, splitAddress } from "../base/address.ts";
 import { parsePeers } from "../base/peer-list.ts";
 import { whyUnreadable } from "../base/read-file.ts";
 import { didYouMean } from "../base/suggest.ts";
-import { brokerKeyProblems } from "../config/broker-keys.ts";
 import { type ConfigFile, readConfigFile } from "../config/config-file.ts";
 import { type Environment, variablesOf } from "../config/environment.ts";
 import { misspeltVariables } from "../config/key-table.ts";
 import { ConfigReader, type Setting } from "../config/reader.ts";
 import { holdVariable } from "../config/service-keys.ts";
+import { isStorageKey, refuseForeignStorageKeys } from "../config/storage-keys.ts";
 import { checkRatios, type KeyRatio, timingRatios } from "../config/timing-keys.ts";
 import { readServerTls } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
@@ -92,13 +92,26 @@ export function loadConfig(sources: ConfigSources): ServerConfig {
   applyEnvironment(config, environment);
   config.problems.push(...misspeltVariables(sources.environment ?? {}, [holdVariable]));
   applyFlags(config, flags);
-  for (const problem of brokerKeyProblems(brokerSettings, config)) config.problem(problem);
   if (environment["QUORUMLOG_PEERS"] !== undefined && !config.has("dLegerPeers"))
     config.warn("ignoring QUORUMLOG_PEERS, which is for clients: set dLegerPeers or QUORUMLOG_VOTERS");
   const assembled = assemble(config);
+  refuseForeignStorageKeys(config, "a log node", [assembled.dataDirectory]);
+  checkCommitLog(config, brokerSettings);
   config.check();
   checkNodeConfig(assembled.node);
   return assembled;
+}
+
+const commitLogKey = "storePathCommitLog";
+
+/** RocketMQ's sample files set both directories, and a commit log outside the root asks for another disk. */
+function checkCommitLog(config: Config, brokerSettings: readonly Setting[]): void {
+  const { value = "", origin } = brokerSettings.find(({ key }) => key === commitLogKey) ?? {};
+  const root = config.has("storePathRootDir") ? config.setting("storePathRootDir").value : undefined;
+  if (value !== "" && (root === undefined || path.relative(root, value).split(path.sep)[0] === ".."))
+    config.problem(
+      `${commitLogKey} (${origin}) is not supported by a log node. Its log is in storePathRootDir, by default data/ and its id. Remove this line.`,
+    );
 }
 
 function shownPath(file: string): string {
@@ -118,8 +131,11 @@ function applyFile(config: Config, file: string): readonly Setting[] {
     return [];
   }
   const others = config.takeFile(contents);
-  config.reportUnknown(others.filter(({ key }) => !brokerKeys.has(key)));
-  const brokerSettings = others.filter(({ key }) => brokerKeys.has(key));
+  const isForeign = ({ key }: Setting): boolean => isStorageKey(key) && key !== commitLogKey;
+  config.foreign.push(...others.filter(isForeign));
+  const rest = others.filter((setting) => !isForeign(setting));
+  config.reportUnknown(rest.filter(({ key }) => !brokerKeys.has(key)));
+  const brokerSettings = rest.filter(({ key }) => brokerKeys.has(key));
   for (const { key, origin } of brokerSettings)
     config.warn(`${key} (${origin}) is a broker setting and is ignored`);
   return brokerSettings;

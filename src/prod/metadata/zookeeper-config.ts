@@ -20,6 +20,7 @@ import {
   type ServiceSettings,
   serviceSettingsOf,
 } from "../config/service-keys.ts";
+import { refuseForeignStorageKeys } from "../config/storage-keys.ts";
 import { readTiming, type Timing, timingRules } from "../config/timing-keys.ts";
 import { readServerTls, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
@@ -163,6 +164,7 @@ export function loadZookeeperConfig(file: string, environment: Environment = pro
     isStandalone: servers.length <= 1 && config.get("standaloneEnabled"),
     warnings: config.warnings,
   };
+  refuseForeignStorageKeys(config, "a metadata server", [loaded.dataDir, loaded.dataLogDir]);
   config.check();
   return loaded;
 }

@@ -9,6 +9,7 @@ import { misspeltVariables } from "../config/key-table.ts";
 import { distributedlogKeys, noRateLimits } from "../config/keys/distributedlog-keys.ts";
 import { anyText, hostName, trueOrFalse, wholeNumber } from "../config/rules.ts";
 import { holdRules, logRules } from "../config/service-keys.ts";
+import { refuseForeignStorageKeys } from "../config/storage-keys.ts";
 import { readServerTls, servingOn, tlsRules } from "../config/tls-settings.ts";
 import type { ServerTls } from "../tls/tls-files.ts";
 
@@ -135,6 +136,7 @@ export function loadProxySettings(file: string, environment: Environment = proce
     ...defaultWriteProxyLimits,
     idleTimeout: idleSeconds > 0 ? idleSeconds * second : undefined,
   };
+  refuseForeignStorageKeys(config, "a write proxy");
   config.check();
   return {
     streams,
