@@ -344,6 +344,16 @@ tests:
         eval_time: 30m
         exp_samples:
           - { labels: '{alertname="QuorumlogBookieMetadataMismatch",job="quorumlog-log"}', value: 1 }
+  - name: QuorumlogLedgersUnreadable
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_bookie_unreadable_ledgers{job="quorumlog-log",instance="a"}', values: 0x26 1x14 }
+      - { series: 'quorumlog_bookie_unreadable_ledgers{job="quorumlog-ok",instance="b"}', values: 0x40 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogLedgersUnreadable",job="quorumlog-log"}', value: 1 }
   - name: QuorumlogLedgersUnderReplicated
     interval: 1m
     input_series:

@@ -253,6 +253,13 @@ groups:
         annotations:
           summary: The metadata of {{ $labels.instance }} belongs to another cluster, or was restored.
           description: Read the reason in /readyz, and see docs/BOOKIES.md. The bookie deletes nothing meanwhile.
+      - alert: QuorumlogLedgersUnreadable
+        expr: max by (job) (quorumlog_bookie_unreadable_ledgers) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Ledgers have entries without a reachable copy, so reads of them fail.
+          description: Start the bookies that are down, with their disks. A new bookie does not help.
       - alert: QuorumlogLedgersUnderReplicated
         expr: max by (job) (quorumlog_bookie_lacking_ledgers) != 0
         for: 15m

@@ -91,6 +91,8 @@ export class Reads {
   private readonly peakTails = new HighWaterMark();
   private requests = 0;
   private stopped = false;
+  /** The node applies no further entry, so nothing may wait for one. */
+  private hasFailed = false;
 
   constructor(source: ReadSource) {
     this.source = source;
@@ -122,6 +124,7 @@ export class Reads {
     if (read === undefined) return;
     read.index = index;
     if (index <= this.source.appliedIndex) this.finish(read);
+    else if (this.hasFailed) this.refuse(read);
     else this.unapplied += 1;
   }
   private unapplied = 0;
@@ -131,6 +134,23 @@ export class Reads {
     if (read === undefined) return;
     this.confirming.delete(request);
     read.done(new LogError(code, "the read could not be confirmed with a majority"), -1);
+  }
+
+  /** The node has failed. The requests that wait for entries get an error, so that their clients ask another node. */
+  nodeFailed(): void {
+    this.hasFailed = true;
+    this.unapplied = 0;
+    for (const read of [...this.confirming.values()]) if (read.index >= 0) this.refuse(read);
+    for (const waiting of [...this.tails]) {
+      this.tails.delete(waiting);
+      waiting.timer?.cancel();
+      this.respondEmpty(waiting.request, waiting.done, waiting.gate);
+    }
+  }
+
+  private refuse({ request, index, done }: Confirmed): void {
+    this.confirming.delete(request);
+    done(new LogError("unavailable", `this node has failed, and will not apply entry ${index}`), -1);
   }
 
   private finish(read: Confirmed): void {

@@ -470,6 +470,7 @@ export class Replica {
     const firstCorrupt = this.opened.store.corruptIndexes()[0];
     const intactTo = firstCorrupt === undefined ? Number.POSITIVE_INFINITY : firstCorrupt.first - 1;
     this.runner.step({ type: "participation", now: this.now, participation, intactTo });
+    if (this.options.health.standing === "failed") this.reads.nodeFailed();
   }
 
   /** A wiped node still receives new entries. A corrupt one may be unable to apply them. */

@@ -27,6 +27,7 @@ export class BookieMetrics extends ProcessMetrics {
     gauge("quorumlog_bookie_live_bytes", ({ entries }) => entries?.logBytes.liveBytes);
     gauge("quorumlog_bookie_unsynced_bytes", ({ entries }) => entries?.journal.unsyncedBytes);
     gauge("quorumlog_bookie_lacking_ledgers", (one) => one.underReplicatedLedgers, Number.NaN);
+    gauge("quorumlog_bookie_unreadable_ledgers", (one) => one.unreadableLedgers, Number.NaN);
     gauge("quorumlog_bookie_metadata_mismatch", (one) => Number(one.metadataProblem !== undefined));
     gauge("quorumlog_bookie_kept_orphans", (one) => one.keptLedgers);
     gauge("quorumlog_bookie_connections", (one) => one.connectionCount);

@@ -157,6 +157,7 @@ export class BookieServer {
         isRefusing: node?.isRefusing,
         corruptLedgers: node?.entries?.corrupt.all.size ?? 0,
         underReplicatedLedgers: node?.underReplicatedLedgers,
+        unreadableLedgers: node?.unreadableLedgers,
       },
     });
   }

@@ -95,6 +95,7 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_bookie_live_bytes", "gauge", [], "The part of those that belongs to ledgers that are not deleted. Compaction reclaims the rest."],
     ["quorumlog_bookie_unsynced_bytes", "gauge", [], "Journal bytes that are not yet synced."],
     ["quorumlog_bookie_lacking_ledgers", "gauge", [], "Under-replicated ledgers in the cluster; NaN while that is unknown."],
+    ["quorumlog_bookie_unreadable_ledgers", "gauge", [], "Ledgers in the cluster that have an entry without a reachable copy; NaN while that is unknown."],
     ["quorumlog_bookie_metadata_mismatch", "gauge", [], "1 while the metadata is foreign or was restored. The bookie then deletes nothing."],
     ["quorumlog_bookie_kept_orphans", "gauge", [], "Ledgers without metadata that an operator chose to keep after a restore."],
     ["quorumlog_bookie_connections", "gauge", [], "Open client connections; at most 4,096."],

@@ -161,6 +161,8 @@ export interface BookieReport {
   readonly corruptLedgers: number;
   /** In the whole cluster. Undefined while that is unknown. */
   readonly underReplicatedLedgers?: number | undefined;
+  /** Those of them that have an entry without a reachable copy. */
+  readonly unreadableLedgers?: number | undefined;
 }
 
 export interface BrokerReport {
@@ -238,6 +240,7 @@ const reportShape = record<ServerReport>({
       isRefusing: optional(boolean),
       corruptLedgers: number,
       underReplicatedLedgers: optional(number),
+      unreadableLedgers: optional(number),
     }),
   ),
   broker: optional(

@@ -193,4 +193,17 @@ describe("reads of a replica", () => {
     bench.advance(50);
     expect([reported, bench.reads.waitingTails]).to.deep.equal([["cancelled", "the other"], 0]);
   });
+
+  it("fail at once if they wait for entries that a failed node will not apply", () => {
+    const bench = new Bench();
+    const readIndex = (): void => bench.reads.readIndex((error) => bench.answers.push(error?.code));
+    readIndex();
+    readIndex();
+    bench.reads.ready(1, 3);
+    bench.tail(3, 1_000, false);
+    bench.behind = { why: "the node is failed", permanent: true };
+    bench.reads.nodeFailed();
+    bench.reads.ready(2, 3);
+    expect(bench.answers).to.deep.equal(["unavailable", "unavailable", "unavailable"]);
+  });
 });

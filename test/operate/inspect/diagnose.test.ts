@@ -271,6 +271,18 @@ describe("the problems of a cluster", () => {
     ]);
   });
 
+  it("distinguish unreadable ledgers from those with fewer copies", () => {
+    const found = (underReplicatedLedgers: number, unreadableLedgers: number) => {
+      const bookies = [0, 1, 2].map((n) => bookieOf(n, { underReplicatedLedgers, unreadableLedgers }));
+      return codes(snapshotOf({ bookieClusters: [clusterOf(bookies)] }));
+    };
+    expect([found(2, 0), found(2, 1), found(2, 2)]).to.deep.equal([
+      ["under-replicated"],
+      ["unreadable", "under-replicated"],
+      ["unreadable"],
+    ]);
+  });
+
   it("include an unfinished restore, and streams beyond their retention", () => {
     const bookieClusters = [{ ...clusterOf([bookieOf(0)]), isRestoring: true }];
     const servers = [serverAt("write-proxy", "a:1", { overdueStreams: { count: 2, examples: ["s"] } })];

@@ -92,7 +92,7 @@ export class AutoRecovery {
       if (this.isStopped) throw new LogError("stopping", "the bookie is stopping");
       fence(store, keys);
     });
-    yield* whenDurable(store);
+    yield* store.journal.allDurable();
     this.events.rejoined?.(losses.size);
     return losses;
   }
@@ -108,7 +108,7 @@ export class AutoRecovery {
         ...{ id, disk, ledgerDirectory, repair, limbo, corrupt: store.corrupt },
         *fence(keys) {
           if (store.ledgers.get(keys.ledgerId)?.fenced !== true) fence(store, keys);
-          yield* whenDurable(store);
+          yield* store.journal.allDurable();
         },
         confirmMetadata: () => wait<boolean>((done) => guard.confirm(done)),
       },
@@ -135,6 +135,10 @@ export class AutoRecovery {
     return this.replication?.underReplicatedLedgers;
   }
 
+  get unreadableCount(): number | undefined {
+    return this.replication?.unreadableLedgers;
+  }
+
   get notReady(): readonly string[] {
     return this.replication?.notReady ?? ["the bookie is not registered yet"];
   }
@@ -149,8 +153,4 @@ export class AutoRecovery {
 function fence(store: EntryStore, { ledgerId, masterKey }: LedgerKeys): void {
   const ledger = store.ledgers.get(ledgerId);
   store.fence(ledger === undefined || hasLostKey(ledger) ? store.create(ledgerId, masterKey) : ledger);
-}
-
-function whenDurable({ journal }: EntryStore): Task<void> {
-  return wait<void>((done) => journal.whenDurable(journal.lastIndex, () => done(undefined, undefined)));
 }

@@ -145,6 +145,11 @@ export class BookieNode {
     return this.autoRecovery?.underReplicatedCount;
   }
 
+  /** Those of them that have an entry without a reachable copy; undefined while that is unknown. */
+  get unreadableLedgers(): number | undefined {
+    return this.autoRecovery?.unreadableCount;
+  }
+
   /**
    * Reasons why the bookie is not ready. Empty when it is registered, has all of its entries and has disk
    * space.

@@ -141,8 +141,7 @@ export class Bookie {
         return reads((finished) => this.readLac(request, followedBy(respond, finished)));
       case "force": {
         const { ledgerId } = request;
-        const { journal } = this.store;
-        return journal.whenDurable(journal.lastIndex, () =>
+        return this.whenDurable(this.store.journal.lastIndex, { request, respond }, () =>
           respond({ type: "force", txnId, status: "EOK", ledgerId }),
         );
       }
@@ -163,6 +162,17 @@ export class Bookie {
     const ledger = "ledgerId" in request ? `ledger ${request.ledgerId}` : undefined;
     this.noteRefusal(request.type, status, ledger && why ? `${ledger}: ${why}` : (ledger ?? why));
     respond(refusal(request, status));
+  }
+
+  /** Continues once the journal is synced up to a record, or refuses the request if the disk fails. */
+  private whenDurable(
+    index: number,
+    { request, respond }: { readonly request: BookieRequest; readonly respond: Respond },
+    durable: () => void,
+  ): void {
+    this.store.journal.whenDurable(index, (error) =>
+      error === undefined ? durable() : this.refuse(request, "EIO", respond, error.message),
+    );
   }
 
   /** Counts and logs a refusal. A connection reports those that never reach `handle`. */
@@ -195,7 +205,7 @@ export class Bookie {
       respond({ type: "add", txnId, status: "EOK", ledgerId, entryId, tailed });
     };
     if (((request.writeFlags ?? 0) & deferredSync) !== 0) added();
-    else this.store.journal.whenDurable(index, added);
+    else this.whenDurable(index, { request, respond }, added);
     // The LAC that the entry carries covers only entries that an ack quorum has already synced.
     this.polls.confirmed(ledgerId, ledger.lac);
   }
@@ -219,7 +229,7 @@ export class Bookie {
     const ledger = this.ledgerFor(ledgerId, masterKey);
     if (ledger === undefined) return this.refuse(request, "EUA", respond);
     const index = critical("journaling a last add confirmed", () => this.store.writeLac(ledger, lac, body));
-    this.store.journal.whenDurable(index, () =>
+    this.whenDurable(index, { request, respond }, () =>
       respond({ type: "write-lac", txnId, status: "EOK", ledgerId }),
     );
     // An ack quorum has already synced the entries, so readers need not wait for this bookie to sync the LAC
@@ -305,7 +315,7 @@ export class Bookie {
     }
     // The fence must be durable before any response is sent, because recovery relies on this bookie from then
     // on.
-    this.store.journal.whenDurable(ledger.fenceIndex ?? -1, () => {
+    this.whenDurable(ledger.fenceIndex ?? -1, { request, respond }, () => {
       fenced(ledger);
     });
   }

@@ -48,6 +48,8 @@ interface Survey {
   readonly epoch: string;
   readonly isDisabled: boolean;
   readonly lacking: Map<bigint, string>;
+  /** The under-replicated ledgers that have an entry without a reachable copy. */
+  readonly unreadable: Set<bigint>;
   /** The under-replicated ledgers that do not just wait for an absent bookie. */
   readonly retried: Set<bigint>;
   /** Absent bookies that postponed ledgers wait for. */
@@ -131,7 +133,9 @@ export class Auditor {
       this.events.repaired(this.copied, survey.lacking);
     this.copied = 0;
     this.hadUnderReplicated = lacking > 0;
-    if (membership.reportedUnderReplicated !== lacking) yield* membership.publish({ epoch, lacking });
+    const unreadable = survey.unreadable.size;
+    if (membership.reportedUnderReplicated !== lacking || membership.reportedUnreadable !== unreadable)
+      yield* membership.publish({ epoch, lacking, unreadable });
   }
 
   /**
@@ -213,6 +217,7 @@ export class Auditor {
       epoch,
       isDisabled,
       lacking: new Map(),
+      unreadable: new Set(),
       retried: new Set(),
       awaited: new Set(),
       listings,
@@ -233,6 +238,7 @@ export class Auditor {
     for (const ledgerId of survey.lacking.keys()) {
       if (existing.has(ledgerId)) continue;
       survey.lacking.delete(ledgerId);
+      survey.unreadable.delete(ledgerId);
       survey.retried.delete(ledgerId);
     }
     const intervals = 1 + pass.open / openLedgersPerInterval + existing.size / ledgersPerInterval;
@@ -263,6 +269,9 @@ export class Auditor {
     }
     if (problem === undefined) survey.lacking.delete(ledgerId);
     else survey.lacking.set(ledgerId, problem);
+    // A check that failed proves neither.
+    if (problem === undefined || outcome.isUnreadable === false) survey.unreadable.delete(ledgerId);
+    else if (outcome.isUnreadable === true) survey.unreadable.add(ledgerId);
     if (problem === undefined || isPostponed) survey.retried.delete(ledgerId);
     else survey.retried.add(ledgerId);
     return outcome;

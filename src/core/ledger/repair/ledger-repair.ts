@@ -5,11 +5,13 @@ import { pause } from "../../io/pause.ts";
 import { type ClientContext, isClosed, type LedgerKeys } from "../client/context.ts";
 import { LedgerReader } from "../client/ledger-reader.ts";
 import { recoverLedger } from "../client/recovery.ts";
+import { writeSet } from "../client/schedule.ts";
 import { handOverEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
 import {
   type BookieId,
   type Fragment,
+  fragmentOf,
   type LedgerMetadata,
   lastFragment,
 } from "../metadata/ledger-metadata.ts";
@@ -58,6 +60,8 @@ export interface LedgerOutcome extends RepairResult {
   readonly lacking: readonly BookieId[];
   /** Every bookie has its share up to this entry, which is Infinity for a closed ledger. Undefined if that is not proven. */
   readonly verifiedUpTo: number | undefined;
+  /** An entry has no copy on a registered bookie. */
+  readonly isUnreadable: boolean;
 }
 
 /** Other clients may change a ledger's metadata concurrently. */
@@ -105,7 +109,14 @@ export function* repairLedger(
   for (let attempt = 1; ; attempt++) {
     const current = yield* findForRepair(context.store, ledgerId);
     if (current === undefined)
-      return { copied, problem: undefined, metadata: undefined, lacking: [], verifiedUpTo: undefined };
+      return {
+        copied,
+        problem: undefined,
+        metadata: undefined,
+        lacking: [],
+        verifiedUpTo: undefined,
+        isUnreadable: false,
+      };
     const repair = new LedgerRepair(context, plan, ledgerId, current);
     const isDone = yield* repair.run();
     copied += repair.copied;
@@ -113,6 +124,11 @@ export function* repairLedger(
     if (attempt === attemptsMax)
       throw new LedgerFault("metadata-unavailable", `the metadata of ledger ${ledgerId} keeps changing`);
   }
+}
+
+function bookiesOf(metadata: LedgerMetadata, entryId: number): readonly BookieId[] {
+  const { bookies } = fragmentOf(metadata, entryId);
+  return writeSet(metadata, entryId).map((index) => bookies[index] as BookieId);
 }
 
 class LedgerRepair {
@@ -127,6 +143,8 @@ class LedgerRepair {
   private problem: string | undefined;
   private readonly lacking = new Set<BookieId>();
   private readonly listed = new Map<BookieId, Has | undefined>();
+  /** The first entry that each bookie lacked of a share. */
+  private readonly missing: number[] = [];
   private isVerified = true;
 
   constructor(context: ClientContext, plan: RepairPlan, ledgerId: bigint, current: VersionedMetadata) {
@@ -152,13 +170,39 @@ class LedgerRepair {
     const absent = this.bookies.filter((bookie) => this.plan.isAbsent(bookie));
     const upTo = isClosed(metadata) ? Number.POSITIVE_INFINITY : this.lastEntryId;
     const verifiedUpTo = this.isVerified && this.problem === undefined ? upTo : undefined;
-    const outcome = { copied, metadata, verifiedUpTo, lacking: [...new Set([...this.lacking, ...absent])] };
+    const { isUnreadable } = this;
+    const outcome = {
+      copied,
+      metadata,
+      verifiedUpTo,
+      isUnreadable,
+      lacking: [...new Set([...this.lacking, ...absent])],
+    };
     if (this.problem !== undefined) return { ...outcome, problem: this.problem };
     if (absent.length > 0)
       return { ...outcome, problem: `bookie ${absent[0]} is not registered`, isPostponed: true };
     // The writer may have skipped the bookie for later entries too.
     const isBehind = copied > 0 && !isClosed(metadata);
     return { ...outcome, problem: isBehind ? "a bookie is catching up with the writer" : undefined };
+  }
+
+  /** The write sets of a fragment repeat, so its first entries show whether one of them is absent altogether. */
+  private get isUnreadable(): boolean {
+    const { metadata } = this.current;
+    const { fragments, ensembleSize } = metadata;
+    const isAbsent = (bookie: BookieId): boolean => this.plan.isAbsent(bookie);
+    const end = isClosed(metadata) ? metadata.lastEntryId + 1 : Number.POSITIVE_INFINITY;
+    const firstEntries = fragments
+      .flatMap(({ firstEntryId }) => Array.from({ length: ensembleSize }, (_, at) => firstEntryId + at))
+      .filter((entryId) => entryId < end);
+    return (
+      firstEntries.some((entryId) => bookiesOf(metadata, entryId).every(isAbsent)) ||
+      this.missing.some((entryId) =>
+        bookiesOf(metadata, entryId).every(
+          (one) => isAbsent(one) || this.listed.get(one)?.(entryId) === false,
+        ),
+      )
+    );
   }
 
   /** @returns false if the metadata has changed, and the repair must start over. */
@@ -283,6 +327,7 @@ class LedgerRepair {
       missing = yield* firstMissing(context.clock, metadata, share, has);
     }
     if (missing === undefined) return;
+    this.missing.push(missing);
     this.requireWritable(bookie, `bookie ${bookie} lacks entry ${missing}`);
     const { createdIn = 0n } = this.current;
     if (isClosed(metadata) && plan.hasNewerDisk(bookie, createdIn)) yield* fenceAt(context, keys, bookie);

@@ -88,6 +88,11 @@ export class Membership {
     return report !== undefined && report.epoch === epoch ? report.lacking : undefined;
   }
 
+  /** Those of them that cannot be read. Undefined in the same cases, and under an auditor of an earlier version. */
+  get reportedUnreadable(): number | undefined {
+    return this.reportedUnderReplicated === undefined ? undefined : this.report?.unreadable;
+  }
+
   *publish(report: RepairReport): Task<void> {
     yield* writeReport(this.metadata, this.root, report);
     this.report = report;

@@ -52,6 +52,11 @@ export class Replication {
     return count > 0 || (own !== undefined && reported !== undefined) ? count : undefined;
   }
 
+  /** Ledgers in the cluster that have an entry without a reachable copy. Undefined while that is unknown. */
+  get unreadableLedgers(): number | undefined {
+    return this.membership.reportedUnreadable;
+  }
+
   /** Reasons why this bookie is not ready; empty if it is. */
   get notReady(): readonly string[] {
     const reasons = this.membership.isReachable ? [] : ["no metadata server answers"];

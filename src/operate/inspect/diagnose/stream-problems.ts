@@ -44,6 +44,13 @@ export function* clusterProblems(cluster: BookieCluster, snapshot: Snapshot): It
       "If it was interrupted, run `quorumlog restore` again.",
     );
   yield* ledgerProblems(cluster, snapshot);
+  const unreadable = Math.max(0, ...servers.map(({ report }) => report?.bookie?.unreadableLedgers ?? 0));
+  if (unreadable > 0)
+    yield critical(
+      "unreadable",
+      `${counted(unreadable, "ledger")} of ${root} cannot be read: some entries have no reachable copy.`,
+      "Start the bookies that are down, with their disks; a new bookie does not help. `dlog bkshell listunderreplicated` names the ledgers.",
+    );
   const lacking = underReplicated(servers);
   if (lacking === undefined && servers.some(({ report }) => report !== undefined)) {
     const advice =
@@ -53,8 +60,9 @@ export function* clusterProblems(cluster: BookieCluster, snapshot: Snapshot): It
       `It is not known yet whether all ledgers of ${root} have their copies.`,
       advice,
     );
-  } else if (lacking !== undefined && lacking > 0) {
-    const text = `${counted(lacking, "ledger")} of ${root} ${lacking === 1 ? "is" : "are"} under-replicated.`;
+  } else if (lacking !== undefined && lacking > unreadable) {
+    const readable = lacking - unreadable;
+    const text = `${counted(readable, "ledger")} of ${root} ${readable === 1 ? "is" : "are"} under-replicated.`;
     const advice =
       "Start the bookies that are down, or add one. `dlog bkshell listunderreplicated` shows the reasons.";
     yield warning("under-replicated", text, advice);

@@ -33,6 +33,29 @@ describe("a bookie", () => {
     expect(rig.read(5n, 0)).to.equal("5/0");
   });
 
+  it("responds with an error to every request that waits for a journal that fails", () => {
+    const rig = new BookieRig();
+    rig.onFailure = () => undefined;
+    rig.add(5n, 0);
+    rig.disk.failNext = "write";
+    const ofLedger = { ledgerId: 5n, masterKey: key };
+    const requests = [
+      { type: "add", ...ofLedger, entryId: 1, body: entryOf(5n, 1, 0) },
+      { type: "write-lac", ...ofLedger, lac: 0, body: encodeLac(digest, 5n, 0) },
+      { type: "read", ledgerId: 5n, entryId: 1 },
+      { type: "read-lac", ledgerId: 5n },
+      { type: "list-entries", ledgerId: 5n },
+      { type: "force", ledgerId: 5n },
+      { type: "read", ...ofLedger, entryId: -1, flag: "FENCE_LEDGER" },
+    ];
+    for (const when of ["before the failure", "after it"]) {
+      const sent = requests.slice(rig.store.hasFailed ? 2 : 0).map((request) => rig.send(request));
+      rig.pass(1_000_000);
+      expect([...new Set(sent.map(({ response }) => response?.status))], when).to.deep.equal(["EIO"]);
+    }
+    expect(rig.read(5n, 0)).to.equal("5/0");
+  });
+
   it("closes although its journal fails while a checkpoint waits for it", () => {
     const rig = new BookieRig();
     rig.onFailure = () => undefined;

@@ -51,6 +51,32 @@ describe("the status of a bookie", () => {
     expect(others.map(({ isReady }) => isReady)).to.deep.equal([true, true]);
   });
 
+  it("counts a ledger as unreadable while a whole write set is absent", () => {
+    const cluster = new NodeCluster(3);
+    cluster.written(3, striped);
+    cluster.written(3);
+    const [first, other, { node }] = cluster.bookies;
+    const counts = () => [node.underReplicatedLedgers, node.unreadableLedgers].join();
+    first.kill();
+    cluster.until(() => counts() === "2,0");
+    other.kill();
+    cluster.until(() => counts() === "2,1");
+    other.start();
+    cluster.until(() => counts() === "2,0");
+    first.start();
+    cluster.until(() => counts() === "0,0");
+  });
+
+  it("counts a ledger as unreadable if its registered bookies have lost every copy of an entry", () => {
+    const cluster = new NodeCluster(3);
+    cluster.written(3, striped);
+    const [first, other, { node }] = cluster.bookies;
+    for (const bookie of [first, other]) bookie.restartWithNewDisk();
+    cluster.until(() => first.isServing && other.isServing);
+    cluster.pass(20 * second);
+    expect(node.unreadableLedgers).to.equal(1);
+  });
+
   it("is unknown and not ready while the metadata is unreachable", () => {
     const cluster = new NodeCluster(3);
     const [bookie] = cluster.bookies;

@@ -1,5 +1,5 @@
 import { pageSize } from "../../../base/page-size.ts";
-import { type Task, wait } from "../../../base/task.ts";
+import type { Task } from "../../../base/task.ts";
 import type { LedgerStore } from "../../metadata/ledger-store.ts";
 import { type RestoreReport, reportedIdsMax } from "../../metadata/restore.ts";
 import type { EntryStore } from "../store/entry-store.ts";
@@ -48,6 +48,6 @@ export function* fenceAll(store: EntryStore, ids: readonly bigint[]): Task<void>
       const ledger = store.ledgers.get(id);
       if (ledger?.fenced === false) store.fence(ledger);
     }
-    yield* wait<void>((done) => journal.whenDurable(journal.lastIndex, () => done(undefined, undefined)));
+    yield* journal.allDurable();
   }
 }

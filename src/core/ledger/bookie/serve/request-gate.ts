@@ -75,7 +75,7 @@ export class RequestGate {
       if (stored === undefined || sameBytes(stored, request.body)) return done(undefined);
       // Two ledgers have this id. The fence stops the second one's writer immediately.
       const index = ledger.fenced ? store.journal.lastIndex : store.fence(ledger);
-      store.journal.whenDurable(index, () => done("EFENCED"));
+      store.journal.whenDurable(index, (failure) => done(failure === undefined ? "EFENCED" : "EIO"));
     });
   }
 

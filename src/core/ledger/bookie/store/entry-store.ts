@@ -65,8 +65,6 @@ export class EntryStore {
   /** The last checkpoint ran out of disk space. */
   isFull = false;
   private readonly onIdle: (() => void)[] = [];
-  /** Set while a checkpoint waits for the journal to sync. */
-  private waitingCheckpoint: Done<void> | undefined;
 
   private constructor(
     ports: TaskPorts,
@@ -236,7 +234,9 @@ export class EntryStore {
   read(ledgerId: bigint, entryId: number, done: Done<Uint8Array | undefined>): void {
     const stored = this.active.get(ledgerId, entryId) ?? this.frozen?.get(ledgerId, entryId);
     if (stored !== undefined)
-      return this.journal.whenDurable(stored.index, () => done(undefined, bodyOf(stored)));
+      return this.journal.whenDurable(stored.index, (error) =>
+        done(error, error ? undefined : bodyOf(stored)),
+      );
     const { resolutions } = this.findings;
     runTask(this.logs.read(ledgerId, entryId), (error, entry) => {
       // A repair may have added the entry to the memtable, and dropped its corrupt copy, during this read.
@@ -253,15 +253,16 @@ export class EntryStore {
     const ids = new Set(
       [this.active, this.frozen].flatMap((table) => [...(table?.entryIds(ledgerId) ?? [])]),
     );
-    this.journal.whenDurable(this.journal.lastIndex, () =>
+    this.journal.whenDurable(this.journal.lastIndex, (failure) => {
+      if (failure !== undefined) return done(failure, []);
       runTask(this.logs.entryIds(ledgerId), (error, logged = new Set()) => {
         for (const id of logged) ids.add(id);
         done(
           error,
           [...ids].sort((a, b) => a - b),
         );
-      }),
-    );
+      });
+    });
   }
 
   // ---- Checkpoints
@@ -358,10 +359,9 @@ export class EntryStore {
 
   private *save({ frozen, number, mark, position, bytes, change }: PendingCheckpoint): Task<void> {
     // The checkpoint must not cover journal records that a crash could still lose.
-    yield* wait<void>((done) => {
-      this.waitingCheckpoint = done;
-      this.journal.whenDurable(mark, () => this.resumeCheckpoint(undefined));
-    });
+    yield* wait<void>((done) =>
+      this.journal.whenDurable(mark, (error) => done(error ?? this.failure, undefined)),
+    );
     const added = number === undefined ? undefined : yield* this.logs.add(number, frozen);
     try {
       yield* this.checkpointFile.write(bytes);
@@ -376,12 +376,6 @@ export class EntryStore {
     yield* this.logs.applyChange(change, added);
     if (!this.isFull && this.space.pressureOf(this.options.ledgerDirectory) !== "full")
       yield* this.checkpointFile.reserve(Math.floor(this.space.logBytesMax / 64));
-  }
-
-  private resumeCheckpoint(error: Error | undefined): void {
-    const done = this.waitingCheckpoint;
-    this.waitingCheckpoint = undefined;
-    done?.(error, undefined);
   }
 
   private unfreeze(frozen: Memtable): void {
@@ -400,8 +394,6 @@ export class EntryStore {
     if (this.failure !== undefined) return;
     this.failure = error;
     this.events.failed(error);
-    // A journal that has failed never syncs, and `close` may be waiting for the checkpoint.
-    this.resumeCheckpoint(error);
   }
 
   /** Needs no flush: every acknowledged write is in the journal. */

@@ -11,7 +11,7 @@ import {
 } from "../../../base/entry.ts";
 import { LogError } from "../../../base/errors.ts";
 import { pageBytes } from "../../../base/page-size.ts";
-import type { Done } from "../../../base/task.ts";
+import { type Done, type Task, wait } from "../../../base/task.ts";
 import { type Micros, mebibyte, millisecond } from "../../../base/units.ts";
 import type { Clock, Timer } from "../../../io/clock.ts";
 import type { Disk } from "../../../io/disk.ts";
@@ -49,9 +49,12 @@ export interface JournalPorts {
   readonly clock?: Clock | undefined;
 }
 
+/** Receives the error if the disk has failed, so that the records will never be synced. */
+export type Durable = (error: Error | undefined) => void;
+
 interface Waiter {
   readonly index: number;
-  readonly durable: () => void;
+  readonly done: Durable;
 }
 
 /** The journal has no elections, so all of its records have the same term. */
@@ -81,6 +84,8 @@ export class Journal {
   private waiting: Waiter[] = [];
   private nextWaiter = 0;
   private durableIndex: number;
+  /** Once it is set, nothing waits. */
+  private failure: Error | undefined;
   /** The sizes of the records after `durableIndex`. */
   private readonly unsyncedSizes: number[] = [];
   /** Records that the store has not been given yet. */
@@ -127,7 +132,10 @@ export class Journal {
     const storeEvents = {
       synced: (index: number): void => journal?.synced(index),
       saved: (): void => undefined,
-      failed: (error: Error): void => events.failed(error),
+      failed: (error: Error): void => {
+        events.failed(error);
+        journal?.failed(error);
+      },
       spaceChanged: (): void => events.spaceChanged(),
     };
     const { mark, ...store } = options;
@@ -260,14 +268,25 @@ export class Journal {
     this.store.append(batch);
   };
 
-  /** Calls `durable` once all records up to `index` are synced; synchronously if they already are. */
-  whenDurable(index: number, durable: () => void): void {
-    if (index <= this.durableIndex) return durable();
+  /** Calls `done` once all records up to `index` are synced, or the disk has failed; synchronously if that is so. */
+  whenDurable(index: number, done: Durable): void {
+    if (index <= this.durableIndex) return done(undefined);
+    if (this.failure !== undefined) return done(this.failure);
     // Keep the waiters sorted. A writer waits for the newest record, but a reader may wait for an older one.
     let at = this.waiting.length;
     while (at > this.nextWaiter && (this.waiting[at - 1] as Waiter).index > index) at -= 1;
-    if (at === this.waiting.length) this.waiting.push({ index, durable });
-    else this.waiting.splice(at, 0, { index, durable });
+    if (at === this.waiting.length) this.waiting.push({ index, done });
+    else this.waiting.splice(at, 0, { index, done });
+  }
+
+  /** `whenDurable` for all records so far, in a task. @throws the disk's error. */
+  allDurable(): Task<void> {
+    return wait<void>((done) => this.whenDurable(this.lastIndex, (error) => done(error, undefined)));
+  }
+
+  private failed(error: Error): void {
+    this.failure ??= error;
+    for (const { done } of this.waiting.splice(this.nextWaiter)) done(error);
   }
 
   private synced(index: number): void {
@@ -278,7 +297,7 @@ export class Journal {
       const next = this.waiting[this.nextWaiter] as Waiter;
       if (next.index > index) break;
       this.nextWaiter += 1;
-      next.durable();
+      next.done(undefined);
     }
     if (this.nextWaiter * 2 < this.waiting.length) return;
     this.waiting = this.waiting.slice(this.nextWaiter);
