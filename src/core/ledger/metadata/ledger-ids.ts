@@ -68,7 +68,7 @@ function longCounter(high: number): string {
   return `idgen-long/HOB-${String(high).padStart(10, "0")}`;
 }
 
-/** Larger ids were chosen by users: no counter gets this far. */
+/** Larger ids were chosen by users: a counter gets this far only to skip such an id. */
 export const counterIdMax: bigint = 2n ** 52n;
 
 /** An upper bound for each of the two ranges of ids; -1 for an empty range. */
@@ -87,6 +87,7 @@ const stepsPerMultiMax = 500n;
 export function* advanceLedgerIds(metadata: Metadata, root: string, past: bigint): Task<bigint> {
   for (;;) {
     const id = yield* newLedgerId(metadata, root);
+    if (id >= counterIdMax) return yield* skipUnreportedIds(metadata, root, id);
     if (id >= past) return id;
     const gap = past - id;
     if (gap > stepsMax) {
@@ -101,6 +102,26 @@ export function* advanceLedgerIds(metadata: Metadata, root: string, past: bigint
     const steps = Array.from({ length: Number(gap < stepsPerMultiMax ? gap : stepsPerMultiMax) }, () => step);
     yield* wait<readonly MetadataResult[]>((done) => metadata.multi(steps.flat(), done));
   }
+}
+
+/** The start of 2020, in seconds since the Unix epoch. */
+const originSeconds = 1_577_836_800;
+
+/**
+ * A chosen id just below `counterIdMax` moves the counter past it, where bookies report no ids. Each restore then
+ * starts a counter that depends on the metadata servers' time, so that it differs from those of earlier restores.
+ */
+function* skipUnreportedIds(metadata: Metadata, root: string, id: bigint): Task<bigint> {
+  const { modifiedAt } = yield* wait<ZnodeStat>((done) =>
+    metadata.set(`${root}/idgen-long`, nothing, anyVersion, done),
+  );
+  const timed = Number(counterIdMax >> 32n) + Math.floor(modifiedAt / 1_000) - originSeconds;
+  yield* ensureNode(
+    metadata,
+    root,
+    longCounter(Math.max(Number(id >> 32n) + 2, Math.min(timed, idMax31 - 2 ** 20))),
+  );
+  return yield* newLedgerId(metadata, root);
 }
 
 /** The upper half of the ids that are being issued. */

@@ -262,4 +262,23 @@ describe("a bookie and metadata that was restored from a backup", () => {
       // Running Apache clients only see the short counter.
       expect(next < 2n ** 31n).to.equal(past < 2n ** 31n);
     });
+
+  it("issues no id twice after a chosen id has moved the counter past those that bookies report", () => {
+    const c = new Cluster();
+    const accept = (): bigint => {
+      c.pass(2 * second);
+      c.run(advanceLedgerIds(c.session, root, 2n ** 52n + 995n));
+      return c.run(newLedgerId(c.session, root));
+    };
+    const before = c.ensemble.copy();
+    const ids = [accept()];
+    const after = c.ensemble.copy();
+    ids.push(c.run(newLedgerId(c.session, root)), c.run(newLedgerId(c.session, root)));
+    for (const backup of [before, after]) {
+      c.connectClient(backup);
+      const id = accept();
+      expect(ids.every((earlier) => id > earlier)).to.equal(true);
+      ids.push(id);
+    }
+  });
 });
