@@ -41,6 +41,7 @@ import { powerLoss } from "./power-loss.ts";
 import { program } from "./program.ts";
 import { readonly } from "./readonly.ts";
 import { replaceDisks } from "./replace-disks.ts";
+import { restore } from "./restore.ts";
 import { retention } from "./retention.ts";
 import { rivalTails } from "./rival-tails.ts";
 import { singleFault } from "./single-fault.ts";
@@ -89,6 +90,7 @@ export const scenarios: readonly Scenario[] = [
   growAndMove,
   growAndMoveLog,
   brokerRelocation,
+  restore,
   ledger,
   brokerFailover,
   brokerPartition,

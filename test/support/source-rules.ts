@@ -92,6 +92,14 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/core/wire/",
     "src/core/commitlog/",
   ],
+  "src/core/restore/": [
+    "src/core/base/",
+    "src/core/broker/",
+    "src/core/commitlog/",
+    "src/core/metadata/",
+    "src/core/raft/",
+    "src/core/storage/format/",
+  ],
   "src/core/name-server/": ["src/core/name-server/", "src/core/broker/", "src/core/base/", "src/core/io/"],
   "src/core/metadata/": [
     "src/core/metadata/",

@@ -12,6 +12,7 @@ import { zkTimeoutMs } from "../../prod/base/defaults.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import { commandAccess } from "../../prod/client/command-access.ts";
+import { groupAdvice, streamAdvice } from "../../prod/copy/saved-positions.ts";
 import { namespaceUri, rootOption, serverList } from "../client/addresses.ts";
 import { withClusterOptions } from "../client/cluster-options.ts";
 import { type ClientRun, exitCodesHelp, runClient } from "../client/run.ts";
@@ -77,25 +78,26 @@ export function restoreProgram(finish: Finish = () => undefined): Command {
 
 async function restore(run: ClientRun, values: Values): Promise<void> {
   const { from, data, selfId } = values;
-  const { fields, text } = await withProgress(run, (progress) =>
+  const { fields, text, advice } = await withProgress(run, (progress) =>
     withBackup(from, progress, async (backup) => {
       const { contents } = backup.manifest;
       const summary = summaryOf(backup.manifest);
       printWarnings(summary);
       if (contents.kind === "ledgers") {
         await restoreBookies(run, backup, contents, values);
-        return summary;
+        return { ...summary, advice: contents.namespaces.length > 0 ? streamAdvice : undefined };
       }
       if (!data)
         throw new UsageError(`${from} holds the log of group ${contents.group}: specify --data DIRECTORY`);
       const node = await restoreLog(backup as BackupReader<LogItem>, data, selfId);
       return {
+        advice: groupAdvice(data, contents.last),
         fields: { ...summary.fields, node },
         text: `${summary.text}.\nStart ${node} with ${data} now, then the others with empty directories.\nRestore no other node: each would lead a separate group`,
       };
     }),
   );
-  await run.print(fields, `Restored ${text}.`);
+  await run.print({ ...fields, advice }, `Restored ${text}.${advice ? `\n${advice}` : ""}`);
 }
 
 async function restoreBookies(

@@ -1,6 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
 import { decodeMessages, type StoredMessage } from "../../core/broker/protocol/message.ts";
+import { messagesBetween, offsetBefore } from "../../core/broker/protocol/offset-gaps.ts";
 import { CommandFault } from "../../prod/base/command-fault.ts";
 import type { TopicClient, TopicQueue } from "./topic-client.ts";
 
@@ -34,10 +35,7 @@ export class TopicReader {
   async *stored(last: number | undefined): AsyncGenerator<TopicMessage> {
     await this.refresh(last);
     // Each queue begins `last` messages before its end, so the merge has a surplus to skip.
-    const total = [...this.cursors.values()].reduce(
-      (sum, { queue, next }) => sum + queue.maxOffset - next,
-      0,
-    );
+    const total = [...this.cursors.values()].reduce((sum, cursor) => sum + remaining(cursor), 0);
     let surplus = total - (last ?? total);
     for await (const message of this.merged()) if (surplus-- <= 0) yield message;
   }
@@ -63,7 +61,10 @@ export class TopicReader {
   private async refresh(last: number | undefined): Promise<void> {
     for (const queue of await this.client.queues(this.topic)) {
       const key = `${queue.brokerName} ${queue.queueId}`;
-      const next = Math.max(queue.minOffset, last === undefined ? 0 : queue.maxOffset - last);
+      const next = Math.max(
+        queue.minOffset,
+        last === undefined ? 0 : offsetBefore(queue, queue.maxOffset, last),
+      );
       this.cursors.set(key, { next, fetched: [], ...this.cursors.get(key), queue });
     }
   }
@@ -72,7 +73,7 @@ export class TopicReader {
     for (;;) {
       let oldest: { readonly cursor: Cursor; readonly message: StoredMessage } | undefined;
       for (const cursor of this.cursors.values()) {
-        while (cursor.fetched.length === 0 && cursor.next < cursor.queue.maxOffset) await this.fetch(cursor);
+        while (cursor.fetched.length === 0 && remaining(cursor) > 0) await this.fetch(cursor);
         const [message] = cursor.fetched;
         if (message !== undefined && (oldest === undefined || isBefore(message, oldest.message)))
           oldest = { cursor, message };
@@ -84,12 +85,12 @@ export class TopicReader {
   }
 
   private async fetch(cursor: Cursor): Promise<void> {
-    const { leader, queueId, maxOffset } = cursor.queue;
+    const { leader, queueId } = cursor.queue;
     const fields = {
       topic: this.topic,
       queueId: String(queueId),
       queueOffset: String(cursor.next),
-      maxMsgNums: String(Math.min(pullMessagesMax, maxOffset - cursor.next)),
+      maxMsgNums: String(Math.min(pullMessagesMax, remaining(cursor))),
       sysFlag: "4",
       subscription: "*",
     };
@@ -107,6 +108,8 @@ export class TopicReader {
     cursor.next = next;
   }
 }
+
+const remaining = ({ queue, next }: Cursor): number => messagesBetween(queue, next, queue.maxOffset);
 
 function isBefore(a: StoredMessage, b: StoredMessage): boolean {
   return a.storedAt === b.storedAt ? a.commitLogOffset < b.commitLogOffset : a.storedAt < b.storedAt;

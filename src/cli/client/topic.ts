@@ -12,6 +12,7 @@ import { propertyOf } from "../../core/broker/protocol/message.ts";
 import { CommandFault } from "../../prod/base/command-fault.ts";
 import { defaultNameServer } from "../../prod/base/defaults.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
+import { retained } from "../../prod/broker/admin-responses.ts";
 import { plainBody } from "../../prod/broker/compression.ts";
 import {
   type AppendSource,
@@ -164,7 +165,7 @@ async function describe(run: ClientRun, client: TopicClient, topic: string): Pro
     queue: one.queueId,
     minOffset: one.minOffset,
     maxOffset: one.maxOffset,
-    messages: one.maxOffset - one.minOffset,
+    messages: retained(one),
     leader: one.leader,
   }));
   const head = ["broker", "queue", "first offset", "next offset", "messages", "leader"];

@@ -1,6 +1,6 @@
 import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
 import { fromJson } from "../../core/broker/state/entries.ts";
-import { type ConsumeStats, rowsOf, sumOf } from "../../prod/broker/admin-responses.ts";
+import { backlogOf, type ConsumeStats, rowsOf, sumOf } from "../../prod/broker/admin-responses.ts";
 import { required } from "../command/dash-command.ts";
 import {
   type Admin,
@@ -49,7 +49,7 @@ async function statsAll(admin: Admin, options: Options): Promise<void> {
         consumerGroup,
         topic,
       });
-      const lag = sumOf(rowsOf(stats).map((one) => one.brokerOffset - one.consumerOffset));
+      const lag = sumOf(rowsOf(stats).map(backlogOf));
       if (isShown || got.day > 0)
         rows.push([topic, consumerGroup, lag, put.rate, got.rate, put.day, got.day]);
     }
@@ -69,8 +69,9 @@ async function brokerConsumeStats(admin: Admin, options: Options): Promise<void>
   const rows = consumeStatsList
     .flatMap((groups) => Object.entries(groups))
     .flatMap(([group, stats]) =>
-      rowsOf(stats).flatMap(({ topic, brokerName, queueId, brokerOffset, consumerOffset, lastTimestamp }) => {
-        const lag = brokerOffset - consumerOffset;
+      rowsOf(stats).flatMap((row) => {
+        const { topic, brokerName, queueId, brokerOffset, consumerOffset, lastTimestamp } = row;
+        const lag = backlogOf(row);
         const last = lastTimestamp > 0 ? timeText(lastTimestamp, false) : "N/A";
         return lag < level
           ? []

@@ -1,5 +1,7 @@
 import { fixedTopicFields, requests, responseCodes } from "../../core/broker/protocol/codes.ts";
+import { messagesBetween } from "../../core/broker/protocol/offset-gaps.ts";
 import {
+  backlogOf,
   type ConsumeStats,
   type OffsetTable,
   rowsOf,
@@ -106,7 +108,7 @@ async function consumerProgress(admin: Admin, options: Options): Promise<void> {
   row(["#Group", "#Count", "#Version", "#Type", "#Model", "#TPS", "#Diff Total"]);
   for (const group of await groupsOf(admin)) {
     const { rows, rate } = await progressOf(admin, group);
-    const left = sumOf(rows.map(({ brokerOffset, consumerOffset }) => brokerOffset - consumerOffset));
+    const left = sumOf(rows.map(backlogOf));
     const { brokerDatas } = await admin.route(`%RETRY%${group}`);
     const address = brokerDatas[0]?.brokerAddrs["0"] ?? "";
     const about = await admin.client.send(address, requests.getConsumerConnections, { consumerGroup: group });
@@ -144,8 +146,8 @@ async function groupProgress(admin: Admin, group: string): Promise<void> {
   row([...names, "#Inflight", "#LastTime"], 20);
   let [left, held] = [0, 0];
   for (const one of rows) {
-    const diff = one.brokerOffset - one.consumerOffset;
-    const inFlight = Math.max(0, one.pullOffset - one.consumerOffset);
+    const diff = backlogOf(one);
+    const inFlight = Math.max(0, messagesBetween(one, one.consumerOffset, one.pullOffset));
     left += diff;
     held += inFlight;
     const numbers = [one.queueId, one.brokerOffset, one.consumerOffset, diff, inFlight].map(String);

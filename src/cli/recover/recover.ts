@@ -13,6 +13,7 @@ import {
   spaceForCopy,
 } from "../../prod/copy/new-group.ts";
 import { openToRead, type ReadableLog } from "../../prod/copy/open-to-read.ts";
+import { groupAdvice } from "../../prod/copy/saved-positions.ts";
 import { metadataGroup, serverNamedIn } from "../../prod/metadata/data-directory.ts";
 import { runCommander } from "../command/commander.ts";
 import { confirm } from "../command/confirm.ts";
@@ -119,6 +120,7 @@ async function recover(values: Values, open: ReadableLog[]): Promise<number> {
     () => "copying the log; this may take a while",
     () => makeNewGroup(logSourceOf(own.log, last), plan),
   );
+  await write(`${groupAdvice(data, last)}\n`);
   await write(outcomeText(plan, former));
   return exitCodes.ok;
 }

@@ -45,6 +45,8 @@ export interface TailPlan {
   readonly from: number;
   /** If the entries at `from` have been deleted, start at the first available one. */
   readonly orFirst: boolean;
+  /** The caller has received the entry before `from`, so a log without it is not the one that it has read. */
+  readonly resumes: boolean;
   readonly target: Target;
   readonly entriesMax: number;
   readonly bytesMax: number;

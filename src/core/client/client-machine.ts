@@ -3,6 +3,7 @@ import type { GroupId } from "../base/brand.ts";
 import { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
 import {
+  afterRestoreRemedy,
   type ClientResponse,
   clientVersionMax,
   clientVersionMin,
@@ -263,5 +264,8 @@ function handshakeError(
 
 function clusterMismatch(node: string, actual: string, wanted: string): LogError | undefined {
   if (!isOtherCluster(wanted, actual)) return undefined;
-  return new LogError("wrong-cluster", `${node} belongs to cluster ${actual}, not ${wanted}`);
+  return new LogError(
+    "wrong-cluster",
+    `${node} belongs to cluster ${actual}, not ${wanted}. ${afterRestoreRemedy}`,
+  );
 }

@@ -79,6 +79,7 @@ export interface TailHandle {
 type Settle = (error: LogError | undefined, effect: ClientEffect | undefined) => void;
 
 const tailDefaults: Omit<TailPlan, "from" | "orFirst"> = {
+  resumes: false,
   target: "any",
   entriesMax: 1_024,
   bytesMax: 1_024 * 1_024,

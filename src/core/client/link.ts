@@ -233,6 +233,8 @@ export class NodeLink {
       this.steadySince = turn.now;
     }
     if (this.state === "connecting") return response;
+    // The node repeats its hello once it has joined a cluster.
+    if (response.type === "server-hello" && this.cluster === "") this.cluster = response.cluster;
     const found = this.outstanding.get(response.requestId);
     if (found === undefined) return undefined;
     this.outstanding.delete(response.requestId);

@@ -105,7 +105,8 @@ export class Tailer {
         tail.buffered = undefined;
       }
       if (!wantsEntries(tail) || turn.now < tail.notBefore) continue;
-      const { target, entriesMax, wait } = tail.plan;
+      const { target, entriesMax } = tail.plan;
+      const wait = checksPosition(tail) ? 0 : tail.plan.wait;
       const stays = target === "any" && tail.link?.state === "ready";
       const link = stays ? tail.link : this.router.readLink(target, tail.failedAt, turn);
       if (link === undefined) continue;
@@ -118,7 +119,7 @@ export class Tailer {
         waitMicros: wait,
         // Committed entries need no confirmation, and an empty result is never shown to the caller. A stale
         // node rejects the request.
-        linearizable: false,
+        linearizable: checksPosition(tail),
       } as const;
       link.request(request, tail, turn, wait);
     }
@@ -155,6 +156,15 @@ export class Tailer {
       );
       return;
     }
+    if (checksPosition(tail) && response.commitIndex < tail.next - 1) {
+      this.tails.delete(tail.call);
+      turn.out.push({
+        type: "failed",
+        call: tail.call,
+        error: lostPosition(tail.next - 1, response.commitIndex),
+      });
+      return;
+    }
     tail.inFlight = false;
     tail.hasResponse = true;
     tail.link = link;
@@ -185,6 +195,19 @@ export class Tailer {
     }
     return earliest;
   }
+}
+
+/** The error for a tail that resumes after an entry that the log lacks. Waiting would skip the entries up to it. */
+export function lostPosition(after: number, last: number): LogError {
+  return new LogError(
+    "index-out-of-range",
+    `cannot resume after entry ${after}: the log ends at ${last}. If it was restored, resume after the last index that \`restore\` or \`recover\` printed`,
+  );
+}
+
+/** Only a majority can confirm that an entry does not exist. */
+function checksPosition(tail: TailState): boolean {
+  return tail.plan.resumes && !tail.hasResponse;
 }
 
 function wantsEntries(tail: TailState): boolean {

@@ -397,8 +397,14 @@ export function isOtherCluster(wanted: string, actual: string): boolean {
   return wanted !== actual && wanted !== "" && actual !== "";
 }
 
+export const afterRestoreRemedy =
+  "If the group was restored, create a new client, and reset saved positions as the restore has printed";
+
 export function wrongCluster(wanted: string, actual: string): LogError {
-  return new LogError("wrong-cluster", `client wants cluster ${wanted}, node belongs to ${actual}`);
+  return new LogError(
+    "wrong-cluster",
+    `client wants cluster ${wanted}, node belongs to ${actual}. ${afterRestoreRemedy}`,
+  );
 }
 
 /** @returns the indexes as the fewest runs, in order. `terms` gives the term of the entry at an index. */

@@ -10,6 +10,7 @@ export function checkZxid(entry: MetadataEntry, before: number, after: number): 
 }
 
 function transactionsMax(entry: MetadataEntry): number {
+  if (entry.kind === "restore") return Number.POSITIVE_INFINITY;
   if (entry.kind === "expire") return entry.sessions.length;
   if (entry.kind === "sweep") return entry.paths.length;
   return entry.kind === "connect" || entry.kind === "request" ? 1 : 0;

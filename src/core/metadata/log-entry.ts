@@ -8,7 +8,14 @@ import { buffer, long, ustring } from "./jute.ts";
  * randomness, including ids and passwords, and puts it in the entry, so that every node reaches the same
  * state.
  */
-export type MetadataEntry = ConnectEntry | RequestEntry | SyncEntry | AliveEntry | ExpireEntry | SweepEntry;
+export type MetadataEntry =
+  | ConnectEntry
+  | RequestEntry
+  | SyncEntry
+  | AliveEntry
+  | ExpireEntry
+  | SweepEntry
+  | RestoreEntry;
 
 /** Identifies a proposal: the random id of the proposing process, and its sequence number there. */
 export interface Tag {
@@ -80,10 +87,16 @@ export interface SweepEntry extends Tag {
   readonly paths: readonly string[];
 }
 
+/** The first entry of a restored ensemble. It skips the zxids that the former one may have used. */
+export interface RestoreEntry extends Tag {
+  readonly kind: "restore";
+  readonly time: number;
+}
+
 /** "ZK". Any log client can append to the group's log, so not every entry is ours. */
 const magic = 0x5a4b;
 const version = 1;
-const kinds = ["connect", "request", "sync", "alive", "expire", "sweep"] as const;
+const kinds = ["connect", "request", "sync", "alive", "expire", "sweep", "restore"] as const;
 
 /** A shared buffer: entries are encoded one at a time, and copied into the log's records. */
 const w = new ByteWriter(64 * 1_024);
@@ -119,6 +132,9 @@ export function encodeEntry(entry: MetadataEntry): Uint8Array {
     case "sweep":
       w.u64(entry.time).u32(entry.paths.length);
       for (const path of entry.paths) w.text(path);
+      break;
+    case "restore":
+      w.u64(entry.time);
       break;
     default:
   }
@@ -195,6 +211,8 @@ function readEntry(r: ByteReader): MetadataEntry | undefined {
       return { kind, ...tag, asOf: r.index(), sessions: readList(r, () => long.get(r)) };
     case "sweep":
       return { kind, ...tag, time: r.u64(), paths: readList(r, () => r.text(r.remaining)) };
+    case "restore":
+      return { kind, ...tag, time: r.u64() };
     default:
       return undefined;
   }

@@ -10,11 +10,20 @@ import { Tree, type TreeCapture } from "./tree.ts";
  * A part may span chunks, because a znode may be larger than a chunk.
  */
 const version = 1;
+/** Its header is followed by the skipped zxids. Only a restored ensemble writes it. */
+const restoredVersion = 2;
+
+/** The zxids between these two were skipped at a restore. */
+export interface SkippedZxids {
+  readonly after: number;
+  readonly before: number;
+}
 
 export interface State {
   readonly tree: Tree;
   readonly sessions: Map<bigint, Session>;
   readonly zxid: number;
+  readonly skipped: readonly SkippedZxids[];
   readonly index: number;
 }
 
@@ -28,9 +37,30 @@ interface Head {
   readonly index: number;
   readonly sessions: number;
   readonly znodes: number;
+  readonly skipped: readonly SkippedZxids[];
 }
 
-const head: Field<Head> = record<Head>({ version: u32, zxid: u64, index: u64, sessions: u32, znodes: u32 });
+const fixedHead = record<Omit<Head, "skipped">>({
+  version: u32,
+  zxid: u64,
+  index: u64,
+  sessions: u32,
+  znodes: u32,
+});
+const head: Field<Head> = {
+  put: (w, value) => {
+    fixedHead.put(w, value);
+    for (const { after, before } of value.skipped) w.u64(after).u64(before);
+  },
+  get: (r) => {
+    const fixed = fixedHead.get(r);
+    if (fixed.version !== version && fixed.version !== restoredVersion)
+      throw new LogError("wrong-version", `metadata snapshot version ${fixed.version} is not supported`);
+    const skipped: SkippedZxids[] = [];
+    while (r.remaining > 0) skipped.push({ after: r.u64(), before: r.u64() });
+    return { ...fixed, skipped };
+  },
+};
 
 const sessionField: Field<Session> = record<Session>({
   id: long,
@@ -46,8 +76,15 @@ const sessionField: Field<Session> = record<Session>({
 const chunkBytes = snapshotChunkBytesMax - 8_192;
 
 /** Captures the state at this call, not when the first chunk is read. */
-export function snapshotChunks({ tree, sessions, zxid, index }: State): Iterator<Uint8Array> {
-  const first = { version, zxid, index: Math.max(index, 0), sessions: sessions.size, znodes: tree.size };
+export function snapshotChunks({ tree, sessions, zxid, skipped, index }: State): Iterator<Uint8Array> {
+  const first = {
+    version: skipped.length === 0 ? version : restoredVersion,
+    zxid,
+    skipped,
+    index: Math.max(index, 0),
+    sessions: sessions.size,
+    znodes: tree.size,
+  };
   const znodes = tree.capture();
   const w = new ByteWriter(Math.min(4 * snapshotChunkBytesMax, 256 * tree.size + tree.bytes));
   const all = chunks(
@@ -128,13 +165,13 @@ export class SnapshotDecoder {
     if (this.pendingBytes > 0) throw new LogError("damaged", "the metadata snapshot ends within a part");
     if (first === undefined || sessions.size < first.sessions || tree.size < first.znodes)
       throw new LogError("damaged", "the metadata snapshot is truncated");
-    return { tree, sessions, zxid: first.zxid, index: first.index };
+    return { tree, sessions, zxid: first.zxid, skipped: first.skipped, index: first.index };
   }
 
   private addPart(part: ByteReader): void {
     const { first, tree, sessions } = this;
     try {
-      if (first === undefined) this.first = readHead(part);
+      if (first === undefined) this.first = head.get(part);
       else if (sessions.size < first.sessions) {
         const session = sessionField.get(part);
         sessions.set(session.id, session);
@@ -145,11 +182,4 @@ export class SnapshotDecoder {
       throw new LogError("damaged", `the metadata snapshot is corrupt: ${cause.message}`, { cause });
     }
   }
-}
-
-function readHead(part: ByteReader): Head {
-  const first = head.get(part);
-  if (first.version !== version)
-    throw new LogError("wrong-version", `metadata snapshot version ${first.version} is not supported`);
-  return first;
 }

@@ -1,6 +1,7 @@
 import { unreachable } from "../base/assert.ts";
 import { sameBytes } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
+import { afterRestore } from "../base/skipped-positions.ts";
 import { kibibyte } from "../base/units.ts";
 import { type Application, type Command, noOutcome, type Restorer } from "../commitlog/application.ts";
 import { errors, operations } from "./codes.ts";
@@ -15,7 +16,7 @@ import {
   type SweepEntry,
 } from "./log-entry.ts";
 import type { Session } from "./session.ts";
-import { SnapshotDecoder, snapshotChunks } from "./snapshot.ts";
+import { type SkippedZxids, SnapshotDecoder, snapshotChunks } from "./snapshot.ts";
 import { type Change, Transaction } from "./transaction.ts";
 import { Tree } from "./tree.ts";
 import { done, type Outcome, readWrite, type Write } from "./write.ts";
@@ -52,6 +53,8 @@ export class MetadataState implements Application {
   sessions: Map<bigint, Session> = new Map();
   /** The zxid of the last transaction. Every transaction increments it, even one that fails. */
   zxid = 0;
+  /** One range for each restore of the ensemble. */
+  skipped: readonly SkippedZxids[] = [];
   /** The last entry applied. */
   index = -1;
   /** Undefined while this node serves no clients, for example during a restart. */
@@ -92,6 +95,10 @@ export class MetadataState implements Application {
       case "sync":
         this.listener?.passed(entry);
         break;
+      case "restore":
+        this.zxid = afterRestore(zxid, entry.time);
+        this.skipped = [...this.skipped, { after: zxid, before: this.zxid }];
+        break;
       default:
         unreachable(entry);
     }
@@ -122,6 +129,9 @@ export class MetadataState implements Application {
     const known = this.sessions.get(id);
     if (!resumes && known !== undefined) return "taken";
     if (resumes && (known === undefined || !sameBytes(known.password, password))) return "expired";
+    // The client has seen changes that a restore has undone, so its watches, versions and ephemeral znodes are void.
+    if (resumes && this.skipped.some(({ after, before }) => after < lastZxidSeen && lastZxidSeen < before))
+      return "expired";
     const at = { attachment: this.index, heardIndex: this.index, sequence: 0 };
     this.sessions.set(id, { id, password, timeoutMs, origin, ...at });
     if (!resumes) this.zxid += 1;
@@ -208,10 +218,11 @@ export class MetadataState implements Application {
     return {
       add: (chunk) => decoder.add(chunk),
       install: () => {
-        const { tree, sessions, zxid, index } = decoder.finish();
+        const { tree, sessions, zxid, skipped, index } = decoder.finish();
         this.tree = tree;
         this.sessions = sessions;
         this.zxid = zxid;
+        this.skipped = skipped;
         this.index = index;
         this.listener?.restored();
       },

@@ -212,7 +212,19 @@ export class ClientConnection implements ConnectionEvents {
     if (group === undefined || hello === undefined || hello.version <= clientVersionWithoutDiscovery) return;
     const { nodes } = group;
     if (JSON.stringify(nodes) === JSON.stringify(hello.nodes)) return;
-    this.hello = { ...hello, ...this.leaderHint(group), nodes, requestId: 0 };
+    this.repeatHello(group, hello);
+  }
+
+  /** A client that connected before the bootstrap must learn whose positions it gets, or it would take them to another log. */
+  private announceCluster(): void {
+    const { group, hello } = this;
+    if (group === undefined || hello?.cluster !== "" || group.cluster === "") return;
+    if (hello.version > clientVersionWithoutDiscovery) this.repeatHello(group, hello);
+  }
+
+  private repeatHello(group: Group, hello: ServerHello): void {
+    const { cluster, nodes } = group;
+    this.hello = { ...hello, ...this.leaderHint(group), cluster, nodes, requestId: 0 };
     this.answer(this.hello);
   }
 
@@ -320,6 +332,7 @@ export class ClientConnection implements ConnectionEvents {
   }
 
   private answer(response: ClientResponse): void {
+    this.announceCluster();
     if (!this.open) return;
     // Discards what a contained exception may have left.
     if (this.writer.position > 0) this.writer.finish();

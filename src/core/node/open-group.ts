@@ -1,4 +1,5 @@
 import type { Entry } from "../base/entry.ts";
+import { LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
 import type { RaftConfig } from "../raft/config.ts";
 import { type MembersAt, membersOf } from "../raft/members.ts";
@@ -78,8 +79,28 @@ export function openGroup(
     const identity = recovered.identity ?? newIdentity();
     const staticVoters = group.peers.filter(({ node }) => node === config.self || !isSoleVoter(identity));
     const raft = new Raft(raftConfig(config, staticVoters), start, random, ports.trace, group.group);
+    const ahead = programAhead(
+      group,
+      raft.view.voters.length === 1 && raft.view.voters[0] === config.self,
+      end.index,
+    );
+    if (ahead !== undefined) return store.close(() => done(ahead, undefined as never));
     done(undefined, { identity, staticVoters, recovered, store, raft });
   });
+}
+
+/**
+ * A program that persists its state receives only the commands after it. If that state outlives a restore, the program
+ * would skip new commands. Only a sole voter knows that no other log is longer, and a restored node is one.
+ */
+function programAhead({ application }: GroupConfig, isAlone: boolean, last: number): LogError | undefined {
+  const { appliedIndex = -1 } = application ?? {};
+  if (!isAlone || appliedIndex <= last) return undefined;
+  return new LogError(
+    "wrong-directory",
+    `the program has applied entry ${appliedIndex}, but the log ends at ${last}, so it would skip new commands. ` +
+      "If the log was restored, delete the program's own state on every node: it is rebuilt from the log",
+  );
 }
 
 function restoredList(list: MembersAt | undefined): MembersAt[] {

@@ -11,6 +11,7 @@ import { clientFaultOf, StreamFault } from "./fault.ts";
 import { decodeRecords } from "./record.ts";
 import type { Segment } from "./segment.ts";
 import { openLedger, type StreamPorts } from "./stream-ports.ts";
+import type { StreamSegments } from "./stream-store.ts";
 
 /** A record as delivered to readers. */
 export interface ReadRecord {
@@ -21,9 +22,13 @@ export interface ReadRecord {
 
 /**
  * Where a reader starts: at a DLSN, at the first record whose transaction id is at least `txid`, at the
- * current last record, or after it.
+ * current last record, or after it. With `resumes`, the caller has received the record before the DLSN.
  */
-export type ReadFrom = { readonly dlsn: Dlsn } | { readonly txid: bigint } | "last" | "end";
+export type ReadFrom =
+  | { readonly dlsn: Dlsn; readonly resumes?: boolean }
+  | { readonly txid: bigint }
+  | "last"
+  | "end";
 
 const reopenDelay = 500 * millisecond;
 
@@ -59,6 +64,7 @@ export class StreamReader {
   private isWatching = false;
   /** The ledger of an empty in-progress segment that has been deleted, or is about to be. */
   private emptyLedger: bigint | undefined;
+  private readonly resumes: boolean;
   private readonly follow: boolean;
   private readonly mayRecover: boolean;
   /** Without `follow`: the last entry to read of the segment that was in progress at the start. */
@@ -71,6 +77,8 @@ export class StreamReader {
   private isAtMarker = false;
   /** The zxid that created the stream in which the reader has its position. */
   private createdIn: bigint | undefined;
+  /** The last segment of which an entry was read. Only a restore takes its sequence number from it. */
+  private lastRead: Segment | undefined;
 
   constructor(
     ports: StreamPorts,
@@ -83,6 +91,7 @@ export class StreamReader {
     this.ports = ports;
     this.stream = stream;
     this.begin = from;
+    this.resumes = typeof from === "object" && "dlsn" in from && from.resumes === true;
   }
 
   /** Whether bookies store records within the reader's bound that their writer has not confirmed. */
@@ -156,9 +165,13 @@ export class StreamReader {
     this.ledger = undefined;
     if (isEmpty && completed === undefined) this.emptyLedger = ledgerId;
     else this.from = { segment: sequence + 1, entryId: 0, slot: 0 };
+    // A restore has undone the record that the caller resumes after.
+    if (this.resumes && this.from.segment === sequence)
+      this.from = { segment: sequence, entryId: 0, slot: 0 };
   }
 
   private decodeEntry(segment: Segment, entryId: number, payload: Uint8Array): void {
+    this.lastRead = segment;
     for (const [slot, record] of decodeRecords(payload).entries()) {
       const dlsn = { segment: segment.sequence, entryId, slot };
       if (record.endOfStream && !this.follow) {
@@ -268,13 +281,41 @@ export class StreamReader {
 
   /** A position in a deleted stream would skip records of its successor. */
   private *listSegments(watch?: Watch): Task<readonly Segment[]> {
-    const { all, segments } = yield* this.ports.store.read(this.stream, watch);
+    const { store } = this.ports;
+    let found = yield* store.read(this.stream, watch);
+    // A list with a watch may be stale.
+    if (watch !== undefined && (yield* this.lostPosition(found))) found = yield* store.read(this.stream);
+    const { all, segments } = found;
     this.createdIn ??= segments.createdIn;
-    if (segments.createdIn === this.createdIn) return all;
-    throw new StreamFault(
-      "no-such-stream",
-      `stream ${this.stream} was deleted and created again: read the new one from its start`,
-    );
+    if (segments.createdIn !== this.createdIn)
+      throw new StreamFault(
+        "no-such-stream",
+        `stream ${this.stream} was deleted and created again, or restored: read it from its start, or from a position that it has`,
+      );
+    const lost = yield* this.lostPosition(found);
+    if (lost !== undefined) throw new StreamFault("bad-arguments", lost);
+    return all;
+  }
+
+  /**
+   * Apache's readers accept no gap in the sequence numbers, so a restored stream reuses those of lost segments.
+   * @returns why the reader would skip their records; undefined if it would not.
+   */
+  private *lostPosition({ all, segments }: StreamSegments): Task<string | undefined> {
+    const { begin, lastRead, stream } = this;
+    const next = { segment: Math.max(segments.last, all.at(-1)?.sequence ?? 0) + 1, entryId: 0, slot: 0 };
+    const lost = (sequence: number): string =>
+      `stream ${stream} lacks the reader's segment ${sequence}. If it was restored, continue from ${Math.min(sequence, next.segment)}:0:0, or from an earlier position if it has been written since`;
+    if (lastRead !== undefined) {
+      const { sequence, ledgerId } = lastRead;
+      const isReplaced = all.some((one) => one.sequence === sequence && one.ledgerId !== ledgerId);
+      return isReplaced || sequence >= next.segment ? lost(sequence) : undefined;
+    }
+    if (typeof begin !== "object" || !("dlsn" in begin) || compareDlsn(begin.dlsn, next) <= 0)
+      return undefined;
+    return this.resumes || (yield* this.ports.store.isRestored(stream))
+      ? lost(begin.dlsn.segment)
+      : undefined;
   }
 
   /** Rereads the list only after a change, because there may be thousands of segments. */

@@ -216,6 +216,11 @@ export class StreamStore {
     });
   }
 
+  /** Whether the stream comes from a backup. */
+  isRestored(stream: string): Task<boolean> {
+    return this.holds({ path: `${this.pathOf(stream)}/readLock`, data: text(restoredToken) });
+  }
+
   /** Whether a writer holds the stream's lock, or waits for it. */
   *isLocked(stream: string): Task<boolean> {
     const path = `${this.pathOf(stream)}/lock`;

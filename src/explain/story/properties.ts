@@ -426,6 +426,10 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A backup fences no ledger and changes no metadata.",
   },
+  "restore-skips-nothing": {
+    subject: "service",
+    sentence: "A position that a client kept from before a restore never skips what is written after it.",
+  },
   "restore-issues-new-ids": {
     subject: "service",
     sentence: "A restored cluster issues no ledger id of its source, even one from after the backup.",

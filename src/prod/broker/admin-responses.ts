@@ -1,3 +1,5 @@
+import { messagesBetween, type WithGaps } from "../../core/broker/protocol/offset-gaps.ts";
+
 // The JSON bodies of RocketMQ's administrative responses.
 
 export interface Route {
@@ -27,12 +29,12 @@ export interface Cluster {
 export interface OffsetTable<Row> {
   readonly offsetTable: { readonly [queue: string]: Row };
 }
-export interface TopicRow {
+export interface TopicRow extends WithGaps {
   readonly minOffset: number;
   readonly maxOffset: number;
   readonly lastUpdateTimestamp: number;
 }
-interface ConsumeRow {
+interface ConsumeRow extends WithGaps {
   readonly brokerOffset: number;
   readonly consumerOffset: number;
   readonly pullOffset: number;
@@ -44,6 +46,10 @@ export interface Queue {
   readonly queueId: number;
   readonly topic: string;
 }
+
+export const retained = (row: TopicRow): number => messagesBetween(row, row.minOffset, row.maxOffset);
+export const backlogOf = (row: ConsumeRow): number =>
+  messagesBetween(row, row.consumerOffset, row.brokerOffset);
 
 export const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, one) => sum + one, 0);
 

@@ -9,6 +9,7 @@ import { defaultLimits } from "../../core/node/config.ts";
 import { joinAddress, splitAddress } from "../base/address.ts";
 import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
+import { brokerLogDirectory } from "../copy/find-log.ts";
 import { ProcessMetrics } from "../metrics/process-metrics.ts";
 import { useNativeCrc32 } from "../ports/native-crc32.ts";
 import { trafficOf } from "../report/own-report.ts";
@@ -35,7 +36,6 @@ const checkpointBytes = 24 * mebibyte;
 const hourMs = 3_600_000;
 /** Inside the store directory, next to RocketMQ's own files. */
 const directory = "quorumlog";
-const groupDirectory = "log";
 /** A foreign entry could stop every broker or delete a topic, and a trim would delete messages before they expire. */
 const whyClientsCannotWrite =
   "this log belongs to a broker group, so log clients cannot append to it or trim it. " +
@@ -79,7 +79,7 @@ export class BrokerServer {
     useNativeCrc32();
     const turns = new Turns();
     const own = path.join(settings.directory, directory);
-    const hasGroupLog = fs.existsSync(path.join(own, groupDirectory));
+    const hasGroupLog = fs.existsSync(path.join(own, brokerLogDirectory));
     const legacy = await LegacyCommitLog.open({
       root: settings.directory,
       commitLog: settings.commitLog,
@@ -182,7 +182,7 @@ export class BrokerServer {
       {
         group,
         peers,
-        directory: groupDirectory,
+        directory: brokerLogDirectory,
         // A new member's file lists it beside the one that it replaces.
         allowsEvenSizes: true,
         forceBootstrap: false,

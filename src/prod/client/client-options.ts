@@ -64,7 +64,7 @@ export interface ReadOptions extends CallOptions {
 export interface TailOptions {
   /** The first index. By default that of the first retained entry. */
   readonly from?: number;
-  /** Start with the entry that follows this index. Not together with `from`. */
+  /** Start with the entry that follows this index, which must exist. Not together with `from`. */
   readonly after?: number | undefined;
   /** With false, the tail ends after the entries that were committed when it began. By default true. */
   readonly follow?: boolean;

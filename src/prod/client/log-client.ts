@@ -1,5 +1,6 @@
 // Declares `Symbol.asyncDispose` for programs that compile against an older library.
 /// <reference lib="esnext.disposable" preserve="true" />
+
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
@@ -12,6 +13,7 @@ import {
   type TailHandle,
 } from "../../core/client/client.ts";
 import { type ClientPeer, clientConfig } from "../../core/client/client-config.ts";
+import { lostPosition } from "../../core/client/tailer.ts";
 import type { MemberStatus, NodeStatus } from "../../core/commitlog/protocol.ts";
 import type { Timer } from "../../core/io/clock.ts";
 import type { Address, Network } from "../../core/io/network.ts";
@@ -354,12 +356,13 @@ export class LogClient {
     const { from = 0 } = options;
     if (typeof from !== "number") checkedIndex(from);
     const follow = checkedSwitch(options.follow ?? true, "follow");
-    const last = follow ? Number.POSITIVE_INFINITY : await this.lastClientIndex(from, options);
+    const last = follow ? Number.POSITIVE_INFINITY : await this.lastClientIndex(from, { ...options, after });
     if (from > last || end.aborted) return;
     const idleMsMax = follow ? undefined : this.micros(options) / 1_000;
     this.begin();
     const first = options.from === undefined ? "first" : checkedIndex(from);
-    const open = (events: TailEvents): TailHandle => this.client.tail(first, {}, events);
+    const open = (events: TailEvents): TailHandle =>
+      this.client.tail(first, { resumes: after !== undefined }, events);
     const iterator = new TailIterator(open, { signal, last, idleMsMax });
     end.addEventListener("abort", () => iterator.close());
     try {
@@ -381,8 +384,9 @@ export class LogClient {
    * The index of the newest committed client entry, or an index before `from`. A tail receives only client
    * entries, so it would wait forever for a trailing internal entry such as a no-op or a session.
    */
-  private async lastClientIndex(from: number, options: TailOptions): Promise<number> {
+  private async lastClientIndex(from: number, { after, ...options }: TailOptions): Promise<number> {
     let last = await this.readIndex(options);
+    if (after !== undefined && after > last) throw lostPosition(after, last);
     while (last >= from) {
       const fault = await this.get(last, { ...options, linearizable: false }).catch(
         (error: LogError) => error,

@@ -18,6 +18,10 @@ export interface LogLocation {
   readonly below: string;
 }
 
+/** The name of a log shows which kind of server wrote it. A log node's has neither of these. */
+export const brokerLogDirectory = "log";
+export const metadataLogDirectory = "metadata";
+
 /** Matches the directories that `recover` set aside or left unfinished. */
 const inactivePattern = /\.(former|unfinished)/;
 const isInUse = (name: string): boolean => !inactivePattern.test(name);

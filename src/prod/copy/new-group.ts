@@ -2,10 +2,9 @@ import { randomBytes } from "node:crypto";
 import type { NodeId } from "../../core/base/brand.ts";
 import type { EntryContent } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
-import { changeContent } from "../../core/commitlog/group-entry.ts";
 import { DiskFault } from "../../core/io/disk.ts";
 import type { Member } from "../../core/raft/members.ts";
-import { trimmedFormatVersion } from "../../core/storage/format/format.ts";
+import { firstEntries, formatAfter } from "../../core/restore/first-entries.ts";
 import { readIdentity } from "../../core/storage/format/identity.ts";
 import { defaultStoreLimits } from "../../core/storage/options.ts";
 import { promisedTask } from "../base/promised.ts";
@@ -16,6 +15,7 @@ import { type Copied, copyLog, type LogSource } from "./copy-log.ts";
 import { findLog, type LogLocation } from "./find-log.ts";
 import { faultOf, type ReadableLog } from "./open-to-read.ts";
 import { findNameless, locationFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
+import { restoreAt } from "./saved-positions.ts";
 
 /** The part of a stopped node's log, or of a backup, that can seed a new group. */
 export interface RecoverableLog {
@@ -122,9 +122,9 @@ export async function makeNewGroup(
   try {
     removeUnfinished(location);
     const cluster = randomBytes(16).toString("hex");
-    // From now on membership is stored in the log. Every build that reads this format version supports that.
+    const restore = restoreAt(location);
     const identity = {
-      formatVersion: trimmedFormatVersion,
+      formatVersion: formatAfter(restore),
       cluster,
       node,
       voters: [],
@@ -132,13 +132,11 @@ export async function makeNewGroup(
     };
     const name = unfinishedName(location);
     const { voters } = log.identity;
-    const ending = ({ incarnation, members }: Copied): EntryContent[] => [
-      changeContent({ kind: "format", version: trimmedFormatVersion }),
-      changeContent({
-        kind: "members",
-        members: membersOfNew({ node, address: "", directory: incarnation }, members ?? voters.map(learner)),
-      }),
-    ];
+    const ending = ({ incarnation, members }: Copied): readonly EntryContent[] =>
+      firstEntries(
+        restore,
+        membersOfNew({ node, address: "", directory: incarnation }, members ?? voters.map(learner)),
+      );
     await copyLog(log, { root: location.root, name, identity, last, ending, small: false });
     putInPlace(location, former);
     return former === undefined ? undefined : `${location.root}/${former}`;

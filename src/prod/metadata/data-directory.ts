@@ -3,12 +3,13 @@ import * as path from "node:path";
 import { type GroupId, groupId, type NodeId, nodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { namesIn, readSmallFile } from "../base/read-file.ts";
+import { metadataLogDirectory } from "../copy/find-log.ts";
 
 /** Our files, within dataLogDir. */
 export const ownDirectory = "quorumlog";
 /** The Raft group of the servers, and its log within `ownDirectory`. */
 export const metadataGroup: GroupId = groupId("metadata");
-export const logDirectory = "metadata";
+export const logDirectory: string = metadataLogDirectory;
 /** What `quorumlog import zookeeper` is writing, or left behind when it was killed. */
 export const unfinishedImport = "import.unfinished";
 /** Apache ZooKeeper's files. */

@@ -79,7 +79,7 @@ export function checkedStart({ from, after }: ReadStreamOptions): ReadFrom {
   if (after === undefined) return checkedFrom(from === undefined ? "start" : from);
   if (from !== undefined) throw new StreamFault("bad-arguments", "pass either from or after, not both");
   const last = checkedPosition("after", after);
-  return { dlsn: { ...last, slot: last.slot + 1 } };
+  return { dlsn: { ...last, slot: last.slot + 1 }, resumes: true };
 }
 
 /** A position that shares nothing with the caller's object. @throws StreamFault bad-arguments. */

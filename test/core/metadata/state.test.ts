@@ -290,3 +290,20 @@ describe("the znode tree", () => {
     expect(driver.state.zxid).to.equal(1);
   });
 });
+
+describe("the state of a restored ensemble", () => {
+  it("skips the zxids of lost changes, and expires the sessions that have seen one, also after a snapshot", () => {
+    const driver = new Driver();
+    const last = BigInt(driver.state.zxid);
+    driver.apply({ kind: "restore", origin: 0, number: 0, time: 1_800_000_000_000 });
+    const { state } = driver;
+    state.restore([...{ [Symbol.iterator]: () => state.snapshot() }]);
+    expect(state.zxid).to.be.above(2 ** 32);
+    const outcomes = [];
+    state.listener.connected = (_, outcome) => outcomes.push(outcome);
+    const connect = { resumes: true, session, password: new Uint8Array(16), timeoutMs: 1_000 };
+    for (const lastZxidSeen of [last + 1n, last, BigInt(state.zxid), BigInt(state.zxid) + 1n])
+      driver.apply({ kind: "connect", origin: 1, number: 0, ...connect, lastZxidSeen });
+    expect(outcomes).to.deep.equal(["expired", "resumed", "resumed", "ahead"]);
+  });
+});

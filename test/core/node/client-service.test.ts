@@ -73,7 +73,7 @@ class Served {
     return this.entries.slice(first, first + Math.max(1, Math.floor(bytesMax / entryBytes)));
   }
 
-  connect(limits: Partial<typeof defaultLimits> = {}, cluster = ""): Client {
+  connect(limits: Partial<typeof defaultLimits> = {}, cluster = "", version = 1): Client {
     const now = (): string => this.cluster;
     const served = {
       group,
@@ -82,13 +82,14 @@ class Served {
       },
       directoryId: "",
       leader: "",
+      nodes: [],
       commitLogLimits: defaultCommitLogLimits,
       get: this.reads.get.bind(this.reads),
       tail: this.reads.tail.bind(this.reads),
     } as unknown as Group;
     const config = { self: "n0" as NodeId, limits: { ...defaultLimits, ...limits } };
     return new Client(
-      cluster,
+      { cluster, version },
       (connection) =>
         new ClientConnection(
           connection,
@@ -117,10 +118,10 @@ class Client implements Connection {
   private refused = false;
   private requests = 0;
 
-  constructor(cluster: string, make: (connection: Connection) => ClientConnection) {
+  constructor({ cluster, version }, make: (connection: Connection) => ClientConnection) {
     this.server = make(this);
     const hello = { group, cluster, name: "reader", token: "" };
-    this.ask({ type: "client-hello", ...hello, versionLow: 1, versionHigh: 1 });
+    this.ask({ type: "client-hello", ...hello, versionLow: 1, versionHigh: version });
   }
 
   send(frame: Uint8Array): boolean {
@@ -215,6 +216,17 @@ describe("a client's connection", () => {
       [[], false],
       [[], false],
     ]);
+  });
+
+  it("repeats its hello before any response once its node has joined a cluster", () => {
+    const served = new Served();
+    const client = served.connect({}, "", 5);
+    served.cluster = "ab".repeat(16);
+    client.tails(2);
+    for (let turn = 0; turn < 4; turn++) served.turn();
+    client.read();
+    const seen = client.answers.map(({ type, cluster }) => cluster ?? type);
+    expect(seen).to.deep.equal(["", served.cluster, "entries", "entries"]);
   });
 
   it("serves all pipelined requests of a client that reads", () => {

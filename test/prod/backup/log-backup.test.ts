@@ -183,7 +183,10 @@ describe("the backup of a log @slow", function () {
     expect(await startBroker("new-broker").catch(String), "beside a metadata server's log").to.contain(
       "log of another kind of server",
     );
-    expect([...restored.service.state.topics.keys()]).to.include("Orders");
+    const { topics, clientOffsets } = restored.service.state;
+    expect([...topics.keys()]).to.include("Orders");
+    const queue = restored.service.state.queue("Orders", 0);
+    expect(clientOffsets.toQueue(queue, queue.end + 30), "the offset of a lost message").to.equal(queue.end);
     const file = `commitlog/${fs.readdirSync(at("broker/commitlog"))[0]}`;
     expect(fs.readFileSync(at(`new-broker/${file}`)).equals(fs.readFileSync(at(`broker/${file}`)))).to.equal(
       true,

@@ -114,10 +114,13 @@ export class AdminRequests {
   private topicStats(topic: string): RemotingResponse {
     const { state, name, statistics } = this.context;
     if (!state.topics.has(topic)) return noTopic(topic);
+    const { clientOffsets } = state;
     const rows = state.queuesOf(topic).map((queue, id) => {
-      const { first: minOffset, end: maxOffset } = queue;
+      const [minOffset, maxOffset] = [queue.first, queue.end].map((offset) =>
+        clientOffsets.toClient(queue, offset),
+      );
       const lastUpdateTimestamp = queue.newest.storedAt;
-      return `${queueJson(name, topic, id)}:${JSON.stringify({ lastUpdateTimestamp, maxOffset, minOffset })}`;
+      return `${queueJson(name, topic, id)}:${JSON.stringify({ lastUpdateTimestamp, maxOffset, minOffset, ...clientOffsets.describe(queue) })}`;
     });
     return {
       body: encoder.encode(`{"offsetTable":{${rows.join(",")}},"topicPutTps":${statistics.putRate(topic)}}`),
@@ -142,10 +145,17 @@ export class AdminRequests {
   /** RocketMQ's `ConsumeStats`. */
   private *statsJson(progress: readonly QueueProgress[], rate: number): Task<string> {
     const { name, clock } = this.context;
+    const { clientOffsets } = this.context.state;
     const rows: string[] = [];
     for (const { queue, consumerOffset, pullOffset } of progress) {
       const lastTimestamp = yield* storeTimeAt(this.context, queue, consumerOffset - 1);
-      const row = JSON.stringify({ brokerOffset: queue.end, consumerOffset, lastTimestamp, pullOffset });
+      const row = JSON.stringify({
+        brokerOffset: clientOffsets.toClient(queue, queue.end),
+        consumerOffset: clientOffsets.toClient(queue, consumerOffset),
+        lastTimestamp,
+        pullOffset: clientOffsets.toClient(queue, pullOffset),
+        ...clientOffsets.describe(queue),
+      });
       if (rows.push(`${queueJson(name, queue.topic, queue.id)}:${row}`) % pageSize(rowsPerTurn) === 0)
         yield* pause(clock, 0);
     }

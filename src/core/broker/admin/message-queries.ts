@@ -12,7 +12,7 @@ import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import type { Messages } from "../raft-log.ts";
 import { toJson } from "../state/entries.ts";
-import { retains } from "../state/queues.ts";
+import { type Queue, retains } from "../state/queues.ts";
 import { offsetAtTime } from "../state/store-times.ts";
 import { respondAfter } from "../steps.ts";
 
@@ -41,11 +41,16 @@ export class MessageQueries {
     if (code === requests.queryMessage) return respondAfter(reply, this.search(fields, reply));
     if (code === requests.queryConsumeQueue) return respondAfter(reply, this.listQueue(fields, reply));
     const { topic = "", queueId = "0" } = fields;
-    const { first, end, oldest } = this.context.state.queue(topic, Number(queueId));
-    if (code === requests.getMaxOffset) reply(offsetResponse(end));
-    else if (code === requests.getMinOffset) reply(offsetResponse(first));
+    const queue = this.context.state.queue(topic, Number(queueId));
+    const { first, end, oldest } = queue;
+    if (code === requests.getMaxOffset) reply(offsetResponse(this.shown(queue, end)));
+    else if (code === requests.getMinOffset) reply(offsetResponse(this.shown(queue, first)));
     else if (code === requests.searchOffsetByTime) respondAfter(reply, this.offsetAt(fields));
     else reply({ fields: { timestamp: String(first < end ? oldest.storedAt : -1) } });
+  }
+
+  private shown(queue: Queue, offset: number): number {
+    return this.context.state.clientOffsets.toClient(queue, offset);
   }
 
   /** The first message at or after a time or, for the upper boundary, the last one at or before it. */
@@ -60,7 +65,7 @@ export class MessageQueries {
     const isUpper = boundaryType?.toUpperCase() === "UPPER";
     const now = Math.floor(clock.wall() / millisecond);
     const offset = yield* offsetAtTime(index, queue, { time: Number(timestamp) + Number(isUpper), now });
-    return offsetResponse(Math.max(queue.first, offset - Number(isUpper)));
+    return offsetResponse(this.shown(queue, Math.max(queue.first, offset - Number(isUpper))));
   }
 
   private read(reply: Reply, commitLogOffsets: readonly number[], bytesMax: number): Task<Messages> {
@@ -83,7 +88,7 @@ export class MessageQueries {
     if (denied !== undefined) return denied;
     const queue = state.queue(topic, id);
     const found = yield* index.firstWith(queue, "commitLogOffset", commitLogOffset);
-    return { body: readable(message, found?.offset ?? queue.end, commitLogOffset) };
+    return { body: readable(message, this.shown(queue, found?.offset ?? queue.end), commitLogOffset) };
   }
 
   /** Entries of a queue, as RocketMQ's consume queue holds them. Our index has neither the size nor that hash. */
@@ -94,8 +99,9 @@ export class MessageQueries {
     const { state, index } = this.context;
     if (!state.topics.has(topic)) return noTopic(topic);
     const queue = state.queue(topic, Number(queueId));
-    const entries = retains(queue, Number(from))
-      ? yield* index.entries(queue, Number(from), Math.min(listedMax, Number(count)))
+    const start = state.clientOffsets.toQueue(queue, Number(from));
+    const entries = retains(queue, start)
+      ? yield* index.entries(queue, start, Math.min(listedMax, Number(count)))
       : [];
     const offsets = entries.map(({ commitLogOffset }) => commitLogOffset);
     const messages = yield* this.read(reply, offsets, state.capacity.responseBytesMax);
@@ -103,7 +109,13 @@ export class MessageQueries {
       physicOffset: offsets[at],
       ...(message ? { physicSize: message.length, tagsCode: tagCodeOf(message) } : { msg: "unreadable" }),
     }));
-    return { body: toJson({ minQueueIndex: queue.first, maxQueueIndex: queue.end, queueData }) };
+    return {
+      body: toJson({
+        minQueueIndex: this.shown(queue, queue.first),
+        maxQueueIndex: this.shown(queue, queue.end),
+        queueData,
+      }),
+    };
   }
 
   private *search(fields: Fields, reply: Reply): Task<RemotingResponse> {
@@ -128,11 +140,12 @@ export class MessageQueries {
         before = candidates[at] as number;
         const queue = message && hasKey(message, topic, key) ? queues[addressOf(message).queue] : undefined;
         const entry = queue && (yield* index.firstWith(queue, "commitLogOffset", before));
-        if (message === undefined || entry?.commitLogOffset !== before) continue;
+        if (message === undefined || queue === undefined || entry?.commitLogOffset !== before) continue;
         if (reply.refusalOf(needsToRead(topic, message)) !== undefined) continue;
         bytes += message.length;
         if (found.length > 0 && bytes > responseBytesMax) return searchResponse(found);
-        if (found.push(readable(message, entry.offset, before)) === countMax) return searchResponse(found);
+        if (found.push(readable(message, this.shown(queue, entry.offset), before)) === countMax)
+          return searchResponse(found);
       }
       if (messages.length === 0) break;
     }

@@ -6,6 +6,8 @@ import type { Fields } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import type { BrokerState } from "../state/broker-state.ts";
 import { type ConsumerOffset, offsetsEntry } from "../state/entries.ts";
+import type { Queue } from "../state/queues.ts";
+import { offsetIn } from "./pulls.ts";
 
 /** Offset commits that arrive within this time share one log entry. */
 const commitBatchDelay: Micros = 20 * millisecond;
@@ -22,12 +24,24 @@ export const tooManyOffsets = ({ capacity }: BrokerState): RemotingResponse =>
     `this broker group stores at most ${capacity.positionsMax} consumer offsets; delete unused topics and groups`,
   );
 
-const positionOf = (fields: Fields): ConsumerOffset => ({
+const positionOf = (state: BrokerState, fields: Fields): ConsumerOffset => ({
   group: fields["consumerGroup"] ?? "",
   topic: fields["topic"] ?? "",
   queue: Number(fields["queueId"]),
-  offset: Number(fields["commitOffset"]),
+  offset: offsetIn(state, fields, "commitOffset"),
 });
+
+/**
+ * As in RocketMQ, a new group reads a young queue from its start, so that it gets the first messages of a new topic.
+ * A group whose offsets were lost in a restore gets the first messages after it. Only after "not found" does the
+ * client apply its `ConsumeFromWhere`.
+ */
+function youngStartOf({ capacity, clientOffsets }: BrokerState, queue: Queue): number | undefined {
+  const { first, end } = queue;
+  const isYoung = (start: number): boolean =>
+    first <= start && end > start && end - start <= capacity.youngQueueMax;
+  return [0, clientOffsets.restoredAt(queue)].find(isYoung);
+}
 
 /** Commits and returns the offsets of pull consumers. */
 export class ConsumerOffsets {
@@ -40,32 +54,30 @@ export class ConsumerOffsets {
   }
 
   query(fields: Fields, reply: Reply): void {
-    const { group, topic, queue } = positionOf(fields);
     const { state, log } = this.context;
+    const { group, topic, queue } = positionOf(state, fields);
     // Consumers commit one-way, and query immediately after a rebalance. The query must not overtake the
     // commit.
     this.flush();
     // A deposed leader may not know the latest offset.
     log.confirm(reply, () => {
-      // As in RocketMQ, a new group reads a young queue from its start, so that it gets the first messages of
-      // a new topic. Only after "not found" does the client apply its `ConsumeFromWhere`.
-      const { first, end } = state.queue(topic, queue);
-      const isYoung = first === 0 && end > 0 && end <= state.capacity.youngQueueMax;
-      const startsAtZero = isYoung && fields["setZeroIfNotFound"] !== "false";
-      const offset = state.consumed(group, topic, queue) ?? (startsAtZero ? 0 : undefined);
-      if (offset !== undefined) reply({ fields: { offset: String(offset) } });
+      const extent = state.queue(topic, queue);
+      const start = fields["setZeroIfNotFound"] === "false" ? undefined : youngStartOf(state, extent);
+      const offset = state.consumed(group, topic, queue) ?? start;
+      if (offset !== undefined)
+        reply({ fields: { offset: String(state.clientOffsets.toClient(extent, offset)) } });
       else reply(refuse(responseCodes.notFound, `the group ${group} has no offset in this queue`));
     });
   }
 
   update(fields: Fields, reply: Respond): void {
-    this.commit(positionOf(fields), reply);
+    this.commit(positionOf(this.context.state, fields), reply);
   }
 
   /** Commits the offset that a pull carries. The pull does not wait: the next one carries an offset again. */
   pulled(fields: Fields): void {
     if ((Number(fields["sysFlag"]) & pullCommitsFlag) === 0) return;
-    const position = positionOf(fields);
+    const position = positionOf(this.context.state, fields);
     const { group, topic, queue, offset } = position;
     const isValid = isGroupName(group) && Number.isSafeInteger(offset) && offset >= 0;
     if (isValid && offset !== this.context.state.consumed(group, topic, queue))

@@ -13,7 +13,7 @@ import type { Client } from "./clients.ts";
 import { noGroup } from "./consumer-groups.ts";
 import { type ConsumerOffsets, commitBatchMax, tooManyOffsets } from "./consumer-offsets.ts";
 import { progressOf } from "./consumer-progress.ts";
-import { pullFields } from "./pulls.ts";
+import { offsetIn, pullFields } from "./pulls.ts";
 
 const encoder = new TextEncoder();
 
@@ -50,13 +50,18 @@ export class OffsetResets {
     );
     if (progress.length === 0)
       return refuse(responseCodes.systemError, `topic ${topic} has no queue ${only}`);
+    const { clientOffsets } = this.context.state;
     const [all, moved]: [ConsumerOffset[], ConsumerOffset[]] = [[], []];
     const now = Math.floor(this.context.clock.wall() / millisecond);
     for (const { queue, consumerOffset } of progress) {
       const offset =
-        only >= 0 && given !== -1 ? given : yield* this.offsetAt(queue, Number(fields["timestamp"]), now);
-      if (offset < queue.first || offset > queue.end)
-        return refuse(responseCodes.systemError, `the offset must be from ${queue.first} to ${queue.end}`);
+        only >= 0 && given !== -1
+          ? clientOffsets.toQueue(queue, given)
+          : yield* this.offsetAt(queue, Number(fields["timestamp"]), now);
+      if (offset < queue.first || offset > queue.end) {
+        const [min, max] = [queue.first, queue.end].map((limit) => clientOffsets.toClient(queue, limit));
+        return refuse(responseCodes.systemError, `the offset must be from ${min} to ${max}`);
+      }
       // Without force, a reset skips no message.
       const stays = only < 0 && isForce === "false" && offset > consumerOffset;
       const position = { group, topic, queue: queue.id, offset: stays ? consumerOffset : offset };
@@ -88,8 +93,13 @@ export class OffsetResets {
   }
 
   /** @param isList selects the form for C++ clients, which cannot parse objects as keys. */
-  private tableOf(offsets: readonly ConsumerOffset[], isList: boolean): Uint8Array {
-    const brokerName = this.context.name;
+  private tableOf(positions: readonly ConsumerOffset[], isList: boolean): Uint8Array {
+    const { name: brokerName, state } = this.context;
+    const offsets = positions.map(({ topic, queue, offset }) => ({
+      topic,
+      queue,
+      offset: state.clientOffsets.toClient({ topic, id: queue }, offset),
+    }));
     if (isList)
       return toJson({
         offsetTable: offsets.map(({ topic, queue, offset }) => ({
@@ -148,8 +158,8 @@ export class OffsetResets {
     const queue = Number(fields["queueId"]);
     const offset = state.groups.pendingReset({ group, topic, queue });
     if (offset === undefined || !state.topics.has(topic)) return false;
-    const next = pullFields(state.queue(topic, queue), offset);
-    if (Number(fields["queueOffset"]) !== offset)
+    const next = pullFields(state, state.queue(topic, queue), offset);
+    if (offsetIn(state, fields, "queueOffset") !== offset)
       reply({ code: responseCodes.pullOffsetMoved, fields: next });
     // The consumer has followed. It gets no message until that is stored, or its next pull would be sent back.
     else

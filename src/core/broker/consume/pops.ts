@@ -55,10 +55,17 @@ const receiptText = ({ queue, offset, attempt }: Delivery): string => `${queue}:
 /** @param text `QUEUE:OFFSET:ATTEMPT`. */
 export function receiptOf(
   { consumerGroup: group = "", topic = "", extraInfo = "" }: Fields,
-  { deletions }: BrokerState,
+  state: BrokerState,
 ): Receipt {
   const [queue = -1, offset = -1, attempt = -1] = extraInfo.split(":").map(Number);
-  return { group, topic, queue, offset: offset - deletions.receiptBase(topic), attempt };
+  const shown = offset - state.deletions.receiptBase(topic);
+  return {
+    group,
+    topic,
+    queue,
+    offset: state.clientOffsets.messageAt(state.queue(topic, queue), shown),
+    attempt,
+  };
 }
 
 /** Delivers messages to pop consumers, which acknowledge each message. */
@@ -279,6 +286,9 @@ export class Pops {
         values: { receipts: taken.map(receiptText).join(" "), invisibleMs: pending.invisibleMs },
       });
     const receiptBase = state.deletions.receiptBase(topic);
+    const shown = taken.map(({ queue, offset }) =>
+      state.clientOffsets.toClient({ topic, id: queue }, offset),
+    );
     const copies = taken.map(
       ({ queue, offset }) => state.deliveries.find({ group, topic, queue, offset })?.copy,
     );
@@ -300,10 +310,11 @@ export class Pops {
         const refusal = pending.reply.refusalOf(needsToRead(topic, message));
         denied ??= refusal;
         if (refusal !== undefined) continue;
-        const encoded = withOffsets(message, delivery.offset, copies[at]?.id ?? commitLogOffsets[at] ?? -1);
+        const offset = shown[at] as number;
+        const encoded = withOffsets(message, offset, copies[at]?.id ?? commitLogOffsets[at] ?? -1);
         if (this.shouldDeliver(pending, delivery, encoded))
           delivered.push({
-            receipt: receiptText({ ...delivery, offset: receiptBase + delivery.offset }),
+            receipt: receiptText({ ...delivery, offset: receiptBase + offset }),
             message: encoded,
           });
       }

@@ -10,6 +10,7 @@ import { BrokerProperties } from "../protocol/broker-properties.ts";
 import { responseCodes } from "../protocol/codes.ts";
 import type { Fields } from "../protocol/remoting.ts";
 import type { RemotingResponse, Reply } from "../protocol/remoting-server.ts";
+import type { BrokerState } from "../state/broker-state.ts";
 import { checkPulled } from "../state/invariants.ts";
 import { type Queue, queueKey } from "../state/queues.ts";
 import { respondAfter } from "../steps.ts";
@@ -40,14 +41,20 @@ const waitMax: Micros = 60_000 * millisecond;
 const suspends = 2;
 
 /** The header of the response to a pull. */
-export const pullFields = ({ first, end }: Queue, next: number): Fields => ({
+export const pullFields = ({ clientOffsets }: BrokerState, queue: Queue, next: number): Fields => ({
   suggestWhichBrokerId: "0",
-  nextBeginOffset: String(next),
-  minOffset: String(first),
-  maxOffset: String(end),
+  nextBeginOffset: String(clientOffsets.toClient(queue, next)),
+  minOffset: String(clientOffsets.toClient(queue, queue.first)),
+  maxOffset: String(clientOffsets.toClient(queue, queue.end)),
   topicSysFlag: "0",
   groupSysFlag: "0",
 });
+
+/** The offset in its queue that a field of a consumer's request refers to. */
+export function offsetIn(state: BrokerState, fields: Fields, name: "queueOffset" | "commitOffset"): number {
+  const queue = state.queue(fields["topic"] ?? "", Number(fields["queueId"]));
+  return state.clientOffsets.toQueue(queue, Number(fields[name]));
+}
 
 /** Serves pull requests, with long polling while no message is available. */
 export class Pulls {
@@ -72,7 +79,7 @@ export class Pulls {
       group: consumerGroup,
       topic,
       queue: Number(fields["queueId"]),
-      offset: Number(fields["queueOffset"]),
+      offset: offsetIn(this.context.state, fields, "queueOffset"),
       countMax: Math.min(countMax, Math.max(1, Number(fields["maxMsgNums"]) || 32)),
       bytesMax: Math.min(bytesMax, Math.max(1, Number(fields["maxMsgBytes"]) || 262_144)),
       filter,
@@ -135,7 +142,8 @@ export class Pulls {
   }
 
   private offsetFields({ topic, queue }: Pull, next: number): Fields {
-    return pullFields(this.context.state.queue(topic, queue), next);
+    const { state } = this.context;
+    return pullFields(state, state.queue(topic, queue), next);
   }
 
   /**
@@ -188,7 +196,8 @@ export class Pulls {
           return this.found(pull, next, matching);
         else {
           bytes += inspection.message.length;
-          matching.push(this.properties.addTo(inspection.message, next, entry.commitLogOffset));
+          const shown = this.context.state.clientOffsets.toClient(queue, next);
+          matching.push(this.properties.addTo(inspection.message, shown, entry.commitLogOffset));
         }
         next += 1;
         if (matching.length === countMax) return this.found(pull, next, matching);

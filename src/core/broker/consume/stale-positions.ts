@@ -3,7 +3,7 @@ import { responseCodes } from "../protocol/codes.ts";
 import type { Fields } from "../protocol/remoting.ts";
 import type { RemotingResponse } from "../protocol/remoting-server.ts";
 import type { BrokerState } from "../state/broker-state.ts";
-import { pullFields } from "./pulls.ts";
+import { offsetIn, pullFields } from "./pulls.ts";
 
 /** Per connection. Further queues are not tracked. */
 const queuesMax = 16_384;
@@ -33,7 +33,7 @@ export class StalePositions {
   /** Records a pull. @returns the response that sends its consumer back, if it would skip messages. */
   pulled(connection: WireConnection, fields: Fields): RemotingResponse | undefined {
     const { state } = this;
-    const { consumerGroup = "", topic = "", queueId, queueOffset } = fields;
+    const { consumerGroup = "", topic = "", queueId } = fields;
     if (!state.topics.has(topic)) return undefined;
     const isStale = this.isStale(connection, fields);
     const queues = this.pulledAt.get(connection) ?? new Map<string, number>();
@@ -42,7 +42,7 @@ export class StalePositions {
     if (!isStale) return undefined;
     const queue = state.queue(topic, Number(queueId));
     const next = state.consumed(consumerGroup, topic, queue.id) ?? queue.first;
-    if (Number(queueOffset) <= next) return undefined;
-    return { code: responseCodes.pullOffsetMoved, fields: pullFields(queue, next) };
+    if (offsetIn(state, fields, "queueOffset") <= next) return undefined;
+    return { code: responseCodes.pullOffsetMoved, fields: pullFields(state, queue, next) };
   }
 }

@@ -6,6 +6,7 @@ import { IndexStore } from "../index/index-store.ts";
 import type { RunBuilder, Scheduled } from "../index/run-builder.ts";
 import { defaultTopic, permissions, retryTopicOf } from "../protocol/codes.ts";
 import { addressOf } from "../protocol/message.ts";
+import { ClientOffsets } from "./client-offsets.ts";
 import {
   applySweep,
   expireSchedule,
@@ -68,6 +69,7 @@ export class BrokerState implements Application {
   readonly groups: GroupState;
   readonly transactions: TransactionTable = new TransactionTable(this.tables);
   readonly deletions: TopicDeletions = new TopicDeletions(this.tables);
+  readonly clientOffsets: ClientOffsets = new ClientOffsets(this.tables);
   /** The format once `formatOne` is gone. */
   private version: SnapshotHead["version"] = 2;
   /** The size of the entries that this process has applied. It is not part of the replicated state. */
@@ -237,6 +239,8 @@ export class BrokerState implements Application {
         return void this.transactions.abort(fromJson(content));
       case kinds.checks:
         return void this.transactions.countChecks(fromJson(content));
+      case kinds.restore:
+        return void this.clientOffsets.restored(fromJson<number>(content));
       default:
         return undefined;
     }
@@ -371,6 +375,7 @@ export class BrokerState implements Application {
     if (this.format === 3 && this.topics.has(name)) this.deletions.record(name, this.position);
     if (this.topics.delete(name)) this.topicNameBytes -= name.length;
     this.queues.forgetTopic(name);
+    this.clientOffsets.forgetTopic(name);
     this.formatOne?.forgetTopic(name);
     for (const group of this.readers.groupsOf(name).keys())
       this.forgetReader(group, name, this.format === 3 ? 0 : undefined);
@@ -415,16 +420,13 @@ export class BrokerState implements Application {
       this.addToSchedule({ due, message: commitLogOffset });
       return outcome;
     }
-    const { topicId, end, newest } = this.queues.append(
-      topic,
-      queue,
-      { commitLogOffset, storedAt },
-      this.format === 3,
-    );
+    const extended = this.queues.append(topic, queue, { commitLogOffset, storedAt }, this.format === 3);
+    this.clientOffsets.appended(extended);
+    const { topicId, end, newest } = extended;
     const entry = { commitLogOffset, storedAt: newest.storedAt, tag, order };
     this.formatOne?.add(topic, queue, entry);
     this.records.enqueued({ topic: topicId, queue, offset: end - 1 }, entry, message);
-    putU64(outcome, 0, end - 1);
+    putU64(outcome, 0, this.clientOffsets.toClient(extended, end - 1));
     this.arrived(topic, queue);
     return outcome;
   }

@@ -97,6 +97,7 @@ export const kinds = {
   reset: 18,
   abort: 20,
   checks: 21,
+  restore: 22,
 } as const;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -165,6 +166,12 @@ export const upgradeEntry: Uint8Array = entry(kinds.upgrade, noOutcome);
 /** Switches the group to format 3, from either earlier format. */
 export const upgradeToThreeEntry: Uint8Array = entry(kinds.upgradeToThree, noOutcome);
 
+/** The first entries of a restored group. A snapshot in format 1 could not hold the gaps in its offsets. */
+export const restoreEntries = (atMs: number): readonly Uint8Array[] => [
+  upgradeToThreeEntry,
+  entry(kinds.restore, toJson(atMs)),
+];
+
 /** One step of an expiry in format 2, in which only the leader can find each queue's new start. */
 export interface Trim {
   readonly before: number;
@@ -191,6 +198,6 @@ export const refusals: { readonly noTopic: Uint8Array; readonly stale: Uint8Arra
   noTopic: new Uint8Array([1]),
   stale: new Uint8Array([2]),
 };
-/** @returns the message's queue offset, or why it was rejected. */
+/** @returns the message's queue offset as clients see it, or why it was rejected. */
 export const queueOffsetOf = (outcome: Uint8Array | undefined): number | "no-topic" | "stale" =>
   outcome?.length === 8 ? getU64(outcome, 0) : outcome?.[0] === 1 ? "no-topic" : "stale";

@@ -94,7 +94,7 @@ export class TransactionReplay {
       else if (path === "/zookeeper/config")
         tree.put(path, { ...znode, acl: former.acl, aversion: former.aversion });
     }
-    return { tree, sessions, zxid: Math.max(this.zxid, startOfEpoch(epoch)), index: 0 };
+    return { tree, sessions, skipped: [], zxid: Math.max(this.zxid, startOfEpoch(epoch)), index: 0 };
   }
 
   private change(change: LoggedChange, transaction: LoggedTransaction): void {

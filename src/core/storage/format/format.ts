@@ -20,6 +20,8 @@ export const indexedBrokerFormatVersion = 3;
 export const providedAclFormatVersion = 4;
 /** The same for a broker group that carries waiting messages forward, in entries that older builds would misread. */
 export const carryingFormatVersion = 5;
+/** The same for a restored broker or metadata group. Older builds would reuse the positions that it has skipped. */
+export const restoredFormatVersion = 6;
 
 /**
  * Frames start at multiples of this, so a header never crosses a 512-byte sector. After a crash it is either

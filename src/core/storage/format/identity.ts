@@ -10,6 +10,7 @@ import {
   formatVersion,
   indexedBrokerFormatVersion,
   providedAclFormatVersion,
+  restoredFormatVersion,
   trimmedFormatVersion,
 } from "./format.ts";
 
@@ -73,11 +74,12 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
     indexedBrokerFormatVersion,
     providedAclFormatVersion,
     carryingFormatVersion,
+    restoredFormatVersion,
   ].find((one) => field("formatVersion") === String(one));
   if (first !== firstLine || version === undefined) {
     throw new LogError(
       "wrong-version",
-      `the identity file has format version ${field("formatVersion")}; this build reads ${formatVersion} to ${carryingFormatVersion}`,
+      `the identity file has format version ${field("formatVersion")}; this build reads ${formatVersion} to ${restoredFormatVersion}`,
     );
   }
   const voters = field("voters");

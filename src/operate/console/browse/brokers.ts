@@ -5,12 +5,15 @@ import {
   messageBytesMin,
   type StoredMessage,
 } from "../../../core/broker/protocol/message.ts";
+import { offsetBefore } from "../../../core/broker/protocol/offset-gaps.ts";
 import type { Fields, RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
 import { CommandFault } from "../../../prod/base/command-fault.ts";
 import {
+  backlogOf,
   type ConsumeStats,
   type OffsetTable,
   type Queue,
+  retained,
   rowsOf,
   sumOf,
   type TopicRow,
@@ -29,16 +32,12 @@ export interface Rated<Row> {
 
 const sampledMax = 16;
 
-export const retained = ({ minOffset, maxOffset }: TopicRow): number => maxOffset - minOffset;
 export const storedBytesOf = ({ body, topic, properties }: StoredMessage): number =>
   messageBytesMin + body.length + topic.length + properties.length;
 
 /** As `mqadmin consumerProgress` counts it. */
 export const lagOf = (queues: readonly Progress[]): number =>
-  queues.reduce(
-    (sum, { brokerOffset, consumerOffset }) => sum + Math.max(0, brokerOffset - consumerOffset),
-    0,
-  );
+  sumOf(queues.map((queue) => Math.max(0, backlogOf(queue))));
 
 /** The requests of the browsers to the leaders of all broker groups. None changes an offset or creates a group. */
 export class Brokers {
@@ -131,7 +130,7 @@ export class Brokers {
     if (messages >= Math.min(sampledMax, retained(queue))) return bytes / messages;
     const sample = await this.pull(
       queue,
-      Math.max(queue.minOffset, queue.maxOffset - sampledMax),
+      Math.max(queue.minOffset, offsetBefore(queue, queue.maxOffset, sampledMax)),
       sampledMax,
     );
     return sumOf(sample.map(storedBytesOf)) / Math.max(1, sample.length);

@@ -6,12 +6,13 @@ import {
   propertyOf,
   type StoredMessage,
 } from "../../../core/broker/protocol/message.ts";
+import { toClientOffset, toQueueOffset } from "../../../core/broker/protocol/offset-gaps.ts";
 import { CommandFault } from "../../../prod/base/command-fault.ts";
-import type { Queue, TopicRow } from "../../../prod/broker/admin-responses.ts";
+import { type Queue, retained, type TopicRow } from "../../../prod/broker/admin-responses.ts";
 import { plainBody } from "../../../prod/broker/compression.ts";
 import type { Page, RichCell, Table } from "../../page/api.ts";
 import { backwards, type Readable, windowBytesMax } from "./backwards.ts";
-import { Brokers, retained, storedBytesOf } from "./brokers.ts";
+import { Brokers, storedBytesOf } from "./brokers.ts";
 import { bufferOf, named, timeCell } from "./cells.ts";
 import { linkTo, numberIn, type Visit } from "./pages.ts";
 import { isForward, type Listed, recordsTable, searchField, startField } from "./records.ts";
@@ -79,13 +80,15 @@ async function* merged(visit: Visit, brokers: Brokers, queues: Queues): AsyncGen
   const starts = await startsOf(visit, brokers, queues);
   const open = async (queue: Queues[number], at: number) => {
     const [{ minOffset: first, maxOffset: end }, offset = 0] = [queue, starts[at]];
+    const { gaps = [] } = queue;
+    const span = { first: toQueueOffset(gaps, first), end: toQueueOffset(gaps, Math.min(end, offset + 1)) };
     const source: Readable<StoredMessage> = {
-      between: (from, to) => between(brokers, queue, from, to),
+      between: (from, to) => between(brokers, queue, toClientOffset(gaps, from), toClientOffset(gaps, to)),
       bytesOf: storedBytesOf,
     };
     const rest = isForward(visit)
       ? between(brokers, queue, Math.max(first, offset), end)
-      : backwards(source, { first, end: Math.min(end, offset + 1) }, windowBytesMax / queues.length);
+      : backwards(source, span, windowBytesMax / queues.length);
     return { queue, offset, rest, next: (await rest.next()).value };
   };
   const readers = await Promise.all(queues.map(open));

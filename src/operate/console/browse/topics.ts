@@ -1,8 +1,8 @@
 import { deadLetterTopicOf } from "../../../core/broker/protocol/codes.ts";
 import { CommandFault } from "../../../prod/base/command-fault.ts";
-import { type Queue, sumOf, type TopicRow } from "../../../prod/broker/admin-responses.ts";
+import { type Queue, retained, sumOf, type TopicRow } from "../../../prod/broker/admin-responses.ts";
 import type { Cell, Page, Table } from "../../page/api.ts";
-import { Brokers, lagOf, retained } from "./brokers.ts";
+import { Brokers, lagOf } from "./brokers.ts";
 import { count, named, rateCell, sizeCell, timeCell } from "./cells.ts";
 import { mergedQueuesMax, messagesTable, queueCell } from "./messages.ts";
 import { changed, emptyText, filtered, filterField, linkTo, pageOf, rowOr, type Visit } from "./pages.ts";

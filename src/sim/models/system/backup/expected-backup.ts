@@ -5,6 +5,7 @@ import type { LedgerReader } from "../../../../core/ledger/client/ledger-reader.
 import { decodeLedgerMetadata } from "../../../../core/ledger/metadata/metadata-codec.ts";
 import type { Entry } from "../../../../core/ledger/protocol/entry.ts";
 import { type Dlsn, firstDlsn } from "../../../../core/stream/dlsn.ts";
+import { StreamFault } from "../../../../core/stream/fault.ts";
 import type { StreamPorts } from "../../../../core/stream/stream-ports.ts";
 import { type ReadRecord, StreamReader } from "../../../../core/stream/stream-reader.ts";
 import { takeOver } from "../../../../core/stream/takeover.ts";
@@ -143,11 +144,39 @@ export class ExpectedBackup {
       if (contents.get(positionText(dlsn)) !== `${txid} ${text}`)
         return fail(`${recordName(text)} is not at ${positionText(dlsn)}`);
     if (found.some(({ dlsn }) => compare(dlsn, hiddenBefore) < 0)) fail("truncated records are visible");
+    const { segments } = yield* ports.store.read(model.name);
+    const saved = model.records[model.stored - 1]?.dlsn;
+    const resumes = saved !== undefined && (yield* canResume(ports, model.name, saved));
     const end = yield* takeOver(ports, model.name, yield* ports.store.read(model.name));
     if (
       end.nextSequence < hiddenBefore.segment ||
       found.some(({ dlsn, txid }) => dlsn.segment >= end.nextSequence || txid > end.lastTxid)
     )
       fail(`a writer continues at segment ${end.nextSequence} and transaction id ${end.lastTxid}`);
+    if (resumes && saved.segment > segments.last)
+      failBackup(
+        this.run,
+        "restore-skips-nothing",
+        `stream ${model.name}: a reader resumes after ${positionText(saved)}, but a writer continues at segment ${end.nextSequence}`,
+      );
+  }
+}
+
+/** Whether a reader accepts a position that it has saved in the source. */
+function* canResume(ports: StreamPorts, stream: string, saved: Dlsn): Task<boolean> {
+  const reader = new StreamReader(
+    ports,
+    stream,
+    { dlsn: { ...saved, slot: saved.slot + 1 }, resumes: true },
+    { follow: false },
+  );
+  try {
+    yield* reader.next();
+    return true;
+  } catch (error) {
+    if (error instanceof StreamFault && error.code === "bad-arguments") return false;
+    throw error;
+  } finally {
+    reader.close();
   }
 }
