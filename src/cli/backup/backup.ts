@@ -1,6 +1,7 @@
 import { Command, Option } from "commander";
 import { BackupFault } from "../../core/backup/fault.ts";
 import { freshnessOf, type Manifest } from "../../core/backup/manifest.ts";
+import { describeEntries, type IndexSpan } from "../../core/storage/entry-range.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { bytesText } from "../../operate/inspect/diagnose/wording.ts";
 import { backUpLedgers } from "../../prod/backup/cluster-source.ts";
@@ -96,12 +97,22 @@ async function backUp(run: ClientRun, values: Values): Promise<void> {
     throw new UsageError(
       "specify --to DIRECTORY and one of --data, --namespace and --metadata; or --verify DIRECTORY",
     );
+  let lost: IndexSpan | undefined;
+  const onLostEntries = (entries: IndexSpan): void => {
+    lost = entries;
+  };
   const manifest = await (data
-    ? withProgress(run, (progress) => backUpLog(data, to, progress, { ...values, timeoutMs: run.timeoutMs }))
+    ? withProgress(run, (progress) =>
+        backUpLog(data, to, progress, { ...values, timeoutMs: run.timeoutMs, onLostEntries }),
+      )
     : backUpBookies(run, to, values));
   const summary = summaryOf(manifest);
   const { fields, text } = summary;
   printWarnings(summary);
+  if (lost !== undefined)
+    printError(
+      `Warning: the backup lacks ${describeEntries([lost])}, because no member has some or all of them. See quorumlog status.`,
+    );
   const { copiedBytes } = manifest;
   await run.print({ ...fields, copiedBytes }, `${to} holds ${text}. Copied ${bytesText(copiedBytes)}.`);
 }

@@ -1,9 +1,11 @@
 import { Command } from "commander";
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
+import { describeEntries } from "../../core/storage/entry-range.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
-import { logSourceOf } from "../../prod/copy/copy-log.ts";
+import { type LogSource, logSourceOf } from "../../prod/copy/copy-log.ts";
+import { completedFrom, missingEntries } from "../../prod/copy/missing-entries.ts";
 import {
   finishInterrupted,
   makeNewGroup,
@@ -39,6 +41,7 @@ interface Values {
   readonly compare?: readonly string[];
   readonly selfId?: NodeId;
   readonly until?: number;
+  readonly acceptLoss?: boolean;
   readonly yes?: boolean;
 }
 
@@ -57,6 +60,7 @@ export function recoverProgram(): Command {
       idOf,
     )
     .option("--until <n>", "the last index to keep", indexOf)
+    .option("--accept-loss", "continue although the directories lack retained entries before the log's first")
     .option("--yes", "do not ask for confirmation")
     .addHelpText("after", closing);
 }
@@ -111,18 +115,40 @@ async function recover(values: Values, open: ReadableLog[]): Promise<number> {
   const named = own.remains.group === metadataGroup ? serverNamedIn(data) : undefined;
   const node = selfId ?? (await ownerOf(data)) ?? named ?? own.remains.node;
   const last = lastOf(own.remains, until);
-  const plan: Plan = { data, from, node, remains: own.remains, last, bytes: spaceForCopy(own.log) };
+  const source = await completeSource(own.log, open, last, values);
+  const extraBytes = own.log.recovered.start.pos - source.start.pos;
+  const remains = { ...own.remains, first: source.start.index + 1, bytes: own.remains.bytes + extraBytes };
+  const plan: Plan = { data, from, node, remains, last, bytes: spaceForCopy(own.log) + extraBytes };
   await write(planText(plan));
   if (!yes && !process.stdin.isTTY)
     throw new UsageError("standard input is not a terminal; use --yes to skip the prompt");
   if (!yes && !(await confirm("Continue?", "--yes"))) return exitCodes.failed;
   const former = await withSlowNotice(
     () => "copying the log; this may take a while",
-    () => makeNewGroup(logSourceOf(own.log, last), plan),
+    () => makeNewGroup(source, plan),
   );
   await write(`${groupAdvice(data, last)}\n`);
   await write(outcomeText(plan, former));
   return exitCodes.ok;
+}
+
+/** The log to copy, with any retained entries that it lacks from another directory. @throws LogError damaged. */
+async function completeSource(
+  log: ReadableLog,
+  all: readonly ReadableLog[],
+  last: number,
+  { acceptLoss }: Values,
+): Promise<LogSource> {
+  const source = logSourceOf(log, last);
+  const missing = await missingEntries(log);
+  if (missing === undefined) return source;
+  for (const other of all) {
+    const completed = await completedFrom(other, source, missing);
+    if (completed !== undefined) return completed;
+  }
+  if (acceptLoss === true) return source;
+  const text = `${log.identity.node} is not a complete copy, so the new group would lack ${describeEntries([missing])}. Add a directory that has them with --compare, or use --accept-loss`;
+  throw new LogError("damaged", text, { retry: "never" });
 }
 
 /** @throws LogError damaged if entries would be lost without the user's consent. */

@@ -6,11 +6,14 @@ import { freshnessOf, type LogContents, type Manifest } from "../../core/backup/
 import type { BackupFile } from "../../core/backup/record-file.ts";
 import { type Entry, endOf, type LogEnd, recordParts } from "../../core/base/entry.ts";
 import { type Task, withoutWaiting } from "../../core/base/task.ts";
+import type { IndexSpan } from "../../core/storage/entry-range.ts";
+import { continues } from "../../core/storage/scanner.ts";
 import type { StateHeader } from "../../core/storage/state-file.ts";
 import { promisedTask } from "../base/promised.ts";
 import { withIntactLog } from "../copy/backup.ts";
 import { type BaseSnapshot, type LogSource, snapshotBefore } from "../copy/copy-log.ts";
 import { findLog, type LogLocation } from "../copy/find-log.ts";
+import { refuseIncomplete } from "../copy/missing-entries.ts";
 import { type ReadableLog, readBatch } from "../copy/open-to-read.ts";
 import { askSource } from "../service/backup-question.ts";
 import { type BackupProgress, withBackupDirectory } from "./directory.ts";
@@ -24,6 +27,8 @@ export interface LogBackupOptions extends SourcePolicy {
   readonly commitLog?: string | undefined;
   /** How long a running node may take to prove that it is current. */
   readonly timeoutMs?: number;
+  /** Receives the retained entries that the backup lacks, because no member has some of them. */
+  readonly onLostEntries?: (entries: IndexSpan) => void;
 }
 
 /** The entries after `start`, up to `end`. */
@@ -67,12 +72,15 @@ export async function backUpLog(
     refuseUnusableLog(data, log);
     const base = await snapshotBefore(log);
     const doubt = await judgeSource(log, base, answer, options);
+    const lost = await refuseIncomplete(log);
     const imported = await findImportedFiles(log.location, options.commitLog);
     const source = { cluster: log.identity.cluster, startedAtMs };
     return await withBackupDirectory(to, progress, (directory) =>
       promisedTask(
         writeBackup<LogItem>(directory, source, function* (writer) {
-          const contents = yield* copy(log, base, imported, writer);
+          const contents = yield* copy(log, { base, imported, lost }, writer);
+          if (lost !== undefined && contents.first > lost.first)
+            options.onLostEntries?.({ first: lost.first, last: contents.first - 1 });
           // The log has every committed entry of the previous backup, so the date of that one still holds.
           const earlier = writer.previous && freshnessOf(writer.previous.manifest).asOfMs;
           return { ...contents, freshness: { asOfMs: doubt === undefined ? startedAtMs : earlier, doubt } };
@@ -82,22 +90,31 @@ export async function backUpLog(
   });
 }
 
+interface LogParts {
+  readonly base: BaseSnapshot | undefined;
+  readonly imported: readonly FileSource[];
+  readonly lost: IndexSpan | undefined;
+}
+
 function* copy(
   log: ReadableLog,
-  base: BaseSnapshot | undefined,
-  imported: readonly FileSource[],
+  { base, imported, lost }: LogParts,
   writer: BackupWriter<LogItem>,
 ): Task<LogContents> {
   const {
     identity,
     location: { name, below },
-    recovered: { start, end },
+    recovered: { end },
   } = log;
   const { previous } = writer;
   const before = previous && (yield* readLogItem(previous));
   if (before !== undefined) refuseOlderLog(end, before.end);
   const earlier = [...(before?.files ?? []), ...writer.kept.all.map(({ file }) => file)];
   const entries = yield* reusableFiles(log, earlier.filter(isLogFile), writer);
+  const onlyCopy =
+    before && lost && before.start.index < lost.last && before.end.index >= lost.first ? before : undefined;
+  if (onlyCopy !== undefined) entries.unshift(...filesBefore(log, entries[0], onlyCopy));
+  const { start } = onlyCopy ?? log.recovered;
   yield* writer.kept.discard(({ file }) => isLogFile(file) && !entries.includes(file));
   for (let copied = entries.at(-1)?.end ?? start; copied.index < end.index; ) {
     const file = yield* copyFile(log, copied, writer);
@@ -112,6 +129,18 @@ function* copy(
   for (const source of imported) files.push(yield* copyImportedFile(source, earlier, writer));
   yield* writer.add({ identity, location: { name, below }, start, end, snapshot: base?.snapshot, files });
   return { kind: "log", group: identity.group, node: identity.node, first: start.index + 1, last: end.index };
+}
+
+/** The files of the previous backup with entries that the group has lost since. They must lead to the node's log. */
+function filesBefore(log: ReadableLog, next: LogFile | undefined, previous: LogItem): LogFile[] {
+  const from = next?.start ?? log.recovered.start;
+  const files = previous.files.filter(isLogFile).filter(({ end }) => end.index <= from.index);
+  const last = files.at(-1);
+  if (last === undefined ? from.index <= previous.start.index : continues(last.end, from)) return files;
+  throw new BackupFault(
+    "wrong-backup",
+    `this backup holds entries up to ${previous.end.index}, which the group has lost. Keep it, and back up to another directory`,
+  );
 }
 
 /** Raft §5.4.1: only a log that is at least as up to date is sure to have every committed entry of the other. */

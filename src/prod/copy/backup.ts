@@ -1,6 +1,7 @@
 import { LogError } from "../../core/base/errors.ts";
 import { copyLog, logSourceOf } from "./copy-log.ts";
 import { findLog } from "./find-log.ts";
+import { refuseIncomplete } from "./missing-entries.ts";
 import { openToRead, type ReadableLog, readAttemptsMax } from "./open-to-read.ts";
 import { locationFor, putInPlace, removeUnfinished, unfinishedName } from "./put-in-place.ts";
 
@@ -48,6 +49,7 @@ export async function withIntactLog<T>(from: string, copy: (log: ReadableLog) =>
 async function copyOf(log: ReadableLog, to: string): Promise<Backup> {
   const { group, cluster, node, voters } = log.identity;
   const { start, end } = log.recovered;
+  await refuseIncomplete(log);
   const location = locationFor(to, log.location);
   removeUnfinished(location);
   await copyLog(logSourceOf(log, end.index), {

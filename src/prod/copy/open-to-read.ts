@@ -1,7 +1,9 @@
 import { bodyOf, type Entry } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { type Task, wait } from "../../core/base/task.ts";
+import { changeOf } from "../../core/commitlog/group-entry.ts";
 import { DiskFault, type DiskLock } from "../../core/io/disk.ts";
+import { firstAndLast, indexRange, subtract } from "../../core/storage/entry-range.ts";
 import { type Identity, identityName, readIdentity } from "../../core/storage/format/identity.ts";
 import { segmentNumber } from "../../core/storage/format/segment.ts";
 import type { ReadResult } from "../../core/storage/log-reader.ts";
@@ -24,7 +26,10 @@ export const readAttemptsMax = 4;
 export interface ReadableLog {
   readonly location: LogLocation;
   readonly identity: Identity;
+  /** Its `start` and `damage` take the backfill files into account. */
   readonly recovered: Recovered;
+  /** The index before the group's first entry, as far as entries in the segments have moved it. */
+  readonly startIndex: number;
   readonly store: LogStore;
   /** Whether another process is using the directory. */
   readonly isRunning: boolean;
@@ -71,7 +76,12 @@ async function openOnce(directory: string, use: "running" | "stopped"): Promise<
     const isRunning = lock === undefined;
     if (isRunning) freeze(disk, name);
     const options = { ...defaultStoreLimits, ...identity, directory: name };
-    const events = { synced: () => undefined, saved: () => undefined, failed: () => undefined };
+    let startIndex = -1;
+    const configured = (entry: Entry): void => {
+      const change = changeOf(entry);
+      if (change?.kind === "start") startIndex = Math.max(startIndex, change.before.index);
+    };
+    const events = { synced: () => undefined, saved: () => undefined, failed: () => undefined, configured };
     const { store, recovered } = await promised<Opened>((done) =>
       openStore(disk, options, () => identity, events, done),
     );
@@ -79,11 +89,30 @@ async function openOnce(directory: string, use: "running" | "stopped"): Promise<
       await new Promise<void>((resolve) => store.close(resolve));
       await release(lock);
     };
-    return { location, identity, recovered, store, isRunning, close };
+    return {
+      location,
+      identity,
+      recovered: withBackfill(recovered, store),
+      startIndex,
+      store,
+      isRunning,
+      close,
+    };
   } catch (error) {
     await release(lock);
     throw error;
   }
+}
+
+function withBackfill(recovered: Recovered, { backfill, contiguousStart }: LogStore): Recovered {
+  const { start, damage, terms } = recovered;
+  const corrupt = damage.map(({ first, last }) => indexRange(first, last));
+  return {
+    ...recovered,
+    start: contiguousStart,
+    terms: [{ firstIndex: start.index, term: start.term }, ...terms],
+    damage: subtract(corrupt, backfill.ranges).map(firstAndLast),
+  };
 }
 
 async function lockUnlessRunning(

@@ -85,7 +85,17 @@ export function groupOf(memberships: readonly RaftServer["membership"][]): RaftG
   };
   const servers = members.map(({ node, address }, n) => {
     const role = n === 0 ? "leader" : "follower";
-    const raft = { ...common, node, role, commitIndex: 100, storedIndex: 100, voters, members };
+    const raft = {
+      ...common,
+      node,
+      role,
+      commitIndex: 100,
+      storedIndex: 100,
+      missing: [],
+      lost: [],
+      voters,
+      members,
+    };
     return { ...serverAt("log", address, { raft }), name: node, node, membership: memberships[n] };
   });
   return { role: "log", name: "default", servers };
