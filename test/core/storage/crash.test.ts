@@ -148,6 +148,23 @@ describe("a crash", () => {
     }
   });
 
+  it("keeps the records after a truncation whose header was lost in a failed sync, once another is recorded", () => {
+    const first = makeEntries(emptyLogEnd, 1, [400, 400, 400, 400]);
+    const log = new TestLog(new MemoryDisk());
+    log.store.append(first);
+    log.disk.run();
+    cutUnsynced(log, "g0/segment-0000000000", 2);
+    const next = new TestLog(log.disk.killed());
+    const second = makeEntries(endOfAll(first.slice(0, 2), emptyLogEnd), 2, [30, 50], 1);
+    next.store.append(second);
+    next.disk.run();
+    next.store.truncate(3);
+    next.disk.run();
+    const dark = new TestLog(next.disk.crashed(() => 0));
+    expect(dark.recovered.damage).to.deep.equal([]);
+    expect(dark.readAll().map(recordOf)).to.deep.equal([...first.slice(0, 2), second[0]].map(recordOf));
+  });
+
   it("resurrects no dead record when a truncation's zeros were lost in a failed sync, a later truncation follows, and a header is corrupted", () => {
     const segment = "g0/segment-0000000000";
     const log = new TestLog(new MemoryDisk());

@@ -10,4 +10,12 @@ describe("the audit's record", () => {
     record.note(7n, 10n, Number.POSITIVE_INFINITY);
     expect(verified("CLOSED")).to.equal(Number.POSITIVE_INFINITY);
   });
+
+  it("does not apply to a bookie that has had a new disk since", () => {
+    const record = new AuditRecord(undefined, "/ledgers", 1n);
+    record.note(7n, 10n, Number.POSITIVE_INFINITY);
+    const verified = (cookieZxid: bigint) =>
+      record.verifiedUpTo(7n, { metadata: { state: "CLOSED" }, modifiedIn: 9n }, cookieZxid);
+    expect([verified(10n), verified(11n)]).to.deep.equal([Number.POSITIVE_INFINITY, -1]);
+  });
 });

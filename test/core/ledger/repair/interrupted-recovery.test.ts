@@ -28,4 +28,28 @@ describe("the repair of a ledger whose recovery was interrupted", () => {
     expect(repair(undefined)).to.include({ state: "IN_RECOVERY" });
     expect(repair(cluster.bookies[0].id)).to.include({ state: "CLOSED", lastEntryId: 0 });
   });
+
+  it("keeps the last ensemble while the ledger's end is undecided, even if one of its bookies is lost", () => {
+    const cluster = new NodeCluster(3);
+    const { context, store } = cluster;
+    const writer = cluster.create();
+    const { ledgerId } = writer;
+    for (let n = 0; n < 3; n++) cluster.append(writer);
+    const { metadata, version } = cluster.run(store.read(ledgerId));
+    cluster.run(store.write(ledgerId, { ...metadata, state: "IN_RECOVERY" }, version));
+    cluster.addBookie();
+    cluster.pass(1_000_000);
+    // Without `open`, the repair does not complete the recovery, as when that keeps failing.
+    const plan: RepairPlan = {
+      isLost: (bookie) => bookie === cluster.bookies[0].id,
+      isAbsent: () => false,
+      hasNewerDisk: () => false,
+      verifiedUpTo: () => -1,
+      whyReadOnly: undefined,
+      open: undefined,
+      listings: new Listings(context, () => false),
+    };
+    expect(cluster.run(repairLedger(context, plan, ledgerId)).problem).to.include("must be replaced");
+    expect(cluster.stored(ledgerId).fragments).to.deep.equal(metadata.fragments);
+  });
 });
