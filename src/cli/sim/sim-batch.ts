@@ -8,6 +8,7 @@ import { runOptionsOf, type SimArguments } from "./sim-args.ts";
 import { simulateSeed } from "./sim-seed.ts";
 import { Summary } from "./sim-summary.ts";
 import { summaryReport } from "./summary-report.ts";
+import { Untested } from "./untested.ts";
 
 /**
  * `quorumlog sim --seeds A..B`: runs many seeds and prints a summary, which after an interrupt covers the
@@ -16,11 +17,13 @@ import { summaryReport } from "./summary-report.ts";
  */
 export async function simulateMany(args: SimArguments, interrupt: Interrupt): Promise<number | undefined> {
   const summary = new Summary(args.simulation.scenario);
+  const untested = new Untested(args.plan.overrides);
   const started = performance.now();
   const total = args.lastSeed - args.firstSeed + 1;
   const bar = await progressBar(total);
   const add = (result: RunResult): void => {
     summary.add(result);
+    untested.add(result);
     bar?.increment(1, { failed: summary.failed.length });
   };
   try {
@@ -38,6 +41,7 @@ export async function simulateMany(args: SimArguments, interrupt: Interrupt): Pr
       : summaryReport(summary, args, wallMs),
   );
   if (interrupted) return undefined;
+  untested.warn();
   if (args.page !== undefined) await pageOfOne(args, summary, interrupt);
   return summary.exitCode;
 }

@@ -17,6 +17,7 @@ import { runOptionsOf, type SimArguments } from "./sim-args.ts";
 import { jsonOf, replayCommand, report, verdictExitCodes } from "./sim-report.ts";
 import { simulateSeed } from "./sim-seed.ts";
 import { isModule } from "./simulation.ts";
+import { Untested } from "./untested.ts";
 
 /** A trace file, written in blocks. */
 class TraceFile {
@@ -131,6 +132,9 @@ export async function simulateOne(
         ? `${JSON.stringify({ ...jsonOf(result, wallMs), ...short?.json })}\n`
         : report({ result, wallMs, args, story, histories, short: short?.lines }),
     );
+  const untested = new Untested(args.plan.overrides);
+  untested.add(result);
+  if (seeds === undefined) untested.warn();
   return verdictExitCodes[result.verdict];
 }
 
