@@ -53,6 +53,10 @@ export function summaryOf(manifest: Manifest): Summary {
   const { asOfMs, doubt } = freshnessOf(manifest);
   const asOf = asOfMs === undefined ? null : new Date(asOfMs).toISOString();
   const warnings = doubt === undefined ? [] : [`the backup may lack acknowledged entries, because ${doubt}`];
+  if (contents.kind === "ledgers" && contents.acls?.incomplete)
+    warnings.push(
+      `the ACLs of ${counted(contents.acls.incomplete, "znode")} could be read only in part, or not at all. Set them again after a restore, or back up with a --login that may change them`,
+    );
   const startedAt = new Date(startedAtMs).toISOString();
   const common = { startedAt, asOf, current: doubt === undefined, warnings, generation, bytes };
   const tail = `(${bytesText(bytes)})${asOf === null ? ", which may be stale" : ` as of ${asOf}`}`;

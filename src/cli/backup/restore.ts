@@ -4,7 +4,7 @@ import type { LedgerContents } from "../../core/backup/manifest.ts";
 import type { NodeId } from "../../core/base/brand.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { listed } from "../../operate/inspect/diagnose/wording.ts";
-import { restoreLedgers } from "../../prod/backup/cluster-target.ts";
+import { type ClusterTarget, resetLedgers, restoreLedgers } from "../../prod/backup/cluster-target.ts";
 import { withBackup } from "../../prod/backup/directory.ts";
 import type { LogItem } from "../../prod/backup/log-backup.ts";
 import { restoreLog } from "../../prod/backup/log-restore.ts";
@@ -39,6 +39,7 @@ interface Values {
   readonly root?: string;
   readonly unprotected?: boolean;
   readonly replaceAcls?: boolean;
+  readonly reset?: boolean;
 }
 
 /** `quorumlog restore`. @returns the exit code. */
@@ -68,11 +69,18 @@ export function restoreProgram(finish: Finish = () => undefined): Command {
       namespaceUri,
     )
     .addOption(rootOption().default(undefined))
-    .option("--unprotected", "restore znodes that had an ACL without one")
-    .option("--replace-acls", "give the login all znodes, also those whose ACL limited its access")
+    .option("--unprotected", "do not restore the ACLs")
+    .option("--replace-acls", "give the login all znodes, instead of restoring their ACLs")
+    .addOption(
+      new Option(
+        "--reset",
+        "only delete the ledgers and streams that restored metadata servers list, before new bookies start",
+      ).conflicts("data"),
+    )
+    .option("--yes", "do not ask before --reset deletes them")
     .addHelpText("after", closing);
   return withClientOptions(withClusterOptions(program)).action(async (values: Values) =>
-    finish(await runClient(program, (run) => restore(run, values))),
+    finish(await runClient(program, (run) => (values.reset ? reset : restore)(run, values))),
   );
 }
 
@@ -84,7 +92,7 @@ async function restore(run: ClientRun, values: Values): Promise<void> {
       const summary = summaryOf(backup.manifest);
       printWarnings(summary);
       if (contents.kind === "ledgers") {
-        await restoreBookies(run, backup, contents, values);
+        await restoreLedgers(backup, contents, await targetOf(run, contents, values));
         return { ...summary, advice: contents.namespaces.length > 0 ? streamAdvice : undefined };
       }
       if (!data)
@@ -100,12 +108,29 @@ async function restore(run: ClientRun, values: Values): Promise<void> {
   await run.print({ ...fields, advice }, `Restored ${text}.${advice ? `\n${advice}` : ""}`);
 }
 
-async function restoreBookies(
-  run: ClientRun,
-  backup: BackupReader,
-  contents: LedgerContents,
-  values: Values,
-): Promise<void> {
+async function reset(run: ClientRun, values: Values): Promise<void> {
+  const { from } = values;
+  const { contents } = await withBackup(
+    from,
+    () => undefined,
+    async ({ manifest }) => manifest,
+  );
+  if (contents.kind !== "ledgers")
+    throw new UsageError(`--reset needs a backup of ledgers or streams, and ${from} is not one`);
+  const target = await targetOf(run, contents, values);
+  const namespaces = contents.namespaces.map(({ path }) => path);
+  const what = `the metadata of all ledgers and streams in ${listed([target.root, ...namespaces])}`;
+  await run.confirm(`Delete ${what}? Only what is in the backup can be restored.`);
+  await withProgress(run, (progress) =>
+    withBackup(from, progress, (backup) => resetLedgers(backup, contents, target)),
+  );
+  await run.print(
+    { root: target.root, namespaces },
+    `Deleted ${what}.\nStart the bookies with empty directories, then run the command without --reset.`,
+  );
+}
+
+async function targetOf(run: ClientRun, contents: LedgerContents, values: Values): Promise<ClusterTarget> {
   const namespace = values.namespace === undefined ? undefined : parseNamespaceUri(values.namespace);
   const { from, metadata: zkServers = namespace?.servers, root = contents.root } = values;
   const paths = contents.namespaces.map(({ path }) => path);
@@ -115,24 +140,26 @@ async function restoreBookies(
     throw new UsageError(`a namespace keeps its path, and ${from} holds ${listed(paths) || "none"}`);
   if (!values.unprotected) refuseWiderAccess(contents, values.replaceAcls === true);
   await run.reach(zkServers.split(","), "metadata server", values.metadata ? "--metadata" : "--namespace");
-  await restoreLedgers(backup, contents, {
+  return {
     metadata: zkServers,
     namespaceServers: namespace?.servers ?? zkServers,
     root,
     zkTimeoutMs,
     timeoutMs: run.timeoutMs,
-  });
+    ignoresAcls: values.unprotected === true || values.replaceAcls === true,
+  };
 }
 
-/** A backup has no ACLs. Restored znodes are open to everyone, or belong to the login. */
-function refuseWiderAccess({ isProtected, owners = [] }: LedgerContents, replacesAcls: boolean): void {
-  if (!isProtected) return;
+/** Znodes are created open to everyone, or for the login, and keep that ACL until the end of the restore, or for good. */
+function refuseWiderAccess({ isProtected, owners = [], acls }: LedgerContents, replacesAcls: boolean): void {
+  const restoresAcls = acls !== undefined && !replacesAcls;
+  if (!isProtected || (restoresAcls && !acls.needsLogin)) return;
   const { zkEnableSecurity, login } = commandAccess();
   if (!zkEnableSecurity || login === undefined)
     throw new UsageError(
       "the znodes in the backup had an ACL: specify --login and --zk-enable-security, or --unprotected",
     );
-  if (replacesAcls || owners.includes(login.user)) return;
+  if (restoresAcls || replacesAcls || owners.includes(login.user)) return;
   const other = owners.length > 0 ? `log in as ${escapeControls(owners.join(" or "))}, or ` : "";
   throw new UsageError(
     `${login.user} would gain access to znodes whose ACL limited it: ${other}specify --replace-acls and set the ACLs again afterwards`,

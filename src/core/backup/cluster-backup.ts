@@ -8,6 +8,7 @@ import { refuseUnfinishedRestore } from "../ledger/metadata/restore-marker.ts";
 import { streamOfLedger } from "../stream/next-ledger.ts";
 import { decodeSegment } from "../stream/segment.ts";
 import { StreamStore } from "../stream/stream-store.ts";
+import { AclBackup } from "./acl-backup.ts";
 import type { BackupDestination } from "./backup-reader.ts";
 import { type BackupWriter, writeBackup } from "./backup-writer.ts";
 import { type BackupCluster, type ClusterItem, itemsInFlightMax } from "./cluster.ts";
@@ -16,7 +17,7 @@ import { type CopiedLedger, LedgerBackup } from "./ledger-backup.ts";
 import type { LedgerContents, Manifest } from "./manifest.ts";
 import { copyStream } from "./stream-backup.ts";
 
-export interface BackupScope extends Pick<LedgerContents, "namespaces" | "isProtected" | "owners"> {
+export interface BackupScope extends Pick<LedgerContents, "namespaces"> {
   /** Called for each ledger of a stream outside the namespaces, with the stream's znode. */
   onForeignLedger(stream: string): void;
 }
@@ -45,6 +46,7 @@ class ClusterBackup {
   private readonly cluster: BackupCluster;
   private readonly scope: BackupScope;
   private readonly writer: BackupWriter<ClusterItem>;
+  private readonly acls: AclBackup;
   private readonly ledgers: LedgerBackup;
   private readonly copiedIds = new Set<string>();
   private readonly streamPaths = new Set<string>();
@@ -57,13 +59,14 @@ class ClusterBackup {
     this.cluster = cluster;
     this.scope = scope;
     this.writer = writer;
-    this.ledgers = new LedgerBackup(cluster, writer);
+    this.acls = new AclBackup(cluster.aclStores, writer);
+    this.ledgers = new LedgerBackup(cluster, writer, this.acls);
   }
 
   *run(): Task<LedgerContents> {
     const { store } = this.cluster.context;
     const { port, root } = store;
-    const { namespaces, isProtected, owners } = this.scope;
+    const { namespaces } = this.scope;
     if (this.writer.previous !== undefined)
       yield* this.writer.previous.forEachItem(withoutWaiting((item) => this.remember(item)));
     // Ledgers are listed before streams, so that the stream of each is known.
@@ -79,11 +82,12 @@ class ClusterBackup {
     yield* this.ledgers.resume(ids);
     for (const { path } of namespaces) {
       const streams = new StreamStore(this.cluster.streamMetadata, path);
-      yield* forEachInPool(yield* streams.listNested(), itemsInFlightMax, (name) =>
-        this.addStream(streams, path, name),
-      );
+      const names = yield* streams.listNested();
+      yield* this.acls.addNamespace(path);
+      yield* forEachInPool(names, itemsInFlightMax, (name) => this.addStream(streams, path, name));
     }
     yield* forEachInPool(ids, itemsInFlightMax, (id) => this.addOtherLedger(id));
+    yield* this.acls.addRoot(root);
     const idCounter = yield* withRetries(port, () => currentIdCounter(port, root));
     const idChanges = yield* withRetries(port, () => idCounterChanges(port, root, idCounter));
     const { streams, copiedIds, entries } = this;
@@ -91,8 +95,7 @@ class ClusterBackup {
       kind: "ledgers",
       root,
       namespaces,
-      isProtected,
-      owners,
+      ...this.acls.summary,
       idCounter,
       idChanges,
       acceptedRestores,
@@ -104,6 +107,7 @@ class ClusterBackup {
 
   private remember(item: ClusterItem): void {
     if (item.type === "ledger") return this.ledgers.remember(item);
+    if (item.type !== "stream") return;
     for (const { ledgerId, truncation } of item.segments.map(decodeSegment))
       if (truncation !== "truncated") this.unlisted.set(ledgerId, item.name);
   }
@@ -135,6 +139,7 @@ class ClusterBackup {
     const { ledgers, ...stream } = copied;
     for (const ledger of ledgers) yield* this.addLedger(ledger);
     for (const segment of stream.segments) this.unlisted.delete(decodeSegment(segment).ledgerId);
+    yield* this.acls.addSegments(store.pathOf(name), stream.segments);
     this.streams += 1;
     yield* this.writer.add({ type: "stream", namespace, name, ...stream, files: [] });
   }

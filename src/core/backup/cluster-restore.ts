@@ -1,13 +1,14 @@
 import type { Task } from "../base/task.ts";
 import { second } from "../base/units.ts";
 import { utf8 } from "../base/utf8.ts";
-import type { Metadata } from "../io/metadata.ts";
-import { withRetries } from "../io/metadata-retries.ts";
+import { anyVersion, type Metadata } from "../io/metadata.ts";
+import { retried, withRetries } from "../io/metadata-retries.ts";
 import { createBelow, startIdCounterAfter } from "../ledger/metadata/ledger-ids.ts";
 import { restoreMarkerPath, unfinishedRestore } from "../ledger/metadata/restore-marker.ts";
 import { setSwitch } from "../ledger/metadata/switches.ts";
 import { decodeSegment } from "../stream/segment.ts";
 import { StreamStore } from "../stream/stream-store.ts";
+import { restoreAcls } from "./acl-restore.ts";
 import type { BackupReader } from "./backup-reader.ts";
 import { type BackupCluster, type ClusterItem, itemsInFlightMax, untilAvailable } from "./cluster.ts";
 import { BackupFault } from "./fault.ts";
@@ -24,9 +25,30 @@ export function* restoreCluster(
   backup: BackupReader<ClusterItem>,
   contents: LedgerContents,
 ): Task<void> {
+  const { store } = cluster.context;
+  const { port, root } = store;
+  const { aclStores } = cluster;
+  const finish = (): Task<void> => withRetries(port, () => setSwitch(port, root, restoreMarkerPath, false));
+  if ((yield* claimCluster(cluster, backup.manifest, contents)) === "data")
+    yield* restoreData(cluster, backup, contents);
+  if (aclStores === undefined || contents.acls === undefined) return yield* finish();
+  // The ACLs may keep this client from repeating the earlier steps.
+  const marker = utf8(withoutAcls(nameOf(backup.manifest)));
+  yield* retried(port, (done) => port.set(`${root}/${restoreMarkerPath}`, marker, anyVersion, done));
+  yield* restoreAcls(aclStores, store, backup, finish);
+}
+
+const nameOf = ({ generation, cluster, catalog }: Manifest): string =>
+  `backup ${generation} of ${cluster} (${catalog.checksum})`;
+const withoutAcls = (name: string): string => `${name}, without its ACLs`;
+
+function* restoreData(
+  cluster: BackupCluster,
+  backup: BackupReader<ClusterItem>,
+  contents: LedgerContents,
+): Task<void> {
   const { context, streamMetadata } = cluster;
   const { port, root } = context.store;
-  yield* claimCluster(cluster, backup.manifest, contents);
   const nowSeconds = Math.floor(context.clock.wall() / second);
   yield* withRetries(port, () => startIdCounterAfter(port, root, contents.idCounter, nowSeconds));
   yield* backup.forEachItem(function* (item) {
@@ -45,35 +67,35 @@ export function* restoreCluster(
       );
     backup.directory.progress("copied", 0);
   }, itemsInFlightMax);
-  yield* withRetries(port, () => setSwitch(port, root, restoreMarkerPath, false));
 }
 
 /**
  * Creates the marker, unless an earlier restore of the same backup has. The namespaces need not exist yet.
- * @throws BackupFault not-empty.
+ * @returns what the restore continues with. @throws BackupFault not-empty.
  */
 export function claimCluster(
   cluster: BackupCluster,
   manifest: Manifest,
   contents: LedgerContents,
-): Task<void> {
-  const name = `backup ${manifest.generation} of ${manifest.cluster} (${manifest.catalog.checksum})`;
-  return withRetries(cluster.context.store.port, () => claim(cluster, contents, name));
+): Task<"data" | "acls"> {
+  return withRetries(cluster.context.store.port, () => claim(cluster, contents, nameOf(manifest)));
 }
 
 function* claim(
   { context: { store }, streamMetadata }: BackupCluster,
   { namespaces }: LedgerContents,
   name: string,
-): Task<void> {
+): Task<"data" | "acls"> {
   const unfinished = yield* unfinishedRestore(store.port, store.root);
-  if (unfinished === name) return;
+  if (unfinished === name) return "data";
+  if (unfinished === withoutAcls(name)) return "acls";
   if (unfinished !== undefined) throw notEmpty(`part of ${unfinished}`);
   yield* store.list(([id]) => {
     throw notEmpty(`ledger ${id}`);
   });
   yield* refuseStreams(streamMetadata, namespaces);
   yield* createBelow(store.port, store.root, restoreMarkerPath, utf8(name), "persistent");
+  return "data";
 }
 
 /** @throws BackupFault not-empty if one of the namespaces exists, and has a stream. */
@@ -86,5 +108,8 @@ export function* refuseStreams(metadata: Metadata, namespaces: LedgerContents["n
 }
 
 function notEmpty(what: string): BackupFault {
-  return new BackupFault("not-empty", `the cluster has ${what}: restore into an empty cluster`);
+  return new BackupFault(
+    "not-empty",
+    `the cluster has ${what}: restore into an empty cluster or, if its metadata servers were restored and its bookies are lost, run the command with --reset first`,
+  );
 }

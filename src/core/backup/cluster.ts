@@ -6,6 +6,8 @@ import type { ClientContext, LedgerKeys } from "../ledger/client/context.ts";
 import { LedgerFault } from "../ledger/fault.ts";
 import type { LedgerMetadata } from "../ledger/metadata/ledger-metadata.ts";
 import { keysOf, noPassword } from "../ledger/repair/ledger-repair.ts";
+import type { AclStore } from "../metadata/acl-store.ts";
+import type { Acl } from "../metadata/records.ts";
 import type { BackupFile } from "./record-file.ts";
 
 /** The source of a backup of ledgers and streams, or the target of a restore. */
@@ -15,6 +17,13 @@ export interface BackupCluster {
   readonly streamMetadata: Metadata;
   /** How long to retry a step while bookies are unavailable. */
   readonly timeout: Micros;
+  /** Without them, ACLs are neither copied nor restored. */
+  readonly aclStores?: AclStores | undefined;
+}
+
+export interface AclStores {
+  readonly ledgers: AclStore;
+  readonly streams: AclStore;
 }
 
 /** Consecutive entries, as bookies store them. They follow those of the ledger's previous file. */
@@ -31,6 +40,8 @@ export interface LedgerItem {
   readonly creation: string;
   /** The bytes of its znode, closed at the last entry in the backup. */
   readonly metadata: readonly number[];
+  /** Undefined if the znode is open to everyone. */
+  readonly acl?: readonly Acl[] | undefined;
   /** The last one may continue with entries that a recovery has dropped since they were copied. */
   readonly files: readonly EntryFile[];
 }
@@ -46,7 +57,18 @@ export interface StreamItem {
   readonly files: readonly [];
 }
 
-export type ClusterItem = LedgerItem | StreamItem;
+/** Znodes, other than ledgers, that are not open to everyone. */
+export interface AclItem {
+  readonly type: "acls";
+  /** The paths of `ledgers` are relative to their root, which a restore may change. */
+  readonly tree: keyof AclStores;
+  readonly znodes: readonly (readonly [path: string, acl: readonly Acl[]])[];
+  /** Version 0.4 reads the segments of every item that is not a ledger. */
+  readonly segments: readonly [];
+  readonly files: readonly [];
+}
+
+export type ClusterItem = LedgerItem | StreamItem | AclItem;
 
 /** How many ledgers or streams are copied at a time. */
 export const itemsInFlightMax = 16;

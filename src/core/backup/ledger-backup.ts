@@ -7,6 +7,7 @@ import { LedgerFault } from "../ledger/fault.ts";
 import type { LedgerMetadata } from "../ledger/metadata/ledger-metadata.ts";
 import { encodeLedgerMetadata } from "../ledger/metadata/metadata-codec.ts";
 import { entryHeadOf } from "../ledger/protocol/entry.ts";
+import type { AclBackup } from "./acl-backup.ts";
 import { isIntact, totalBytes } from "./backup-reader.ts";
 import type { BackupWriter } from "./backup-writer.ts";
 import {
@@ -35,10 +36,12 @@ interface Part extends EntryFile {
 export class LedgerBackup {
   private readonly cluster: BackupCluster;
   private readonly writer: BackupWriter<ClusterItem>;
+  private readonly acls: AclBackup;
   /** By id and creation: the files that need not be copied again, if they are intact. */
   private readonly parts = new Map<string, Part[]>();
 
-  constructor(cluster: BackupCluster, writer: BackupWriter<ClusterItem>) {
+  constructor(cluster: BackupCluster, writer: BackupWriter<ClusterItem>, acls: AclBackup) {
+    this.acls = acls;
     this.cluster = cluster;
     this.writer = writer;
   }
@@ -71,7 +74,11 @@ export class LedgerBackup {
   ): Task<CopiedLedger | undefined> {
     try {
       const ledger = yield* LiveLedger.open(this.cluster, id);
-      return isWanted(ledger.znode.metadata) ? yield* this.copyOpened(ledger) : undefined;
+      if (!isWanted(ledger.znode.metadata)) return undefined;
+      const acl = yield* this.acls.ofLedger(this.cluster.context.store.pathOf(id));
+      if (acl === undefined) return undefined;
+      const { item, entries } = yield* this.copyOpened(ledger);
+      return { item: acl.length === 0 ? item : { ...item, acl }, entries };
     } catch (error) {
       if (error instanceof LedgerFault && error.code === "no-such-ledger") return undefined;
       throw error;

@@ -43,6 +43,13 @@ export interface LedgerContents {
   readonly isProtected: boolean;
   /** The SASL users to whom all those ACLs gave every permission. */
   readonly owners?: readonly string[] | undefined;
+  /** Undefined if the backup has no ACLs, because version 0.4 wrote it. */
+  readonly acls?: {
+    /** Whether an ACL hid a znode from everyone but users who log in. */
+    readonly needsLogin: boolean;
+    /** The znodes whose ACL could not be read, or only without the hashes of its passwords. */
+    readonly incomplete: number;
+  };
   /** The upper half of the ids that the cluster was issuing, and how often that counter had changed. */
   readonly idCounter: number;
   readonly idChanges: number;

@@ -11,7 +11,6 @@ import { LedgerTools } from "../ledger/ledger-tools.ts";
 import { retryFor } from "../metadata/client/reconnects.ts";
 import type { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
 import { StreamCluster } from "../stream/stream-cluster.ts";
-import { AclSurvey } from "./acl-survey.ts";
 import { type BackupProgress, withBackupDirectory } from "./directory.ts";
 
 export interface ClusterSource {
@@ -38,11 +37,9 @@ export async function backUpLedgers(
   ): Promise<Manifest> => {
     for (const one of [ledgerMetadata, streamMetadata]) retryFor(one, timeoutMs);
     const namespaces = await readBindings(streamMetadata, uris);
-    const acls = new AclSurvey();
-    await promisedTask(acls.addTree(ledgerMetadata, context.store.root));
-    for (const { path } of namespaces) await promisedTask(acls.addTree(streamMetadata, path));
-    const cluster = { context, streamMetadata, timeout: timeoutMs * millisecond };
-    const scope = { namespaces, ...acls.protection, onForeignLedger };
+    const aclStores = { ledgers: ledgerMetadata, streams: streamMetadata };
+    const cluster = { context, streamMetadata, aclStores, timeout: timeoutMs * millisecond };
+    const scope = { namespaces, onForeignLedger };
     return await withBackupDirectory(
       to,
       progress,

@@ -1,13 +1,16 @@
 import { BackupReader } from "../../core/backup/backup-reader.ts";
+import type { AclStores } from "../../core/backup/cluster.ts";
+import { resetCluster } from "../../core/backup/cluster-reset.ts";
 import { claimCluster, refuseStreams, restoreCluster } from "../../core/backup/cluster-restore.ts";
 import type { LedgerContents } from "../../core/backup/manifest.ts";
 import { millisecond } from "../../core/base/units.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { promisedTask } from "../base/promised.ts";
+import { Turns } from "../base/turn.ts";
 import { withMetadata } from "../ledger/cluster-tools.ts";
 import { LedgerTools } from "../ledger/ledger-tools.ts";
 import { retryFor } from "../metadata/client/reconnects.ts";
-import type { ZookeeperMetadata } from "../metadata/client/zookeeper-metadata.ts";
+import { SystemClock } from "../ports/clock.ts";
 import { ensureFormatted, ensureNamespace, hasNamespace, isFormatted } from "../stream/provision.ts";
 import type { BackupProgress } from "./directory.ts";
 
@@ -18,6 +21,27 @@ export interface ClusterTarget {
   readonly root: string;
   readonly zkTimeoutMs: number;
   readonly timeoutMs: number;
+  /** Leave the znodes with the ACL with which they are created. */
+  readonly ignoresAcls?: boolean;
+}
+
+/** Verifies a backup, deletes what restored metadata servers know of its cluster, and formats a new one. */
+export async function resetLedgers(
+  backup: BackupReader,
+  contents: LedgerContents,
+  target: ClusterTarget,
+): Promise<void> {
+  const { metadata: zkServers, namespaceServers, root, zkTimeoutMs, timeoutMs } = target;
+  await promisedTask(backup.verify());
+  await withMetadata({ zkServers: namespaceServers, zkTimeoutMs, timeoutMs }, (streamMetadata) =>
+    withMetadata({ zkServers, zkTimeoutMs, timeoutMs }, async (metadata) => {
+      for (const one of [metadata, streamMetadata]) retryFor(one, timeoutMs);
+      const clock = new SystemClock(new Turns());
+      const former = { clock, metadata, streamMetadata, root, timeout: timeoutMs * millisecond };
+      await promisedTask(resetCluster(former, backup.manifest.cluster, contents));
+      await formatIfEmpty(metadata, streamMetadata, contents, target);
+    }),
+  );
 }
 
 /** Verifies a backup, and fills a bookie cluster from it. A cluster that is refused is not changed. */
@@ -35,7 +59,7 @@ export async function restoreLedgers(
     );
     await LedgerTools.use({ zkServers, zkTimeoutMs, ledgersRoot: root }, (tools, ledgerMetadata) => {
       retryFor(ledgerMetadata, timeoutMs);
-      return fill(tools, streamMetadata, backup, contents, target);
+      return fill(tools, { ledgers: ledgerMetadata, streams: streamMetadata }, backup, contents, target);
     });
   });
 }
@@ -56,14 +80,16 @@ async function formatIfEmpty(
 
 async function fill(
   tools: LedgerTools,
-  streamMetadata: ZookeeperMetadata,
+  stores: AclStores,
   backup: BackupReader,
   contents: LedgerContents,
-  { metadata: servers, namespaceServers, root, timeoutMs }: ClusterTarget,
+  { metadata: servers, namespaceServers, root, timeoutMs, ignoresAcls }: ClusterTarget,
 ): Promise<void> {
-  const cluster = { context: tools.context, streamMetadata, timeout: timeoutMs * millisecond };
-  await tools.run(claimCluster(cluster, backup.manifest, contents));
-  for (const { path, binding } of contents.namespaces)
+  const streamMetadata = stores.streams;
+  const aclStores = ignoresAcls ? undefined : stores;
+  const cluster = { context: tools.context, streamMetadata, aclStores, timeout: timeoutMs * millisecond };
+  const next = await tools.run(claimCluster(cluster, backup.manifest, contents));
+  for (const { path, binding } of next === "data" ? contents.namespaces : [])
     await ensureNamespace(streamMetadata, { servers: namespaceServers, path }, { servers, root }, binding);
   const progress: BackupProgress = (step, bytes) => {
     // Updates the clock after a slow read, or the next requests would time out at once.

@@ -48,7 +48,7 @@ class BackedUp {
   }
 
   backUp(namespaces = [{ path: "/ns" }]) {
-    const scope = { namespaces, isProtected: false, onForeignLedger: (stream) => this.foreign.add(stream) };
+    const scope = { namespaces, onForeignLedger: (stream) => this.foreign.add(stream) };
     const { directory, ports } = this;
     const lock = {
       ...directory,

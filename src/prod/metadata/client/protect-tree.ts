@@ -1,6 +1,6 @@
-import type { Done } from "../../../core/base/task.ts";
-import { isMetadataFault, type Metadata } from "../../../core/io/metadata.ts";
+import { isMetadataFault } from "../../../core/io/metadata.ts";
 import { openAcl } from "../../../core/metadata/acl.ts";
+import type { AclStore, VersionedAcl } from "../../../core/metadata/acl-store.ts";
 import { permissions } from "../../../core/metadata/codes.ts";
 import type { Acl } from "../../../core/metadata/records.ts";
 import { promised } from "../../base/promised.ts";
@@ -9,18 +9,6 @@ import { repeatIfLost } from "./reconnects.ts";
 /** The ACL of znodes under `zkEnableSecurity`. Certificates differ between hosts, so it names the login that they share. */
 export function protectedAcl(user: string): readonly Acl[] {
   return [{ perms: permissions.all, id: { scheme: "sasl", id: user } }];
-}
-
-export interface VersionedAcl {
-  readonly acl: readonly Acl[];
-  readonly version: number;
-  /** Of the znode whose ACL was read. */
-  readonly childrenCount?: number;
-}
-
-export interface AclStore extends Metadata {
-  getAcl(path: string, done: Done<VersionedAcl>): void;
-  setAcl(path: string, acl: VersionedAcl, done: Done<void>): void;
 }
 
 export interface ProtectPlan {

@@ -15,6 +15,7 @@ import {
   type Znode,
   type ZnodeStat,
 } from "../../../core/io/metadata.ts";
+import type { VersionedAcl } from "../../../core/metadata/acl-store.ts";
 import { createFlags, errors } from "../../../core/metadata/codes.ts";
 import type { ServerList } from "../../../core/metadata/server-list.ts";
 import { ServerWatchdog } from "../../../core/metadata/server-watchdog.ts";
@@ -23,7 +24,6 @@ import { type ClusterAccess, plainAccess, tlsTo } from "../../client/cluster-acc
 import { warnOnce } from "../../client/command-access.ts";
 import { EnsembleIdentity } from "./ensemble-identity.ts";
 import { type Dialled, type GuardedClient, guardedClient, libraryAcl, setVersion } from "./guarded-client.ts";
-import type { VersionedAcl } from "./protect-tree.ts";
 import { type Refusal, serverListOf } from "./server-dialler.ts";
 import { aclOf, faultOf, multiFault, statOf } from "./zookeeper-responses.ts";
 import { ZookeeperWatches } from "./zookeeper-watches.ts";

@@ -135,7 +135,6 @@ export class BackupOperator {
     this.expected.set(Math.floor(context.clock.wall() / millisecond), expected);
     const scope = {
       namespaces: [{ path: namespace, createdAtMs: 0, binding }],
-      isProtected: false,
       onForeignLedger: () => undefined,
     };
     const { generation } = yield* backUpCluster(

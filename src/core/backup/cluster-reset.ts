@@ -1,0 +1,120 @@
+import { forEachInPool, type Task } from "../base/task.ts";
+import { type Micros, millisecond } from "../base/units.ts";
+import { utf8 } from "../base/utf8.ts";
+import type { Clock } from "../io/clock.ts";
+import { anyVersion, isMetadataFault, type Metadata, type Znode } from "../io/metadata.ts";
+import { retried, withRetries } from "../io/metadata-retries.ts";
+import { pause } from "../io/pause.ts";
+import { unlessMissing } from "../ledger/metadata/unless-missing.ts";
+import { StreamStore } from "../stream/stream-store.ts";
+import { itemsInFlightMax } from "./cluster.ts";
+import { BackupFault } from "./fault.ts";
+import type { LedgerContents } from "./manifest.ts";
+
+const pollInterval: Micros = 200 * millisecond;
+
+/** Metadata servers that were restored from their own backup, and list ledgers that no bookie has any more. */
+export interface FormerCluster {
+  readonly clock: Clock;
+  readonly metadata: Metadata;
+  readonly streamMetadata: Metadata;
+  readonly root: string;
+  /** How long to wait for the restored sessions of bookies to expire. */
+  readonly timeout: Micros;
+}
+
+/**
+ * Deletes the root of the ledgers and all streams, so that the backup can be restored. It may be interrupted and
+ * repeated. Only the cluster and the namespaces that were backed up qualify, and only while they have no bookie.
+ * @param instanceId of the backup's cluster.
+ * @throws BackupFault wrong-backup, not-empty.
+ */
+export function* resetCluster(
+  former: FormerCluster,
+  instanceId: string,
+  { namespaces }: LedgerContents,
+): Task<void> {
+  const { metadata, streamMetadata, root } = former;
+  const idPath = `${root}/INSTANCEID`;
+  const retiredId = `${instanceId}-reset`;
+  for (const one of [metadata, streamMetadata]) yield* retried<void>(one, (done) => one.sync("/", done));
+  const id = yield* find(metadata, idPath);
+  if (id !== undefined && ![instanceId, retiredId].includes(new TextDecoder().decode(id.data).trim()))
+    throw notBackedUp(`the cluster at ${root}`);
+  const existing: string[] = [];
+  for (const { path, createdAtMs } of namespaces) {
+    const found = yield* find(streamMetadata, path);
+    if (found !== undefined && found.stat.createdAt !== createdAtMs) throw notBackedUp(`namespace ${path}`);
+    if (found !== undefined) existing.push(path);
+  }
+  // Without its root, nothing shows that the streams are no longer in use.
+  if (id === undefined) return;
+  yield* refuseBookies(former);
+  // A bookie that returns with its disk must not take its ledgers for deleted.
+  yield* retried(metadata, (done) => metadata.set(idPath, utf8(retiredId), anyVersion, done));
+  for (const path of existing) yield* removeStreams(streamMetadata, path);
+  for (const name of yield* childrenOf(metadata, root))
+    if (`${root}/${name}` !== idPath) yield* removeTree(metadata, `${root}/${name}`);
+  const removals = [idPath, root].map((path) => ({ type: "remove", path, version: anyVersion }) as const);
+  yield* withRetries(metadata, () => unlessMissing((done) => metadata.multi(removals, done)));
+}
+
+function notBackedUp(what: string): BackupFault {
+  return new BackupFault("wrong-backup", `${what} is not the one that was backed up, so nothing was deleted`);
+}
+
+function* refuseBookies({ clock, metadata, root, timeout }: FormerCluster): Task<void> {
+  for (const deadline = clock.monotonic() + timeout; ; yield* pause(clock, pollInterval)) {
+    const writable = (yield* childrenOf(metadata, `${root}/available`)).filter((name) => name !== "readonly");
+    const [bookie] = [...writable, ...(yield* childrenOf(metadata, `${root}/available/readonly`))];
+    if (bookie === undefined) return;
+    if (clock.monotonic() >= deadline)
+      throw new BackupFault(
+        "not-empty",
+        `bookie ${bookie} is registered, so nothing was deleted. Stop all bookies, and let --timeout exceed their session timeout`,
+      );
+  }
+}
+
+/** Other namespaces below this one are kept. */
+function* removeStreams(metadata: Metadata, namespace: string): Task<void> {
+  const store = new StreamStore(metadata, namespace);
+  yield* forEachInPool(yield* store.listNested(), itemsInFlightMax, function* (name) {
+    yield* removeTree(metadata, store.pathOf(name));
+    for (let path = `${namespace}/${name}`; path !== namespace; path = path.slice(0, path.lastIndexOf("/"))) {
+      const found = yield* find(metadata, path);
+      if (found !== undefined && (found.data.length > 0 || !(yield* removeLeaf(metadata, path)))) return;
+    }
+  });
+}
+
+function* removeTree(metadata: Metadata, path: string): Task<void> {
+  while (!(yield* removeLeaf(metadata, path))) {
+    const parents: string[] = [];
+    yield* forEachInPool(yield* childrenOf(metadata, path), itemsInFlightMax, function* (name) {
+      if (!(yield* removeLeaf(metadata, `${path}/${name}`))) parents.push(`${path}/${name}`);
+    });
+    for (const parent of parents) yield* removeTree(metadata, parent);
+  }
+}
+
+/** @returns false if the znode has children. */
+function* removeLeaf(metadata: Metadata, path: string): Task<boolean> {
+  try {
+    yield* retried<void>(metadata, (done) => metadata.remove(path, anyVersion, done));
+  } catch (error) {
+    if (isMetadataFault(error, "not-empty")) return false;
+    if (!isMetadataFault(error, "no-node")) throw error;
+  }
+  return true;
+}
+
+function find(metadata: Metadata, path: string): Task<Znode | undefined> {
+  return withRetries(metadata, () => unlessMissing<Znode>((done) => metadata.get(path, done)));
+}
+
+function* childrenOf(metadata: Metadata, path: string): Task<readonly string[]> {
+  const list = (): Task<readonly string[] | undefined> =>
+    unlessMissing((done) => metadata.children(path, done));
+  return (yield* withRetries(metadata, list)) ?? [];
+}
