@@ -490,3 +490,18 @@ tests:
         eval_time: 30m
         exp_samples:
           - { labels: '{alertname="QuorumlogAclFileInvalid",job="quorumlog-log"}', value: 1 }
+  - name: QuorumlogBackupOld
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_backup_timestamp_seconds{job="node",backup="/old"}', values: -50000x40 }
+      - { series: 'quorumlog_backup_timestamp_seconds{job="node",backup="/future"}', values: 90000x40 }
+      - { series: 'quorumlog_backup_timestamp_seconds{job="ok",backup="/new"}', values: -20000x40 }
+      - { series: 'kube_cronjob_created{job="kube",cronjob="quorumlog-backup-log"}', values: -50000x40 }
+      - { series: 'kube_cronjob_created{job="ok",cronjob="quorumlog-backup-log"}', values: -50000x40 }
+      - { series: 'kube_cronjob_status_last_successful_time{job="ok",cronjob="quorumlog-backup-log"}', values: 0x40 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogBackupOld",job="node"}', value: 2 }
+          - { labels: '{alertname="QuorumlogBackupOld",job="kube"}', value: 1 }

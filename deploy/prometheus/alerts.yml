@@ -354,3 +354,19 @@ groups:
         annotations:
           summary: The ACL file of {{ $labels.instance }} is invalid, and an earlier version is in force.
           description: Correct the file. The server log has the error.
+  # The metrics come from "quorumlog backup --metrics-file" through the node exporter, and from kube-state-metrics.
+  - name: quorumlog-backups
+    rules:
+      - alert: QuorumlogBackupOld
+        # A date in the future comes from a wrong clock, and would hide the age.
+        expr: |
+          abs(time() - quorumlog_backup_timestamp_seconds) > 13 * 3600
+          or time() - (
+            kube_cronjob_status_last_successful_time{cronjob=~"quorumlog-backup.*"}
+            or kube_cronjob_created{cronjob=~"quorumlog-backup.*"}
+          ) > 13 * 3600
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The backup {{ $labels.backup }}{{ $labels.cronjob }} is not proven to be newer than 13 hours.'
+          description: Read the log of the backup job. Check that its source is a running member, and check its clock.

@@ -1,6 +1,7 @@
 import fs from "node:fs";
 import path from "node:path";
 import { expect } from "chai";
+import { encodeChecked } from "#core/backup/manifest";
 import { defaultStreamConfig } from "#core/stream/stream-ports";
 import { StreamWriter } from "#core/stream/stream-writer";
 import { promised, promisedTask } from "#prod/base/promised";
@@ -136,7 +137,7 @@ describe("e2e: backup and restore of streams and ledgers, with TLS and ACLs", fu
       expect(results[at].stderr).to.contain(text);
   });
 
-  it("refuses to give the login a stream that it could only read", async () => {
+  it("refuses to give the login a stream that it could only read, if the backup lacks the ACLs", async () => {
     const [znode, other] = ["/streams/orders/eu", path.join(source.root, "read-only")];
     const acl = [{ perms: 1, id: { scheme: "sasl", id: source.login.user } }];
     await source.session(source.secure, accessTo(source), (metadata) =>
@@ -144,6 +145,14 @@ describe("e2e: backup and restore of streams and ledgers, with TLS and ACLs", fu
     );
     jsonOf(await run(source, "read", "backup", "--namespace", namespaceOf(source), "--to", other));
     const into = ["restore", "--from", other, "--namespace", namespaceOf(source), "--zk-enable-security"];
+    expect((await run(source, "append", ...into)).stderr).to.contain("not-empty");
+    const manifest = path.join(other, "backup.json");
+    const { checksum: _, ...fields } = JSON.parse(fs.readFileSync(manifest, "utf8"));
+    // As version 0.4 wrote it.
+    fs.writeFileSync(
+      manifest,
+      encodeChecked({ ...fields, contents: { ...fields.contents, acls: undefined } }),
+    );
     expect((await run(source, "append", ...into)).stderr).to.contain("--replace-acls");
     expect((await run(source, "append", ...into, "--replace-acls")).stderr).to.contain("not-empty");
   });

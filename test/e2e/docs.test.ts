@@ -57,7 +57,7 @@ const skipped: readonly { readonly command: RegExp; readonly reason: string }[] 
 
 /** Documents whose examples are run by the tests that start the services they need. */
 const runElsewhere = [
-  "docs/BACKUP.md", // test/e2e/backup.test.ts
+  "docs/BACKUP.md", // test/e2e/backup.test.ts, test/e2e/backup-cluster.test.ts
   "docs/COMMANDS.md", // test/e2e/package-check.mjs
   "docs/INSTALLATION.md", // test/e2e/package-check.mjs
   "docs/DEPLOYMENT.md", // test/e2e/deployment-document.test.ts

@@ -131,6 +131,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/core/base/",
     "src/core/io/",
     "src/core/ledger/",
+    "src/core/metadata/",
     "src/core/stream/",
   ],
   "src/core/client/": ["src/core/client/", "src/core/base/", "src/core/io/", "src/core/commitlog/"],

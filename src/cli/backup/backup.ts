@@ -17,6 +17,7 @@ import { type ClientRun, exitCodesHelp, runClient } from "../client/run.ts";
 import { withClientOptions } from "../command/client-options.ts";
 import { type Finish, runActions } from "../command/commander.ts";
 import { printError } from "../command/report.ts";
+import { withMetricsFile } from "./metrics-file.ts";
 import { printWarnings, summaryOf, withProgress } from "./output.ts";
 
 const closing = `
@@ -36,6 +37,7 @@ interface Values {
   readonly commitLog?: string;
   readonly requireCurrent?: boolean;
   readonly allowRemoved?: boolean;
+  readonly metricsFile?: string;
   readonly namespace?: readonly string[];
   readonly metadata?: string;
   readonly root: string;
@@ -73,9 +75,11 @@ export function backupProgram(finish: Finish = () => undefined): Command {
     .option("--commit-log <directory>", "the storePathCommitLog of a broker with imported messages")
     .option("--require-current", "fail unless the source proves that it has every acknowledged entry")
     .option("--allow-removed", "back up a node although it is not a member of its group")
+    .option("--metrics-file <file>", "write the backup's date to this file, in Prometheus's text format")
     .addOption(
       new Option("--verify <directory>", "check every file of this backup instead").conflicts([
         "to",
+        "metricsFile",
         "data",
         "namespace",
         "metadata",
@@ -101,11 +105,13 @@ async function backUp(run: ClientRun, values: Values): Promise<void> {
   const onLostEntries = (entries: IndexSpan): void => {
     lost = entries;
   };
-  const manifest = await (data
-    ? withProgress(run, (progress) =>
-        backUpLog(data, to, progress, { ...values, timeoutMs: run.timeoutMs, onLostEntries }),
-      )
-    : backUpBookies(run, to, values));
+  const manifest = await withMetricsFile(values.metricsFile, to, () =>
+    data
+      ? withProgress(run, (progress) =>
+          backUpLog(data, to, progress, { ...values, timeoutMs: run.timeoutMs, onLostEntries }),
+        )
+      : backUpBookies(run, to, values),
+  );
   const summary = summaryOf(manifest);
   const { fields, text } = summary;
   printWarnings(summary);

@@ -27,7 +27,7 @@ import { Monitor, type MonitorOptions, noDescriptors } from "./monitor.ts";
 import { type NetworkOptions, TcpNetwork } from "./network.ts";
 import { fallbacksOf, nodesOf, PeerReachability } from "./peer-reachability.ts";
 import { groupNotReady, PeerRefusals } from "./raft-readiness.ts";
-import { refuseRivalGroup } from "./rival-group.ts";
+import { RivalGuard } from "./rival-group.ts";
 import { rejectionEvents } from "./server-network.ts";
 import { startFault } from "./start-fault.ts";
 import { withStartupProgress } from "./startup-progress.ts";
@@ -73,6 +73,7 @@ export class RaftNode {
   private readonly trace: Trace;
   private readonly reachability: PeerReachability;
   private readonly refusals = new PeerRefusals();
+  private readonly guards: RivalGuard[] = [];
   private created: Node | undefined;
   private joins = false;
   private unwatch = (): void => undefined;
@@ -183,15 +184,22 @@ export class RaftNode {
   }
 
   private async refuseToSplit(): Promise<void> {
-    const { tls } = this.options;
+    const { tls, logger } = this.options;
     try {
       for (const group of this.node.groups.values()) {
         const { groupConfig } = group;
-        await refuseRivalGroup(
-          raftReport(group.status(), groupConfig),
-          groupConfig.peers,
-          tls && contextOf(tls),
-        );
+        const guard = new RivalGuard({
+          own: () => raftReport(group.status(), groupConfig),
+          peers: groupConfig.peers,
+          context: () => tls && contextOf(tls),
+          hold: (isHeld) => {
+            this.turns.enter();
+            group.setReadOnly(isHeld || this.node.config.readOnly, () => undefined);
+          },
+          report: (obstacle) => logger.error(obstacle),
+        });
+        this.guards.push(guard);
+        await guard.start();
       }
     } catch (error) {
       await new Promise<void>((resolve) => this.node.stop(resolve));
@@ -216,6 +224,7 @@ export class RaftNode {
     steps: Drainable = this.node,
     drainSeconds = 0,
   ): Promise<void> {
+    for (const guard of this.guards) guard.stop();
     await this.monitor.drain(this.clock, steps, drainSeconds);
     this.unwatch();
     await stopService();
@@ -244,6 +253,7 @@ export class RaftNode {
       connected ? [] : [peer],
     );
     const reasons = this.statuses().flatMap((status) => groupNotReady(status, unreachable, this.joins));
+    reasons.push(...this.guards.flatMap(({ obstacle }) => obstacle ?? []));
     if (this.disk.isStarved) reasons.unshift(noDescriptors);
     // Peer refusals only explain why a node is not ready. They do not make a participating node unready.
     if (reasons.length > 0) reasons.push(...this.refusals.reasons());

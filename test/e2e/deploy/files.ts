@@ -15,9 +15,10 @@ export function dashboardQueries(): string[] {
   return panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
 }
 
-/** The metrics that the alert rules and the dashboard use. */
+/** The metrics of servers that the alert rules and the dashboard use. */
 export function monitoredMetrics(): string[] {
   const queries = [...alertRules().map(({ expr }) => expr), ...dashboardQueries()].join("\n");
   const names = queries.match(/\b(quorumlog|process)_\w+/g) ?? [];
-  return [...new Set(names.map((name) => name.replace(/_bucket$/, "")))];
+  const served = names.filter((name) => !name.startsWith("quorumlog_backup_"));
+  return [...new Set(served.map((name) => name.replace(/_bucket$/, "")))];
 }

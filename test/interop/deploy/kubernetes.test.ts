@@ -60,7 +60,8 @@ describe("interop: deploy/kubernetes on a real API server and scheduler @slow", 
         deployed("kubernetes"),
       );
 
-      const owners = await list("statefulsets,jobs");
+      // A CronJob may have started a job meanwhile.
+      const owners = (await list("statefulsets,jobs")).filter(({ metadata }) => !metadata.ownerReferences);
       expect(owners).to.have.length(8);
       const checkPlacement = async (): Promise<void> => {
         const pods = await list("pods");

@@ -1,10 +1,13 @@
 import path from "node:path";
 import { expect } from "chai";
+import { ensureNode } from "#core/ledger/metadata/ledger-ids";
+import { unfinishedRestore } from "#core/ledger/metadata/restore-marker";
 import { StreamStore } from "#core/stream/stream-store";
 import { backUpLedgers } from "#prod/backup/cluster-source";
-import { restoreLedgers } from "#prod/backup/cluster-target";
+import { resetLedgers, restoreLedgers } from "#prod/backup/cluster-target";
 import { withBackup } from "#prod/backup/directory";
 import { promised, promisedTask } from "#prod/base/promised";
+import { LedgerClient } from "#prod/ledger/ledger-client";
 import { protectedAcl } from "#prod/metadata/client/protect-tree";
 import { ensureNamespace } from "#prod/stream/provision";
 import { SecureCluster } from "../support/secure-cluster.ts";
@@ -20,13 +23,13 @@ describe("the backup and restore of a bookie cluster @slow", function () {
   let target: SecureCluster;
   const bind = (metadata, servers: string, root = "/ledgers") =>
     ensureNamespace(metadata, { servers, path: "/streams" }, { servers, root });
-  const backUp = () =>
+  const backUp = (from = source) =>
     backUpLedgers(
       {
-        namespaces: [`distributedlog://${source.plain}/streams`],
-        ...{ metadata: source.plain, root: "/ledgers", onForeignLedger: proceed, ...timeouts },
+        namespaces: [`distributedlog://${from.plain}/streams`],
+        ...{ metadata: from.plain, root: "/ledgers", onForeignLedger: proceed, ...timeouts },
       },
-      path.join(source.root, "backup"),
+      path.join(from.root, "backup"),
       proceed,
     );
 
@@ -72,6 +75,63 @@ describe("the backup and restore of a bookie cluster @slow", function () {
         expect(await restored.catch(String)).to.contain(message);
         expect(await topLevel()).to.deep.equal(before);
       }));
+
+  it("resets no other cluster than the one that was backed up", async () => {
+    await target.format();
+    const to = { metadata: target.plain, namespaceServers: target.plain, root: "/ledgers", ...timeouts };
+    const reset = withBackup(path.join(source.root, "backup"), proceed, (backup) =>
+      resetLedgers(backup, backup.manifest.contents, to),
+    );
+    expect(await reset.catch(String)).to.contain("is not the one that was backed up");
+  });
+
+  it("restores the ACLs of ledgers, streams and namespaces, also after an interruption", async () => {
+    const other = new SecureCluster();
+    const only = (user: string) => [worldReads, { perms: 31, id: { scheme: "ip", id: user } }];
+    const acls = {
+      "/streams": only("10.0.0.1"),
+      "/streams/a": only("10.0.0.2"),
+      "/streams/a/<default>/ledgers": only("10.0.0.3"),
+      "/ledgers/00/0000/L0000": only("10.0.0.4"),
+      "/ledgers/underreplication": only("10.0.0.5"),
+      "/ledgers": only("10.0.0.6"),
+    };
+    try {
+      await other.metadata();
+      await other.format();
+      await Promise.all([other.bookie("a"), target.format().then(() => target.bookie("a"))]);
+      const client = new LedgerClient({ zkServers: other.plain });
+      await (await client.create({ ensembleSize: 1 })).close();
+      await client.close();
+      await other.session(other.plain, {}, async (metadata) => {
+        await bind(metadata, other.plain);
+        await promisedTask(new StreamStore(metadata, "/streams").create("a"));
+        await promisedTask(ensureNode(metadata, "/ledgers", "underreplication"));
+        for (const [znode, acl] of Object.entries(acls))
+          await promised((done) => metadata.setAcl(znode, { acl, version: -1 }, done));
+      });
+      await backUp(other);
+      const to = { metadata: target.plain, namespaceServers: target.plain, root: "/ledgers", ...timeouts };
+      const restore = (progress) =>
+        withBackup(path.join(other.root, "backup"), progress, (backup) =>
+          restoreLedgers(backup, backup.manifest.contents, to),
+        );
+      // The first step creates the stream, and the second sets the ACLs of a tree.
+      let steps = 0;
+      const interrupted = restore((step) => {
+        if (step === "copied" && ++steps === 2) throw new Error("interrupted");
+      });
+      expect(await interrupted.catch(String)).to.contain("interrupted");
+      await restore(proceed);
+      await target.session(target.plain, {}, async (metadata) => {
+        for (const [znode, acl] of Object.entries(acls))
+          expect((await promised((done) => metadata.getAcl(znode, done))).acl, znode).to.deep.equal(acl);
+        expect(await promisedTask(unfinishedRestore(metadata, "/ledgers"))).to.equal(undefined);
+      });
+    } finally {
+      await other.stop();
+    }
+  });
 
   it("records who has full access to every znode of the streams", async () => {
     const restrict = (znode: string, ...users: string[]) =>

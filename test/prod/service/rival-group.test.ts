@@ -1,4 +1,5 @@
 import fs from "node:fs";
+import net from "node:net";
 import os from "node:os";
 import path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -19,6 +20,7 @@ for (const usesTls of [false, true])
   describe(`a restored node ${usesTls ? "with" : "without"} TLS @slow`, function () {
     this.timeout(60_000);
     let root: string;
+    let latest: QuorumServer;
     const ports: number[] = [];
     const running = new Map<string, QuorumServer>();
     const at = (name: string) => path.join(root, name);
@@ -39,6 +41,7 @@ for (const usesTls of [false, true])
         ...(usesTls && { tlsCa: at("ca.pem"), tlsCert: at(`${id}.pem`), tlsKey: at(`${id}-key.pem`) }),
       };
       const server = new QuorumServer(loadConfig({ environment: {}, flags }), makeLogger("silent", 2));
+      latest = server;
       return await server.start().then(() => void running.set(name, server), String);
     };
     const stop = async (name: string) => {
@@ -76,7 +79,26 @@ for (const usesTls of [false, true])
       await stop("n1");
       await until(() => !hasLeader("n2"));
       expect(await start("restored-n0")).to.equal(undefined);
-      await stop("n2");
+    });
+
+    it("stops accepting appends once the former majority has returned", async () => {
+      expect(statusOf("restored-n0").readOnly).to.equal(false);
+      await start("n1");
+      await until(() => statusOf("restored-n0").readOnly);
+      await stopAll();
+    });
+
+    it("waits for a silent peer, and does not serve meanwhile", async () => {
+      const connections: net.Socket[] = [];
+      const silent = net.createServer((socket) => void connections.push(socket.on("error", proceed)));
+      silent.listen(ports[2], "127.0.0.1");
+      const started = start("restored-n0");
+      expect(await Promise.race([started, pause(5_000, "waiting")])).to.equal("waiting");
+      await until(() => [...latest.node.groups.values()][0]?.status().readOnly);
+      silent.close();
+      for (const socket of connections) socket.destroy();
+      expect(await started).to.equal(undefined);
+      expect(statusOf("restored-n0").readOnly).to.equal(false);
     });
 
     it("does not start beside another restored node, also if both start together", async () => {

@@ -1,8 +1,5 @@
 /** The procedures of docs/BACKUP.md. */
-import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
-import { ledgersRoot } from "#bench/servers/roles";
-import { compiledProgram } from "#bench/support/project";
 import { type Fleet, type Member, raftRoles } from "./fleet.ts";
 
 const backupOf = ({ processes }: Fleet, service: string): string => processes.path("backups", service);
@@ -32,14 +29,9 @@ export async function restore(fleet: Fleet): Promise<void> {
     await fleet.run("restore", "--from", backupOf(fleet, role), "--data", data, "--self-id", id);
   }
   await fleet.startAll("name-server", ...raftRoles);
-  execFileSync(process.execPath, [compiledProgram("dlog"), "zkshell", fleet.zkServers], {
-    env: { ...process.env, ...fleet.processes.environment },
-    input: `deleteall ${ledgersRoot}\ndeleteall /streams\n`,
-    stdio: "pipe",
-  });
-  await Promise.all([
-    fleet.startAll("bookie"),
-    fleet.run("restore", "--from", backupOf(fleet, "streams"), "--metadata", fleet.zkServers),
-  ]);
+  const streams = ["--from", backupOf(fleet, "streams"), "--metadata", fleet.zkServers];
+  await fleet.run("restore", ...streams, "--reset", "--yes", "--timeout", "2m");
+  await fleet.startAll("bookie");
+  await fleet.run("restore", ...streams);
   await fleet.startAll("write-proxy", "broker-proxy");
 }
