@@ -101,6 +101,7 @@ describe("e2e: recovery of a corrupt log", function () {
       0,
       `An earlier recovery of ${node.data} was interrupted at its last step, and is now complete.\n`,
     ]);
+    expect(finished.stderr).to.contain("reset every saved position above");
     expect(await entriesIn(node.data)).to.have.length(7);
   });
 });

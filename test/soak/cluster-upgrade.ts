@@ -4,7 +4,7 @@ import { type OtherBuild, otherBuild } from "#bench/support/other-build";
 import { retry } from "#bench/support/processes";
 import { projectRoot } from "#bench/support/project";
 import { type Release, releaseFormats } from "#core/base/releases";
-import { formatVersionHighest } from "#core/node/peers/peer-frame";
+import { carryingFormatVersion } from "#core/storage/format/format";
 import type { Overview } from "#operate/inspect/diagnose/overview";
 import { fullVersion } from "#prod/base/commit";
 import { exitCodes } from "#prod/base/exit-codes";
@@ -119,7 +119,8 @@ class ClusterUpgrade {
       if (lost.length > 0)
         outcome.problems.push(`${load.service} lost ${lost.length} writes, such as number ${lost[0]}`);
     }
-    if (stack === "brokers" && releaseFormats[old.version] < formatVersionHighest) await this.checkNoReturn();
+    if (stack === "brokers" && releaseFormats[old.version] < carryingFormatVersion)
+      await this.checkNoReturn();
   }
 
   private status(...args: readonly string[]): ReturnType<Processes["command"]> {

@@ -90,6 +90,10 @@ async function recover(values: Values, open: ReadableLog[]): Promise<number> {
   const { data, from = data, compare = [], selfId, until, yes = false } = values;
   if (from === data && (await finishInterrupted(data))) {
     await write(`An earlier recovery of ${data} was interrupted at its last step, and is now complete.\n`);
+    const log = await openToRead(data, "stopped");
+    open.push(log);
+    // The entries after the last one that was kept are internal, so the end serves as well.
+    process.stderr.write(`${groupAdvice(data, log.recovered.end.index)}\n`);
     return exitCodes.ok;
   }
   const found = [];

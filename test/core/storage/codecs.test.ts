@@ -130,9 +130,9 @@ describe("storage codecs", () => {
   });
 
   it("of a later version are rejected with wrong-version, not treated as corrupt", () => {
-    const later = encodeIdentity({ ...identity, formatVersion: 6 });
+    const later = encodeIdentity({ ...identity, formatVersion: 7 });
     expect(() => decodeIdentity(later))
-      .to.throw(LogError, "version 6")
+      .to.throw(LogError, "version 7")
       .with.property("code", "wrong-version");
     const bytes = encodeBatchHeader(
       {
