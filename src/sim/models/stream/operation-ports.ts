@@ -31,7 +31,8 @@ export class OperationPorts implements StreamPorts {
     const isLocked = (stream: string): Task<boolean> => this.checkLock(store, stream);
     const read: StreamStore["read"] = (stream, watch) => this.list(store, stream, watch);
     const sync: StreamStore["sync"] = () => this.call(store.sync());
-    this.store = Object.assign(Object.create(store) as StreamStore, { isLocked, read, sync });
+    const isRestored: StreamStore["isRestored"] = (stream) => this.call(store.isRestored(stream));
+    this.store = Object.assign(Object.create(store) as StreamStore, { isLocked, isRestored, read, sync });
     this.clock = {
       ...clock,
       soon: (fire) => {
