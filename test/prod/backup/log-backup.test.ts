@@ -99,6 +99,11 @@ describe("the backup of a log @slow", function () {
     expect(await failureOf(backUpLog(at("data"), root, proceed))).to.equal("wrong-backup");
   });
 
+  it("names dataLogDir if a directory has no log", async () => {
+    fs.mkdirSync(at("data-dir"));
+    expect(await backUpLog(at("data-dir"), at("unused"), proceed).catch(String)).to.contain("dataLogDir");
+  });
+
   it("is refused if any file is changed, truncated or missing", async () => {
     const names = fs
       .readdirSync(at("backup/files"))

@@ -33,8 +33,10 @@ interface PartItem extends CatalogItem {
 /** Several machines back up to one directory, and another reads it. They run in the file server's process. */
 class SharedDestination implements SimService {
   readonly roles: SimService["roles"];
-  /** The newest generation whose backup has succeeded. */
+  /** The parts in the backups that have succeeded. */
   acked = 0;
+  /** The generation of the newest of those. */
+  private newest = 0;
   private readonly world: ServiceWorld;
   private readonly stalls: ServiceFault;
   private readonly cancellations: ServiceFault;
@@ -124,7 +126,8 @@ class SharedDestination implements SimService {
         if (this.generations.has(generation))
           this.fail("backup-has-one-writer", `two writers commit generation ${generation}`);
         this.generations.add(generation);
-        this.acked = Math.max(this.acked, generation);
+        this.newest = Math.max(this.newest, generation);
+        this.acked += partsRetained;
         this.isBackedUp ||= this.isFinished;
       } catch (error) {
         const { code, message } = asFault(error);
@@ -171,14 +174,14 @@ class SharedDestination implements SimService {
 
   /** The directory holds the last backup that succeeded, or a later one, for as long as it is being read. */
   private *read(ports: MachinePorts): Task<void> {
-    const { acked, isBackedUp } = this;
+    const { newest, isBackedUp } = this;
     const directory: BackupDirectory = { disk: ports.disk, path, progress: () => undefined };
     const lease = new BackupLease(this.leasePorts(ports, "reader", ports.disk), "reader");
     try {
       yield* lease.share();
       const backup = yield* BackupReader.find<PartItem>(directory);
-      if ((backup?.manifest.generation ?? 0) < acked)
-        this.fail("backup-is-complete", `backup ${acked} is lost`);
+      if ((backup?.manifest.generation ?? 0) < newest)
+        this.fail("backup-is-complete", `backup ${newest} is lost`);
       yield* pause(ports.clock, timeout / 10);
       if (backup !== undefined) yield* backup.verify();
       this.isVerified = isBackedUp;
