@@ -226,6 +226,14 @@ describe("whether proxies, name servers and machines are safe to stop", () => {
 });
 
 describe("the problems of a cluster", () => {
+  it("include a broker that has every entry, but has not indexed them", () => {
+    const group = groupOf(three);
+    const [first, ...others] = group.servers;
+    const unindexed = { ...first, report: { ...first.report, broker: { indexGaps: 1 } } };
+    const snapshot = snapshotOf({ groups: [{ ...group, servers: [unindexed, ...others] }] });
+    expect(codes(snapshot)).to.deep.equal(["incomplete"]);
+  });
+
   it("are absent exactly if every member is healthy, and critical if no majority can store entries", () => {
     fc.assert(
       fc.property(members, (all) => {

@@ -90,6 +90,10 @@ export function fetchableEntries({ report }: RaftServer): readonly IndexSpan[] {
   return subtract(rangesOf(report?.raft?.missing), rangesOf(report?.raft?.lost)).map(firstAndLast);
 }
 
+/** Whether a broker cannot serve some retained messages yet. No broker can index those in lost entries. */
+export const lacksIndex = ({ report }: RaftServer): boolean =>
+  (report?.broker?.indexGaps ?? 0) > 0 && (report?.raft?.lost ?? []).length === 0;
+
 export function lostEntries({ servers }: RaftGroup): readonly IndexSpan[] {
   const members = servers.filter(({ membership }) => membership !== "outsider");
   return union(members.flatMap(({ report }) => rangesOf(report?.raft?.lost))).map(firstAndLast);
@@ -108,9 +112,7 @@ export function unfitVoter(server: RaftServer, leader: RaftServer): string | und
   if (server.clientFailure !== undefined) return "cannot be reached by clients";
   const missing = fetchableEntries(server);
   if (missing.length > 0) return `lacks ${describeEntries(missing)}`;
-  // No broker can index the messages in lost entries.
-  if ((server.report?.broker?.indexGaps ?? 0) > 0 && (own.lost ?? []).length === 0)
-    return "is rebuilding its message index";
+  if (lacksIndex(server)) return "is rebuilding its message index";
   const lag = lagOf(server, leader) ?? 0;
   return lag > 0 ? `is ${counted(lag, "entry", "entries")} behind` : unfit(server);
 }

@@ -4,6 +4,7 @@ import {
   fetchableEntries,
   isOpaque,
   isStalled,
+  lacksIndex,
   lagOf,
   leaderOf,
   lostEntries,
@@ -155,6 +156,11 @@ export function* groupProblems(group: RaftGroup): Iterable<Problem> {
       const text = `${who} is not a complete copy: it lacks ${describeEntries(missing)}.`;
       const advice =
         "It fetches them from any member that has them. Start all members, and replace no disk until then.";
+      yield warning("incomplete", text, advice, server);
+    } else if (lacksIndex(server)) {
+      const text = `${who} is not a complete copy: it has not indexed all retained messages.`;
+      const advice =
+        "It rebuilds its index from the log and the oldest snapshot. Replace no disk until then.";
       yield warning("incomplete", text, advice, server);
     }
     if (raft.intake === "read-only")
