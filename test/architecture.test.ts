@@ -5,6 +5,7 @@ import {
   discardedErrorViolations,
   guestViolations,
   importViolations,
+  metadataSyncViolations,
   replacementViolations,
   type Source,
   syntaxViolations,
@@ -91,6 +92,11 @@ const rules: readonly Rule[] = [
       { path: "src/core/a.ts", bad: "function* f() { try { yield* t; } catch {} }" },
       { path: "src/core/a.ts", bad: "clock.at(t, () => runTask(round(), done));" },
     ],
+  },
+  {
+    sentence: "only readCurrent syncs the metadata",
+    check: metadataSyncViolations,
+    planted: [{ path: "src/core/ledger/a.ts", bad: "port.sync(root, done);", good: "file.sync(done);" }],
   },
   {
     sentence: "no other folder loads src/simulate/guest, except for its launch flags",

@@ -439,6 +439,16 @@ export function discardedErrorViolations(source: Source): string[] {
   });
 }
 
+/** Calls of the metadata port's `sync`, which takes a path and a callback. The `sync` of a file takes one argument. */
+export function metadataSyncViolations(source: Source): string[] {
+  if (!under(source, ["src/"]) || under(source, ["src/sim/", "src/core/io/current-metadata.ts"])) return [];
+  return nodesOf(source).flatMap((node) =>
+    calledName(node) === "sync" && (node["arguments"] as Node[]).length === 2
+      ? [`${at(source, node)}: syncs the metadata itself; use readCurrent or isAbsent`]
+      : [],
+  );
+}
+
 /** Fields that hold a callback, and are not methods. */
 const callbackField = /^(on[A-Z].*|cutOffMetadata|queueFull|refusal|resetAgain|resume|settled|undo)$/;
 

@@ -1,3 +1,4 @@
+import { isAbsent } from "../../core/io/current-metadata.ts";
 import { anyVersion, type Metadata } from "../../core/io/metadata.ts";
 import {
   type Binding,
@@ -146,7 +147,7 @@ async function write(
   isNew: boolean,
 ): Promise<boolean> {
   const data = encodeBinding(binding);
-  const exists = (await promised((done) => metadata.exists(path, done))) !== undefined;
+  const exists = !(await promisedTask(isAbsent(metadata, path)));
   if (exists === isNew) {
     printError(
       `Failed to bind ${uri}: ${exists ? "it exists; omit -c" : "there is no such namespace; -c creates it"}`,

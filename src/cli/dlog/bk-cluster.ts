@@ -1,4 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
+import { isAbsent } from "../../core/io/current-metadata.ts";
 import type { Metadata } from "../../core/io/metadata.ts";
 import { bookieIds, readBookie } from "../../core/ledger/metadata/registration.ts";
 import { promised, promisedTask } from "../../prod/base/promised.ts";
@@ -65,8 +66,7 @@ async function metaformat(
   { ledgersRoot }: BookieSettings,
   options: Options,
 ): Promise<boolean> {
-  const exists = async (path: string): Promise<boolean> =>
-    (await promised((done) => metadata.exists(path, done))) !== undefined;
+  const exists = async (path: string): Promise<boolean> => !(await promisedTask(isAbsent(metadata, path)));
   const parent = ledgersRoot.slice(0, ledgersRoot.lastIndexOf("/")) || "/";
   if (!(await exists(parent)))
     throw new LogError(

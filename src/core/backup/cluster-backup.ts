@@ -1,6 +1,6 @@
 import { forEachInPool, type Task, withoutWaiting } from "../base/task.ts";
 import { millisecond } from "../base/units.ts";
-import { retried, withRetries } from "../io/metadata-retries.ts";
+import { withRetries } from "../io/metadata-retries.ts";
 import { readInstanceId } from "../ledger/metadata/cluster.ts";
 import { currentIdCounter, idCounterChanges } from "../ledger/metadata/ledger-ids.ts";
 import { RestoreRecords } from "../ledger/metadata/restore.ts";
@@ -71,8 +71,7 @@ class ClusterBackup {
       yield* this.writer.previous.forEachItem(withoutWaiting((item) => this.remember(item)));
     // Ledgers are listed before streams, so that the stream of each is known.
     const ids: bigint[] = [];
-    yield* retried<void>(port, (done) => port.sync(root, done));
-    const acceptedRestores = yield* withRetries(port, () => new RestoreRecords(port, root).acceptedTokens());
+    const acceptedRestores = yield* store.readCurrent(() => new RestoreRecords(port, root).acceptedTokens());
     yield* this.refuseToLoseData(acceptedRestores);
     yield* store.list(
       withoutWaiting((batch) => {

@@ -102,7 +102,7 @@ function* claim(
 export function* refuseStreams(metadata: Metadata, namespaces: LedgerContents["namespaces"]): Task<void> {
   for (const { path } of namespaces) {
     const store = new StreamStore(metadata, path);
-    const [stream] = (yield* store.existsAt(path)) ? yield* store.listNested() : [];
+    const [stream] = (yield* store.isAbsent(path)) ? [] : yield* store.listNested();
     if (stream !== undefined) throw notEmpty(`stream ${stream} in ${path}`);
   }
 }

@@ -114,8 +114,9 @@ function* readZnode({ store }: ClientContext, id: bigint): Task<LedgerZnode> {
   const { port } = store;
   const path = store.pathOf(id);
   try {
-    yield* store.sync();
-    const { data, stat } = yield* retried<Znode>(port, (done) => port.get(path, done));
+    const { data, stat } = yield* store.readCurrent(() =>
+      retried<Znode>(port, (done) => port.get(path, done)),
+    );
     return {
       metadata: decodeLedgerMetadata(data),
       version: stat.version,

@@ -32,7 +32,7 @@ export function* copyStream(
         );
       if (isUndecodable(error))
         throw new StreamFault("damaged", `stream ${name} is corrupt: ${error.message}`, error);
-      if (isMetadataFault(error, "no-node") && !(yield* store.existsAt(store.pathOf(name)))) return undefined;
+      if (isMetadataFault(error, "no-node") && (yield* store.isAbsent(store.pathOf(name)))) return undefined;
       if (!isMetadataFault(error, "no-node") && !isMetadataFault(error, "bad-version")) throw error;
     }
   }
@@ -82,8 +82,7 @@ function* withoutLedger(
 ): Task<Segment | undefined> {
   if (segment.truncation === "truncated") return segment;
   refuseLegacyNames(name, names);
-  yield* store.sync();
-  const current = yield* store.segment(name, segmentName(segment));
+  const current = yield* store.readCurrent(() => store.segment(name, segmentName(segment)));
   const isListed = current?.ledgerId === segment.ledgerId;
   // A takeover deletes the ledger of an empty segment before its znode, and the next takeover finishes that.
   if (segment.completed === undefined) return isListed ? segment : undefined;

@@ -8,7 +8,7 @@ import type { Micros } from "../base/units.ts";
  * - Writes are totally ordered, and each is on a majority of disks before it is acknowledged.
  * - A client's calls take effect in FIFO order.
  * - Reads are at least as recent as this client's earlier reads and writes, but may be stale. Where that
- *   matters, call `sync` first, or make the following write conditional on the version read.
+ *   matters, use `readCurrent`, or make the following write conditional on the version read.
  * - A session is a hint, never a lock: it can expire while its owner is partitioned and unaware. Anything
  *   exclusive must be fenced by a version or a ledger.
  */

@@ -1,6 +1,7 @@
 import { LogError } from "../base/errors.ts";
 import { type Task, wait } from "../base/task.ts";
-import { isMetadataFault, type Metadata, type Znode, type ZnodeStat } from "../io/metadata.ts";
+import { isAbsent, readCurrent } from "../io/current-metadata.ts";
+import { isMetadataFault, type Metadata, type Znode } from "../io/metadata.ts";
 
 /**
  * A namespace's binding: the BookKeeper cluster that stores its streams, and the metadata servers for writers
@@ -84,9 +85,11 @@ export interface Bound {
 }
 
 /** @returns undefined if neither the namespace nor any ancestor is bound. */
-export function* findBinding(metadata: Metadata, namespace: string): Task<Bound | undefined> {
-  // The server may be a follower that has not applied the binding yet.
-  yield* wait<void>((done) => metadata.sync("/", done));
+export function findBinding(metadata: Metadata, namespace: string): Task<Bound | undefined> {
+  return readCurrent(metadata, () => nearestBinding(metadata, namespace));
+}
+
+function* nearestBinding(metadata: Metadata, namespace: string): Task<Bound | undefined> {
   for (let path = namespace; path !== ""; path = path.slice(0, path.lastIndexOf("/"))) {
     try {
       const { data } = yield* wait<Znode>((done) => metadata.get(path, done));
@@ -122,11 +125,9 @@ function endpoints(connectionString: string): readonly string[] {
 
 /** Creates a namespace with its binding, and any missing ancestors. @throws MetadataFault node-exists. */
 export function* createNamespace(metadata: Metadata, path: string, binding: Binding): Task<void> {
-  yield* wait<void>((done) => metadata.sync("/", done));
   for (let end = path.indexOf("/", 1); end !== -1; end = path.indexOf("/", end + 1)) {
     const above = path.slice(0, end);
-    const stat = yield* wait<ZnodeStat | undefined>((done) => metadata.exists(above, done));
-    if (stat === undefined)
+    if (yield* isAbsent(metadata, above))
       yield* wait<string>((done) => metadata.create(above, new Uint8Array(0), "persistent", done));
   }
   yield* wait<string>((done) => metadata.create(path, encodeBinding(binding), "persistent", done));

@@ -117,7 +117,7 @@ export function* otherOwnerOf(
 ): Task<string | undefined> {
   const owner = yield* ownerOf(ports, ledgerId);
   if (owner === undefined || owner === ports.store.pathOf(stream)) return undefined;
-  return owner.startsWith("/") && (yield* ports.store.existsAt(owner)) ? owner : undefined;
+  return owner.startsWith("/") && !(yield* ports.store.isAbsent(owner)) ? owner : undefined;
 }
 
 function* ownerOf({ ledgers }: StreamPorts, ledgerId: bigint): Task<string | undefined> {

@@ -115,8 +115,8 @@ export class StreamLocks {
     const [parent, prefix] = [`${ports.store.pathOf(stream)}/lock`, lockPrefix(self) + mark];
     if (isRetry) {
       // A lock whose response was lost would keep Apache's writers out for as long as this session lasts.
-      yield* ports.store.sync();
-      for (const name of yield* wait<readonly string[]>((done) => metadata.children(parent, done)))
+      const list = (): Task<readonly string[]> => wait((done) => metadata.children(parent, done));
+      for (const name of yield* ports.store.readCurrent(list))
         if (name.slice(0, -sequenceDigits) === prefix)
           yield* this.release({ stream, path: `${parent}/${name}` });
     }
@@ -216,8 +216,8 @@ export class StreamLocks {
       const next = Math.min(deadline, clock.monotonic() + challengeTimeout / 3);
       isLast = next === deadline;
       yield* wait<void>((done) => void clock.at(next, () => done(undefined, undefined)));
-      if (isLast) yield* ports.store.sync();
-      if ((yield* this.read(path)).stat.version > version) return true;
+      const read = (): Task<Znode> => this.read(path);
+      if ((yield* isLast ? ports.store.readCurrent(read) : read()).stat.version > version) return true;
     }
     return false;
   }

@@ -188,10 +188,12 @@ export class StreamReader {
 
   /** Opens the next segment, or waits if there is none yet. */
   private *nextLedger(): Task<OpenSegment | undefined> {
-    if (this.follow && this.begin !== undefined) yield* this.ports.store.sync();
     if (!this.follow && this.begin !== undefined) yield* this.findBound(this.begin);
     if (this.isFinished) return undefined;
-    const all = this.follow ? yield* this.readSegments() : this.segments;
+    const read = (): Task<readonly Segment[]> => this.readSegments();
+    const all = this.follow
+      ? yield* this.begin === undefined ? read() : this.ports.store.readCurrent(read)
+      : this.segments;
     if (this.begin !== undefined) yield* this.seek(this.begin, all);
     if (this.begin !== undefined)
       this.ports.events?.emit({

@@ -1,7 +1,7 @@
 import { sameBytes } from "../base/bytes.ts";
 import { pageSize } from "../base/page-size.ts";
-import { sharedCall } from "../base/shared-call.ts";
 import { type Call, forEachConcurrently, runTask, type Task, wait } from "../base/task.ts";
+import { isAbsent, readCurrent } from "../io/current-metadata.ts";
 import {
   anyVersion,
   isMetadataFault,
@@ -96,13 +96,10 @@ function* concurrently(tasks: readonly Task<void>[]): Task<void> {
 export class StreamStore {
   private readonly metadata: Metadata;
   private readonly namespace: string;
-  /** It goes through the metadata servers' log, and a takeover needs four. */
-  private readonly barrier: Call<void>;
 
   constructor(metadata: Metadata, namespace: string) {
     this.metadata = metadata;
     this.namespace = namespace;
-    this.barrier = sharedCall((done) => metadata.sync(namespace, done));
   }
 
   /** The root znode of a stream's metadata. */
@@ -187,7 +184,7 @@ export class StreamStore {
     return withRetries(metadata, function* () {
       if (!(yield* store.createOnce(stream, restoringToken, counters))) {
         // Apache's writer creates a missing lock, so only the token proves that the stream is complete.
-        const hasLock = yield* store.existsAt(`${base}/lock`);
+        const hasLock = !(yield* store.isAbsent(`${base}/lock`));
         const token = text(hasLock ? restoredToken : restoringToken);
         if (!(yield* store.holds({ path: tokenPath, data: token }))) return false;
         if (hasLock) return true;
@@ -224,21 +221,17 @@ export class StreamStore {
   /** Whether a writer holds the stream's lock, or waits for it. */
   *isLocked(stream: string): Task<boolean> {
     const path = `${this.pathOf(stream)}/lock`;
-    yield* this.sync();
-    return (yield* this.retried<readonly string[]>((done) => this.metadata.children(path, done))).length > 0;
+    return (yield* this.current<readonly string[]>((done) => this.metadata.children(path, done))).length > 0;
   }
 
   /** @param path as `pathOf` returns it, in any namespace. */
-  *existsAt(path: string): Task<boolean> {
-    yield* this.sync();
-    return (
-      (yield* this.retried<ZnodeStat | undefined>((done) => this.metadata.exists(path, done))) !== undefined
-    );
+  isAbsent(path: string): Task<boolean> {
+    return isAbsent(this.metadata, path);
   }
 
-  /** Makes later reads see every change that was committed before this call. */
-  *sync(): Task<void> {
-    yield* this.retried(this.barrier);
+  /** Runs reads that see every change that was committed before this call. */
+  readCurrent<T>(read: () => Task<T>): Task<T> {
+    return readCurrent(this.metadata, read);
   }
 
   /**
@@ -290,8 +283,7 @@ export class StreamStore {
    */
   *list(): Task<readonly string[]> {
     try {
-      yield* this.sync();
-      const names = yield* this.retried<readonly string[]>((done) =>
+      const names = yield* this.current<readonly string[]>((done) =>
         this.metadata.children(this.namespace, done),
       );
       return names.filter((name) => !name.startsWith("."));
@@ -307,9 +299,9 @@ export class StreamStore {
    */
   *read(stream: string, watch?: Watch): Task<StreamSegments> {
     const base = this.pathOf(stream);
-    if (watch === undefined) yield* this.sync();
     // Read the counters first, so that any later change makes the next conditional write fail.
-    const segments = yield* this.retried<Znode>((done) => this.metadata.get(`${base}/ledgers`, done));
+    const get: Call<Znode> = (done) => this.metadata.get(`${base}/ledgers`, done);
+    const segments = yield* watch === undefined ? this.current(get) : this.retried(get);
     const txid = yield* this.retried<Znode>((done) => this.metadata.get(`${base}/maxtxid`, done));
     const names = yield* this.retried<readonly string[]>((done) =>
       this.metadata.children(`${base}/ledgers`, done, watch),
@@ -485,8 +477,7 @@ export class StreamStore {
    */
   *checkNotReplaced(stream: string, { createdIn }: StreamCounters["segments"]): Task<number> {
     const path = `${this.pathOf(stream)}/ledgers`;
-    yield* this.sync();
-    const { stat } = yield* this.retried<Znode>((done) => this.metadata.get(path, done));
+    const { stat } = yield* this.current<Znode>((done) => this.metadata.get(path, done));
     if (stat.createdIn !== createdIn) throw new MetadataFault("bad-version", path);
     return stat.version;
   }
@@ -579,6 +570,10 @@ export class StreamStore {
     for (const name of names)
       if (!isSegmentName(name)) paths.push(...(yield* this.treeOf(`${path}/${name}`)));
     return [...paths, path];
+  }
+
+  private current<T>(call: Call<T>): Task<T> {
+    return readCurrent(this.metadata, () => wait(call));
   }
 
   private retried<T>(call: Call<T>): Task<T> {

@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import * as path from "node:path";
 import { LogError } from "../../core/base/errors.ts";
 import { type Task, wait } from "../../core/base/task.ts";
+import { readCurrent } from "../../core/io/current-metadata.ts";
 import type { DiskLock } from "../../core/io/disk.ts";
 import { anyVersion, isMetadataFault, type Metadata, MetadataFault } from "../../core/io/metadata.ts";
 import { apacheDirectory, isBookieFile, ledgerFiles } from "../../core/ledger/bookie/identity/directories.ts";
@@ -94,7 +95,7 @@ export function* formatMetadata(metadata: Metadata, root: string): Task<void> {
 function* removeCluster(metadata: Metadata, root: string): Task<void> {
   let registered: readonly string[] = [];
   try {
-    const { writable, readOnly } = yield* bookieIds(metadata, root);
+    const { writable, readOnly } = yield* readCurrent(metadata, () => bookieIds(metadata, root));
     registered = [...writable, ...readOnly];
   } catch (fault) {
     if (!isMetadataFault(fault, "no-node")) throw fault;

@@ -1,4 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
+import { readCurrent } from "../../core/io/current-metadata.ts";
 import { isMetadataFault, MetadataFault } from "../../core/io/metadata.ts";
 import { readInstanceId } from "../../core/ledger/metadata/cluster.ts";
 import { promisedTask } from "../base/promised.ts";
@@ -18,7 +19,7 @@ const queryServers =
       return {
         id: await withMetadata(
           location,
-          (metadata) => promisedTask(readInstanceId(metadata, ledgersRoot)),
+          (metadata) => promisedTask(readCurrent(metadata, () => readInstanceId(metadata, ledgersRoot))),
           access,
         ),
       };

@@ -110,7 +110,7 @@ export class LedgerTools {
 
   /** The version of the ledger's znode, readable or not; undefined when there is none. */
   *versionOf(id: bigint): Task<number | undefined> {
-    return (yield* this.store.stat(id))?.version;
+    return (yield* this.store.currentStat(id))?.version;
   }
 
   /** Creates a ledger's metadata, or replaces the given version of it. */

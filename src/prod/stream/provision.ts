@@ -1,4 +1,5 @@
 import { sameBytes } from "../../core/base/bytes.ts";
+import { isAbsent } from "../../core/io/current-metadata.ts";
 import { anyVersion, isMetadataFault, type Metadata, type Znode } from "../../core/io/metadata.ts";
 import {
   type Binding,
@@ -14,7 +15,7 @@ import { initCluster } from "../ledger/cluster-tools.ts";
 import { repeatIfLost } from "../metadata/client/reconnects.ts";
 
 async function exists(metadata: Metadata, path: string): Promise<boolean> {
-  return (await promised((done) => metadata.exists(path, done))) !== undefined;
+  return !(await promisedTask(isAbsent(metadata, path)));
 }
 
 export function isFormatted(metadata: Metadata, root: string): Promise<boolean> {

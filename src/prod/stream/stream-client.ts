@@ -147,7 +147,7 @@ export class StreamClient {
   async delete(stream: string, options?: CallOptions): Promise<boolean> {
     checkName(stream);
     function* remove(ports: StreamPorts): Task<boolean> {
-      if (!(yield* ports.store.existsAt(ports.store.pathOf(stream)))) return false;
+      if (yield* ports.store.isAbsent(ports.store.pathOf(stream))) return false;
       yield* deleteStream(ports, stream);
       return true;
     }

@@ -259,7 +259,7 @@ describe("the backup of streams", () => {
         ? one.ports.clock.soon(() => done(new MetadataFault("not-authorised", "")))
         : multi(operations, done);
     expect(() => restore(all)).to.throw(MetadataFault);
-    expect(rig.run(store.existsAt(`${store.pathOf("t")}/lock`))).to.equal(false);
+    expect(rig.run(store.isAbsent(`${store.pathOf("t")}/lock`))).to.equal(true);
     metadata.multi = multi;
     expect(restore(all)).to.equal(true);
     expect(rig.run(store.isLocked("t"))).to.equal(false);

@@ -83,10 +83,10 @@ describe("streams in shared metadata", () => {
       run(store.create("s"));
       const stale = run(store.read("s"));
       run(store.reserve("s", 7n, stale));
-      lose("request", store.sync());
+      lose("request", store.isAbsent("/ns"));
       expect(() => run(store.reserve("s", 7n, stale))).to.throw("bad-version");
       const current = run(store.read("s"));
-      lose("response", store.sync());
+      lose("response", store.isAbsent("/ns"));
       expect(run(store.reserve("s", 7n, current)).version).to.equal(current.segments.version + 1);
     });
 

@@ -1,4 +1,4 @@
-import { forEachConcurrently, type Task, wait } from "../../base/task.ts";
+import { forEachConcurrently, type Task } from "../../base/task.ts";
 import { type Micros, second } from "../../base/units.ts";
 import { pause } from "../../io/pause.ts";
 import { type ClientContext, isClosed } from "../client/context.ts";
@@ -82,10 +82,11 @@ export class Evacuation {
     const { store } = this.context;
     const { ledgerId } = this.options;
     const found = new Map<bigint, LedgerMetadata | string>();
-    yield* wait<void>((done) => store.port.sync(store.root, done));
-    if (ledgerId !== undefined) yield* this.inspect(ledgerId, found);
-    else
-      yield* store.list((ids) => forEachConcurrently(ids, readsInFlightMax, (id) => this.inspect(id, found)));
+    yield* store.readCurrent(() =>
+      ledgerId === undefined
+        ? store.list((ids) => forEachConcurrently(ids, readsInFlightMax, (id) => this.inspect(id, found)))
+        : this.inspect(ledgerId, found),
+    );
     return found;
   }
 

@@ -1,4 +1,5 @@
-import { type Task, wait } from "../../base/task.ts";
+import type { Task } from "../../base/task.ts";
+import { readCurrent } from "../../io/current-metadata.ts";
 import type { Metadata } from "../../io/metadata.ts";
 import { enrolledBookies } from "../admin/cookies.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
@@ -13,11 +14,13 @@ export interface Attendance {
 }
 
 export function* readAttendance(metadata: Metadata, root: string): Task<Attendance> {
-  yield* wait<void>((done) => metadata.sync(root, done));
   // Decommissioning starts with the marker and ends by deleting the cookie. In this order, one of the two
   // reads excludes the bookie.
   const markers = `${root}/${decommissioningDirectory}`;
-  const leaving = (yield* unlessMissing<readonly string[]>((done) => metadata.children(markers, done))) ?? [];
+  const leaving =
+    (yield* readCurrent(metadata, () =>
+      unlessMissing<readonly string[]>((done) => metadata.children(markers, done)),
+    )) ?? [];
   const cookies = yield* enrolledBookies({ port: metadata, root });
   const { writable, readOnly } = yield* bookieIds(metadata, root);
   const excluded = new Set([...leaving, ...writable, ...readOnly]);

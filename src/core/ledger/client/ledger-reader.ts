@@ -99,8 +99,8 @@ export class LedgerReader {
 
   private *readMetadata(mustBeCurrent: boolean): Task<VersionedMetadata> {
     const { store } = this.context;
-    if (mustBeCurrent) yield* store.sync();
-    return yield* store.read(this.ledgerId);
+    const read = (): Task<VersionedMetadata> => store.read(this.ledgerId);
+    return yield* mustBeCurrent ? store.readCurrent(read) : read();
   }
 
   private adoptMetadata(found: VersionedMetadata): void {
@@ -222,12 +222,12 @@ export class LedgerReader {
 
   /** Stale metadata could name an ensemble that the writer has left, or hide that it has closed the ledger. */
   private *readCurrentLastAddConfirmed(): Task<number> {
+    if (this.isClosed) return yield* this.readLastAddConfirmed();
     try {
-      if (!this.isClosed) yield* this.context.store.sync();
+      return yield* this.context.store.readCurrent(() => this.readLastAddConfirmed());
     } catch (error) {
       throw ledgerFaultOf(this.ledgerId, error);
     }
-    return yield* this.readLastAddConfirmed();
   }
 
   /** @param done receives the last add confirmed. */

@@ -231,8 +231,7 @@ export class LedgerWriter {
     const { store } = this.context;
     let metadata: LedgerMetadata;
     try {
-      yield* store.sync();
-      ({ metadata } = yield* store.read(this.ledgerId));
+      ({ metadata } = yield* store.readCurrent(() => store.read(this.ledgerId)));
     } catch (error) {
       throw ledgerFaultOf(this.ledgerId, error);
     }

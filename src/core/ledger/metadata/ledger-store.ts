@@ -1,6 +1,6 @@
 import { sameBytes } from "../../base/bytes.ts";
-import { sharedCall } from "../../base/shared-call.ts";
 import { type Call, type Task, wait } from "../../base/task.ts";
+import { currentStat, readCurrent } from "../../io/current-metadata.ts";
 import {
   isMetadataFault,
   type Metadata,
@@ -31,14 +31,11 @@ export class LedgerStore {
   /** The root znode of all ledgers. */
   readonly root: string;
   readonly layout: LedgerLayout;
-  /** A sync goes through the metadata servers' log, so concurrent callers share one. */
-  private readonly barrier: Call<void>;
 
   constructor(port: Metadata, root: string, layout: LedgerLayout) {
     this.port = port;
     this.root = root;
     this.layout = layout;
-    this.barrier = sharedCall((done) => port.sync(root, done));
   }
 
   pathOf(id: bigint): string {
@@ -80,16 +77,15 @@ export class LedgerStore {
     } catch (fault) {
       if (!isMetadataFault(fault, "no-node")) throw fault;
       // The server may be a follower that has not applied the creation yet.
-      yield* this.sync();
-      found = yield* get();
+      found = yield* this.readCurrent(get);
     }
     const { version, createdIn, modifiedIn } = found.stat;
     return { metadata: decodeLedgerMetadata(found.data), version, createdIn, modifiedIn };
   }
 
-  /** Waits until the server, which may be a lagging follower, has applied all earlier changes. */
-  sync(): Task<void> {
-    return this.retried(this.barrier);
+  /** Runs reads that see every change that was committed before this call. */
+  readCurrent<T>(read: () => Task<T>): Task<T> {
+    return readCurrent(this.port, read);
   }
 
   /** @returns undefined if the ledger does not exist. */
@@ -103,6 +99,11 @@ export class LedgerStore {
   }
 
   /** Undefined when there is no such ledger. */
+  currentStat(id: bigint): Task<ZnodeStat | undefined> {
+    return currentStat(this.port, this.pathOf(id));
+  }
+
+  /** For many ledgers after one `readCurrent`. By itself, undefined proves nothing. */
   stat(id: bigint): Task<ZnodeStat | undefined> {
     return wait<ZnodeStat | undefined>((done) => this.port.exists(this.pathOf(id), done));
   }

@@ -1,5 +1,6 @@
 import { LogError } from "../../base/errors.ts";
 import { type Task, wait } from "../../base/task.ts";
+import { readCurrent } from "../../io/current-metadata.ts";
 import {
   anyVersion,
   isMetadataFault,
@@ -82,9 +83,8 @@ export class RestoreRecords {
 
   /** @throws LogError wrong-version, malformed-frame. */
   *reports(): Task<ReadonlyMap<BookieId, RestoreReport>> {
-    yield* wait<void>((done) => this.metadata.sync(this.root, done));
     const reports = new Map<BookieId, RestoreReport>();
-    for (const bookie of yield* this.children(reportsPath)) {
+    for (const bookie of yield* readCurrent(this.metadata, () => this.children(reportsPath))) {
       const report = yield* this.read(`${reportsPath}/${bookie}`, reportOf);
       if (report !== undefined) reports.set(bookie, report);
     }

@@ -68,8 +68,7 @@ export class CorruptionRepair {
     const corruption = corrupt.all.get(ledgerId);
     if (corruption === undefined) return fullyReplicated;
     // Stale metadata may not name this bookie yet. Its corrupt copy would be dropped without a replacement.
-    yield* context.store.sync();
-    const current = yield* findForRepair(context.store, ledgerId);
+    const current = yield* context.store.readCurrent(() => findForRepair(context.store, ledgerId));
     if (current === undefined) {
       this.deleted.add(ledgerId);
       return fullyReplicated;

@@ -1,5 +1,5 @@
-import { forEachConcurrently, type Task, wait } from "../../base/task.ts";
-import type { ZnodeStat } from "../../io/metadata.ts";
+import { forEachConcurrently, type Task } from "../../base/task.ts";
+import { currentStat } from "../../io/current-metadata.ts";
 import type { Loss } from "../bookie/identity/limbo.ts";
 import { type ClientContext, isClosed, type LedgerKeys } from "../client/context.ts";
 import { ledgerEvent } from "../events.ts";
@@ -27,12 +27,9 @@ export function* findLosses(
 ): Task<Map<bigint, Loss>> {
   const { store } = context;
   const losses = new Map<bigint, Loss>();
-  // Sync first: every ledger that this bookie ever acknowledged was in the metadata by then.
-  yield* wait<void>((done) => store.port.sync(store.root, done));
-  // A bookie without a cookie is new to the cluster, so an unreadable ledger that does not name it cannot depend on it.
-  const cookie = yield* wait<ZnodeStat | undefined>((done) =>
-    store.port.exists(`${store.root}/cookies/${id}`, done),
-  );
+  // From this read on, the metadata has every ledger that this bookie ever acknowledged. A bookie without a cookie is
+  // new to the cluster, so an unreadable ledger that does not name it cannot depend on it.
+  const cookie = yield* currentStat(store.port, `${store.root}/cookies/${id}`);
   function* check(ledgerId: bigint): Task<void> {
     let metadata: LedgerMetadata | undefined;
     try {

@@ -1,4 +1,5 @@
 import type { Task } from "../../../core/base/task.ts";
+import { readCurrent } from "../../../core/io/current-metadata.ts";
 import { isMetadataFault, type Znode, type ZnodeStat } from "../../../core/io/metadata.ts";
 import { CommandFault } from "../../../prod/base/command-fault.ts";
 import { zkTimeoutMs } from "../../../prod/base/defaults.ts";
@@ -27,7 +28,7 @@ export class MetadataSession {
   async sync(): Promise<void> {
     this.turns.enter();
     await waitForMetadata(this.port, this.servers, this.timeoutMs);
-    await this.limit(() => promised<void>((done) => this.port.sync("/", done)));
+    await this.run(readCurrent(this.port, function* () {}));
   }
 
   run<T>(task: Task<T>): Promise<T> {

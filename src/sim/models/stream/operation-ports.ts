@@ -30,9 +30,14 @@ export class OperationPorts implements StreamPorts {
   constructor({ clock, store, ledgers }: StreamPorts) {
     const isLocked = (stream: string): Task<boolean> => this.checkLock(store, stream);
     const read: StreamStore["read"] = (stream, watch) => this.list(store, stream, watch);
-    const sync: StreamStore["sync"] = () => this.call(store.sync());
+    const readCurrent: StreamStore["readCurrent"] = (task) => this.call(store.readCurrent(task));
     const isRestored: StreamStore["isRestored"] = (stream) => this.call(store.isRestored(stream));
-    this.store = Object.assign(Object.create(store) as StreamStore, { isLocked, isRestored, read, sync });
+    this.store = Object.assign(Object.create(store) as StreamStore, {
+      isLocked,
+      isRestored,
+      read,
+      readCurrent,
+    });
     this.clock = {
       ...clock,
       soon: (fire) => {

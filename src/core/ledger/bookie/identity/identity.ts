@@ -1,6 +1,7 @@
 import { assert } from "../../../base/assert.ts";
 import { LogError } from "../../../base/errors.ts";
 import { type Task, wait } from "../../../base/task.ts";
+import { readCurrent } from "../../../io/current-metadata.ts";
 import type { Disk } from "../../../io/disk.ts";
 import {
   anyVersion,
@@ -225,10 +226,8 @@ function cookieFor(identity: BookieIdentity, instanceId: string | undefined): Ui
 }
 
 function* instanceOf(metadata: Metadata, root: string): Task<string> {
-  // The server may be a follower that has not applied the format yet.
-  yield* wait<void>((done) => metadata.sync(root, done));
   try {
-    return yield* readInstanceId(metadata, root);
+    return yield* readCurrent(metadata, () => readInstanceId(metadata, root));
   } catch (fault) {
     if (isMetadataFault(fault, "no-node")) {
       const remedy = "create one with `quorumlog ledger format` or `bkshell metaformat`";

@@ -1,4 +1,5 @@
-import { type Task, wait } from "../../../base/task.ts";
+import type { Task } from "../../../base/task.ts";
+import { readCurrent } from "../../../io/current-metadata.ts";
 import type { Metadata, Znode } from "../../../io/metadata.ts";
 import { decodeCookie } from "../../metadata/cookie.ts";
 import type { BookieId } from "../../metadata/ledger-metadata.ts";
@@ -35,14 +36,15 @@ export interface Evidence {
   readonly cookie: Znode | undefined;
 }
 
-/** Syncs first, so that the result is no older than this call. */
-export function* readEvidence(metadata: Metadata, root: string, id: BookieId): Task<Evidence> {
-  yield* wait<void>((done) => metadata.sync(root, done));
+/** The result is no older than this call. */
+export function readEvidence(metadata: Metadata, root: string, id: BookieId): Task<Evidence> {
   const text = (znode: Znode | undefined): string | undefined =>
     znode === undefined ? undefined : new TextDecoder().decode(znode.data);
-  const instanceId = text(yield* find(metadata, `${root}/INSTANCEID`))?.trim();
-  const layout = text(yield* find(metadata, `${root}/LAYOUT`));
-  return { instanceId, layout, cookie: yield* find(metadata, `${root}/cookies/${id}`) };
+  return readCurrent(metadata, function* () {
+    const instanceId = text(yield* find(metadata, `${root}/INSTANCEID`))?.trim();
+    const layout = text(yield* find(metadata, `${root}/LAYOUT`));
+    return { instanceId, layout, cookie: yield* find(metadata, `${root}/cookies/${id}`) };
+  });
 }
 
 function find(metadata: Metadata, path: string): Task<Znode | undefined> {
