@@ -11,6 +11,36 @@ import { freePorts } from "../support/free-ports.ts";
 describe("e2e: a node embedded in a program", function () {
   this.timeout(30_000);
 
+  it("returns each outcome of a batch in a buffer of its own", async () => {
+    const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-embed-"));
+    const [port, httpPort] = await freePorts(2);
+    const peers = `n0-127.0.0.1:${port}`;
+    const flags = {
+      dLegerSelfId: "n0",
+      dLegerPeers: peers,
+      storePathRootDir: directory,
+      httpPort: String(httpPort),
+    };
+    const application = {
+      apply: ({ body }) => body.slice(),
+      snapshot: () => [].values(),
+      restore: () => undefined,
+    };
+    const server = new QuorumServer(loadConfig({ environment: {}, flags }), makeLogger("silent", 2), {
+      application: () => application,
+    });
+    const client = new LogClient({ peers });
+    try {
+      await server.start();
+      const { outcomes } = await client.appendBatch(["a", "bc"]);
+      expect(outcomes.map(({ buffer }) => Buffer.from(buffer).toString())).to.deep.equal(["a", "bc"]);
+    } finally {
+      await client.close();
+      await server.stop();
+      fs.rmSync(directory, { recursive: true, force: true });
+    }
+  });
+
   it("lets the program decide what each client may do", async () => {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "quorumlog-embed-"));
     const file = (name: string): string => path.join(directory, "certs", `${name}.pem`);

@@ -67,6 +67,18 @@ export function clientContract(name: string, subject: Subject): void {
       expect(await stored()).to.deep.equal(["one", "two", "six"]);
     });
 
+    it("gives each entry a buffer of its own, which the caller may transfer", async () => {
+      const words = Array.from({ length: 50 }, (_, n) => `entry ${n}`);
+      await Promise.all(words.map((word) => session.append(word)));
+      const received: string[] = [];
+      for await (const { data } of session.tail({ after: start, follow: false })) {
+        expect(data.buffer.byteLength).to.equal(data.length);
+        received.push(text(structuredClone(data, { transfer: [data.buffer] })));
+      }
+      expect(received).to.deep.equal(words);
+      expect(await stored()).to.deep.equal(words);
+    });
+
     it("starts a tail at `from`, or with the entry that follows `after`", async () => {
       const [, second, last] = await Promise.all(["a", "b", "c"].map((data) => session.append(data)));
       expect(await texts(session.tail({ from: second, follow: false }))).to.deep.equal(["b", "c"]);

@@ -126,7 +126,11 @@ export class LogClient {
     return this.submit(
       () => this.copies.ofAll(batch),
       options,
-      (result) => result,
+      // The outcomes are views into one frame.
+      (result) =>
+        result.outcomes === undefined
+          ? result
+          : { ...result, outcomes: result.outcomes.map((one) => new Uint8Array(one)) },
     );
   }
 

@@ -329,7 +329,8 @@ export class StreamClient {
         for (const { dlsn, txid, payload } of records) {
           // Drop the rest of the batch. The next read throws the reason.
           if (signal?.aborted === true || this.isClosed) break;
-          yield { dlsn, txid, data: payload };
+          // The records of an entry share its buffer, and the caller may transfer or modify what it receives.
+          yield { dlsn, txid, data: new Uint8Array(payload) };
         }
       }
     } catch (error) {
