@@ -11,13 +11,7 @@ import { membersMax } from "../../raft/members.ts";
 import type { RaftView } from "../../raft/view.ts";
 import type { Identity, Stage } from "../../storage/format/identity.ts";
 import type { LogStore, Meta } from "../../storage/log-store.ts";
-import {
-  announcedVersionHighest,
-  formatVersionHighest,
-  type Hello,
-  peerVersionLowest,
-  type Refusal,
-} from "../peers/peer-frame.ts";
+import { formatVersionHighest, type Hello, peerVersionLowest, type Refusal } from "../peers/peer-frame.ts";
 import { bootstrapStep } from "./bootstrap.ts";
 import { DuplicateNodeDetector } from "./duplicate-node-detector.ts";
 
@@ -143,7 +137,7 @@ export class PeerIdentities {
    */
   get formatMax(): number {
     const { compatibleWith } = this.options;
-    if (compatibleWith === undefined) return announcedVersionHighest;
+    if (compatibleWith === undefined) return formatVersionHighest;
     const adopted = [...this.heardFrom.values()].map(({ versionLow }) => versionLow);
     return Math.max(releaseFormats[compatibleWith], this.format, ...adopted);
   }

@@ -18,8 +18,6 @@ export const formatVersionHighest: number = restoredFormatVersion;
 export const sessionTokenVersion = 5;
 /** A node that announces this version accepts `ages` frames. They need no switch of the group's format. */
 export const agesVersion = 6;
-/** What a node announces unless it stays compatible with an earlier release. */
-export const announcedVersionHighest: number = agesVersion;
 /** A node that announces this version responds to a request for its holdings. */
 export const holdingsVersion = 6;
 const votersMax = 16;
