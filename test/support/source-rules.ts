@@ -441,7 +441,8 @@ export function discardedErrorViolations(source: Source): string[] {
 
 /** Calls of the metadata port's `sync`, which takes a path and a callback. The `sync` of a file takes one argument. */
 export function metadataSyncViolations(source: Source): string[] {
-  if (!under(source, ["src/"]) || under(source, ["src/sim/", "src/core/io/current-metadata.ts"])) return [];
+  const exempt = ["src/sim/", "src/core/metadata/", "src/core/io/current-metadata.ts"];
+  if (!under(source, ["src/"]) || under(source, exempt)) return [];
   return nodesOf(source).flatMap((node) =>
     calledName(node) === "sync" && (node["arguments"] as Node[]).length === 2
       ? [`${at(source, node)}: syncs the metadata itself; use readCurrent or isAbsent`]

@@ -2,6 +2,7 @@ import { forEachInPool, type Task } from "../base/task.ts";
 import { type Micros, millisecond } from "../base/units.ts";
 import { utf8 } from "../base/utf8.ts";
 import type { Clock } from "../io/clock.ts";
+import { readCurrent } from "../io/current-metadata.ts";
 import { anyVersion, isMetadataFault, type Metadata, type Znode } from "../io/metadata.ts";
 import { retried, withRetries } from "../io/metadata-retries.ts";
 import { pause } from "../io/pause.ts";
@@ -37,13 +38,12 @@ export function* resetCluster(
   const { metadata, streamMetadata, root } = former;
   const idPath = `${root}/INSTANCEID`;
   const retiredId = `${instanceId}-reset`;
-  for (const one of [metadata, streamMetadata]) yield* retried<void>(one, (done) => one.sync("/", done));
-  const id = yield* find(metadata, idPath);
+  const id = yield* readCurrent(metadata, () => find(metadata, idPath));
   if (id !== undefined && ![instanceId, retiredId].includes(new TextDecoder().decode(id.data).trim()))
     throw notBackedUp(`the cluster at ${root}`);
   const existing: string[] = [];
   for (const { path, createdAtMs } of namespaces) {
-    const found = yield* find(streamMetadata, path);
+    const found = yield* readCurrent(streamMetadata, () => find(streamMetadata, path));
     if (found !== undefined && found.stat.createdAt !== createdAtMs) throw notBackedUp(`namespace ${path}`);
     if (found !== undefined) existing.push(path);
   }
