@@ -168,7 +168,9 @@ function testRelease(release: string, part: "directories" | "backups"): void {
         expect(Number(answer.fields["offset"]), consumerGroup).to.equal(offsets[queueId]);
       }
       const sent = await servers.askBroker(client, requests.sendMessage, { topic, queueId }, "new");
-      expect(Number(sent.fields["queueOffset"])).to.equal(bodies.length);
+      const offset = Number(sent.fields["queueOffset"]);
+      if (part === "backups") expect(offset, "after the offsets of lost messages").to.be.above(2 ** 32);
+      else expect(offset).to.equal(bodies.length);
     }
   });
 
