@@ -36,7 +36,7 @@ const crashes = (result: RunResult): number => result.faults["crash"] ?? 0;
 
 describe("a nemesis plan", () => {
   it("can start each fault of the catalogue in exactly one way", () => {
-    expect([...Object.keys(machineFaults), ...Object.keys(logFaults)]).to.have.members(
+    expect([...Object.keys(machineFaults), ...Object.keys(logFaults(undefined, undefined))]).to.have.members(
       faultNames.filter((name) => !isServiceFault(name)),
     );
   });
