@@ -181,6 +181,26 @@ describe("a group that keeps only the latest part of its log", () => {
     for (const node of cluster.nodes) expect(trimmed.filesOf(node)).to.not.include("segment-0000000000");
   });
 
+  it("deletes a snapshot that it kept for a peer's download, without a further trim", () => {
+    const trimmed = new TrimmedGroup(7, 3, () => ({}));
+    const leader = trimmed.groupOf(trimmed.cluster.nodes[0]).leader as NodeId;
+    const snapshots = () => trimmed.filesOf(leader).filter((name) => name.startsWith("snapshot-"));
+    const trim = (): void => {
+      trimmed.append(5);
+      trimmed.groupOf(leader).trim(1_000, (error) => expect(error).to.equal(undefined));
+      trimmed.run(1);
+    };
+    trim();
+    const [downloaded] = snapshots();
+    const peer = trimmed.cluster.nodes.find((node) => node !== leader);
+    const { sender } = trimmed.groupOf(leader).replica.snapshotTransfer;
+    sender.onChunkRequest(peer, { index: Number(downloaded.split("-")[1]), offset: 0 });
+    trim();
+    expect(snapshots()).to.have.length(2);
+    trimmed.run(6);
+    expect(snapshots()).to.have.length(1).and.not.include(downloaded);
+  });
+
   it("takes one snapshot for a trim, however often the request is sent", () => {
     const trimmed = new TrimmedGroup(8, 3, () => undefined);
     const { nodes } = trimmed.cluster;
