@@ -9,7 +9,7 @@ import { logScenario } from "./support/log-scenario.ts";
  */
 export const replaceDisks: Scenario = logScenario({
   name: "replace-disks",
-  summary: "disks are replaced whenever the status allows it, while snapshots are corrupted",
+  summary: "disks are replaced whenever the status allows it",
   nodes: [3, 3, 5],
   workload: { ...standardLoad, payloadBytesMin: 64, payloadBytesMax: 1_500 },
   faults: {

@@ -30,6 +30,8 @@ const gauges = {
   waitingTails: 4,
   uncommittedBytes: 500,
   sessions: 1,
+  missing: [],
+  lost: [],
   members: [
     { node: "n1", directory: "0123" },
     { node: "n2", directory: "" },
@@ -87,6 +89,7 @@ describe("health and metrics over HTTP", () => {
     for (const event of events) metrics.emit(event);
     const tasks = new TaskHealth();
     tasks.record("snapshot", undefined);
+    tasks.clocks.record("g", new Map([["n1", 0]]));
     metrics.start(tasks);
     metrics.turnedAway.add("garbage", 2);
     for (const seconds of [0.002, 9]) {
