@@ -31,6 +31,9 @@ async function dropEntriesBeforeLatestSnapshot({ data }: Server): Promise<void> 
   await new Promise((resolve) => store.close(resolve));
 }
 
+const snapshotsOf = ({ data }: Server) =>
+  fs.readdirSync(data, { recursive: true }).filter((name) => /snapshot-\d+$/.test(name));
+
 describe("e2e: members that lack retained entries", function () {
   this.timeout(120_000);
   let cluster: TestCluster;
@@ -68,8 +71,6 @@ describe("e2e: members that lack retained entries", function () {
     // No snapshot precedes this index, so the trim takes one and deletes nothing.
     expect(await client.trim(first + 1)).to.equal(first);
     await cluster.convergedCrc(client);
-    const snapshotsOf = ({ data }: Server) =>
-      fs.readdirSync(data, { recursive: true }).filter((name) => /snapshot-\d+$/.test(name));
     await until("two snapshots", async () => cluster.nodes.every((node) => snapshotsOf(node).length === 2));
   });
   afterEach(() => cluster.dispose());
@@ -101,6 +102,64 @@ describe("e2e: members that lack retained entries", function () {
     const { code, stderr } = await quorumlog([...recover, "--compare", at("holder")]);
     expect(code, stderr).to.equal(0);
     expect(await indexesIn(at("recovered"))).to.include.members(retained);
+  });
+
+  it("keep serving and being backed up if one record is corrupt on all of them", async () => {
+    const [node] = cluster.nodes;
+    const marker = Buffer.alloc(16_384, "the corrupt entry");
+    const client = cluster.client();
+    const { index } = await client.append(marker);
+    const after = (await client.append("after it")).index;
+    expect((await backUp(node, "earlier")).code).to.equal(0);
+    const { firstIndex } = await client.get(0).catch((error) => error);
+    // The second snapshot becomes the base, and the trim after it takes a third.
+    const first = await client.trim(index);
+    expect([first > firstIndex, await client.trim(index)]).to.deep.equal([true, first]);
+    await until("a snapshot after the entry", async () =>
+      cluster.nodes.every((one) => snapshotsOf(one).some((name) => Number(/\d+$/.exec(name)[0]) > after)),
+    );
+    for (const one of cluster.nodes) await one.stop();
+    for (const { data } of cluster.nodes)
+      for (const name of fs
+        .readdirSync(data, { recursive: true })
+        .filter((one) => /segment-\d+$/.test(one))) {
+        const bytes = fs.readFileSync(path.join(data, name));
+        const offset = bytes.indexOf(marker);
+        if (offset >= 0) fs.writeFileSync(path.join(data, name), bytes.fill(0, offset, offset + 1));
+      }
+    await cluster.startAll();
+    await until(
+      "only the loss",
+      async () => `${(await problems()).map(({ code }) => code)}` === "entries-lost",
+    );
+    await client.append("still writable");
+    await until("a backup", async () => (await backUp(node, "earlier")).code === 0);
+    expect(await restored("earlier")).to.include.members([index, after]);
+    expect((await backUp(node, "later")).stderr).to.include(`to ${index}, because no member has`);
+    await client.acceptLoss(index, { force: true });
+    await until("a healthy group", async () => (await problems()).length === 0);
+    expect(await backUp(node, "later")).to.include({ code: 0, stderr: "" });
+  });
+
+  it("refuse a copy from which a program could not rebuild its own files", async () => {
+    const [node] = cluster.nodes;
+    const client = cluster.client();
+    const { index } = await client.append("retained");
+    const earlier = snapshotsOf(node).sort();
+    // The first trim deletes segments, and the second takes a snapshot.
+    for (let count = 0; count < 2; count++) await client.trim(index);
+    await until(
+      "a new base",
+      async () => snapshotsOf(node).length === 2 && !snapshotsOf(node).includes(earlier[0]),
+    );
+    await node.stop();
+    fs.writeFileSync(path.join(node.data, snapshotsOf(node).sort()[0]), "corrupt");
+    expect((await backUp(node, "of-a-log")).code).to.equal(0);
+    const { root, name } = findLog(node.data);
+    fs.mkdirSync(path.join(root, name, "index"));
+    const recovery = await quorumlog(["recover", "--data", at("recovered"), "--from", node.data, "--yes"]);
+    for (const { stderr } of [await backUp(node, "of-a-broker"), recovery])
+      expect(stderr).to.include("has no intact snapshot at the log's start");
   });
 
   it("report entries that none of them has, which block no stop and no backup", async () => {

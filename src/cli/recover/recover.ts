@@ -5,7 +5,7 @@ import { describeEntries } from "../../core/storage/entry-range.ts";
 import { exitCodeOf, exitCodes } from "../../prod/base/exit-codes.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import { type LogSource, logSourceOf } from "../../prod/copy/copy-log.ts";
-import { completedFrom, missingEntries } from "../../prod/copy/missing-entries.ts";
+import { completedFrom, missingEntries, whyNotReplayable } from "../../prod/copy/missing-entries.ts";
 import {
   finishInterrupted,
   makeNewGroup,
@@ -60,7 +60,10 @@ export function recoverProgram(): Command {
       idOf,
     )
     .option("--until <n>", "the last index to keep", indexOf)
-    .option("--accept-loss", "continue although the directories lack retained entries before the log's first")
+    .option(
+      "--accept-loss",
+      "continue although the directories lack retained entries, or the snapshot before them",
+    )
     .option("--yes", "do not ask for confirmation")
     .addHelpText("after", closing);
 }
@@ -145,7 +148,13 @@ async function completeSource(
 ): Promise<LogSource> {
   const source = logSourceOf(log, last);
   const missing = await missingEntries(log);
-  if (missing === undefined) return source;
+  if (missing === undefined) {
+    const obstacle = acceptLoss === true ? undefined : await whyNotReplayable(log, await source.readBase());
+    if (obstacle === undefined) return source;
+    throw new LogError("damaged", `${obstacle}. Recover from another directory, or use --accept-loss`, {
+      retry: "never",
+    });
+  }
   for (const other of all) {
     const completed = await completedFrom(other, source, missing);
     if (completed !== undefined) return completed;

@@ -41,7 +41,8 @@ import { type GroupStatus, groupStatus, partsOf } from "./status.ts";
 import { WriteGate } from "./write-gate.ts";
 
 /** Where a group keeps its program's `DerivedFiles`. */
-export const derivedDirectoryOf = ({ directory }: GroupConfig): string => `${directory}/index`;
+export const derivedDirectoryOf = ({ directory }: Pick<GroupConfig, "directory">): string =>
+  `${directory}/index`;
 
 /**
  * One group on one node, as seen by peers and clients. It opens and closes the log, and passes requests to
@@ -266,6 +267,7 @@ export class Group implements LinkGroup {
       },
       active: () => this.live.identities.isVoter || this.live.identities.isObserving,
       participate: (fully) => this.participate(fully),
+      skipIrreparable: () => this.replica?.skipIrreparable(),
       retryReads: () => this.replica?.applier.retry(),
       learn: (records) => this.live.runner.step({ type: "learned", now: this.now, records }),
     });

@@ -21,6 +21,8 @@ export interface HealthOptions {
   active(): boolean;
   /** Sets whether the node participates fully or only follows. Also called when the corrupt ranges change. */
   participate(fully: boolean): void;
+  /** Lets a sole member stop repairing the records that its snapshot covers. */
+  skipIrreparable?(): void;
   /** Retries reads that failed and may now succeed. */
   retryReads(): void;
   /** Passes on copies of corrupt records, for which only bounds of the terms were known. */
@@ -224,6 +226,7 @@ export class Health {
   private tick(): void {
     this.armed = false;
     if (this.stopped || this.current === "failed") return;
+    this.options.skipIrreparable?.();
     // The leader's conflicting entries may have truncated the corrupt ones, which were then never committed.
     if (this.options.corruptIndexes().length === 0)
       return this.onFullyRepaired("the damaged records were cut");

@@ -389,6 +389,13 @@ export class Replica {
     });
   }
 
+  /** A sole member has no peer to repair its records from. Those that its latest snapshot covers become gaps. */
+  skipIrreparable(): void {
+    const end = this.opened.store.snapshots.all.at(-1)?.end;
+    if (end !== undefined && end.index <= this.commitLog.appliedIndex && this.options.others().length === 0)
+      this.ignoreCorruptionUpTo(end);
+  }
+
   /** The entries up to `end` are trimmed or covered by a snapshot. Retained ones that are corrupt become gaps. */
   private ignoreCorruptionUpTo(end: LogEnd): void {
     const { store } = this.opened;

@@ -37,6 +37,8 @@ export interface GroupStatus extends NodeStatus {
   readonly missing: readonly IndexSpan[];
   /** The part of `missing` that no member has. */
   readonly lost: readonly IndexSpan[];
+  /** It has no intact snapshot at or before the log's start. */
+  readonly lacksBase: boolean;
   /** This node was removed from the group. */
   readonly removed: boolean;
   /** Peers report a newer configuration, and this node has no leader: it may have been removed. */
@@ -63,7 +65,7 @@ export interface StatusParts {
   readonly waitingTails: number;
   readonly sessions: number;
   readonly members?: readonly MemberStatus[];
-  readonly completeness?: Pick<Completeness, "gaps" | "lost"> | undefined;
+  readonly completeness?: Pick<Completeness, "gaps" | "lost" | "lacksBase"> | undefined;
   /** Peers report a newer configuration than the one in this node's log. */
   readonly outdated?: boolean;
 }
@@ -140,6 +142,7 @@ export function groupStatus(parts: StatusParts): GroupStatus {
     members: parts.members ?? [],
     missing: parts.completeness?.gaps.map(firstAndLast) ?? [],
     lost: parts.completeness?.lost.map(firstAndLast) ?? [],
+    lacksBase: parts.completeness?.lacksBase ?? false,
     removed,
     outdated,
     ready: parts.standing === "member" && view !== undefined && view.leader !== "",

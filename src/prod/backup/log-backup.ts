@@ -13,7 +13,7 @@ import { promisedTask } from "../base/promised.ts";
 import { withIntactLog } from "../copy/backup.ts";
 import { type BaseSnapshot, type LogSource, snapshotBefore } from "../copy/copy-log.ts";
 import { findLog, type LogLocation } from "../copy/find-log.ts";
-import { refuseIncomplete } from "../copy/missing-entries.ts";
+import { refuseIncomplete, withoutLostRecords } from "../copy/missing-entries.ts";
 import { type ReadableLog, readBatch } from "../copy/open-to-read.ts";
 import { askSource } from "../service/backup-question.ts";
 import { type BackupProgress, withBackupDirectory } from "./directory.ts";
@@ -68,26 +68,30 @@ export async function backUpLog(
   const startedAtMs = Date.now();
   const location = findLog(data);
   const answer = location && (await askSource(location, options.timeoutMs ?? defaultTimeoutMs));
-  return await withIntactLog(data, async (log) => {
-    refuseUnusableLog(data, log);
-    const base = await snapshotBefore(log);
-    const doubt = await judgeSource(log, base, answer, options);
-    const lost = await refuseIncomplete(log);
-    const imported = await findImportedFiles(log.location, options.commitLog);
-    const source = { cluster: log.identity.cluster, startedAtMs };
-    return await withBackupDirectory(to, progress, (directory) =>
-      promisedTask(
-        writeBackup<LogItem>(directory, source, function* (writer) {
-          const contents = yield* copy(log, { base, imported, lost }, writer);
-          if (lost !== undefined && contents.first > lost.first)
-            options.onLostEntries?.({ first: lost.first, last: contents.first - 1 });
-          // The log has every committed entry of the previous backup, so the date of that one still holds.
-          const earlier = writer.previous && freshnessOf(writer.previous.manifest).asOfMs;
-          return { ...contents, freshness: { asOfMs: doubt === undefined ? startedAtMs : earlier, doubt } };
-        }),
-      ),
-    );
-  });
+  return await withIntactLog(
+    data,
+    async (log) => {
+      refuseUnusableLog(data, log);
+      const base = await snapshotBefore(log);
+      const doubt = await judgeSource(log, base, answer, options);
+      const lost = await refuseIncomplete(log, base);
+      const imported = await findImportedFiles(log.location, options.commitLog);
+      const source = { cluster: log.identity.cluster, startedAtMs };
+      return await withBackupDirectory(to, progress, (directory) =>
+        promisedTask(
+          writeBackup<LogItem>(directory, source, function* (writer) {
+            const contents = yield* copy(log, { base, imported, lost }, writer);
+            if (lost !== undefined && contents.first > lost.first)
+              options.onLostEntries?.({ first: lost.first, last: contents.first - 1 });
+            // The log has every committed entry of the previous backup, so the date of that one still holds.
+            const earlier = writer.previous && freshnessOf(writer.previous.manifest).asOfMs;
+            return { ...contents, freshness: { asOfMs: doubt === undefined ? startedAtMs : earlier, doubt } };
+          }),
+        ),
+      );
+    },
+    withoutLostRecords,
+  );
 }
 
 interface LogParts {

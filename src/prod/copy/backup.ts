@@ -1,5 +1,5 @@
 import { LogError } from "../../core/base/errors.ts";
-import { copyLog, logSourceOf } from "./copy-log.ts";
+import { copyLog, logSourceOf, snapshotBefore } from "./copy-log.ts";
 import { findLog } from "./find-log.ts";
 import { refuseIncomplete } from "./missing-entries.ts";
 import { openToRead, type ReadableLog, readAttemptsMax } from "./open-to-read.ts";
@@ -26,9 +26,13 @@ export async function makeBackup(from: string, to: string): Promise<Backup> {
 }
 
 /** Opens the log of a node that may be running, and repeats `copy` if the node trims it meanwhile. */
-export async function withIntactLog<T>(from: string, copy: (log: ReadableLog) => Promise<T>): Promise<T> {
+export async function withIntactLog<T>(
+  from: string,
+  copy: (log: ReadableLog) => Promise<T>,
+  select: (log: ReadableLog) => ReadableLog = (log) => log,
+): Promise<T> {
   for (let attempt = 1; ; attempt++) {
-    const log = await openToRead(from, "running");
+    const log = select(await openToRead(from, "running"));
     try {
       const [corruptRange] = log.recovered.damage;
       if (corruptRange !== undefined) {
@@ -49,7 +53,7 @@ export async function withIntactLog<T>(from: string, copy: (log: ReadableLog) =>
 async function copyOf(log: ReadableLog, to: string): Promise<Backup> {
   const { group, cluster, node, voters } = log.identity;
   const { start, end } = log.recovered;
-  await refuseIncomplete(log);
+  await refuseIncomplete(log, await snapshotBefore(log));
   const location = locationFor(to, log.location);
   removeUnfinished(location);
   await copyLog(logSourceOf(log, end.index), {

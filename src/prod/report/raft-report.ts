@@ -20,6 +20,7 @@ export function raftReport(
     storedIndex: Math.min(status.appliedIndex, status.durableIndex),
     missing: status.missing.slice(-reportedSpansMax),
     lost: status.lost.slice(-reportedSpansMax),
+    lacksBase: status.lacksBase,
     members: members.map((member) => ({
       ...member,
       isObserver: !member.isVoter && isObserver(member.node, config),

@@ -126,6 +126,8 @@ export interface RaftReport {
   readonly missing?: readonly IndexSpan[] | undefined;
   /** The part of `missing` that no member has. */
   readonly lost?: readonly IndexSpan[] | undefined;
+  /** It has no intact snapshot at or before the log's start. */
+  readonly lacksBase?: boolean | undefined;
   /** The format version of its directory. */
   readonly format?: number | undefined;
   /** The voters of the latest configuration, committed or not. */
@@ -224,6 +226,7 @@ const reportShape = record<ServerReport>({
       storedIndex: number,
       missing: optional(spans),
       lost: optional(spans),
+      lacksBase: optional(boolean),
       format: optional(number),
       voters: names,
       members: list(

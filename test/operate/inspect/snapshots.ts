@@ -93,6 +93,7 @@ export function groupOf(memberships: readonly RaftServer["membership"][]): RaftG
       storedIndex: 100,
       missing: [],
       lost: [],
+      lacksBase: false,
       voters,
       members,
     };

@@ -37,6 +37,8 @@ const checkInterval: Micros = 500 * millisecond;
 const responseTimeout: Micros = 2 * second;
 /** A request is at least this fraction of a file. */
 const requestFractionMin = 1 / 64;
+/** The number of requested entries adapts to their size by at most this factor at a time. */
+const countFactor = 4;
 
 /** A peer that lacks the first requested entry offers a snapshot instead. */
 type Response = ReadResult | "lacks" | "silent";
@@ -137,11 +139,12 @@ export class Backfill {
       const first = Math.max(before.index, gap.before.index, end.index - count) + 1;
       const run = yield* this.fetch(peer, first, end);
       if (run === "silent" || this.isPaused) return;
-      if (run !== "lacks") {
+      if (run === "too-large") entriesPerFile = Math.min(entriesPerFile, end.index + 1 - first) / countFactor;
+      else if (run !== "lacks") {
         yield* this.write(store.backfill.write(run));
         this.options.checked();
         end = run.before;
-        entriesPerFile = bytesMax / ((run.after.pos - end.pos) / run.entries.length);
+        entriesPerFile = run.entries.length * Math.min(countFactor, bytesMax / (run.after.pos - end.pos));
         this.requestFraction = Math.min(2 * this.requestFraction, 1);
       } else if (first < end.index) entriesPerFile = Math.min(entriesPerFile, end.index - first) / 2;
       else return this.inferHoldings(peer, end);
@@ -158,12 +161,19 @@ export class Backfill {
   }
 
   /** The entries from `first` to `end`, or as many of the last as fit into a file. */
-  private *fetch(peer: NodeId, first: number, end: LogEnd): Task<EntryRun | "lacks" | "silent"> {
+  private *fetch(
+    peer: NodeId,
+    first: number,
+    end: LogEnd,
+  ): Task<EntryRun | "too-large" | "lacks" | "silent"> {
     let run: EntryRun | undefined;
     while (run?.after.index !== end.index) {
       const next = run === undefined ? first : run.after.index + 1;
       const response = yield* wait<Response>((done) => this.ask(peer, next, end.index, done));
       if (typeof response === "string") return response;
+      // Most of the download would be dropped. Entry sizes differ, so only a response shows that.
+      const isTooLarge = end.pos - response.before.pos > 2 * this.options.bytesMax;
+      if (run === undefined && first < end.index && isTooLarge) return "too-large";
       if (run !== undefined && !continues(run.after, response.before)) return "silent";
       const copies = response.entries.filter(({ index }) => index <= end.index);
       run = lastThatFit(

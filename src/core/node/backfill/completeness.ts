@@ -63,6 +63,20 @@ export class Completeness {
     return applied.index < this.reportedStart.index ? this.reportedStart : applied;
   }
 
+  /** Whether any member can have a gap, which takes a trim or a snapshot. */
+  get mayHaveGaps(): boolean {
+    return this.start.index >= 0 || this.options.store.snapshots.all.length > 0;
+  }
+
+  /** Whether no snapshot lets a program replay the retained entries, as a broker does to index them. */
+  get lacksBase(): boolean {
+    const { store, isCaughtUp } = this.options;
+    const { index } = this.start;
+    return (
+      store.start.index >= 0 && isCaughtUp() && store.snapshots.all.every(({ end }) => end.index > index)
+    );
+  }
+
   /** The retained entries that this member lacks. */
   get gaps(): readonly EntryRange[] {
     return this.retained(this.options.store.gaps);

@@ -56,8 +56,7 @@ export function* checkRemoval(
   voters: readonly NodeId[],
 ): Task<void> {
   const { completeness, isLive, reportsHoldings } = options;
-  // Only a trimmed log can have gaps.
-  if (completeness.start.index < 0) return;
+  if (!completeness.mayHaveGaps) return;
   const reports = yield* survey(options);
   const staying = voters.filter((voter) => voter !== node);
   const silent = staying.find((voter) => !reports.get(voter) && isLive(voter) && reportsHoldings(voter));

@@ -53,6 +53,10 @@ export class PeerMessages {
     const range = decodeFetch(reader);
     // Our log no longer has those records. After a restart, the applied start may not show that yet.
     if (rangeAt(opened.store.gaps, range.first)) return snapshotTransfer.provide(from, range.first);
+    // They are corrupt here too. A snapshot lets the peer treat them as a gap, so that some member can vote again.
+    const isCorrupt = opened.store.writer.corruptRanges.at(range.first) !== undefined;
+    if (isCorrupt && range.first <= commitLog.appliedIndex && opened.store.snapshots.all.length > 0)
+      return snapshotTransfer.provide(from, range.first);
     // Those records are obsolete: offer the snapshot that covers them.
     if (range.first <= commitLog.start.index && snapshotTransfer.offer(from, range.first)) return;
     // Half of the peer's limit, because it adds the response to a partial chunk that it already holds.

@@ -162,6 +162,11 @@ export function* groupProblems(group: RaftGroup): Iterable<Problem> {
       const advice =
         "It rebuilds its index from the log and the oldest snapshot. Replace no disk until then.";
       yield warning("incomplete", text, advice, server);
+    } else if (raft.lacksBase === true && group.role === "broker" && lost.length === 0) {
+      const text = `${who} has no intact snapshot at the log's start, which a new or restored broker needs for its index.`;
+      const advice =
+        "It fetches one from any broker that has it. Otherwise, replace no disk until retention has moved on.";
+      yield warning("snapshot-corrupt", text, advice, server);
     }
     if (raft.intake === "read-only")
       yield note(

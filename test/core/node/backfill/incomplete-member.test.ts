@@ -8,10 +8,10 @@ class Retaining extends TrimmedGroup {
   first = 0;
   last = 0;
 
-  constructor(settings = {}, beforeRetained: (self: Retaining) => void = () => undefined) {
+  constructor(settings = {}, beforeRetained: (self: Retaining) => void = () => undefined, size = 3) {
     super(
       7,
-      3,
+      size,
       () => ({}),
       () => settings,
     );
@@ -286,6 +286,35 @@ describe("corruption within the retained entries @slow", () => {
     trimmed.restart(leader);
     expect(trimmed.gapsOf(corrupt)).to.deep.equal(complete);
     expect(trimmed.readable(corrupt)).to.equal("all");
+  });
+
+  for (const size of [3, 1])
+    it(`on all ${size} members is a loss of that entry alone`, () => {
+      const trimmed = new Retaining({}, undefined, size);
+      const { nodes } = trimmed.cluster;
+      const index = trimmed.first + 10;
+      for (const node of nodes) trimmed.cluster.crash(node, "kill");
+      for (const node of nodes) trimmed.corruptRecord(node, index);
+      for (const node of nodes) trimmed.restart(node, { seconds: 0 });
+      trimmed.run(8);
+      const span = [{ first: index, last: index }];
+      for (const node of nodes) expect(trimmed.gapsOf(node)).to.deep.equal({ missing: span, lost: span });
+      expect(trimmed.append(3)).to.equal(3);
+      const codes = [-1, 0, 1].map(
+        (offset) => trimmed.call(nodes[0], "get", index + offset, false).error?.code,
+      );
+      expect(codes).to.deep.equal([undefined, "damaged", undefined]);
+      const { error } = trimmed.call(trimmed.leader, "acceptLoss", { last: index, force: false });
+      expect(error.message).to.include(`also deletes entries ${trimmed.first} to ${index - 1}`);
+    });
+
+  it("of every base snapshot is reported", () => {
+    const trimmed = new Retaining();
+    const lacksBase = () => trimmed.cluster.nodes.map((node) => trimmed.groupOf(node).status().lacksBase);
+    expect(lacksBase()).to.deep.equal([false, false, false]);
+    for (const node of trimmed.cluster.nodes) trimmed.corruptBase(node);
+    trimmed.run(4);
+    expect(lacksBase()).to.deep.equal([true, true, true]);
   });
 
   it("of a base snapshot is found and repaired in the background", () => {
