@@ -182,8 +182,18 @@ describe("e2e: members that lack retained entries", function () {
 
     expect(await backUp(node, "earlier")).to.include({ code: 0, stderr: "" });
     expect(await restored("earlier")).to.include.members(retained);
+    const snapshots = fs
+      .readdirSync(at("earlier"), { recursive: true })
+      .filter((name) => name.endsWith(".snapshot"));
+    expect(
+      snapshots.filter((name) => !path.basename(name).startsWith("1-")),
+      "snapshots after the loss",
+    ).to.deep.equal([]);
     const later = await backUp(node, "later");
     expect([later.code, later.stderr.includes("the backup lacks entries")]).to.deep.equal([0, true]);
+
+    const verified = await quorumlog(["backup", "--verify", at("later"), "--json"]);
+    expect(JSON.parse(verified.stdout.toString()).warnings[0]).to.include("the backup lacks entries");
 
     const [{ advice }] = await problems();
     const [, command, last] = /`quorumlog (log accept-loss (\d+))`/.exec(advice);

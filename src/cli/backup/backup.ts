@@ -1,7 +1,6 @@
 import { Command, Option } from "commander";
 import { BackupFault } from "../../core/backup/fault.ts";
 import { freshnessOf, type Manifest } from "../../core/backup/manifest.ts";
-import { describeEntries, type IndexSpan } from "../../core/storage/entry-range.ts";
 import { parseNamespaceUri } from "../../core/stream/namespace-uri.ts";
 import { bytesText } from "../../operate/inspect/diagnose/wording.ts";
 import { backUpLedgers } from "../../prod/backup/cluster-source.ts";
@@ -101,24 +100,16 @@ async function backUp(run: ClientRun, values: Values): Promise<void> {
     throw new UsageError(
       "specify --to DIRECTORY and one of --data, --namespace and --metadata; or --verify DIRECTORY",
     );
-  let lost: IndexSpan | undefined;
-  const onLostEntries = (entries: IndexSpan): void => {
-    lost = entries;
-  };
   const manifest = await withMetricsFile(values.metricsFile, to, () =>
     data
       ? withProgress(run, (progress) =>
-          backUpLog(data, to, progress, { ...values, timeoutMs: run.timeoutMs, onLostEntries }),
+          backUpLog(data, to, progress, { ...values, timeoutMs: run.timeoutMs }),
         )
       : backUpBookies(run, to, values),
   );
   const summary = summaryOf(manifest);
   const { fields, text } = summary;
   printWarnings(summary);
-  if (lost !== undefined)
-    printError(
-      `Warning: the backup lacks ${describeEntries([lost])}, because no member has some or all of them. See quorumlog status.`,
-    );
   const { copiedBytes } = manifest;
   await run.print({ ...fields, copiedBytes }, `${to} holds ${text}. Copied ${bytesText(copiedBytes)}.`);
 }

@@ -2,6 +2,7 @@ import { leaseTimeout } from "../../core/backup/lease.ts";
 import { freshnessOf, type Manifest } from "../../core/backup/manifest.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { second } from "../../core/base/units.ts";
+import { describeEntries } from "../../core/storage/entry-range.ts";
 import { bytesText, counted } from "../../operate/inspect/diagnose/wording.ts";
 import type { BackupProgress } from "../../prod/backup/directory.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
@@ -53,6 +54,10 @@ export function summaryOf(manifest: Manifest): Summary {
   const { asOfMs, doubt } = freshnessOf(manifest);
   const asOf = asOfMs === undefined ? null : new Date(asOfMs).toISOString();
   const warnings = doubt === undefined ? [] : [`the backup may lack acknowledged entries, because ${doubt}`];
+  if (contents.kind === "log" && contents.lacks !== undefined)
+    warnings.push(
+      `the backup lacks ${describeEntries([contents.lacks])}, because no member has some or all of them`,
+    );
   if (contents.kind === "ledgers" && contents.acls?.incomplete)
     warnings.push(
       `the ACLs of ${counted(contents.acls.incomplete, "znode")} could be read only in part, or not at all. Set them again after a restore, or back up with a --login that may change them`,

@@ -26,6 +26,8 @@ export interface LogContents {
   readonly node: string;
   readonly first: number;
   readonly last: number;
+  /** Retained entries before `first`, of which the group had lost some or all. */
+  readonly lacks?: { readonly first: number; readonly last: number };
   /** Version 0.4 did not record it. */
   readonly freshness?: Freshness;
 }

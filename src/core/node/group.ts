@@ -448,6 +448,11 @@ export class Group implements LinkGroup {
     return this.replica?.identities.cluster ?? "";
   }
 
+  /** False for a directory that the group was bootstrapped with. */
+  get mayBeRestored(): boolean {
+    return this.replica?.opened.identity.voters.length === 0;
+  }
+
   get directoryId(): string {
     return this.replica?.identities.incarnation ?? "";
   }

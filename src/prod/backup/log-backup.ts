@@ -27,8 +27,6 @@ export interface LogBackupOptions extends SourcePolicy {
   readonly commitLog?: string | undefined;
   /** How long a running node may take to prove that it is current. */
   readonly timeoutMs?: number;
-  /** Receives the retained entries that the backup lacks, because no member has some of them. */
-  readonly onLostEntries?: (entries: IndexSpan) => void;
 }
 
 /** The entries after `start`, up to `end`. */
@@ -81,8 +79,6 @@ export async function backUpLog(
         promisedTask(
           writeBackup<LogItem>(directory, source, function* (writer) {
             const contents = yield* copy(log, { base, imported, lost }, writer);
-            if (lost !== undefined && contents.first > lost.first)
-              options.onLostEntries?.({ first: lost.first, last: contents.first - 1 });
             // The log has every committed entry of the previous backup, so the date of that one still holds.
             const earlier = writer.previous && freshnessOf(writer.previous.manifest).asOfMs;
             return { ...contents, freshness: { asOfMs: doubt === undefined ? startedAtMs : earlier, doubt } };
@@ -126,13 +122,21 @@ function* copy(
     yield* writer.kept.add({ key: "log", file });
     copied = file.end;
   }
-  const files: BackupFile[] =
-    base === undefined
-      ? entries
-      : [yield* writer.writeFile("snapshot", (records) => records.append(base.chunks)), ...entries];
+  // A broker needs the snapshot before those entries too.
+  const [earlierBase] = onlyCopy?.snapshot === undefined ? [] : onlyCopy.files;
+  const keepsBase =
+    onlyCopy !== undefined && (earlierBase === undefined || (yield* isIntact(writer.directory, earlierBase)));
+  const files: BackupFile[] = [...entries];
+  if (keepsBase && earlierBase !== undefined) files.unshift(earlierBase);
+  else if (!keepsBase && base !== undefined)
+    files.unshift(yield* writer.writeFile("snapshot", (records) => records.append(base.chunks)));
+  const snapshot = keepsBase ? onlyCopy.snapshot : base?.snapshot;
   for (const source of imported) files.push(yield* copyImportedFile(source, earlier, writer));
-  yield* writer.add({ identity, location: { name, below }, start, end, snapshot: base?.snapshot, files });
-  return { kind: "log", group: identity.group, node: identity.node, first: start.index + 1, last: end.index };
+  yield* writer.add({ identity, location: { name, below }, start, end, snapshot, files });
+  const { group, node } = identity;
+  const lacks = lost !== undefined &&
+    lost.first <= start.index && { lacks: { first: lost.first, last: start.index } };
+  return { kind: "log", group, node, first: start.index + 1, last: end.index, ...lacks };
 }
 
 /** The files of the previous backup with entries that the group has lost since. They must lead to the node's log. */

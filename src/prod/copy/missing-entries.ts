@@ -85,6 +85,10 @@ export async function refuseIncomplete(
 ): Promise<IndexSpan | undefined> {
   const missing = await missingEntries(log);
   const obstacle = missing === undefined ? await whyNotReplayable(log, base) : undefined;
+  const { start } = log.recovered;
+  // Every member replays through a corrupt record whose loss was accepted, so no other would do better.
+  if (obstacle !== undefined && start.index > log.store.contiguousStart.index)
+    return { first: start.index, last: start.index };
   if (obstacle !== undefined) throw new LogError("unavailable", `${obstacle}. Back up another node`);
   if (missing === undefined || missing.isLost) return missing;
   const text = `${log.identity.node} is not a complete copy: it lacks some or all of ${describeEntries([missing])}. Back up another node, or wait until quorumlog status shows that it has fetched them`;

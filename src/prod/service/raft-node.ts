@@ -190,6 +190,7 @@ export class RaftNode {
         const { groupConfig } = group;
         const guard = new RivalGuard({
           own: () => raftReport(group.status(), groupConfig),
+          mayBeRestored: group.mayBeRestored,
           peers: groupConfig.peers,
           context: () => tls && contextOf(tls),
           hold: (isHeld) => {

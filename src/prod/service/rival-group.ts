@@ -28,6 +28,8 @@ export function isRival(own: Member, other: Member): boolean {
 
 export interface RivalGuardOptions {
   own(): Member;
+  /** Only such a node waits for silent peers. A sole voter may well start while its observers are down. */
+  readonly mayBeRestored: boolean;
   /** From the configuration. The log of a copy that is restored elsewhere has the addresses of the original. */
   readonly peers: readonly PeerAddress[];
   context(): TlsContext | undefined;
@@ -60,7 +62,11 @@ export class RivalGuard {
     if (this.suspects().length === 0) return;
     this.options.hold(true);
     this.obstacle = "it is checking that no other member leads its group";
-    for (let silent = await this.probe(); silent.length > 0; silent = await this.probe()) {
+    for (
+      let silent = await this.probe();
+      silent.length > 0 && this.options.mayBeRestored;
+      silent = await this.probe()
+    ) {
       if (this.isStopped) throw new LogError("stopping", "the node was stopped during startup");
       this.setObstacle(
         `this node is the only voter, and waits for ${silent.join(", ")} to respond, which may be serving the group too. ` +
