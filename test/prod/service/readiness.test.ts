@@ -91,8 +91,8 @@ describe("a server whose dependency misbehaves", function () {
     const { prototype } = ZookeeperMetadata;
     const { get } = prototype;
     prototype.get = function (znode, done, watch) {
-      if (!znode.startsWith("/ledgers")) return get.call(this, znode, done, watch);
-      prototype.get = get;
+      // A single lost response is retried within the read, so they fail until the bookie has given up.
+      if (!znode.startsWith("/ledgers") || warnings.length > 0) return get.call(this, znode, done, watch);
       setImmediate(done, new MetadataFault("connection-lost", znode));
     };
     try {

@@ -257,7 +257,9 @@ export class Ledgers {
     // If a response is lost, the retry finds no ledger and cannot determine whether it existed.
     let before: ZnodeStat | undefined;
     try {
-      before = yield* store.currentStat(ledgerId);
+      // Only absence needs current metadata, which costs a write of the metadata servers.
+      before =
+        (yield* withRetries(store.port, () => store.stat(ledgerId))) ?? (yield* store.currentStat(ledgerId));
     } catch (error) {
       // Deleting needs no permission to read.
       if (!isMetadataFault(error, "not-authorised")) throw ledgerFaultOf(ledgerId, error);
