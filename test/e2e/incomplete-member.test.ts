@@ -64,8 +64,17 @@ describe("e2e: members that lack retained entries", function () {
     cluster = await testCluster(3, flags);
     await cluster.startAll();
     const client = cluster.client();
-    await client.append("deleted");
-    const first = await client.trim(1_000);
+    let first = 0;
+    // A follower skips a snapshot while it is still switching to the format of trimmed logs.
+    await until("a base snapshot on every node", async () => {
+      if (first > 0) await cluster.convergedCrc(client);
+      const hasBase = (node: Server) =>
+        `${snapshotsOf(node).map((name) => Number(/\d+$/.exec(name)[0]))}` === `${first - 1}`;
+      if (cluster.nodes.every(hasBase)) return true;
+      await client.append("deleted");
+      first = await client.trim(1_000_000);
+      return false;
+    });
     const appends = Array.from({ length: 300 }, () => client.append(new Uint8Array(16_384)));
     retained = (await Promise.all(appends)).map(({ index }) => index);
     // No snapshot precedes this index, so the trim takes one and deletes nothing.

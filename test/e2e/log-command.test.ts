@@ -113,7 +113,7 @@ describe("e2e: quorumlog log", function () {
       const text = (await log(["status", "--peers", peers])).stdout.toString();
       const answered = (of: TestCluster): number =>
         text.match(new RegExp(` (${of.nodes.map(({ child }) => child?.pid).join("|")})$`, "gm"))?.length ?? 0;
-      const strays = text.match(/^n\d: .*cluster [0-9a-f]{32}, .*[0-9a-f]{32}$/gm)?.length ?? 0;
+      const strays = text.match(/^n\d: .*cluster [0-9a-f]{32}, .*[0-9a-f]{32}\. If/gm)?.length ?? 0;
       expect(Math.min(answered(stranger), answered(cluster)), text).to.equal(0);
       expect(answered(stranger) + answered(cluster) + strays, text).to.equal(3);
     } finally {
