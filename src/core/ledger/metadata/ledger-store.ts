@@ -103,7 +103,7 @@ export class LedgerStore {
     return currentStat(this.port, this.pathOf(id));
   }
 
-  /** For many ledgers after one `readCurrent`. By itself, undefined proves nothing. */
+  /** For many ledgers after one `readCurrent`. Without that, undefined does not prove absence. */
   stat(id: bigint): Task<ZnodeStat | undefined> {
     return wait<ZnodeStat | undefined>((done) => this.port.exists(this.pathOf(id), done));
   }

@@ -126,8 +126,9 @@ export class Completeness {
   }
 
   /** Asks peers for their reports. Releases up to 0.4 ignore the request. */
-  ask(peers: readonly NodeId[] = this.options.others()): void {
-    for (const peer of peers) this.options.send(peer, encodeHoldingsRequest(this.options.group));
+  ask(): void {
+    const { group, others, send } = this.options;
+    for (const peer of others()) send(peer, encodeHoldingsRequest(group));
   }
 
   answer(peer: NodeId): void {
