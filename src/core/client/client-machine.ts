@@ -12,13 +12,18 @@ import {
 } from "../commitlog/protocol.ts";
 import type { CloseReason } from "../io/network.ts";
 import { Appender } from "./appender.ts";
-import type { ClientRandom } from "./backoff.ts";
 import { type ClientConfig, type ClientPeer, checkClientConfig } from "./client-config.ts";
 import type { ClientEffect, ClientEvent, Turn } from "./client-event.ts";
 import type { NodeLink } from "./link.ts";
 import { Reader } from "./reader.ts";
 import { Router } from "./router.ts";
 import { Tailer } from "./tailer.ts";
+
+/**
+ * The same key always yields the same integer in [0, 2^32). The client state machine uses a counter as the
+ * key.
+ */
+export type ClientRandom = (key: number) => number;
 
 /**
  * The client of one group as a pure state machine: events in, effects out, with no clock, socket or callback.

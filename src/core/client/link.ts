@@ -11,8 +11,8 @@ import {
   type ServerHello,
   type ServerLimits,
 } from "../commitlog/protocol.ts";
+import type { Backoff } from "../io/backoff.ts";
 import type { Address } from "../io/network.ts";
-import type { Backoff } from "./backoff.ts";
 import type { ClientConfig, ClientPeer } from "./client-config.ts";
 import type { Turn } from "./client-event.ts";
 

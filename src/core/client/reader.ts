@@ -3,7 +3,7 @@ import { LogError } from "../base/errors.ts";
 import { NumberMap } from "../base/number-map.ts";
 import type { Micros } from "../base/units.ts";
 import { type ClientRequest, type ClientResponse, errorOf, type Fault } from "../commitlog/protocol.ts";
-import { Backoff } from "./backoff.ts";
+import { Backoff } from "../io/backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
 import type { CallRequest, CallResponse, Target, Turn } from "./client-event.ts";
 import type { NodeLink, Unnumbered, Waiter } from "./link.ts";

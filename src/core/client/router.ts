@@ -2,7 +2,7 @@ import type { NodeId } from "../base/brand.ts";
 import type { LogError } from "../base/errors.ts";
 import type { Micros } from "../base/units.ts";
 import type { LeaderHint, ServerHello } from "../commitlog/protocol.ts";
-import { Backoff } from "./backoff.ts";
+import { Backoff } from "../io/backoff.ts";
 import type { ClientConfig, ClientPeer } from "./client-config.ts";
 import type { Target, Turn } from "./client-event.ts";
 import { NodeLink, type SharedLinkState } from "./link.ts";

@@ -1,7 +1,7 @@
 import { LogError } from "../base/errors.ts";
 import { kibibyte, type Micros } from "../base/units.ts";
 import { type ClientResponse, type Entries, errorOf } from "../commitlog/protocol.ts";
-import { Backoff } from "./backoff.ts";
+import { Backoff } from "../io/backoff.ts";
 import type { ClientConfig } from "./client-config.ts";
 import type { TailPlan, Turn } from "./client-event.ts";
 import type { NodeLink, Waiter } from "./link.ts";

@@ -2,11 +2,11 @@ import { expect } from "chai";
 import { groupId, nodeId } from "#core/base/brand";
 import { LogError } from "#core/base/errors";
 import { type Micros, mebibyte, millisecond, second } from "#core/base/units";
-import { Backoff } from "#core/client/backoff";
 import { clientConfig } from "#core/client/client-config";
 import type { Turn } from "#core/client/client-event";
 import { NodeLink, type Waiter } from "#core/client/link";
 import type { ServerLimits } from "#core/commitlog/protocol";
+import { Backoff } from "#core/io/backoff";
 
 const peer = { node: nodeId("n0"), address: "a:1" };
 const config = clientConfig({ group: groupId("g0"), peers: [peer] });

@@ -1,11 +1,5 @@
 import type { Micros } from "../base/units.ts";
-import { between } from "../io/random.ts";
-
-/**
- * The same key always yields the same integer in [0, 2^32). The client state machine uses a counter as the
- * key.
- */
-export type ClientRandom = (key: number) => number;
+import { between } from "./random.ts";
 
 /** Exponential backoff with jitter: each delay is 50-100% of a bound that doubles from min to max. */
 export class Backoff {

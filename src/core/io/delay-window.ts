@@ -1,0 +1,186 @@
+import { kibibyte, type Micros, millisecond, second } from "../base/units.ts";
+
+/** For how long a request may queue behind others, beyond the latency of an idle path. */
+const queueingDelay: Micros = 200 * millisecond;
+/** The window until a queue has been seen. It drains in `queueingDelay` at 10 Mbit/s. */
+const initialBytes = 256 * kibibyte;
+const bytesMin = 32 * kibibyte;
+/** After this long without requests, the measured rate no longer applies. */
+const idleTimeMax: Micros = 2 * second;
+/** The base latency is measured again after this many times the target latency. */
+const probeIntervalInTargets = 16;
+
+/** What a request costs beside its payload, so that the window also bounds small requests. */
+export const requestOverheadBytes = 64;
+
+/** A request in flight. Pass it to `completed` or `abandoned`, exactly once. */
+export interface Ticket {
+  readonly bytes: number;
+  readonly sentAt: Micros;
+  readonly bytesAhead: number;
+  /** The total of completed bytes when it was sent, and since when that total had applied. */
+  readonly completedBytes: number;
+  readonly completedAt: Micros;
+}
+
+/** What the completions of one period have shown. */
+interface Period {
+  /** In bytes per microsecond. */
+  rateMax: number;
+  latencyMin: Micros;
+}
+
+const emptyPeriod = (): Period => ({ rateMax: 0, latencyMin: Number.POSITIVE_INFINITY });
+
+/**
+ * Bounds a queue by its delay. It measures the rate and latency of completions, and allows as many bytes in flight as
+ * complete within the target latency. Its owner keeps the other requests where they can still be withdrawn, and its own
+ * limits in bytes still apply. docs/architecture/overload.md explains the rules.
+ */
+export class DelayWindow {
+  /** The sum over the tickets that are neither completed nor abandoned. */
+  inFlightBytes = 0;
+  /** Requests that `admits` or `canFinish` has refused. */
+  refusals = 0;
+  private completedBytes = 0;
+  /** When a request last completed, or the path last became busy. */
+  private completedAt: Micros = Number.NEGATIVE_INFINITY;
+  /** Estimates use the better of two periods, so that a single stall changes nothing. */
+  private current = emptyPeriod();
+  private previous = emptyPeriod();
+  private periodStart: Micros = 0;
+  /** The latency without a queue. Any request lowers it; only one that was alone in flight raises it. */
+  private baseLatency: Micros = Number.POSITIVE_INFINITY;
+  private baseMeasuredAt: Micros = Number.NEGATIVE_INFINITY;
+  /** Requests have exceeded the target latency behind others, so the window may fall below `initialBytes`. */
+  private hasQueued = false;
+  /** Only one request may be in flight, until one has measured the base latency. */
+  private isProbing = false;
+  private overloadedUntil: Micros = Number.NEGATIVE_INFINITY;
+
+  /** Whether another request of any size may be sent. It is always true while nothing is in flight. */
+  get hasRoom(): boolean {
+    return this.isProbing ? this.inFlightBytes === 0 : this.inFlightBytes < this.windowBytes;
+  }
+
+  get windowBytes(): number {
+    return Math.max(this.hasQueued ? bytesMin : initialBytes, this.rate * this.targetLatency);
+  }
+
+  /** @param bytes at least 1; usually the payload and `requestOverheadBytes`. */
+  sent(bytes: number, now: Micros): Ticket {
+    const bytesAhead = this.inFlightBytes;
+    if (bytesAhead === 0) {
+      if (now - this.completedAt > idleTimeMax) this.forgetRate();
+      this.completedAt = now;
+    }
+    this.inFlightBytes += bytes;
+    const { completedBytes, completedAt } = this;
+    return { bytes, sentAt: now, bytesAhead, completedBytes, completedAt };
+  }
+
+  completed(ticket: Ticket, now: Micros): void {
+    const wasFull = this.inFlightBytes >= this.windowBytes;
+    const latency = Math.max(1, now - ticket.sentAt);
+    this.inFlightBytes -= ticket.bytes;
+    this.completedBytes += ticket.bytes;
+    this.completedAt = now;
+    const completedMeanwhile = this.completedBytes - ticket.completedBytes;
+    const wasAlone =
+      ticket.bytesAhead === 0 && this.inFlightBytes === 0 && completedMeanwhile === ticket.bytes;
+    if (wasAlone || latency < this.baseLatency) this.baseLatency = latency;
+    if (wasAlone) {
+      this.baseMeasuredAt = now;
+      this.isProbing = false;
+    }
+    if (now - this.periodStart >= 2 * this.targetLatency) {
+      this.previous = this.current;
+      this.current = emptyPeriod();
+      this.periodStart = now;
+    }
+    const rate = completedMeanwhile / Math.max(1, now - ticket.completedAt);
+    if (rate > this.current.rateMax) this.current.rateMax = rate;
+    if (latency < this.current.latencyMin) this.current.latencyMin = latency;
+    if (ticket.bytesAhead >= bytesMin && this.standingLatency > this.targetLatency) this.hasQueued = true;
+    if (wasFull && this.doubtsBaseLatency(now)) this.isProbing = true;
+  }
+
+  /** The request was refused or lost, so its latency shows nothing. */
+  abandoned(ticket: Ticket): void {
+    this.inFlightBytes -= ticket.bytes;
+  }
+
+  /** How long a request takes if `waitingBytes` are sent before it. It is only accurate while the window is full. */
+  expectedWait(waitingBytes: number): Micros {
+    const { rate } = this;
+    return rate === 0 ? 0 : this.standingLatency + waitingBytes / rate;
+  }
+
+  /**
+   * Whether a new request may join the queue. Any burst is accepted until `canFinish` has refused a request. From then
+   * on, and for as long as refusals continue, a request may wait for half of its timeout, so that the queue is short
+   * when the overload ends.
+   */
+  admits(waitingBytes: number, timeout: Micros, now: Micros): boolean {
+    if (waitingBytes === 0 || !this.isOverloaded(now) || this.expectedWait(waitingBytes) <= timeout / 2)
+      return true;
+    this.refuse(timeout, now);
+    return false;
+  }
+
+  /**
+   * Whether a request that has waited for room is still worth sending. If not, its owner fails it as certainly not
+   * stored, which is better for the caller than an unknown outcome, and leaves the capacity to those that can finish.
+   */
+  canFinish(queuedAt: Micros, deadline: Micros, now: Micros): boolean {
+    const latency = this.standingLatency;
+    const remaining = deadline - now;
+    const wasDelayed = now - queuedAt > remaining;
+    if (!wasDelayed || remaining >= latency + Math.min(latency, 2 * queueingDelay)) return true;
+    this.refuse(deadline - queuedAt, now);
+    return false;
+  }
+
+  /** Whether requests have been refused recently. */
+  isOverloaded(now: Micros): boolean {
+    return now < this.overloadedUntil;
+  }
+
+  private refuse(timeout: Micros, now: Micros): void {
+    this.refusals += 1;
+    this.overloadedUntil = Math.max(this.overloadedUntil, now + Math.min(timeout / 2, idleTimeMax));
+  }
+
+  private get rate(): number {
+    return Math.max(this.current.rateMax, this.previous.rateMax);
+  }
+
+  /** The latency that every recent request has had. */
+  private get standingLatency(): Micros {
+    const latency = Math.min(this.current.latencyMin, this.previous.latencyMin);
+    return Number.isFinite(latency) ? latency : 0;
+  }
+
+  /** A pipelined request may wait for the sync before its own, so a slow path needs more than twice its base latency. */
+  private get targetLatency(): Micros {
+    const base = Number.isFinite(this.baseLatency) ? this.baseLatency : 0;
+    return base + Math.max(queueingDelay, 1.5 * base);
+  }
+
+  /**
+   * A full window hides the base latency. If that has grown, the window shrinks to its minimum without lowering the
+   * latency. If it was measured too high, the window keeps a queue that is too long.
+   */
+  private doubtsBaseLatency(now: Micros): boolean {
+    const target = this.targetLatency;
+    const age = now - this.baseMeasuredAt;
+    if (this.windowBytes === bytesMin && this.standingLatency > target) return age > 4 * this.standingLatency;
+    return 1.5 * this.baseLatency > queueingDelay && age > probeIntervalInTargets * target;
+  }
+
+  private forgetRate(): void {
+    this.current = emptyPeriod();
+    this.previous = emptyPeriod();
+    this.hasQueued = false;
+  }
+}
