@@ -188,7 +188,8 @@ export class EffectRunner {
     }
     if (forDirectory !== undefined && !this.options.isConnectedTo(to, forDirectory)) return;
     const records = encodeHead(beginFrame(this.writer, "raft", group), message);
-    const bulk = message.type === "append-entries" && message.entries.length > 0;
+    // An empty AppendEntries must not overtake the entries that it asks about.
+    const bulk = message.type === "append-entries";
     // A frame that the link rejects counts as lost: Raft retransmits it.
     this.options.send(to, bulk ? "bulk" : "control", this.writer.finish(), records);
   }

@@ -11,7 +11,7 @@ export interface RaftLimits {
   readonly hintDelayMax: Micros;
   /** The leader aborts a leadership transfer after this long. */
   readonly transferTimeout: Micros;
-  /** An unanswered AppendEntries is retransmitted after this long. */
+  /** After this long without an acknowledgement, the leader asks whether its entries have arrived. */
   readonly retransmitTimeout: Micros;
   /** AppendEntries in flight to one follower: messages and bytes. */
   readonly inFlightMessagesMax: number;

@@ -1,6 +1,9 @@
+import { required } from "../base/assert.ts";
 import type { NodeId } from "../base/brand.ts";
+import { emptyLogEnd, type LogEnd } from "../base/entry.ts";
 import { HighWaterMark } from "../base/high-water.ts";
 import type { Micros } from "../base/units.ts";
+import { DelayWindow, type Ticket } from "../io/delay-window.ts";
 import type { Intake } from "../io/trace.ts";
 import { CommitNotice } from "./commit-notice.ts";
 import { AckTime } from "./delays.ts";
@@ -21,8 +24,8 @@ export class Progress {
   state: ProgressState = "probe";
   /** In `probe`: a probe is in flight. */
   probeSent = false;
-  /** In `probe`: a probe was rejected, so the next one carries no entries. */
-  probeRejected = false;
+  /** In `probe`: a probe was rejected or may still be in transit, so the next one carries no entries. */
+  isNextProbeEmpty = false;
   /** The first index of the pending `load` effect; -1 if there is none. */
   loadFirst = -1;
   /** The write mode that the follower last reported. */
@@ -42,12 +45,15 @@ export class Progress {
   /** When the wait for an AppendEntries response started; Infinity if none is in flight. */
   waitingSince: Micros = Number.POSITIVE_INFINITY;
   readonly ackTime: AckTime = new AckTime();
-  inFlightBytes = 0;
+  /** It has one ticket for each message in flight. */
+  readonly window: DelayWindow = new DelayWindow();
+  /** While messages are in flight: the end of the last one. */
+  sentEnd: LogEnd = emptyLogEnd;
   readonly peakInFlightBytes: HighWaterMark = new HighWaterMark();
   inFlightCount = 0;
-  /** A ring buffer of in-flight messages: the last index and size of each. */
+  /** A ring buffer of in-flight messages: the last index and the ticket of each. */
   private readonly lastIndexes: Float64Array;
-  private readonly sizes: Float64Array;
+  private readonly tickets: Ticket[] = [];
   private head = 0;
 
   constructor(peer: NodeId, nextIndex: number, now: Micros, inFlightMessagesMax: number) {
@@ -55,7 +61,10 @@ export class Progress {
     this.nextIndex = nextIndex;
     this.heardAt = now;
     this.lastIndexes = new Float64Array(inFlightMessagesMax);
-    this.sizes = new Float64Array(inFlightMessagesMax);
+  }
+
+  get inFlightBytes(): number {
+    return this.window.inFlightBytes;
   }
 
   get inFlightFull(): boolean {
@@ -63,13 +72,13 @@ export class Progress {
   }
 
   /** Records a pipelined message. The caller has checked `inFlightFull`. */
-  sent(lastIndex: number, bytes: number, now: Micros): void {
+  sent(end: LogEnd, bytes: number, now: Micros): void {
     const at = (this.head + this.inFlightCount) % this.lastIndexes.length;
-    this.lastIndexes[at] = lastIndex;
-    this.sizes[at] = bytes;
+    this.lastIndexes[at] = end.index;
+    this.tickets[at] = this.window.sent(bytes, now);
     this.inFlightCount += 1;
-    this.inFlightBytes += bytes;
-    this.nextIndex = lastIndex + 1;
+    this.sentEnd = end;
+    this.nextIndex = end.index + 1;
     if (this.waitingSince === Number.POSITIVE_INFINITY) this.waitingSince = now;
   }
 
@@ -77,12 +86,17 @@ export class Progress {
   private free(matchIndex: number, now: Micros): void {
     let freed = false;
     while (this.inFlightCount > 0 && (this.lastIndexes[this.head] as number) <= matchIndex) {
-      this.inFlightBytes -= this.sizes[this.head] as number;
-      this.head = (this.head + 1) % this.lastIndexes.length;
-      this.inFlightCount -= 1;
+      this.window.completed(this.takeOldest(), now);
       freed = true;
     }
     if (freed) this.waitingSince = this.inFlightCount === 0 ? Number.POSITIVE_INFINITY : now;
+  }
+
+  private takeOldest(): Ticket {
+    const ticket = required(this.tickets[this.head], "a message in flight has a ticket");
+    this.head = (this.head + 1) % this.lastIndexes.length;
+    this.inFlightCount -= 1;
+    return ticket;
   }
 
   /**
@@ -97,7 +111,7 @@ export class Progress {
 
   private beginReplicating(index: number): void {
     this.state = "replicate";
-    this.probeRejected = false;
+    this.isNextProbeEmpty = false;
     this.probeSent = false;
     this.clearInFlight();
     this.nextIndex = Math.max(this.nextIndex, index + 1);
@@ -108,7 +122,7 @@ export class Progress {
     this.state = "probe";
     this.nextIndex = nextIndex;
     this.probeSent = false;
-    this.probeRejected = false;
+    this.isNextProbeEmpty = false;
     this.clearInFlight();
   }
 
@@ -121,8 +135,7 @@ export class Progress {
   }
 
   private clearInFlight(): void {
-    this.inFlightCount = 0;
-    this.inFlightBytes = 0;
+    while (this.inFlightCount > 0) this.window.abandoned(this.takeOldest());
     this.waitingSince = Number.POSITIVE_INFINITY;
   }
 

@@ -121,7 +121,7 @@ export function pump(s: RaftState, p: Progress): void {
       if (!p.probeSent) sendNext(s, p);
       return;
     }
-    if (p.nextIndex > s.log.lastIndex || p.inFlightFull || !sendNext(s, p)) return;
+    if (p.nextIndex > s.log.lastIndex || p.inFlightFull || !p.window.hasRoom || !sendNext(s, p)) return;
   }
 }
 
@@ -137,7 +137,8 @@ function sendNext(s: RaftState, p: Progress): boolean {
     if (p.inFlightCount > 0 && availableBytes < config.messageBytesMax) return false;
     p.loadFirst = p.nextIndex;
     // An empty probe needs only the end of the preceding entry.
-    const loadBytesMax = p.state === "probe" ? config.messageBytesMax : config.loadBytesMax;
+    const roomBytes = p.state === "probe" ? 0 : Math.ceil(p.window.windowBytes) - p.inFlightBytes;
+    const loadBytesMax = Math.max(config.messageBytesMax, Math.min(roomBytes, config.loadBytesMax));
     const bytes = sendsEmptyProbe(s, p) ? 1 : Math.min(availableBytes, loadBytesMax);
     s.out.push({ type: "load", peer: p.peer, first: p.nextIndex, bytes });
     return false;
@@ -164,9 +165,9 @@ function sendNext(s: RaftState, p: Progress): boolean {
   return true;
 }
 
-/** A probe carries no entries if the previous one was rejected, or if the follower is unresponsive. */
+/** A probe carries no entries if the previous one was rejected or is unanswered, or if the follower is unresponsive. */
 function sendsEmptyProbe(s: RaftState, p: Progress): boolean {
-  return p.state === "probe" && (p.probeRejected || s.now - p.heardAt >= silenceMax(s));
+  return p.state === "probe" && (p.isNextProbeEmpty || s.now - p.heardAt >= silenceMax(s));
 }
 
 function sendAppend(
@@ -183,12 +184,13 @@ function sendAppend(
   if (entries.length > 0) p.ackTime.sent(prevIndex + entries.length, s.now);
   if (p.state === "probe") {
     p.probeSent = true;
+    if (entries.length > 0) p.isNextProbeEmpty = true;
     p.waitingSince = s.now;
   } else {
     const last = entries[entries.length - 1];
     if (last !== undefined) {
       const bytes = last.pos + last.size - prevPos;
-      p.sent(last.index, bytes, s.now);
+      p.sent(endOf(last), bytes, s.now);
       traceBacklog(s, p.peakInFlightBytes, { what: "in-flight-bytes", size: p.inFlightBytes, last: bytes });
     }
   }
@@ -281,17 +283,21 @@ export function broadcastCommitIndex(s: RaftState): void {
   for (const progress of s.progress.values()) sendCommitIndex(s, progress);
 }
 
-/** Retransmits to followers that have not responded in time. */
+/**
+ * Asks the followers that have been silent whether entries were lost. The link may just be slow, so the entries are not
+ * sent again: an empty AppendEntries follows them on their connection, and is rejected unless they have arrived.
+ */
 export function retransmit(s: RaftState): void {
   for (const p of s.progress.values()) {
     if (s.now - p.waitingSince < retransmitTimeout(s, p)) continue;
+    p.waitingSince = s.now;
     if (p.state === "replicate") {
-      p.toProbe(p.matchIndex + 1);
+      const { index, term, chainCrc, pos } = p.sentEnd;
+      sendAppend(s, p, index, term, chainCrc, pos, noEntries);
     } else {
       p.probeSent = false;
-      p.waitingSince = s.now;
+      pump(s, p);
     }
-    pump(s, p);
   }
 }
 

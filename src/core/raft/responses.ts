@@ -39,7 +39,7 @@ export function onAppendEntriesResult(s: RaftState, from: NodeId, m: AppendEntri
   if (!m.accepted) return backtrack(s, progress, m);
   // The follower accepted, though corruption may keep it from acknowledging. Conflicting entries after this
   // point are truncated only by a message that carries entries.
-  progress.probeRejected = false;
+  progress.isNextProbeEmpty = false;
   // If these entries counted as in flight until the repair, they could fill the window and block the
   // conflicting entry.
   if (m.seenIndex <= s.log.lastIndex) progress.seen(m.seenIndex, s.now);
@@ -112,7 +112,7 @@ function backtrack(s: RaftState, p: Progress, m: AppendRejected): void {
     start.index,
   );
   p.toProbe(agreed + 1);
-  p.probeRejected = agreed !== p.matchIndex;
+  p.isNextProbeEmpty = agreed !== p.matchIndex;
   pump(s, p);
 }
 
@@ -131,6 +131,6 @@ function reprobeAfterRestart(s: RaftState, p: Progress, matchIndex: number): voi
 function probeSeenIndex(s: RaftState, p: Progress): void {
   if (p.state === "probe" || p.inFlightCount > 0 || p.nextIndex === 0) return;
   p.toProbe(p.nextIndex);
-  p.probeRejected = true;
+  p.isNextProbeEmpty = true;
   pump(s, p);
 }

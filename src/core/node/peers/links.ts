@@ -142,7 +142,10 @@ export class PeerLinks {
 
   private tick(): void {
     if (this.stopped) return;
-    for (const links of this.outbound.values()) for (const lane of lanes) links[lane].check();
+    for (const { control, bulk } of this.outbound.values()) {
+      control.check();
+      bulk.check(control.isResponsive);
+    }
     const { clock } = this.ports;
     const time = this.outbound.size === 0 ? idleCheckInterval : this.limits.helloInterval;
     this.timer = clock.at(clock.monotonic() + time, () => this.tick());

@@ -15,6 +15,8 @@ import { decodeHello, decodeRefusal, encodeHello, type Hello, readFrameHeader } 
 const unansweredMax = 3;
 /** An established connection is probed once per this many hello intervals. */
 const probeEvery = 10;
+/** A probe waits behind entries, and nothing shows their progress. They may take this long per byte (1 Mbit/s). */
+const microsPerSlowByte = 8;
 
 export interface OutboundLinkOptions {
   readonly ports: NodePorts;
@@ -46,6 +48,9 @@ export class OutboundLink implements ConnectionEvents {
   private checks = 0;
   private unanswered = 0;
   private probedAt: Micros = 0;
+  /** The largest frame that an unanswered probe may be waiting behind, and the largest since the last probe. */
+  private largestBytesAhead = 0;
+  private largestBytesSinceProbe = 0;
   private timer: Timer | undefined;
   private stopped = false;
 
@@ -82,15 +87,27 @@ export class OutboundLink implements ConnectionEvents {
     if (this.open && this.options.groups.includes(group)) this.sendHello(group);
   }
 
-  /** Repeats hellos that a datagram link may have lost, and probes connections that are up. */
-  check(): void {
+  /** Whether the peer answers the probes on this connection. */
+  get isResponsive(): boolean {
+    return this.welcomed.size > 0 && this.unanswered < unansweredMax;
+  }
+
+  /**
+   * Repeats hellos that a datagram link may have lost, and probes connections that are up.
+   * @param isPeerResponsive on another connection, so that this one may just be slow.
+   */
+  check(isPeerResponsive = false): void {
     if (!this.open) return;
     this.checks += 1;
     const probe = this.checks % probeEvery === 0;
     if (probe) {
-      if (this.unanswered === 0) this.probedAt = this.options.ports.clock.monotonic();
+      const now = this.options.ports.clock.monotonic();
+      if (this.unanswered === 0) [this.probedAt, this.largestBytesAhead] = [now, 0];
+      this.largestBytesAhead = Math.max(this.largestBytesAhead, this.largestBytesSinceProbe);
+      this.largestBytesSinceProbe = 0;
       this.unanswered += 1;
-      if (this.unanswered > unansweredMax) return this.reconnect("timeout");
+      const mayBeSlow = isPeerResponsive && now - this.probedAt < this.largestBytesAhead * microsPerSlowByte;
+      if (this.unanswered > unansweredMax && !mayBeSlow) return this.reconnect("timeout");
     }
     for (const group of this.options.groups) {
       if (probe || group.announcing() || !this.welcomed.has(group.group)) this.sendHello(group);
@@ -99,6 +116,9 @@ export class OutboundLink implements ConnectionEvents {
 
   send(group: GroupId, frame: Uint8Array, rest: readonly Uint8Array[]): boolean {
     if (this.connection === undefined || !this.welcomed.has(group)) return false;
+    let bytes = frame.length;
+    for (const part of rest) bytes += part.length;
+    if (bytes > this.largestBytesSinceProbe) this.largestBytesSinceProbe = bytes;
     return this.connection.send(frame, rest);
   }
 
@@ -139,6 +159,9 @@ export class OutboundLink implements ConnectionEvents {
       );
     }
     if (this.unanswered > 0 && this.options.lane === "control") this.reportRoundTrip();
+    // This answers the oldest probe, so later ones may still be waiting behind large frames.
+    if (this.unanswered > 1)
+      this.largestBytesSinceProbe = Math.max(this.largestBytesSinceProbe, this.largestBytesAhead);
     this.unanswered = 0;
     const refusal = group.onHello(hello);
     if (refusal !== undefined) {

@@ -44,6 +44,8 @@ export interface RepairEvents {
  */
 const chunksMax = 65_536;
 
+const patienceTicksMax = 16;
+
 /** The repair of one corrupt range. */
 interface RepairJob {
   readonly range: HoleEnds;
@@ -78,6 +80,9 @@ export class Repair {
   /** The next timer tick asks the same peer: it is the first, or matching copies have arrived since the last. */
   private keepsPeer = true;
   private writing = false;
+  /** Timer ticks that a request may take, and how many of them are left. It grows when copies arrive twice. */
+  private patienceTicks = 0;
+  private ticksLeft = 0;
 
   constructor(options: RepairOptions, events: RepairEvents) {
     this.options = options;
@@ -94,6 +99,7 @@ export class Repair {
    * periodically.
    */
   requestCopies(): void {
+    if (this.ticksLeft-- > 0) return;
     if (!this.keepsPeer) this.peerCursor += 1;
     this.keepsPeer = false;
     this.requestMore();
@@ -105,6 +111,7 @@ export class Repair {
     if (job === undefined || this.writing || this.options.others.length === 0) return;
     const peer = this.options.others[this.peerCursor % this.options.others.length];
     assert(peer !== undefined, "a peer to ask");
+    this.ticksLeft = this.patienceTicks;
     // Earlier versions ignore this request, and respond to the fetch with an offer.
     if (job.range.stateLost === true)
       this.options.send(peer, encodeOfferRequest(this.options.group, job.range.after.index));
@@ -114,7 +121,7 @@ export class Repair {
   /** The job for the first range. It restarts if the range was truncated or has grown. */
   private current(): RepairJob | undefined {
     const range = this.options.range();
-    if (range === undefined) this.job = undefined;
+    if (range === undefined) [this.job, this.patienceTicks, this.ticksLeft] = [undefined, 0, 0];
     else if (this.job === undefined || !isSame(this.job, range)) this.begin(range);
     return this.job;
   }
@@ -138,6 +145,9 @@ export class Repair {
    */
   received(before: LogEnd, entries: readonly Entry[]): void {
     const job = this.current();
+    // The first request was not lost, so the link is slow, and repeating requests would make it slower.
+    if (job !== undefined && before.index < job.end.index)
+      this.patienceTicks = Math.min(this.patienceTicks + 1, patienceTicksMax);
     if (job === undefined || this.writing || entries[0]?.index !== job.end.index + 1) return;
     if (job.range.stateLost === true) return;
     const { index } = targetEnd(job);

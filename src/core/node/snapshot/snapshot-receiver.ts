@@ -1,7 +1,7 @@
 import type { GroupId, NodeId } from "../../base/brand.ts";
 import type { LogEnd } from "../../base/entry.ts";
 import { runTask, type Task } from "../../base/task.ts";
-import { type Micros, second } from "../../base/units.ts";
+import { type Micros, millisecond, second } from "../../base/units.ts";
 import type { Restorer } from "../../commitlog/application.ts";
 import type { LogRestorer } from "../../commitlog/commit-log.ts";
 import type { Clock } from "../../io/clock.ts";
@@ -40,6 +40,10 @@ export interface SnapshotReceiverOptions {
 /** A download that has received nothing for this long gives way to another peer's offer. */
 const stallTimeout: Micros = 1 * second;
 
+/** A chunk is requested again after this long at the earliest, or after twice as long as the previous one took. */
+const chunkTimeoutMin: Micros = 250 * millisecond;
+const chunkTimeoutMax: Micros = 3 * second;
+
 /** A snapshot being received. */
 interface Download {
   readonly from: NodeId;
@@ -49,8 +53,8 @@ interface Download {
 
 /**
  * Fetches the snapshot that a leader offers when this node's log ends before the group's start. The leader
- * repeats the offer for as long as necessary, and each repetition triggers a new request for the missing
- * chunk.
+ * repeats the offer for as long as necessary. Offers and chunks share a connection, so an offer that arrives long
+ * after a request shows that the chunk is not in transit.
  */
 export class SnapshotReceiver {
   private readonly options: SnapshotReceiverOptions;
@@ -59,6 +63,8 @@ export class SnapshotReceiver {
   private busy = false;
   /** When the download last made progress. */
   private progressAt: Micros = 0;
+  private requestedAt: Micros = 0;
+  private chunkTimeout: Micros = chunkTimeoutMin;
   private stopped = false;
   private idle: (() => void) | undefined;
 
@@ -85,8 +91,10 @@ export class SnapshotReceiver {
     if (offer.end.index < store.start.index && !isBase) return;
     if (this.requestsLater(from, offer)) return;
     const { download } = this;
-    if (download !== undefined && download.from === from && isSame(download.offer, offer))
-      return this.requestChunk(download);
+    if (download !== undefined && download.from === from && isSame(download.offer, offer)) {
+      if (this.options.clock.monotonic() - this.requestedAt >= this.chunkTimeout) this.requestChunk(download);
+      return;
+    }
     // A repair asks several peers. If each offer restarted the download, it might never complete.
     if (this.isActive && (isBase || (download?.from !== from && store.corruptRange() !== undefined))) return;
     download?.part.close();
@@ -111,6 +119,7 @@ export class SnapshotReceiver {
   }
 
   private requestChunk({ from, offer, part }: Download): void {
+    this.requestedAt = this.options.clock.monotonic();
     const wanted = { index: offer.end.index, offset: part.bytes };
     this.options.send(from, encodeChunkRequest(this.options.group, wanted));
   }
@@ -120,6 +129,8 @@ export class SnapshotReceiver {
     const { download } = this;
     if (download === undefined || this.busy || this.stopped || from !== download.from) return;
     if (chunk.index !== download.offer.end.index || chunk.offset !== download.part.bytes) return;
+    const elapsed = this.options.clock.monotonic() - this.requestedAt;
+    this.chunkTimeout = Math.min(Math.max(chunkTimeoutMin, 2 * elapsed), chunkTimeoutMax);
     this.run(download.part.append(chunk.bytes), () => {
       if (download.part.bytes < download.offer.bytes) this.requestChunk(download);
       else this.finish(download);
