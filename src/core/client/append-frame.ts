@@ -1,4 +1,5 @@
 import type { Appended, ClientResponse } from "../commitlog/protocol.ts";
+import type { Ticket } from "../io/delay-window.ts";
 import type { AppendCall } from "./append-queue.ts";
 import type { ClientEffect, Turn } from "./client-event.ts";
 import type { NodeLink, Waiter } from "./link.ts";
@@ -22,6 +23,7 @@ export class AppendFrame implements Waiter {
   readonly position: number;
   readonly calls: readonly AppendCall[];
   readonly entries: number;
+  readonly ticket: Ticket;
   /** Its calls will be resent anyway, so a rejection of this attempt can be ignored. */
   superseded = false;
 
@@ -33,6 +35,7 @@ export class AppendFrame implements Waiter {
       readonly position: number;
       readonly calls: readonly AppendCall[];
       readonly entries: number;
+      readonly ticket: Ticket;
     },
   ) {
     this.owner = owner;
@@ -41,6 +44,7 @@ export class AppendFrame implements Waiter {
     this.position = content.position;
     this.calls = content.calls;
     this.entries = content.entries;
+    this.ticket = content.ticket;
     this.firstSequence = content.calls[0]?.sequence ?? 0;
   }
 

@@ -6,6 +6,7 @@ export interface AppendCall {
   readonly call: number;
   readonly bodies: readonly Uint8Array[];
   readonly bytes: number;
+  readonly queuedAt: Micros;
   readonly deadline: Micros;
   /** The sequence of its first body in the session; 0 until it is bound to one. */
   sequence: number;
@@ -27,6 +28,7 @@ const goneCall: AppendCall = Object.freeze({
   call: 0,
   bodies: [],
   bytes: 0,
+  queuedAt: 0,
   deadline: 0,
   sequence: 0,
   attemptsInFlight: 0,
@@ -57,6 +59,17 @@ export class AppendQueue {
   at(position: number): AppendCall {
     if (position < this.base) return goneCall;
     return required(this.calls[position - this.base], "a position lies within the queue");
+  }
+
+  /** The position of a call that is still in the queue, by its number. Numbers ascend. */
+  positionOf(call: number): number | undefined {
+    let [low, high] = [this.first, this.end];
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      if (this.at(middle).call < call) low = middle + 1;
+      else high = middle;
+    }
+    return low < this.end && this.at(low).call === call ? low : undefined;
   }
 
   push(call: AppendCall): void {

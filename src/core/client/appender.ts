@@ -1,8 +1,9 @@
 import { LogError } from "../base/errors.ts";
 import { NumberMap } from "../base/number-map.ts";
-import type { Micros } from "../base/units.ts";
+import { type Micros, mebibyte } from "../base/units.ts";
 import { type ClientResponse, errorOf, type Fault, type ServerLimits } from "../commitlog/protocol.ts";
 import { Backoff } from "../io/backoff.ts";
+import { DelayWindow, requestOverheadBytes } from "../io/delay-window.ts";
 import { AppendFrame, assignedIndexesOf, resultOf } from "./append-frame.ts";
 import { type AppendCall, AppendQueue } from "./append-queue.ts";
 import type { ClientConfig } from "./client-config.ts";
@@ -18,6 +19,13 @@ import { SessionBinding } from "./session-binding.ts";
  */
 const frameEntriesMax = 512;
 
+/** Within a leader's limit on uncommitted records (8 MiB), so that a single client never exceeds it. */
+const inFlightBytesMax = 6 * mebibyte;
+
+/** Beyond this many calls, the queue is searched for timeouts less often, so that the search takes little of the CPU. */
+const exactTimeoutsMax = 4_096;
+const searchPausePerCall: Micros = 0.5;
+
 /**
  * Redirects that are followed immediately. Further ones are delayed, or two nodes with stale hints would make
  * the client spin.
@@ -26,7 +34,8 @@ const immediateRedirectsMax = 2;
 
 /**
  * The append pipeline. Calls are queued in order, batched into frames and pipelined to the leader. Unanswered
- * calls are resent with the same sequences, which the session makes idempotent.
+ * calls are resent with the same sequences, which the session makes idempotent. A window limits the frames in flight, so
+ * under overload the calls wait here, where they can still fail as certainly not stored.
  */
 export class Appender {
   private readonly config: ClientConfig;
@@ -36,6 +45,8 @@ export class Appender {
   private readonly binding: SessionBinding;
   /** In-flight frames, by number. */
   private readonly frames = new NumberMap<AppendFrame>();
+  /** It has one ticket for each of `frames`. */
+  private readonly window = new DelayWindow();
   private framesSent = 0;
   private inFlight = 0;
   /** The position of the next call to send. */
@@ -64,7 +75,7 @@ export class Appender {
     this.drainWanted = true;
     return new LogError(
       "pending-full",
-      `${this.queue.size} appends of ${this.queue.bytes} bytes are pending`,
+      `${this.queue.size} appends of ${this.queue.bytes} bytes are pending in this client: await some of them first`,
     );
   }
 
@@ -78,12 +89,18 @@ export class Appender {
     return this.cursor < this.queue.end && now >= this.retryAt;
   }
 
-  append(call: number, bodies: readonly Uint8Array[], deadline: Micros): void {
+  append(call: number, bodies: readonly Uint8Array[], deadline: Micros, turn: Turn): void {
+    const { now } = turn;
     const bytes = bytesOf(bodies);
+    const waitingBytes =
+      this.queue.bytes + this.queue.size * requestOverheadBytes - this.window.inFlightBytes;
+    if (!this.window.admits(Math.max(0, waitingBytes), deadline - now, now))
+      return void turn.out.push({ type: "failed", call, error: overloaded() });
     this.queue.push({
       call,
       bodies,
       bytes,
+      queuedAt: now,
       deadline,
       sequence: 0,
       attemptsInFlight: 0,
@@ -102,7 +119,7 @@ export class Appender {
       this.openSession(link, turn);
       return;
     }
-    for (;;) {
+    while (this.window.hasRoom) {
       const frame = this.nextFrame(link.limits, turn);
       if (frame === undefined) return;
       this.frames.set(frame.number, frame);
@@ -155,8 +172,7 @@ export class Appender {
       const call = queue.at(this.cursor);
       // Without a session, a call is resent only after its attempt was rejected.
       if (call.state === "gone" || (!config.sessions && call.attemptsInFlight > 0)) continue;
-      const refused =
-        call.sequence === 0 && server !== undefined && tooLarge(call.bodies, call.bytes, server);
+      const refused = call.sequence === 0 && this.whyNotToSend(call, server, turn.now);
       if (refused) {
         this.fail(call, refused, turn);
         this.drained(turn);
@@ -164,6 +180,7 @@ export class Appender {
       }
       const more = call.bodies.length;
       if (position >= 0 && (entries + more > entriesMax || bytes + call.bytes > fullAt)) break;
+      if (this.inFlight > 0 && this.window.inFlightBytes + bytes + call.bytes > inFlightBytesMax) break;
       if (!config.sessions) {
         if (this.inFlight > 0 && this.inFlight + entries + more > inFlightMax) break;
       } else if (
@@ -188,10 +205,24 @@ export class Appender {
       position,
       calls,
       entries,
+      ticket: this.window.sent(bytes + entries * requestOverheadBytes, turn.now),
     });
   }
 
+  /** For a call that is certainly not in the log. */
+  private whyNotToSend(
+    call: AppendCall,
+    server: ServerLimits | undefined,
+    now: Micros,
+  ): LogError | undefined {
+    if (now >= call.deadline) return appendTimedOut(this.router.lastError);
+    if (!this.window.canFinish(call.queuedAt, call.deadline, now)) return overloaded();
+    return server && tooLarge(call.bodies, call.bytes, server);
+  }
+
   onFrameResponse(frame: AppendFrame, response: ClientResponse, link: NodeLink, turn: Turn): void {
+    if (response.type === "appended") this.window.completed(frame.ticket, turn.now);
+    else this.window.abandoned(frame.ticket);
     this.ended(frame);
     if (response.type === "fault") {
       this.frameRefused(frame, response, link, turn);
@@ -214,6 +245,7 @@ export class Appender {
   }
 
   frameLost(frame: AppendFrame, turn: Turn): void {
+    this.window.abandoned(frame.ticket);
     this.ended(frame);
     this.markUncertain(frame, turn);
   }
@@ -328,15 +360,12 @@ export class Appender {
 
   /** @returns whether the call was a pending append. */
   cancel(callNumber: number, error: LogError, turn: Turn): boolean {
-    for (let p = this.queue.head; p < this.queue.end; p++) {
-      const call = this.queue.at(p);
-      if (call.call !== callNumber || call.state !== "live") continue;
-      this.abandon(p, error, turn);
-      this.binding.dropKept();
-      this.drained(turn);
-      return true;
-    }
-    return false;
+    const position = this.queue.positionOf(callNumber);
+    if (position === undefined || this.queue.at(position).state !== "live") return false;
+    this.abandon(position, error, turn);
+    this.binding.dropKept();
+    this.drained(turn);
+    return true;
   }
 
   /** The caller has stopped waiting. It gets `error` only if the append certainly had no effect. */
@@ -377,6 +406,9 @@ export class Appender {
       if (turn.now >= call.deadline) this.abandon(p, appendTimedOut(this.router.lastError), turn);
       else this.earliest = Math.min(this.earliest, call.deadline);
     }
+    const { size } = this.queue;
+    if (size > exactTimeoutsMax)
+      this.earliest = Math.max(this.earliest, turn.now + Math.floor(size * searchPausePerCall));
     this.binding.dropKept();
     this.drained(turn);
   }
@@ -405,6 +437,13 @@ function staysWithLeader(fault: Fault): boolean {
 
 export function unknownOutcome(message: string, cause?: LogError): LogError {
   return new LogError("outcome-unknown", `the append may or may not be in the log: ${message}`, { cause });
+}
+
+function overloaded(): LogError {
+  return new LogError(
+    "pending-full",
+    "the log is overloaded, and the append could not have finished within its timeout; nothing was appended",
+  );
 }
 
 function bytesOf(bodies: readonly Uint8Array[]): number {

@@ -82,7 +82,6 @@ export const defaultClientConfig: Omit<ClientConfig, "group" | "peers"> = {
   frameBytesMax: 32 * kibibyte,
   inFlightMax: 1_024,
   pendingAppendsMax: 4_096,
-  // Fits within a leader's limit on uncommitted records (8 MiB), so that a single client never exceeds it.
   pendingBytesMax: 6 * mebibyte,
   pendingCallsMax: 1_024,
   tailsMax: 64,

@@ -91,7 +91,7 @@ export class ClientMachine {
   private dispatch(event: ClientEvent, turn: Turn): void {
     switch (event.type) {
       case "append":
-        this.appender.append(event.call, event.bodies, event.deadline);
+        this.appender.append(event.call, event.bodies, event.deadline, turn);
         return;
       case "ask":
         this.reader.pendingCall(event);

@@ -40,7 +40,7 @@ const emptyPeriod = (): Period => ({ rateMax: 0, latencyMin: Number.POSITIVE_INF
 export class DelayWindow {
   /** The sum over the tickets that are neither completed nor abandoned. */
   inFlightBytes = 0;
-  /** Requests that `admits` or `canFinish` has refused. */
+  /** Since the start. */
   refusals = 0;
   private completedBytes = 0;
   /** When a request last completed, or the path last became busy. */
@@ -146,7 +146,8 @@ export class DelayWindow {
     return now < this.overloadedUntil;
   }
 
-  private refuse(timeout: Micros, now: Micros): void {
+  /** Records the refusal of a request with this timeout. */
+  refuse(timeout: Micros, now: Micros): void {
     this.refusals += 1;
     this.overloadedUntil = Math.max(this.overloadedUntil, now + Math.min(timeout / 2, idleTimeMax));
   }

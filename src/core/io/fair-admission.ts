@@ -74,6 +74,23 @@ export class FairAdmission<Source> {
     return this.queue.remove(source).map(({ applicant }) => applicant);
   }
 
+  withdrawAll(): Applicant[] {
+    const applicants: Applicant[] = [];
+    for (let next = this.queue.shift(); next !== undefined; next = this.queue.shift())
+      applicants.push(next.applicant);
+    return applicants;
+  }
+
+  /** Refuses a request because of the owner's own limits, and counts that. */
+  reject(applicant: Applicant): void {
+    this.window.refuse(applicant.timeout, this.clock.monotonic());
+    applicant.refuse();
+  }
+
+  get waitingCount(): number {
+    return this.queue.size;
+  }
+
   /** The bytes of the requests that have not started: of one source, or of all. */
   waitingBytes(source?: Source): number {
     return source === undefined ? this.queue.bytes : this.queue.bytesOf(source);

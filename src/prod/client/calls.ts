@@ -2,6 +2,7 @@ import { LogError, QuorumlogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
 import type { Micros } from "../../core/base/units.ts";
 import type { Clock, Timer } from "../../core/io/clock.ts";
+import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
 import type { Turns } from "../base/turn.ts";
 import type { CallOptions } from "./client-options.ts";
 
@@ -69,7 +70,7 @@ export class Calls {
         if (!call.isOver && timer !== undefined && --this.timedCalls === 0) this.latestDeadline = 0;
         call.isOver = true;
         timer?.cancel();
-        signal?.removeEventListener("abort", abort);
+        removeAbortListener(signal, abort);
         if (error === undefined) resolve(value);
         else reject(error);
       };
@@ -82,7 +83,7 @@ export class Calls {
         this.turns.enter();
         interrupt(cancellation(signal));
       };
-      signal?.addEventListener("abort", abort, { once: true });
+      addAbortListener(signal, abort);
       if (timeoutMs !== undefined) {
         const deadline = this.clock.monotonic() + Math.ceil(timeoutMs * 1_000);
         this.timedCalls += 1;

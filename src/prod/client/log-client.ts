@@ -4,7 +4,7 @@
 import type { NodeId } from "../../core/base/brand.ts";
 import { LogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
-import type { Micros } from "../../core/base/units.ts";
+import { type Micros, mebibyte } from "../../core/base/units.ts";
 import {
   type AppendResult,
   type CancelHandle,
@@ -15,9 +15,9 @@ import {
 import { type ClientPeer, clientConfig } from "../../core/client/client-config.ts";
 import { lostPosition } from "../../core/client/tailer.ts";
 import type { MemberStatus, NodeStatus } from "../../core/commitlog/protocol.ts";
-import type { Timer } from "../../core/io/clock.ts";
 import type { Address, Network } from "../../core/io/network.ts";
 import type { MembersChange } from "../../core/raft/members.ts";
+import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
 import { defaultGroup, defaultPeers } from "../base/defaults.ts";
 import { checkedNodes } from "../base/peer-list.ts";
 import { Turns } from "../base/turn.ts";
@@ -25,7 +25,6 @@ import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
 import { DialNetwork } from "../wire/dial-network.ts";
 import { appendAll, appendedAt, type EntrySource } from "./append-all.ts";
-import { BackpressureQueue, unlessFull, type Waiter } from "./backpressure-queue.ts";
 import {
   checkedCluster,
   checkedGroup,
@@ -56,6 +55,10 @@ import { Reachability } from "./reachability.ts";
 import { TailIterator, withPromptClose } from "./tail-iterator.ts";
 import { dialOf } from "./tls-options.ts";
 
+/** Limits on the appends that wait in one client or are in flight. */
+const pendingAppendsMax = 262_144;
+const pendingBytesMax = 262 * mebibyte;
+
 /** What an in-process client shares with its node. */
 export interface ClientHost {
   readonly turns: Turns;
@@ -73,7 +76,6 @@ export class LogClient {
   private readonly reachability: Reachability;
   private readonly timeoutMs: number;
   private readonly copies = new EntryCopies();
-  private readonly backpressure = new BackpressureQueue((text) => new LogError("pending-full", text));
   private closed = false;
 
   /**
@@ -93,6 +95,8 @@ export class LogClient {
       cluster: checkedCluster(options.cluster ?? ""),
       sessions,
       findsNodes: true,
+      pendingAppendsMax,
+      pendingBytesMax,
       // Without a session an append cannot be retried, so do not time it out before its caller does.
       ...(sessions ? {} : { requestTimeout: Math.min(Math.ceil(this.timeoutMs), 3_600_000) * 1_000 }),
     });
@@ -108,12 +112,12 @@ export class LogClient {
       random: new HostRandom(),
       provenAt: (address: Address) => verifiedNodes.get(address),
     };
-    this.client = new Client(config, ports, { drained: () => this.backpressure.admit() });
+    this.client = new Client(config, ports);
   }
 
   /**
    * Appends one entry. Text is stored as UTF-8.
-   * @returns once it is committed. While the client's queue is full the call waits, up to its timeout, so a
+   * @returns once it is committed. While the log is busy the call waits in the client, up to its timeout, so a
    * producer that awaits its appends gets backpressure.
    * @throws LogError; `outcome-unknown` if the entry may be in the log.
    */
@@ -166,41 +170,8 @@ export class LogClient {
       const timeout = this.micros(options);
       const onResult: Done<AppendResult> = (error, result) =>
         done(error, error === undefined ? pick(result) : (undefined as T));
-      if (this.backpressure.isEmpty && this.client.hasSpaceFor(bodies))
-        started(this.client.append(bodies, { timeout }, onResult));
-      else this.appendWhenDrained(bodies, timeout, onResult, started);
+      started(this.client.append(bodies, { timeout }, onResult));
     });
-  }
-
-  private appendWhenDrained(
-    bodies: readonly Uint8Array[],
-    timeout: Micros,
-    onResult: Done<AppendResult>,
-    started: (handle: CancelHandle) => void,
-  ): void {
-    const deadline = this.clock.monotonic() + timeout;
-    let timer: Timer | undefined;
-    const waiter: Waiter = {
-      bytes: bodies.reduce((sum, body) => sum + body.length, 0),
-      tryBegin: () =>
-        unlessFull(() => {
-          started(this.client.append(bodies, { timeout: deadline - this.clock.monotonic() }, onResult));
-          timer?.cancel();
-        }),
-      refuse: (error) => {
-        timer?.cancel();
-        onResult(error, undefined as never);
-      },
-    };
-    if (!this.backpressure.submit(waiter)) return;
-    const leave = (code: "timeout" | "cancelled", why: string): void => {
-      if (this.backpressure.withdraw(waiter))
-        waiter.refuse(new LogError(code, `${why}; nothing was appended`));
-    };
-    timer = this.clock.at(deadline, () =>
-      leave("timeout", "the client's queue stayed full until the timeout"),
-    );
-    started({ cancel: () => leave("cancelled", "cancelled while queued") });
   }
 
   /** @throws LogError index-out-of-range, internal-entry, timeout, ... */
@@ -408,7 +379,6 @@ export class LogClient {
     if (this.closed) return Promise.resolve();
     this.closed = true;
     this.begin();
-    this.backpressure.refuseAll(new LogError("cancelled", "the client was closed"));
     return new Promise((resolve) => this.client.close(() => resolve()));
   }
 
@@ -442,11 +412,11 @@ export class LogClient {
       };
       const since = this.begin();
       const settled: Done<T> = (error, value) => {
-        signal?.removeEventListener("abort", abort);
+        removeAbortListener(signal, abort);
         if (error === undefined) resolve(value);
         else reject(error instanceof LogError ? this.reachability.explain(error, since, node) : error);
       };
-      signal?.addEventListener("abort", abort, { once: true });
+      addAbortListener(signal, abort);
       try {
         make(settled, (started) => {
           handle = started;

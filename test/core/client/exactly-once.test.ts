@@ -175,7 +175,7 @@ describe("client appends over any history of leaders, connections and sessions",
             );
             const last = run.cluster.log.entries[value.indexes.at(-1) as number];
             expect(value.term).to.equal(last?.term);
-          } else expect(error?.code).to.be.oneOf(["timeout", "cancelled", "outcome-unknown"]);
+          } else expect(error?.code).to.be.oneOf(["timeout", "cancelled", "pending-full", "outcome-unknown"]);
         }
       }),
       { numRuns: 400 },
