@@ -6,6 +6,7 @@ import type { Micros } from "../base/units.ts";
 import type { AppendBatch } from "../commitlog/admission.ts";
 import { commandsMax } from "../commitlog/limits.ts";
 import type { LogHistory } from "../commitlog/log-history.ts";
+import type { AppendOrigin } from "../node/append-admission.ts";
 import { responseCodes } from "./protocol/codes.ts";
 import { outcomeUnknown, type RemotingResponse, type Reply, refuse } from "./protocol/remoting-server.ts";
 import { barrier, messageOf } from "./state/entries.ts";
@@ -31,6 +32,7 @@ export interface BrokerGroup {
       readonly indexes: readonly number[];
       readonly outcomes?: readonly (Uint8Array | undefined)[];
     }>,
+    origin?: AppendOrigin,
   ): void;
   /** Undefined unless the log is open. */
   readonly history: LogHistory | undefined;
@@ -132,10 +134,12 @@ export class BrokerLog {
    * Appends entries in order.
    * @param done receives the result of each, or an error response. If any entry may have been stored, that is
    * `outcomeUnknown`.
+   * @param origin a producer, whose entries wait for their turn.
    */
   append(
     bodies: readonly Uint8Array[],
     done: (refusal: RemotingResponse | undefined, applied: readonly Applied[]) => void,
+    origin?: AppendOrigin,
   ): void {
     const group = this.group();
     if (group === undefined)
@@ -151,23 +155,30 @@ export class BrokerLog {
       if (left > 0) return;
       this.appendsInFlight -= 1;
       if (failure === undefined) return done(undefined, applied);
-      done(mayBeStored ? outcomeUnknown(failure.message) : refusalOf(failure), applied);
+      done(mayBeStored ? outcomeUnknown(failure.message) : refusalOf(failure, origin), applied);
     };
     for (let next = 0; next < bodies.length && failure === undefined; ) {
       const from = next;
       next = appendEnd(bodies, from);
       left += 1;
-      group.append({ session: 0, firstSequence: 0, bodies: bodies.slice(from, next) }, (error, appended) => {
-        mayBeStored ||= !(error instanceof LogError) || error.retry === "unknown";
-        if (error !== undefined) failure = error;
-        else
-          for (const [at, index] of appended.indexes.entries())
-            applied[from + at] = {
-              commitLogOffset: this.firstCommitLogOffset + index,
-              outcome: appended.outcomes?.[at],
-            };
-        settle();
-      });
+      // The refusal of one part would leave the others stored.
+      const isWhole = from === 0 && next === bodies.length;
+      const partOrigin = isWhole ? origin : origin && withoutTimeout(origin);
+      group.append(
+        { session: 0, firstSequence: 0, bodies: bodies.slice(from, next) },
+        (error, appended) => {
+          mayBeStored ||= !(error instanceof LogError) || error.retry === "unknown";
+          if (error !== undefined) failure = error;
+          else
+            for (const [at, index] of appended.indexes.entries())
+              applied[from + at] = {
+                commitLogOffset: this.firstCommitLogOffset + index,
+                outcome: appended.outcomes?.[at],
+              };
+          settle();
+        },
+        partOrigin,
+      );
     }
     settle();
   }
@@ -287,6 +298,11 @@ function readLegacy(
     });
 }
 
+export const withoutTimeout = ({ source }: AppendOrigin): AppendOrigin => ({
+  source,
+  timeout: Number.POSITIVE_INFINITY,
+});
+
 /** The end of the batch that starts at `from`, which is limited by count and by bytes. */
 function appendEnd(bodies: readonly Uint8Array[], from: number): number {
   let end = from;
@@ -300,7 +316,9 @@ function appendEnd(bodies: readonly Uint8Array[], from: number): number {
 }
 
 /** The response to an append of which nothing was stored. */
-function refusalOf(error: Error): RemotingResponse {
+function refusalOf(error: Error, producer: AppendOrigin | undefined): RemotingResponse {
+  if (producer !== undefined && error instanceof LogError && error.code === "pending-full")
+    return refuse(responseCodes.systemBusy, error.message);
   const isTooLarge = error instanceof LogError && tooLarge.includes(error.code);
   return refuse(isTooLarge ? responseCodes.illegalMessage : responseCodes.notServing, error.message);
 }

@@ -1,4 +1,5 @@
 import { ClockHealth } from "./clock-health.ts";
+import type { Load } from "./fair-admission.ts";
 import { type Fault, isShutdown } from "./faults.ts";
 
 /** A task counts as failing after this many failed rounds in a row. */
@@ -13,17 +14,24 @@ export interface FailingTask {
   readonly message: string;
 }
 
+/** The load of a point of admission, and what its requests are waiting for. */
+export interface QueueLoad extends Load {
+  readonly resource: "disk" | "replication" | "bookies";
+}
+
 export interface TaskListener {
   failed(task: string, fault: Fault): void;
   /** A task that counted as failing has completed a round. */
   recovered(task: string): void;
 }
 
-/** The faults of a server's background tasks, for its log, its metrics and `quorumlog status`. */
+/** The faults of a server's background tasks and the load of its queues, for its log, its metrics and `quorumlog status`. */
 export class TaskHealth {
   /** Faults since the start, for each task that has run. */
   readonly faults: Map<string, number> = new Map();
   readonly clocks: ClockHealth;
+  /** The points of admission, by name. */
+  readonly queues: Map<string, () => QueueLoad> = new Map();
   private readonly listener: TaskListener | undefined;
   /** The instances whose last round failed. */
   private readonly streaks = new Map<unknown, FailingTask>();

@@ -149,14 +149,21 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
    */
   private applyBackpressure(): void {
     if (this.isClosed) return;
-    const { requestsInFlightMax, bytesInFlightMax } = this.server.limits;
-    const isFull =
-      this.inFlight >= requestsInFlightMax || this.callBytes + this.responses.bytes >= bytesInFlightMax;
-    const busy = isFull || this.responses.blocked || this.phase === "connecting";
+    const busy = this.isFull || this.responses.blocked || this.phase === "connecting";
     if (busy || this.isDraining) this.socket.pause();
     else this.socket.resume();
     checkInFlight(this.calls.length, this.callBytes);
     if (this.isHalfClosed && !busy && this.inFlight === 0) this.end();
+  }
+
+  private get isFull(): boolean {
+    const { requestsInFlightMax, bytesInFlightMax } = this.server.limits;
+    return this.inFlight >= requestsInFlightMax || this.callBytes + this.responses.bytes >= bytesInFlightMax;
+  }
+
+  /** While the client waits for this server, which does not read its pings, it counts as heard. */
+  excusePause(): void {
+    if (this.isFull && !this.responses.blocked) this.heardAt = this.server.now;
   }
 
   /** Reads no further requests. Those in flight still get their responses. */
@@ -278,7 +285,6 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
     if (type === operations.reconfig)
       this.report("unsupported", "refused a reconfig request: use quorumlog log add and remove instead");
     this.sequence += 1;
-    this.leaseRequestedAt = this.heardAt;
     if (type === operations.closeSession) this.phase = "leaving";
     const { sequence } = this;
     this.server.propose(this, call, { session, attachment: index, sequence, identities, type, record });
@@ -356,7 +362,6 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
 
   /** Called when a request of this connection has been applied from the log. */
   applied(call: Call, write: Write, outcome: Outcome, zxid: number): void {
-    this.extendLease(call.since);
     const last = call.type === operations.closeSession;
     call.settle = (to) => {
       if (outcome.err === errors.ok) putOutcome(to, write, outcome);
@@ -378,7 +383,8 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
     this.applyBackpressure();
   }
 
-  private extendLease(at: Micros): void {
+  /** @param at when this server proposed a write or a heartbeat that is now committed. */
+  extendLease(at: Micros): void {
     // Ignore a heartbeat that is older than our report of the client's silence: the report comes later in the
     // log and overrides it.
     if (at > this.silenceReportedAt) this.leaseConfirmedAt = Math.max(this.leaseConfirmedAt, at);

@@ -7,6 +7,7 @@ import type { ClientConfig } from "../client/client-config.ts";
 import type { AppendBatch } from "../commitlog/admission.ts";
 import type { Roster } from "../commitlog/roster.ts";
 import type { Standing } from "../io/trace.ts";
+import type { AppendOrigin } from "../node/append-admission.ts";
 import { isMetadataEntry } from "./log-entry.ts";
 import type { MetadataLog } from "./server.ts";
 
@@ -17,7 +18,7 @@ export interface LocalGroup {
   readonly confirmedAt: Micros;
   status(): { readonly standing: Standing };
   roster(): Roster | undefined;
-  append(batch: AppendBatch, done: Done<unknown>): void;
+  append(batch: AppendBatch, done: Done<unknown>, origin?: AppendOrigin): void;
   requireFormat(version: number): boolean;
   ageOf(zxid: number): Micros;
   pendingCommands(): readonly Uint8Array[] | undefined;
@@ -48,7 +49,7 @@ export class EnsembleLog implements MetadataLog {
   private readonly group: () => LocalGroup | undefined;
   private readonly client: Client;
   private readonly timeout: Micros;
-  /** Entries that the client cannot accept yet. The per-connection limits bound this queue. */
+  /** Entries that the client cannot accept yet. The server's admission bounds this queue. */
   private waiting: QueuedEntry[] = [];
   /** Entries that the client has accepted and not completed. */
   private inClient = 0;
@@ -124,11 +125,15 @@ export class EnsembleLog implements MetadataLog {
     if (group?.leader !== this.self) return false;
     let hasReturned = false;
     let isRefused = false;
-    group.append({ session: 0, firstSequence: 0, bodies: [body] }, (error) => {
-      if (error === undefined) return;
-      if (hasReturned) failed();
-      else isRefused = true;
-    });
+    group.append(
+      { session: 0, firstSequence: 0, bodies: [body] },
+      (error) => {
+        if (error === undefined) return;
+        if (hasReturned) failed();
+        else isRefused = true;
+      },
+      { source: this.self, timeout: Number.POSITIVE_INFINITY },
+    );
     hasReturned = true;
     return !isRefused;
   }

@@ -1,7 +1,9 @@
 import { NumberMap } from "../base/number-map.ts";
 import { type Micros, millisecond } from "../base/units.ts";
 import type { Clock, Timer } from "../io/clock.ts";
+import { requestOverheadBytes } from "../io/delay-window.ts";
 import type { Events } from "../io/events.ts";
+import { FairAdmission, type Load } from "../io/fair-admission.ts";
 import type { WireConnection } from "../io/wire.ts";
 import { providedAclFormatVersion } from "../storage/format/format.ts";
 import type { AuthenticationOptions } from "./authentication.ts";
@@ -70,8 +72,12 @@ interface Result {
   readonly outcome: Outcome;
 }
 
-/** Called when an entry that this server proposed is applied. */
-type Waiter = (result: Result | undefined) => void;
+/** Waits for an entry that this server has proposed. Exactly one of the methods is called. */
+interface Waiter {
+  applied(result: Result | undefined): void;
+  /** This server will not see the entry applied, although it may be committed. */
+  lost(): void;
+}
 
 const noLeader = "this server has no leader, and read-only mode is not supported";
 
@@ -92,6 +98,8 @@ export class MetadataServer implements StateListener {
   private readonly attached = new Map<bigint, ZooKeeperConnection>();
   private readonly options: MetadataServerOptions;
   private readonly sessionTracker: SessionTracker;
+  /** For writes and syncs. Sessions and their heartbeats bypass it. ZooKeeper has no refusal, so requests just wait. */
+  private readonly admission: FairAdmission<ZooKeeperConnection>;
   private readonly origin: number;
   private waiting = new NumberMap<Waiter>();
   private number = 0;
@@ -105,6 +113,7 @@ export class MetadataServer implements StateListener {
     this.limits = options.limits;
     this.ensemble = options.ensemble;
     this.startedAt = this.now;
+    this.admission = new FairAdmission(options.clock);
     const random = options.secret(6);
     this.origin = random.reduce((sum, byte) => sum * 256 + byte, 0);
     // A session id is the server id, the start time and a counter, so ids are unique across servers and
@@ -115,10 +124,15 @@ export class MetadataServer implements StateListener {
       ...options,
       connections: this.attached,
       tag: () => this.tag(),
-      append: (entry, applied) => this.append(entry, applied, () => undefined),
+      append: (entry, applied) =>
+        this.append(entry.number, encodeEntry(entry), { applied, lost: () => undefined }),
     });
     this.state.listener = this;
     this.tick();
+  }
+
+  get load(): Load {
+    return this.admission.load;
   }
 
   get words(): ReadonlySet<string> {
@@ -209,6 +223,7 @@ export class MetadataServer implements StateListener {
 
   private tick(): void {
     checkReleased(this.connections.size, this.attached.size, this.watches);
+    for (const connection of this.connections) connection.excusePause();
     this.sessionTracker.step();
     this.refreshEnsemble();
     this.leadingSince = this.options.log.leads ? (this.leadingSince ?? this.now) : undefined;
@@ -262,6 +277,7 @@ export class MetadataServer implements StateListener {
     this.closedTotals.received += connection.received;
     this.closedTotals.sent += connection.responses.sent;
     this.watches.forget(connection);
+    this.admission.withdraw(connection);
     const { session, index } = connection.attachment ?? {};
     if (session === undefined || this.attached.get(session) !== connection) return;
     this.attached.delete(session);
@@ -329,9 +345,11 @@ export class MetadataServer implements StateListener {
       type,
       record,
     };
-    this.appendFor(connection, entry, (result) => {
-      if (result === undefined) connection.end();
-      else if (!connection.isClosed) connection.applied(call, result.write, result.outcome, this.state.zxid);
+    this.appendFor(connection, entry, (result, proposedAt) => {
+      if (result === undefined) return connection.end();
+      if (connection.isClosed) return;
+      connection.extendLease(proposedAt);
+      connection.applied(call, result.write, result.outcome, this.state.zxid);
     });
   }
 
@@ -342,14 +360,38 @@ export class MetadataServer implements StateListener {
   }
 
   /** If the entry is lost, its outcome is unknown, so the client is disconnected. */
-  private appendFor(connection: ZooKeeperConnection, entry: MetadataEntry, waiting: Waiter): void {
-    this.append(entry, waiting, () => connection.end());
+  private appendFor(
+    connection: ZooKeeperConnection,
+    entry: MetadataEntry,
+    applied: (result: Result | undefined, proposedAt: Micros) => void,
+  ): void {
+    const { admission } = this;
+    const body = encodeEntry(entry);
+    admission.submit(connection, {
+      bytes: body.length + requestOverheadBytes,
+      timeout: Number.POSITIVE_INFINITY,
+      refuse: () => connection.end(),
+      start: (ticket) => {
+        // The leader takes a write as a heartbeat.
+        if (entry.kind === "request") connection.leaseRequestedAt = ticket.sentAt;
+        this.append(entry.number, body, {
+          applied: (result) => {
+            admission.finish(ticket, true);
+            applied(result, ticket.sentAt);
+          },
+          lost: () => {
+            admission.finish(ticket, false);
+            connection.end();
+          },
+        });
+      },
+    });
   }
 
-  private append(entry: MetadataEntry, waiting: Waiter, lost: () => void): void {
-    this.waiting.set(entry.number, waiting);
-    this.options.log.append(encodeEntry(entry), () => {
-      if (this.waiting.delete(entry.number)) lost();
+  private append(number: number, body: Uint8Array, waiter: Waiter): void {
+    this.waiting.set(number, waiter);
+    this.options.log.append(body, () => {
+      if (this.waiting.delete(number)) waiter.lost();
     });
   }
 
@@ -444,9 +486,11 @@ export class MetadataServer implements StateListener {
    * reread and restore their watches when they reconnect.
    */
   restored(): void {
+    const { waiting } = this;
     this.waiting = new NumberMap();
     this.connecting = new NumberMap();
     for (const connection of [...this.connections]) connection.end();
+    for (const waiter of waiting.values()) waiter.lost();
   }
 
   passed(entry: MetadataEntry): void {
@@ -464,6 +508,6 @@ export class MetadataServer implements StateListener {
     if (entry.origin !== this.origin) return;
     const waiting = this.waiting.get(entry.number);
     this.waiting.delete(entry.number);
-    waiting?.(result);
+    waiting?.applied(result);
   }
 }

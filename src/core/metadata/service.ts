@@ -5,6 +5,7 @@ import type { Roster } from "../commitlog/roster.ts";
 import type { Drainable } from "../io/drain.ts";
 import type { MemberNetwork } from "../io/member-network.ts";
 import type { Address, Listener } from "../io/network.ts";
+import type { TaskPorts } from "../io/periodic-task.ts";
 import type { WireNetwork } from "../io/wire.ts";
 import { type Announcement, Announcements } from "./announcements.ts";
 import { zookeeperProtocol } from "./codes.ts";
@@ -26,7 +27,7 @@ export interface MetadataServiceOptions
   readonly own: () => LocalGroup | undefined;
   /** What the other members pass on to their clients, and how to reach those members. */
   readonly announce?: { readonly own: Announcement; network(): MemberNetwork };
-  readonly ports: ClientPorts;
+  readonly ports: ClientPorts & Pick<TaskPorts, "tasks">;
   /** The endpoints for ZooKeeper clients; at least one. */
   readonly listeners: readonly { readonly wires: WireNetwork; readonly address: Address }[];
   /** Called when the port rejects a connection. */
@@ -84,6 +85,10 @@ export class MetadataService {
       ensemble: new EnsembleConfig({ self, isStandalone, lines, roster, announcement }),
     });
     this.server = server;
+    options.ports.tasks?.queues.set("requests", () => ({
+      ...server.load,
+      resource: isStandalone ? "disk" : "replication",
+    }));
     this.announcements?.start();
     this.open(server, options.listeners, done);
   }

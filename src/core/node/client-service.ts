@@ -4,6 +4,7 @@ import { ByteWriter } from "../base/bytes.ts";
 import { LogError } from "../base/errors.ts";
 import { HighWaterMark } from "../base/high-water.ts";
 import type { Done } from "../base/task.ts";
+import { type Micros, second } from "../base/units.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
 import {
   type ClientHello,
@@ -28,9 +29,11 @@ import type { Timer } from "../io/clock.ts";
 import type { Connection, ConnectionEvents } from "../io/network.ts";
 import type { Backlog } from "../io/trace.ts";
 import { contain } from "../wire/containment.ts";
+import type { AppendOrigin } from "./append-admission.ts";
 import type { NodeConfig } from "./config.ts";
 import type { Group } from "./group.ts";
 import type { NodePorts } from "./ports.ts";
+import type { Appended } from "./proposals.ts";
 import { loadsWithin, type ReadBudget, ReadThrottle } from "./read-throttle.ts";
 import type { TailRequest } from "./reads.ts";
 
@@ -39,6 +42,9 @@ type Reply = <T>(make: (value: T) => ClientResponse) => Done<T>;
 
 /** Requests that append or delete entries. */
 const writes: ReadonlySet<ClientRequest["type"]> = new Set(["append", "open-session", "trim"] as const);
+
+/** Clients drop a connection on which no append is answered for this long. The protocol does not carry a timeout. */
+const clientSilenceMax: Micros = 3 * second;
 
 /** For a request whose handler threw. It may have taken effect before that. */
 export function internalError(): LogError {
@@ -69,6 +75,9 @@ export class ClientConnection implements ConnectionEvents {
   private closing = false;
   private open = true;
   private outstanding = 0;
+  /** The appends among the outstanding requests. */
+  private appends = 0;
+  private readonly isGone = (): boolean => !this.open;
   /** Responses that did not fit into the connection's send buffer, in order. */
   private readonly unsent: Uint8Array[] = [];
   private unsentBytes = 0;
@@ -269,14 +278,7 @@ export class ClientConnection implements ConnectionEvents {
     const { requestId } = request;
     switch (request.type) {
       case "append":
-        return group.append(
-          request,
-          reply(({ indexes, outcomes }) => {
-            const runs = runsOf(indexes, (index) => group.termAt(index));
-            const type = "appended";
-            return outcomes === undefined ? { type, requestId, runs } : { type, requestId, runs, outcomes };
-          }),
-        );
+        return this.append(group, request, reply);
       case "open-session":
         return group.openSession(reply((session) => ({ type: "session-opened", requestId, session })));
       case "get":
@@ -319,6 +321,28 @@ export class ClientConnection implements ConnectionEvents {
       default:
         return unreachable(request);
     }
+  }
+
+  private append(group: Group, request: Extract<ClientRequest, { type: "append" }>, reply: Reply): void {
+    const { requestId } = request;
+    const respond = reply<Appended>(({ indexes, outcomes }) => {
+      const runs = runsOf(indexes, (index) => group.termAt(index));
+      const type = "appended";
+      return outcomes === undefined ? { type, requestId, runs } : { type, requestId, runs, outcomes };
+    });
+    const origin: AppendOrigin = {
+      // A member's forwarded entries must stay in order with those that it has appended directly, as the leader.
+      source: group.groupConfig.isForwardedEntry === undefined ? this : this.name,
+      // The response to an earlier append restarts the client's timeout.
+      timeout: this.appends === 0 ? clientSilenceMax : Number.POSITIVE_INFINITY,
+      isGone: this.isGone,
+    };
+    const done: Done<Appended> = (error, appended) => {
+      this.appends -= 1;
+      respond(error, appended);
+    };
+    this.appends += 1;
+    group.append(request, done, origin);
   }
 
   private fault(group: Group, requestId: number, error: Error): ClientResponse {

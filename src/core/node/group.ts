@@ -13,6 +13,7 @@ import type { MemberStatus } from "../commitlog/protocol.ts";
 import type { Roster } from "../commitlog/roster.ts";
 import type { DiskFault } from "../io/disk.ts";
 import type { MembersChange } from "../raft/members.ts";
+import type { AppendOrigin } from "./append-admission.ts";
 import type { LossAcceptance } from "./backfill/gap-requests.ts";
 import {
   commitLogLimits,
@@ -301,8 +302,8 @@ export class Group implements LinkGroup {
 
   // ---- Client calls. Each invokes `done` exactly once
 
-  append(batch: AppendBatch, done: Done<Appended>): void {
-    if (this.serving(done)) this.live.leadership.append(batch, done);
+  append(batch: AppendBatch, done: Done<Appended>, origin?: AppendOrigin): void {
+    if (this.serving(done)) this.live.leadership.append(batch, done, origin);
   }
 
   openSession(done: Done<number>): void {

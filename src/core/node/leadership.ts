@@ -8,7 +8,9 @@ import type { CommitLog } from "../commitlog/commit-log.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
 import { SessionKey, sessionSecretBytes } from "../commitlog/session-key.ts";
 import { secretBytes } from "../io/random.ts";
+import type { QueueLoad } from "../io/task-health.ts";
 import type { RaftView } from "../raft/view.ts";
+import { AppendAdmission, type AppendOrigin } from "./append-admission.ts";
 import type { NodePorts } from "./ports.ts";
 import { type Appended, type ProposalLimits, Proposals, type Proposer } from "./proposals.ts";
 
@@ -33,6 +35,7 @@ export interface LeadershipOptions {
 export class Leadership implements Proposer {
   private readonly options: LeadershipOptions;
   private readonly proposals: Proposals;
+  private readonly clientAppends: AppendAdmission;
   private gate: Admission | undefined;
   private flushScheduled = false;
   private stopped = false;
@@ -40,6 +43,13 @@ export class Leadership implements Proposer {
   constructor(options: LeadershipOptions) {
     this.options = options;
     this.proposals = new Proposals(options.proposalLimits, this);
+    this.clientAppends = new AppendAdmission({
+      clock: options.ports.clock,
+      limits: options.proposalLimits,
+      lastIndex: () => options.view.lastIndex,
+      submit: (batch, done) => this.proposals.submit(batch, done),
+    });
+    options.ports.tasks?.queues.set("appends", () => this.load);
   }
 
   get admission(): Admission | undefined {
@@ -51,17 +61,26 @@ export class Leadership implements Proposer {
   }
 
   get inFlight(): number {
-    return this.proposals.inFlight;
+    return this.proposals.inFlight + this.clientAppends.waitingCount;
+  }
+
+  /** If the leader has synced most of what is uncommitted, it is waiting for its followers. */
+  private get load(): QueueLoad {
+    const { lastIndex, durableIndex, commitIndex } = this.options.view;
+    const isOwnDiskBehind = 2 * (lastIndex - durableIndex) >= lastIndex - commitIndex;
+    return { ...this.clientAppends.load, resource: isOwnDiskBehind ? "disk" : "replication" };
   }
 
   get unproposedBodies(): readonly Uint8Array[] {
     return this.proposals.unproposedBodies;
   }
 
-  append(batch: AppendBatch, done: Done<Appended>): void {
+  append(batch: AppendBatch, done: Done<Appended>, origin?: AppendOrigin): void {
     const refusal = this.options.commitLog.refusal(batch.bodies);
     if (refusal !== undefined) return done(refusal, undefined as never);
-    this.proposals.submit(batch, done);
+    // What would be refused now does not wait for that.
+    if (origin === undefined || this.refusal(0) !== undefined) this.proposals.submit(batch, done);
+    else this.clientAppends.submit(batch, origin, done);
   }
 
   /** Opens a session. @param done receives its token, or its id while the group has no key. */
@@ -92,6 +111,7 @@ export class Leadership implements Proposer {
     if (this.options.view.role === "leader") return this.becomeReady();
     this.gate = undefined;
     this.proposals.abandon("not-leader");
+    this.clientAppends.abandon("not-leader");
   }
 
   applied(): void {
@@ -184,5 +204,6 @@ export class Leadership implements Proposer {
     this.stopped = true;
     this.gate = undefined;
     this.proposals.abandon("stopping");
+    this.clientAppends.abandon("stopping");
   }
 }

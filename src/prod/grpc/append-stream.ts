@@ -103,22 +103,26 @@ export class AppendStream {
     this.appending = true;
     this.applyBackpressure();
     const bodies = this.waiting.slice(0, count).flatMap((one) => one.bodies);
-    group.append({ session: 0, firstSequence: 0, bodies }, (error, appended) => {
-      if (this.closed) return;
-      if (error instanceof LogError && error.code === "pending-full") {
-        return this.options.pause(() => {
-          if (!this.closed) this.append(group, count);
-        });
-      }
-      const fault = error ?? unknownOutcome(appended.indexes, appended.outcomes);
-      if (fault !== undefined) {
-        this.closed = true;
-        return this.options.fail(fault, group);
-      }
-      this.respond(count, appended);
-      this.appending = false;
-      this.next();
-    });
+    group.append(
+      { session: 0, firstSequence: 0, bodies },
+      (error, appended) => {
+        if (this.closed) return;
+        if (error instanceof LogError && error.code === "pending-full") {
+          return this.options.pause(() => {
+            if (!this.closed) this.append(group, count);
+          });
+        }
+        const fault = error ?? unknownOutcome(appended.indexes, appended.outcomes);
+        if (fault !== undefined) {
+          this.closed = true;
+          return this.options.fail(fault, group);
+        }
+        this.respond(count, appended);
+        this.appending = false;
+        this.next();
+      },
+      { source: this, timeout: Number.POSITIVE_INFINITY, isGone: () => this.closed },
+    );
   }
 
   private respond(count: number, { term, indexes, outcomes }: Appended): void {

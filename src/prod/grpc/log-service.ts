@@ -1,3 +1,4 @@
+import type { ServerUnaryCall } from "@grpc/grpc-js";
 import {
   type handleBidiStreamingCall,
   type handleServerStreamingCall,
@@ -10,7 +11,7 @@ import {
 } from "@grpc/grpc-js";
 import { type FaultCode, LogError } from "../../core/base/errors.ts";
 import type { Done } from "../../core/base/task.ts";
-import { second } from "../../core/base/units.ts";
+import { millisecond, second } from "../../core/base/units.ts";
 import { unknownOutcome } from "../../core/commitlog/outcomes.ts";
 import type { Group } from "../../core/node/group.ts";
 import type { Node } from "../../core/node/node.ts";
@@ -134,18 +135,24 @@ export class LogService {
   }
 
   readonly handlers: { readonly [method: string]: (...call: never[]) => void } = {
-    Append: this.unary<AppendRequest>((group, { data, session, sequence }, done) => {
+    Append: this.unary<AppendRequest>((group, { data, session, sequence }, done, connection, call) => {
       // A sequence number has no meaning without a session, and a retry would append a duplicate.
       if ((session === 0) !== (sequence === 0))
         throw new LogError("malformed-frame", "session and sequence must be set together");
       if (!Number.isSafeInteger(session) || !Number.isSafeInteger(sequence + 1))
         throw new LogError("malformed-frame", "session and sequence must not exceed 2^53 - 1");
-      group.append({ ...batchOf([data]), session, firstSequence: sequence }, (error, appended) => {
-        const fault = error ?? unknownOutcome(appended.indexes, appended.outcomes);
-        if (fault !== undefined) return done(fault, {});
-        const { indexes, term, outcomes } = appended;
-        done(undefined, { index: indexes[0], term, outcome: outcomes?.[0] });
-      });
+      const timeout = (Number(call.getDeadline()) - Date.now()) * millisecond;
+      const origin = { source: connection, timeout, isGone: () => call.cancelled };
+      group.append(
+        { ...batchOf([data]), session, firstSequence: sequence },
+        (error, appended) => {
+          const fault = error ?? unknownOutcome(appended.indexes, appended.outcomes);
+          if (fault !== undefined) return done(fault, {});
+          const { indexes, term, outcomes } = appended;
+          done(undefined, { index: indexes[0], term, outcome: outcomes?.[0] });
+        },
+        origin,
+      );
     }),
     Get: this.unary<GetRequest>((group, { index }, done, connection) => {
       const onEntry = mapResult(done, (entry: ReadEntry) => ({
@@ -180,7 +187,13 @@ export class LogService {
   }
 
   private unary<Request extends GroupRequest>(
-    serve: (group: Group, request: Request, done: Done<object>, connection: LogConnection) => void,
+    serve: (
+      group: Group,
+      request: Request,
+      done: Done<object>,
+      connection: LogConnection,
+      call: ServerUnaryCall<Request, object>,
+    ) => void,
   ): handleUnaryCall<Request, object> {
     return (call, callback: sendUnaryData<object>) => {
       this.turns.enter();
@@ -189,7 +202,7 @@ export class LogService {
         else callback(this.statusOf(error, call.request.group));
       };
       const run = (): void =>
-        serve(this.groupOf(call.request.group), call.request, done, this.connectionOf(call));
+        serve(this.groupOf(call.request.group), call.request, done, this.connectionOf(call), call);
       this.guard(run, (fault) => done(fault, {}));
     };
   }

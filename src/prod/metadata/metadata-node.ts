@@ -82,7 +82,7 @@ export class MetadataNode {
       lines: new Map(servers.map((server) => [server.node, lineOf(server)])),
       own: () => this.raft.node.groups.get(group),
       announce: { own: ownAnnouncement(config), network: () => this.raft.node.channels.of(group) },
-      ports: { clock, network, random },
+      ports: { clock, network, random, tasks: monitor.tasks },
       listeners: config.listeners.map(({ address, secure }) => ({
         address,
         wires: new WireTcp({

@@ -1,10 +1,11 @@
 import { runTask, type Task, wait } from "../../base/task.ts";
 import { pause } from "../../io/pause.ts";
+import type { AppendOrigin } from "../../node/append-admission.ts";
 import type { BrokerContext } from "../context.ts";
 import { responseCodes } from "../protocol/codes.ts";
 import { outcomeUnknown, type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import { InvalidRequest } from "../protocol/shapes.ts";
-import type { Applied } from "../raft-log.ts";
+import { type Applied, withoutTimeout } from "../raft-log.ts";
 import { queueKey } from "../state/queues.ts";
 
 /** Messages that are encoded, or appended and applied, in one turn. */
@@ -13,6 +14,7 @@ const sliceMessages = 512;
 /** A producer's request whose header has been checked. */
 export interface PreparedSend {
   readonly count: number;
+  readonly origin: AppendOrigin;
   /** Encodes one of its messages. @returns why the request is refused. @throws InvalidRequest */
   encode(at: number): RemotingResponse | undefined;
   /** Called when all are encoded. @returns their entries. @throws InvalidRequest */
@@ -53,7 +55,7 @@ export class SendPacer {
       const refusal = send.encode(at);
       if (refusal !== undefined) return reply(refusal);
     }
-    this.context.log.append(send.accept(), reply.guard(send.stored));
+    this.context.log.append(send.accept(), reply.guard(send.stored), send.origin);
   }
 
   /** @param spent the messages that were stored since the last pause. */
@@ -84,8 +86,9 @@ export class SendPacer {
     const applied: Applied[] = [];
     while (applied.length < entries.length) {
       const slice = entries.slice(applied.length, applied.length + sliceMessages);
+      const origin = applied.length === 0 ? send.origin : withoutTimeout(send.origin);
       const [refusal, some] = yield* wait<Parameters<PreparedSend["stored"]>>((done) =>
-        log.append(slice, (...result) => done(undefined, result)),
+        log.append(slice, (...result) => done(undefined, result), origin),
       );
       if (refusal !== undefined)
         return send.stored(

@@ -1,7 +1,7 @@
 import { ByteReader } from "../../base/bytes.ts";
 import { entryBodyBytesMax, recordOverheadBytes } from "../../base/entry.ts";
 import { LogError } from "../../base/errors.ts";
-import { millisecond } from "../../base/units.ts";
+import { type Micros, millisecond, second } from "../../base/units.ts";
 import type { WireConnection } from "../../io/wire.ts";
 import { needsToRead, subscribe } from "../access/needs.ts";
 import { Rate } from "../admin/rate.ts";
@@ -70,6 +70,9 @@ function fieldsOf({ code, fields }: RemotingCommand): SendFields {
     batch: fields[names.batch] ?? "",
   };
 }
+
+/** The default of Apache's producers. A request does not carry its timeout. */
+const producerTimeout: Micros = 3 * second;
 
 const propertiesShape = text(propertiesBytesMax);
 const notWritable = refuse(
@@ -217,7 +220,13 @@ export class Sends {
       }
       reply(refusal ?? this.sent(message.queue, uniqueId ?? "", applied));
     };
-    this.pacer.store(topic, message.queue, { count: parts.length, encode, accept, stored }, reply);
+    const origin = {
+      // Not the connection: a request that was held or forwarded is executed on one of its own.
+      source: `${connection.remote.host}:${connection.remote.port}`,
+      // A one-way producer would not learn of a refusal.
+      timeout: request.isOneWay ? Number.POSITIVE_INFINITY : producerTimeout,
+    };
+    this.pacer.store(topic, message.queue, { count: parts.length, origin, encode, accept, stored }, reply);
   }
 
   /** The queue that the producer specifies, or one that the broker picks if it specifies none. */

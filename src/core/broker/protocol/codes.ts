@@ -89,6 +89,8 @@ export const requests = {
 export const responseCodes = {
   success: 0,
   systemError: 1,
+  /** The broker is overloaded, and has stored nothing. */
+  systemBusy: 2,
   unknownRequest: 3,
   illegalMessage: 13,
   notServing: 14,

@@ -22,6 +22,8 @@ export const codes = {
   noGroup: 40_403,
   noOffset: 40_404,
   tooLarge: 41_301,
+  /** The broker is overloaded, and has stored nothing. Clients retry after a backoff. */
+  tooManyRequests: 42_900,
   propertiesTooLarge: 43_101,
   /** The request had no effect. */
   unavailable: 50_001,
@@ -50,6 +52,7 @@ export function statusOf({ code, remark }: RemotingCommand): Status {
   if (code === responseCodes.invalidFilter) return refusal(codes.invalidFilter, message);
   if (code === responseCodes.staleReceipt) return refusal(codes.staleReceipt, message);
   if (code === responseCodes.forbidden) return refusal(codes.forbidden, message);
+  if (code === responseCodes.systemBusy) return refusal(codes.tooManyRequests, message);
   return refusal(codes.badRequest, message);
 }
 

@@ -179,17 +179,23 @@ export class LogTap {
       },
       ageOf: (index) => group.ageOf(index),
       termAt: (index) => group.termAt(index),
-      append: (batch, done) => {
+      append: (batch, done, origin) => {
         const commands = batch.bodies.map(readCommand);
         const settled = this.proposed(commands);
-        group.append(batch, (error, appended) => {
-          const result =
-            error === undefined ? this.stored(batch.bodies, appended) : { failure: failureOf(error) };
-          settled(result);
-          this.observer.interleave();
-          done(error, appended);
-          this.observer.settled();
-        });
+        group.append(
+          batch,
+          (error, appended) => {
+            const result =
+              error === undefined
+                ? this.stored(batch.bodies, appended)
+                : { failure: failureOf(error, origin !== undefined) };
+            settled(result);
+            this.observer.interleave();
+            done(error, appended);
+            this.observer.settled();
+          },
+          origin,
+        );
       },
       readMany: (indexes, bytesMax, done) => {
         this.observer.interleave();
@@ -302,7 +308,8 @@ export class LogTap {
 const bestOf = (writes: readonly Write[]): Write | undefined =>
   writes.find(({ isAbandoned }) => isAbandoned !== true) ?? writes[0];
 
-function failureOf(error: Error): Expected {
+function failureOf(error: Error, isSend: boolean): Expected {
   if (!(error instanceof LogError) || error.retry === "unknown") return outcomeUnknown;
+  if (isSend && error.code === "pending-full") return { code: 2 };
   return error.code.endsWith("-too-large") ? { code: 13 } : notServing;
 }
