@@ -79,6 +79,18 @@ tests:
         eval_time: 30m
         exp_samples:
           - { labels: '{alertname="QuorumlogBackgroundTaskFailing",job="quorumlog-bookie"}', value: 1 }
+  - name: QuorumlogOverloaded
+    interval: 1m
+    input_series:
+      - { series: 'quorumlog_admission_wait_seconds{job="quorumlog-log",instance="a",queue="appends"}', values: 2x40 }
+      - { series: 'quorumlog_admission_refusals_total{job="quorumlog-broker",instance="b",queue="appends"}', values: 0+100x40 }
+      - { series: 'quorumlog_admission_refusals_total{job="quorumlog-ok",instance="c",queue="appends"}', values: 100x40 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="QuorumlogOverloaded",job="quorumlog-log"}', value: 1 }
+          - { labels: '{alertname="QuorumlogOverloaded",job="quorumlog-broker"}', value: 1 }
   - name: QuorumlogClocksDisagree
     interval: 1m
     input_series:

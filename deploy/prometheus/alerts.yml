@@ -57,6 +57,13 @@ groups:
         annotations:
           summary: The background task {{ $labels.task }} of {{ $labels.instance }} keeps failing.
           description: Run "quorumlog status" or read the server's log for the cause. The task retries automatically.
+      - alert: QuorumlogOverloaded
+        expr: quorumlog_admission_wait_seconds > 0.5 or rate(quorumlog_admission_refusals_total[2m]) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Writes to {{ $labels.instance }} have exceeded its capacity for five minutes.
+          description: Run "quorumlog status" for the limiting resource. Reduce the rate of writes, or add capacity.
       - alert: QuorumlogClocksDisagree
         expr: abs(quorumlog_clock_offset_seconds) > 30
         for: 5m

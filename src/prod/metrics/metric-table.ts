@@ -17,6 +17,8 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_event_loop_delay_max_seconds", "gauge", [], "The longest stall in the same period. A stall near the election timeout deposes a leader."],
     ["quorumlog_task_faults_total", "counter", ["task"], "Failed rounds of a background task, such as `garbage-collection`, `audit`, `snapshot` or `stream-retention`. The log has the cause."],
     ["quorumlog_task_failing", "gauge", ["task"], "1 if the last three rounds of the task failed, wholly or for some item. `quorumlog status` shows the last fault."],
+    ["quorumlog_admission_wait_seconds", "gauge", ["queue"], "How long a new write of the heaviest client is expected to take; 0 while no write waits for [admission](OVERLOAD.md)."],
+    ["quorumlog_admission_refusals_total", "counter", ["queue"], "Writes that were refused because they could not have finished in time. None of them was stored."],
     ["quorumlog_clock_offset_seconds", "gauge", ["peer"], "How far another member's clock, or for a write proxy the metadata server's, is ahead of this server's."],
     ["process_resident_memory_bytes", "gauge", [], "Resident memory. A log node's does not grow with its log."],
     ["process_heap_used_bytes", "gauge", [], "JavaScript heap in use."],

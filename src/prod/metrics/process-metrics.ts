@@ -27,6 +27,12 @@ export class ProcessMetrics {
     this.registry.collect("quorumlog_task_faults_total", (add) => {
       for (const [task, count] of this.tasks?.faults ?? []) add(count, { task });
     });
+    this.registry.collect("quorumlog_admission_wait_seconds", (add) => {
+      for (const [queue, load] of this.tasks?.queues ?? []) add(load().expectedWait / second, { queue });
+    });
+    this.registry.collect("quorumlog_admission_refusals_total", (add) => {
+      for (const [queue, load] of this.tasks?.queues ?? []) add(load().refusals, { queue });
+    });
     this.registry.collect("quorumlog_clock_offset_seconds", (add) => {
       for (const [peer, offset] of this.tasks?.clocks.offsets ?? []) add(offset / second, { peer });
     });

@@ -72,6 +72,8 @@ export interface ServiceFacts {
   readonly disagreeingClocks?:
     | readonly { readonly peer: string; readonly offsetSeconds: number }[]
     | undefined;
+  /** Set while writes wait for long or are refused. The resource is `cpu`, `disk`, `replication` or `bookies`. */
+  readonly overload?: { readonly resource: string; readonly waitMs: number } | undefined;
 }
 
 export interface FailingTaskReport {
@@ -265,6 +267,7 @@ const reportShape = record<ServerReport>({
   knownBrokers: optional(list(record({ group: name, node: name, address: name }), listedMax)),
   unreachable: optional(names),
   clusterId: optional(name),
+  overload: optional(record({ resource: name, waitMs: number })),
   disagreeingClocks: optional(list(record({ peer: name, offsetSeconds: number }), listedMax)),
   failingTasks: optional(
     list(record({ task: name, failures: number, code: name, message: text(65_536) }), listedMax),

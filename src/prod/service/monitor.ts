@@ -15,6 +15,7 @@ import { checkOwnHost } from "../wire/own-host.ts";
 import { logDependency } from "./dependency-log.ts";
 import { DescriptorReserve } from "./descriptor-reserve.ts";
 import { HttpServer } from "./http.ts";
+import { OverloadWatch } from "./overload-watch.ts";
 import { StartupWait } from "./startup-wait.ts";
 import { logClocks, logTasks } from "./task-log.ts";
 
@@ -47,6 +48,7 @@ export class Monitor {
   private readonly options: MonitorOptions;
   private readonly tls: TlsMaterial | undefined;
   private readonly reserve: DescriptorReserve;
+  private readonly overload: OverloadWatch;
   private http: HttpServer | undefined;
   private metrics: ProcessMetrics | undefined;
   readonly instance: string = randomUUID();
@@ -59,6 +61,7 @@ export class Monitor {
     this.options = options;
     this.wait = new StartupWait(logger);
     this.tasks = new TaskHealth(logTasks(logger), new ClockHealth(logClocks(logger)));
+    this.overload = new OverloadWatch(this.tasks.queues, logger);
     this.tls = isLoopback(options.httpHost) ? undefined : options.tls;
     this.validity = options.tls && validityOf(options.tls);
     this.reserve = new DescriptorReserve((starved) => {
@@ -106,6 +109,7 @@ export class Monitor {
       {
         ...facts,
         failingTasks: this.tasks.failing,
+        overload: this.overload.report(),
         disagreeingClocks: [...this.tasks.clocks.disagreeing].map(([peer, offset]) => ({
           peer,
           offsetSeconds: Math.round(offset / second),
@@ -119,6 +123,7 @@ export class Monitor {
     const { hosts = [], httpHost, httpPort, tls, logger } = this.options;
     if (onWaiting !== undefined) this.wait.onLongWait = onWaiting;
     this.reserve.start();
+    this.overload.start();
     this.follow("certificate-reload", tls, (current) => {
       this.validity = validityOf(current);
     });
@@ -185,6 +190,7 @@ export class Monitor {
   close(): void {
     this.http?.close();
     this.reserve.stop();
+    this.overload.stop();
     for (const stop of this.stopWatching) stop();
     this.metrics?.close();
   }

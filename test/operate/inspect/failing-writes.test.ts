@@ -72,6 +72,14 @@ describe("the status of a group", () => {
     ]);
   });
 
+  it("shows an overload and its limiting resource", () => {
+    const overloaded = reporting({ overload: { resource: "disk", waitMs: 1_540 } });
+    const found = problems({ groups: [groupWith("log", undefined, undefined, overloaded)] });
+    expect(found.map(({ code, text }) => `${code}: ${text}`)).to.deep.equal([
+      "overloaded: Writes to log node n2 exceed its capacity, which its disk limits. They wait for up to 1.5 s, or are refused.",
+    ]);
+  });
+
   it("shows clocks that disagree", () => {
     const ahead = reporting({ disagreeingClocks: [{ peer: "n0", offsetSeconds: -90 }] });
     const found = problems({ groups: [groupWith("log", undefined, undefined, ahead)] });

@@ -90,6 +90,7 @@ describe("health and metrics over HTTP", () => {
     const tasks = new TaskHealth();
     tasks.record("snapshot", undefined);
     tasks.clocks.record("g", new Map([["n1", 0]]));
+    tasks.queues.set("appends", () => ({ expectedWait: 0, refusals: 0 }));
     metrics.start(tasks);
     metrics.turnedAway.add("garbage", 2);
     for (const seconds of [0.002, 9]) {

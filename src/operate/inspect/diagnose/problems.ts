@@ -7,6 +7,14 @@ import { clusterProblems, namespaceProblems } from "./stream-problems.ts";
 import { versionProblems } from "./version-problems.ts";
 import { bytesText, called, counted } from "./wording.ts";
 
+/** For each limiting resource: its name in a sentence, and the remedy. */
+const overloadCauses = new Map<string, readonly [string, string]>([
+  ["cpu", ["its CPU", "give the server a faster core, or write in larger batches"]],
+  ["disk", ["its disk", "use faster disks"]],
+  ["replication", ["replication", "check the network and the disks of the other members"]],
+  ["bookies", ["the path to the bookies", "check the network and the disks of the bookies, or add bookies"]],
+]);
+
 const severities = ["critical", "warning", "note"] as const;
 const diskShareMax = 0.85;
 const certificateDaysMin = 30;
@@ -87,6 +95,17 @@ function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> 
   if (certificateDays !== undefined && certificateDays < certificateDaysMin) {
     const when = certificateDays < 0 ? "has expired" : `expires in ${counted(certificateDays, "day")}`;
     yield warning("certificate", `The certificate of ${who} ${when}.`, renewAdvice, server);
+  }
+  if (report.overload !== undefined) {
+    const { resource, waitMs } = report.overload;
+    const [limit, remedy] = overloadCauses.get(resource) ?? [resource, "add capacity"];
+    const text = `Writes to ${who} exceed its capacity, which ${limit} limits. They wait for up to ${(waitMs / 1_000).toFixed(1)} s, or are refused.`;
+    yield warning(
+      "overloaded",
+      text,
+      `Reduce the rate of writes, or ${remedy}. No acknowledged write is lost.`,
+      server,
+    );
   }
   const clocks = (report.disagreeingClocks ?? []).map(
     ({ peer, offsetSeconds }) =>
