@@ -20,6 +20,50 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A group on slow hardware keeps its leader, and replaces a failed one within a few terms.",
   },
+  "throughput-holds": {
+    subject: "service",
+    sentence: "A service uses its hardware, and keeps its throughput when it is offered more than it can do.",
+  },
+  "light-client-is-served": {
+    subject: "service",
+    sentence: "A client with a few small writes is served promptly, whatever other clients send.",
+  },
+  "few-unknown-outcomes": {
+    subject: "service",
+    sentence: "Under overload, the excess waits or is refused, and few writes have an unknown outcome.",
+  },
+  "batch-completes": {
+    subject: "service",
+    sentence: "Many calls at once all succeed if their timeout is long enough.",
+  },
+  "latency-recovers": {
+    subject: "service",
+    sentence: "Soon after an overload, writes are as fast as before.",
+  },
+  "little-is-resent": {
+    subject: "service",
+    sentence: "Without faults, a process is rarely sent the same write twice.",
+  },
+  "transfer-uses-link": {
+    subject: "service",
+    sentence: "A large transfer takes at most twice as long as its link needs.",
+  },
+  "stored-as-reported": {
+    subject: "service",
+    sentence: "An acknowledged write is stored, a refused one is not, and none is stored twice.",
+  },
+  "write-order": {
+    subject: "service",
+    sentence: "The acknowledged writes of a client are stored in the order of its calls.",
+  },
+  "every-request-is-answered": {
+    subject: "service",
+    sentence: "Every request gets a response, or its connection closes.",
+  },
+  "returns-to-idle": {
+    subject: "service",
+    sentence: "After a load, timers, open files and queued bytes return to their idle level.",
+  },
   "latency-budget": {
     subject: "service",
     sentence: "Without faults, an operation takes no more round trips and syncs than its budget.",

@@ -1,6 +1,7 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import type { Micros } from "../../core/base/units.ts";
 import type { Standing, TraceEvent, TraceKind } from "../../core/io/trace.ts";
+import type { NodeLimits } from "../../core/node/config.ts";
 import type { History } from "./history.ts";
 
 /** A violated property. `message` states the violation, and `explanation` gives the details. */
@@ -32,6 +33,8 @@ export interface Topology {
   readonly others?: ReadonlyMap<GroupId, readonly NodeId[]>;
   /** The learners of those groups that never vote. */
   readonly observers?: ReadonlyMap<GroupId, readonly NodeId[]>;
+  /** The limits of those groups that do not have the simulator's small ones. */
+  readonly limits?: ReadonlyMap<GroupId, NodeLimits>;
 }
 
 /** Every Raft group of a run. */

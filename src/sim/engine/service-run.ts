@@ -1,5 +1,6 @@
 import { type GroupId, type NodeId, nodeId } from "../../core/base/brand.ts";
 import type { Micros } from "../../core/base/units.ts";
+import type { NodeLimits } from "../../core/node/config.ts";
 import type { FaultControls } from "../faults/fault-controls.ts";
 import { ActiveFaults } from "./active-faults.ts";
 import type { EndOfRun } from "./checker.ts";
@@ -60,6 +61,7 @@ export class ServiceRun implements RunningService {
   readonly voters: Map<GroupId, readonly NodeId[]> = new Map();
   /** The machines that follow those groups without a vote. */
   readonly observers: Map<GroupId, readonly NodeId[]> = new Map();
+  readonly limits: Map<GroupId, NodeLimits> = new Map();
   private readonly run: Simulation;
   private readonly service: SimService | undefined;
   private readonly budgets = new Map<NodeId, DiskBudget>();
@@ -149,6 +151,7 @@ export class ServiceRun implements RunningService {
     const budget = votes ? voting : new RoleBudget(role);
     for (const node of nodes) this.budgets.set(node, budget);
     for (const group of groups) this.voters.set(group, nodes);
+    if (role.limits !== undefined) for (const group of groups) this.limits.set(group, role.limits);
     for (const group of role.observes ?? []) this.observers.set(group, nodes);
   }
 

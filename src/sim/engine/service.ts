@@ -1,5 +1,6 @@
 import type { GroupId, NodeId } from "../../core/base/brand.ts";
 import { type Micros, second } from "../../core/base/units.ts";
+import type { NodeLimits } from "../../core/node/config.ts";
 import type { Competitor, FaultControls } from "../faults/fault-controls.ts";
 import type { FaultSettings } from "../faults/settings.ts";
 import type { DiskWorld } from "../world/disk.ts";
@@ -62,6 +63,8 @@ export interface Role extends FinalChecks {
    * check them, and their logs are corrupted in the same way: only ever on a minority.
    */
   readonly groups?: readonly GroupId[];
+  /** The limits of those groups' nodes, if they are not the simulator's small ones. */
+  readonly limits?: NodeLimits;
   /** Raft groups of another kind that these machines follow as learners. The log's checkers check them too. */
   readonly observes?: readonly GroupId[];
 }

@@ -47,6 +47,12 @@ const oneIn = (calm: number, about: string): Knob => ({
   max: 1_000_000,
   about: `one in N: ${about}`,
 });
+const rate = (about: string): Knob => ({
+  unit: "bytes",
+  calm: 0,
+  max: 2 ** 50,
+  about: `${about}; 0 for no limit`,
+});
 const probability = (about: string): Knob => ({ unit: "probability", calm: 0, max: 1, about });
 
 const nemesisKnobs = Object.fromEntries(
@@ -168,12 +174,7 @@ export const knobs: { readonly [path in KnobPath]: Knob } = addAliasKeys({
     max: 2 ** 50,
     about: "log growth between two checkpoints; 0 disables checkpoints",
   },
-  "network.bytesPerSecond": {
-    unit: "bytes",
-    calm: 0,
-    max: 2 ** 50,
-    about: "bandwidth of a connection, in each direction; 0 for no limit",
-  },
+  "network.bytesPerSecond": rate("bandwidth of a connection, in each direction"),
   "disk.errorBurst": time(0, "after a random I/O error, operations of the same kind fail for this long"),
   "network.resetBurst": time(
     0,
@@ -197,6 +198,10 @@ export const knobs: { readonly [path in KnobPath]: Knob } = addAliasKeys({
     max: 1_000,
     about: "items in one step of a long scan or deletion; 0 for production's sizes",
   },
+  "network.hostBytesPerSecond": rate("bandwidth of a host in each direction, shared by its connections"),
+  "disk.bytesPerSecond": rate("write bandwidth of a disk, except for preallocation"),
+  "process.frameTime": time(0, "CPU time that a process needs to send or receive a frame"),
+  "process.bytesPerSecond": rate("bytes that a process can send or receive in a second of CPU time"),
   // These come last: their intervals are picked elsewhere.
   ...nemesisKnobs,
 });

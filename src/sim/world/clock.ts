@@ -88,6 +88,11 @@ export class SimClock implements Clock, EventTarget {
     scheduler.schedule(scheduler.now, callEvent(eventKinds.soon, turnSoon, host, 0, fire));
   }
 
+  /** The timers that have neither fired nor been cancelled. */
+  get timerCount(): number {
+    return this.timers.size;
+  }
+
   /** The process has exited. Its last event stays scheduled, and must not keep the process in memory. */
   dropTimers(): void {
     while (this.timers.size > 0) this.timers.pop();

@@ -7,6 +7,8 @@ import {
   type ConnectionEvents,
   frameBytesMax,
 } from "../../core/io/network.ts";
+import { Cpu } from "./cpu.ts";
+import type { Flow } from "./host-links.ts";
 import type { Link, LinkService } from "./link.ts";
 import type { NetworkWorld } from "./network.ts";
 import type { SimProcess } from "./process.ts";
@@ -43,7 +45,7 @@ class FrameQueue {
  * client service, frames arrive in order and exactly once, or the connection breaks. On the peer services,
  * each frame travels independently.
  */
-export class SimConnection implements Connection, EventTarget {
+export class SimConnection implements Connection, EventTarget, Flow {
   readonly host: SimProcess;
   readonly link: Link;
   /** One of the log's services, or the name of another wire protocol. */
@@ -60,6 +62,8 @@ export class SimConnection implements Connection, EventTarget {
   private other: SimConnection | undefined;
   private isOpen = false;
   private closing = false;
+  /** The process has closed this end, and the frames that wait for its host's link are still sent. */
+  private isFlushing = false;
   private bytes = 0;
   private frames = 0;
   private wantsDrained = false;
@@ -107,6 +111,10 @@ export class SimConnection implements Connection, EventTarget {
     return this.other;
   }
 
+  get isBroken(): boolean {
+    return this.ended && !(this.isFlushing && this.alive && this.other?.ended === false);
+  }
+
   /** A TCP keep-alive probe, which detects a peer that is unreachable or has forgotten the connection. */
   probe(): void {
     const { other, world } = this;
@@ -142,7 +150,9 @@ export class SimConnection implements Connection, EventTarget {
     }
     this.bytes += frame.length;
     this.frames += 1;
-    if (this.isOpen) this.transmit(frame);
+    for (const observer of this.world.frameObservers) observer(this, frame);
+    this.spendCpu(frame.length);
+    if (this.isOpen) this.enqueue(frame);
     else this.early.push(frame);
     return true;
   }
@@ -151,7 +161,9 @@ export class SimConnection implements Connection, EventTarget {
     if (this.ended) return;
     this.ended = true;
     this.world.ends(this.host).delete(this);
-    this.notifyPeer("closed");
+    this.isFlushing = this.world.hostLinks.isQueued(this);
+    if (this.isFlushing) this.world.hostLinks.add(this, 0, () => this.notifyPeer("closed"));
+    else this.notifyPeer("closed");
   }
 
   /** Pauses or resumes reading from a stream. Resuming delivers the waiting frames. */
@@ -275,6 +287,26 @@ export class SimConnection implements Connection, EventTarget {
     return this.busyUntil - now;
   }
 
+  private spendCpu(bytes: number): void {
+    const { settings, scheduler, unmetered } = this.world;
+    const bytesPerSecond = settings["process.bytesPerSecond"];
+    const span =
+      settings["process.frameTime"] +
+      (bytesPerSecond === 0 ? 0 : Math.ceil((bytes * second) / bytesPerSecond));
+    if (span === 0 || unmetered.has(this.service)) return;
+    this.host.cpu ??= new Cpu(scheduler);
+    this.host.cpu.spend(span);
+  }
+
+  private enqueue(frame: Uint8Array): void {
+    const { settings, hostLinks, unmetered } = this.world;
+    const { from, to } = this.link;
+    const isLimited =
+      settings["network.hostBytesPerSecond"] > 0 && from !== to && !unmetered.has(this.service);
+    if (isLimited || hostLinks.isQueued(this)) hostLinks.add(this, frame.length, () => this.transmit(frame));
+    else this.transmit(frame);
+  }
+
   private transmit(frame: Uint8Array): void {
     this.world.wiretap?.sent(this.host.id, this.link.to.id, frame);
     const delay = this.latency() + this.transferTime(frame.length);
@@ -382,6 +414,7 @@ export class SimConnection implements Connection, EventTarget {
   private deliver(frame: Uint8Array, sender: SimConnection): void {
     if (!this.ended && this.alive) {
       sender.silentSince = -1;
+      this.spendCpu(frame.length);
       this.world.wiretap?.taken(frame);
       const observer = this.datagram ? this.world.peerObserver : undefined;
       observer?.receiving(this, frame);
@@ -436,7 +469,7 @@ export class SimConnection implements Connection, EventTarget {
     this.events?.opened();
     const { early } = this;
     this.early = [];
-    for (const frame of early) if (!this.ended) this.transmit(frame);
+    for (const frame of early) if (!this.ended) this.enqueue(frame);
   }
 
   private closed(reason: CloseReason): void {

@@ -13,7 +13,7 @@ import type { RandomStream, SeededRandom } from "./random.ts";
 import { callEvent, eventKinds, type Scheduler, turnInput } from "./scheduler.ts";
 import type { WorldSettings } from "./settings.ts";
 import { DirectoryTree } from "./sim-directory.ts";
-import { SimFile } from "./sim-file.ts";
+import { allZero, SimFile } from "./sim-file.ts";
 import type { TraceSink } from "./trace-sink.ts";
 
 /** A past write, kept so that the simulator can later turn it into a misdirected write. */
@@ -97,6 +97,7 @@ export class DiskWorld {
   /** All reads fail until this is cleared or the process restarts. */
   readsFail = false;
   private stalledUntil: Micros = 0;
+  private busyUntil: Micros = 0;
   /** The latest random error of each kind. */
   private readonly failedAt = { read: -Infinity, write: -Infinity, sync: -Infinity };
   private reads = 0;
@@ -158,6 +159,8 @@ export class DiskWorld {
       readonly bytes: number;
       readonly neverFails?: boolean;
       readonly verb?: string;
+      /** The data of a write. */
+      readonly parts?: readonly Uint8Array[];
     },
     done: Done<T>,
     execute: (failed: DiskFault | undefined) => T,
@@ -175,7 +178,8 @@ export class DiskWorld {
         : undefined;
     const stall = this.stall.value(n, this.settings["disk.stall"], this.settings["disk.stallMax"]);
     if (stall > 0) this.stallFor(stall);
-    const at = Math.max(this.scheduler.now, this.stalledUntil) + this.latencyOf(work, n, on.bytes);
+    const startsAt = Math.max(scheduler.now, this.stalledUntil);
+    const at = this.writtenAt(startsAt, on.parts) + this.latencyOf(work, n, on.bytes);
     const completion = callEvent(eventKinds.disk, turnInput, host, n, () => {
       this.pendingCount -= 1;
       host.steps?.noteOperation(verb, path);
@@ -356,6 +360,16 @@ export class DiskWorld {
     const file = files[value % Math.max(1, files.length)];
     file?.flip(value % (file.length * 8));
     return file !== undefined;
+  }
+
+  /** When a disk of limited bandwidth has taken the data of a write, after that of all earlier ones. */
+  private writtenAt(startsAt: Micros, parts: readonly Uint8Array[] | undefined): Micros {
+    const bytesPerSecond = this.settings["disk.bytesPerSecond"];
+    if (bytesPerSecond === 0 || parts === undefined) return startsAt;
+    if (parts.every((part) => allZero(part, 0, part.length))) return startsAt;
+    const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+    this.busyUntil = Math.max(startsAt, this.busyUntil) + Math.ceil((bytes * second) / bytesPerSecond);
+    return this.busyUntil;
   }
 
   private latencyOf(work: DiskOperation, n: number, bytes: number): Micros {

@@ -12,6 +12,7 @@ import type {
 import { BytePool } from "./byte-pool.ts";
 import { SimConnection } from "./connection.ts";
 import type { Decisions } from "./decisions.ts";
+import { HostLinks } from "./host-links.ts";
 import { Link } from "./link.ts";
 import type { SimProcess } from "./process.ts";
 import type { SeededRandom } from "./random.ts";
@@ -108,6 +109,11 @@ export class NetworkWorld implements EventTarget {
   readonly copies: BytePool = new BytePool();
   wiretap: Wiretap | undefined;
   peerObserver: PeerObserver | undefined;
+  /** Checkers, which see each frame that a connection accepts. They have no effect on the run. */
+  readonly frameObservers: ((end: SimConnection, frame: Uint8Array) => void)[] = [];
+  /** Services whose frames use neither the links of hosts nor CPU time. */
+  readonly unmetered: Set<string> = new Set();
+  readonly hostLinks: HostLinks;
   readonly scheduler: Scheduler;
   readonly settings: WorldSettings;
   /** The loss probability for frames between nodes. Applies if it exceeds `network.loss`. */
@@ -135,6 +141,7 @@ export class NetworkWorld implements EventTarget {
     this.settings = settings;
     this.random = random;
     this.decisions = decisions;
+    this.hostLinks = new HostLinks(scheduler, settings);
   }
 
   /** Assigns an address to a machine, whether or not its process is running. */

@@ -37,7 +37,7 @@ export class SimOpenFile implements DiskFile {
       world.writing(file, offset, parts, length);
       file.write(offset, parts, n);
     }
-    world.submit("write", this.on(length), done, (failed) => {
+    world.submit("write", { path: this.path, bytes: length, parts }, done, (failed) => {
       if (grows) world.refused.grew(this.path, full === undefined);
       if (full !== undefined) throw full;
       if (failed === undefined && length > 0) file.completed(offset, length, n, ++world.completionCount);

@@ -1,4 +1,6 @@
 import type { Micros } from "../../core/base/units.ts";
+import type { SimClock } from "./clock.ts";
+import type { Cpu } from "./cpu.ts";
 import type { SimEvent } from "./scheduler.ts";
 import type { ProcessSteps } from "./steps.ts";
 
@@ -38,6 +40,10 @@ export class SimProcess {
   turnsLeft = 0;
   onTurnsDone: (() => void) | undefined;
   requestFault: (RequestFault & { struck(to: string): void }) | undefined;
+  /** Set once its work has cost CPU time. */
+  cpu: Cpu | undefined;
+  /** The clock of its latest start. */
+  clock: SimClock | undefined;
   /** Set while a fault watches the steps of processes. */
   steps: ProcessSteps | undefined;
   /** Partitions it from the metadata for longer than its session. Set by its service. */

@@ -145,6 +145,7 @@ export class Scheduler {
       const { host } = event;
       if (host !== undefined) {
         if (event.generation >= 0 && event.generation !== host.life) continue;
+        if (host.cpu?.defers(event)) continue;
         if (host.paused) {
           host.held.push(event);
           continue;

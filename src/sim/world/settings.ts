@@ -1,5 +1,5 @@
 /**
- * The probabilities and latencies of the simulated clocks, disks and network. `src/sim/faults/settings.ts` describes
+ * The probabilities and latencies of the simulated clocks, CPUs, disks and network. `src/sim/faults/settings.ts` describes
  * each.
  */
 export type WorldKnob =
@@ -43,7 +43,11 @@ export type WorldKnob =
   | "disk.misdirectedRead"
   | "network.bytesPerSecond"
   | "disk.errorBurst"
-  | "network.resetBurst";
+  | "network.resetBurst"
+  | "network.hostBytesPerSecond"
+  | "disk.bytesPerSecond"
+  | "process.frameTime"
+  | "process.bytesPerSecond";
 
 /** Probabilities lie in [0, 1], times are microseconds. */
 export type WorldSettings = { [path in WorldKnob]: number };

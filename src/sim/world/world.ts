@@ -93,11 +93,12 @@ export class World<Settings extends WorldSettings = WorldSettings> {
     const stream = this.random.stream(`clock(${process.id})`);
     const within = (key: number, limit: number): number => stream.between(key, 0, 2 * limit) - limit;
     const generation = process.life * 2;
-    return new SimClock(this.scheduler, process, {
+    process.clock = new SimClock(this.scheduler, process, {
       monotonic: stream.between(generation + 1, 1_000_000, 1_000_000_000),
       wall: epoch + this.scheduler.now + within(generation, this.settings["clock.skewMax"]),
       driftPpm: within(0, this.settings["clock.driftMax"]),
     });
+    return process.clock;
   }
 
   networkPort(process: SimProcess): SimNetwork {

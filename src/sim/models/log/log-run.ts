@@ -70,7 +70,8 @@ export class LogRun implements RunningService {
       clientSpace: (node, group) => new DiskOracle(cluster).clientSpace(node, group, 0),
     };
     const service = new ServiceRun(run, cluster, clientsWorld);
-    const topology = { ...cluster.topology, others: service.voters, observers: service.observers };
+    const { voters, observers, limits } = service;
+    const topology = { ...cluster.topology, others: voters, observers, limits };
     const checkers = allCheckers(report, topology, new DiskOracle(cluster));
     this.cluster = cluster;
     this.service = service;

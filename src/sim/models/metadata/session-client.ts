@@ -68,6 +68,8 @@ export class SessionClient {
   private unsent: Uint8Array[] = [];
   private reconnectTimer: Timer | undefined;
   private readonly watchdog: ServerWatchdog;
+  private readonly waitsWhileResponding: boolean;
+  private heardAt: Micros = Number.NEGATIVE_INFINITY;
   private xid = 0;
   /** Whether the current connection has a session. */
   private isOpen = false;
@@ -76,6 +78,8 @@ export class SessionClient {
     readonly host: SessionHost;
     readonly servers: readonly Address[];
     readonly timeoutMs: number;
+    /** As in Apache's client, a request does not time out while the server responds to earlier ones. */
+    readonly waitsWhileResponding?: boolean;
     /** True simulated time, without any machine's clock skew. */
     readonly now: () => Micros;
     readonly events: SessionEvents;
@@ -83,6 +87,7 @@ export class SessionClient {
     this.host = options.host;
     this.servers = new ServerList(options.servers, options.host.random.draw("server", 0));
     this.timeoutMs = options.timeoutMs;
+    this.waitsWhileResponding = options.waitsWhileResponding === true;
     this.now = options.now;
     this.watchdog = new ServerWatchdog(options.host.clock);
     this.events = options.events;
@@ -134,6 +139,7 @@ export class SessionClient {
 
   private frame(frame: Uint8Array): void {
     this.watchdog.heard();
+    this.heardAt = this.host.clock.monotonic();
     const isEvent = this.isOpen && (new ByteReader(frame).u32() | 0) === reservedXids.event;
     if (!isEvent) return this.pending.shift()?.(new ByteReader(frame));
     const r = new ByteReader(frame);
@@ -199,12 +205,14 @@ export class SessionClient {
   /** Disconnects from a server that does not respond in time. */
   private armTimeout(wire: OutboundWire, isWaiting: () => boolean): void {
     const { clock } = this.host;
-    clock.at(
-      clock.monotonic() + Math.max(responseTimeoutMin, Math.floor((this.timeoutMs * millisecond * 2) / 3)),
-      () => {
-        if (wire === this.wire && isWaiting()) this.leave(reconnectDelay);
-      },
-    );
+    const timeout = Math.max(responseTimeoutMin, Math.floor((this.timeoutMs * millisecond * 2) / 3));
+    const check = (): void => {
+      if (wire !== this.wire || !isWaiting()) return;
+      const silentAt = this.heardAt + timeout;
+      if (this.waitsWhileResponding && clock.monotonic() < silentAt) clock.at(silentAt, check);
+      else this.leave(reconnectDelay);
+    };
+    clock.at(clock.monotonic() + timeout, check);
   }
 
   private lose(wire: OutboundWire, span: Micros): void {

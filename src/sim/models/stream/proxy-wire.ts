@@ -12,7 +12,7 @@ import {
 import type { ProxySession } from "../../../core/stream/proxy-session.ts";
 import type { WriteContext } from "../../../core/stream/write-proxy.ts";
 
-const frameBytesMax = 64 * 1_024;
+const frameBytesMax = 2 * 1_024 * 1_024;
 /** The id of the response that refuses a connection. */
 const refusalId = -1;
 /** The proxy echoes this frame. It also sends it to confirm a connection. */

@@ -89,7 +89,7 @@ export function allCheckers(report: Report, topology: Topology, disks?: SyncedRe
     new KeepsLeading(report, model, watched.troubles),
     new NoNeedlessElection(report, model, watched.troubles),
     new LeaderAppendOnly(report, model),
-    new BoundedBacklog(report, model),
+    new BoundedBacklog(report, model, topology),
     new LogMatching(report, model),
     new LeaderCompleteness(report, model),
     new StateMachineSafety(report, applied),

@@ -1,20 +1,21 @@
 import type { Backlog, BacklogEvent, TraceEvent, TraceKind } from "../../../../../core/io/trace.ts";
+import type { NodeLimits } from "../../../../../core/node/config.ts";
+import type { Report, Topology } from "../../../../engine/checker.ts";
 import { simulatedLimits } from "../../core-node.ts";
 import { ClusterChecker } from "../base.ts";
-
-const limits = simulatedLimits;
+import type { ClusterModel } from "../model/cluster-model.ts";
 
 /** The bound of each kind of backlog. */
-const bounds: { readonly [what in Backlog]: number } = {
-  tails: limits.tailsMax,
-  reads: limits.pendingReadsMax,
-  "in-flight-bytes": limits.inFlightBytesMax,
-  "uncommitted-bytes": limits.uncommittedBytesMax,
-  "unsynced-bytes": limits.unsyncedBytesMax,
-  appends: limits.pendingAppendsMax,
-  "append-bytes": limits.pendingAppendBytesMax,
-  "connection-requests": limits.connectionRequestsMax,
-  "connection-answer-bytes": limits.connectionAnswerBytesMax,
+const boundNames: { readonly [what in Backlog]: Exclude<keyof NodeLimits, "snapshotReadBytes"> } = {
+  tails: "tailsMax",
+  reads: "pendingReadsMax",
+  "in-flight-bytes": "inFlightBytesMax",
+  "uncommitted-bytes": "uncommittedBytesMax",
+  "unsynced-bytes": "unsyncedBytesMax",
+  appends: "pendingAppendsMax",
+  "append-bytes": "pendingAppendBytesMax",
+  "connection-requests": "connectionRequestsMax",
+  "connection-answer-bytes": "connectionAnswerBytesMax",
 };
 
 /**
@@ -25,12 +26,18 @@ const bounds: { readonly [what in Backlog]: number } = {
 export class BoundedBacklog extends ClusterChecker {
   readonly name = "bounded-backlog";
   readonly kinds: readonly TraceKind[] = ["append", "backlog"];
+  private readonly limits: Topology["limits"];
+
+  constructor(report: Report, model: ClusterModel, topology?: Topology) {
+    super(report, model);
+    this.limits = topology?.limits;
+  }
 
   onEvent(event: TraceEvent): void {
     if (event.kind === "backlog") return this.onBacklog(event);
     if (event.kind !== "append") return;
     const { role, lastIndex, commitIndex } = this.model.of(event);
-    const { uncommittedEntriesMax } = simulatedLimits;
+    const { uncommittedEntriesMax } = this.limits?.get(event.group) ?? simulatedLimits;
     if (role !== "leader" || lastIndex - commitIndex <= uncommittedEntriesMax) return;
     if (event.entries.every(({ kind }) => kind === "no-op" || kind === "configuration")) return;
     this.failSafety(
@@ -40,7 +47,8 @@ export class BoundedBacklog extends ClusterChecker {
   }
 
   private onBacklog({ node, group, what, size, last }: BacklogEvent): void {
-    const bound = bounds[what];
+    const limits = this.limits?.get(group) ?? simulatedLimits;
+    const bound = limits[boundNames[what]];
     if (size <= bound) return;
     // An entry's size is unknown until it has been read from disk, so an oversized entry is sent alone.
     if (what === "in-flight-bytes" && last > limits.messageBytesMax) return;

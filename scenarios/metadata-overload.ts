@@ -1,0 +1,13 @@
+import type { Scenario } from "#sim/engine/scenario";
+import { loadedMetadata } from "#sim/models/system/overload/services/metadata";
+import { batches, bursts, catchUp, largeWrites, overloadScenario } from "./support/overload-scenario.ts";
+
+export const metadataOverload: Scenario = overloadScenario(
+  {
+    name: "metadata-overload",
+    summary: "metadata servers get more load than their hardware can take",
+    roles: { metadata: 3 },
+  },
+  loadedMetadata,
+  [...bursts, ...batches, largeWrites, catchUp, ["snapshot", "link", 1]],
+);

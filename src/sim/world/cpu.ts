@@ -1,0 +1,88 @@
+import type { Micros } from "../../core/base/units.ts";
+import {
+  callEvent,
+  type EventTarget,
+  eventKinds,
+  type Scheduler,
+  type SimEvent,
+  turnTimer,
+} from "./scheduler.ts";
+
+/** How many events of one connection an iteration of the event loop handles. */
+const eventsPerConnectionMax = 4;
+const connectionEvents: readonly number[] = [
+  eventKinds.opened,
+  eventKinds.frame,
+  eventKinds.duplicate,
+  eventKinds.closed,
+];
+
+/**
+ * The event loop of a process whose work takes time. Events wait while it is busy. As in Node.js, its connections
+ * then take turns, and timers and completions run between those rounds.
+ */
+export class Cpu {
+  private readonly scheduler: Scheduler;
+  private busyUntil: Micros = 0;
+  /** The waiting events of each connection, in order. No list is empty. */
+  private readonly inputs = new Map<EventTarget, SimEvent[]>();
+  private others: SimEvent[] = [];
+  /** The rest of the current round, last event first. */
+  private round: SimEvent[] = [];
+  /** The event that has had its wait, and is back in the scheduler. */
+  private released: SimEvent | undefined;
+  /** Set whenever an event waits. */
+  private isWakeScheduled = false;
+
+  constructor(scheduler: Scheduler) {
+    this.scheduler = scheduler;
+  }
+
+  /** Delays the next event of the process. */
+  spend(span: Micros): void {
+    this.busyUntil = Math.max(this.busyUntil, this.scheduler.now) + span;
+  }
+
+  /** @returns whether the event must wait. It is then scheduled again when its turn has come. */
+  defers(event: SimEvent): boolean {
+    if (event === this.released) {
+      this.released = undefined;
+      return false;
+    }
+    if (!this.isWakeScheduled && this.busyUntil <= this.scheduler.now) return false;
+    if (!connectionEvents.includes(event.kind)) this.others.push(event);
+    else if (this.inputs.get(event.target)?.push(event) === undefined) this.inputs.set(event.target, [event]);
+    if (!this.isWakeScheduled) this.scheduleWake();
+    return true;
+  }
+
+  /** Its turn follows that of any released event. */
+  private scheduleWake(): void {
+    const { scheduler } = this;
+    this.isWakeScheduled = true;
+    const wake = callEvent(eventKinds.world, turnTimer + 1, undefined, 0, () => this.wake());
+    scheduler.schedule(Math.max(scheduler.now, this.busyUntil), wake);
+  }
+
+  private wake(): void {
+    const { scheduler } = this;
+    this.isWakeScheduled = false;
+    if (this.busyUntil > scheduler.now) return this.scheduleWake();
+    if (this.round.length === 0) this.round = this.nextRound().reverse();
+    this.released = this.round.pop();
+    if (this.released === undefined) return;
+    scheduler.schedule(scheduler.now, this.released);
+    this.scheduleWake();
+  }
+
+  private nextRound(): SimEvent[] {
+    const round = this.others;
+    this.others = [];
+    if (round.length > 0) return round;
+    for (const [connection, events] of this.inputs) {
+      round.push(...events.splice(0, eventsPerConnectionMax));
+      if (events.length === 0) this.inputs.delete(connection);
+    }
+    return round;
+  }
+}
