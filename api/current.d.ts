@@ -997,6 +997,13 @@ interface Listener {
   close(): void;
 }
 
+interface Load {
+  readonly expectedWait: Micros;
+  readonly waitingBytes: number;
+  readonly refusals: number;
+  readonly isOverloaded: boolean;
+}
+
 declare class LogClient {
   constructor(options?: LogClientOptions, host?: ClientHost_2);
   append(data: Uint8Array | string, options?: CallOptions): Promise<Appended>;
@@ -1393,6 +1400,10 @@ interface QueueFull {
   until: Micros;
 }
 
+interface QueueLoad extends Load {
+  readonly resource: "disk" | "replication" | "bookies";
+}
+
 declare class QuorumServer<P extends Application = Application> {
   readonly config: ServerConfig;
   readonly node: Node;
@@ -1631,6 +1642,7 @@ interface Role_2 extends FinalChecks {
   readonly harmedMax?: number;
   isWhole?(node: NodeId): boolean;
   readonly groups?: readonly GroupId[];
+  readonly limits?: NodeLimits;
   readonly observes?: readonly GroupId[];
 }
 
@@ -2147,6 +2159,7 @@ interface TailOptions {
 declare class TaskHealth {
   readonly faults: Map<string, number>;
   readonly clocks: ClockHealth;
+  readonly queues: Map<string, () => QueueLoad>;
   count(task: string, fault: Fault): void;
   record(task: string, fault: Fault | undefined, instance?: unknown): void;
   forget(instance: unknown): void;
@@ -2379,7 +2392,7 @@ interface Workloads {
 
 declare class World<Settings = unknown> {}
 
-type WorldKnob = "network.latencyMin" | "network.latencyMax" | "network.slow" | "network.slowMax" | "network.loss" | "network.duplicate" | "network.reset" | "network.refuse" | "network.stall" | "network.stallMax" | "network.halfOpen" | "network.timeout" | "network.bufferBytes" | "network.bufferFrames" | "disk.writeMin" | "disk.writeMax" | "disk.readMin" | "disk.readMax" | "disk.syncMin" | "disk.syncMax" | "disk.slow" | "disk.slowMax" | "disk.survive" | "disk.ioError" | "disk.readError" | "disk.writeError" | "disk.syncError" | "disk.stall" | "disk.stallMax" | "disk.staleRead" | "disk.misdirectedWrite" | "disk.bitRot" | "disk.rot" | "disk.capacityBytes" | "clock.driftMax" | "clock.skewMax" | "network.duplicateMax" | "disk.misdirectedRead" | "network.bytesPerSecond" | "disk.errorBurst" | "network.resetBurst";
+type WorldKnob = "network.latencyMin" | "network.latencyMax" | "network.slow" | "network.slowMax" | "network.loss" | "network.duplicate" | "network.reset" | "network.refuse" | "network.stall" | "network.stallMax" | "network.halfOpen" | "network.timeout" | "network.bufferBytes" | "network.bufferFrames" | "disk.writeMin" | "disk.writeMax" | "disk.readMin" | "disk.readMax" | "disk.syncMin" | "disk.syncMax" | "disk.slow" | "disk.slowMax" | "disk.survive" | "disk.ioError" | "disk.readError" | "disk.writeError" | "disk.syncError" | "disk.stall" | "disk.stallMax" | "disk.staleRead" | "disk.misdirectedWrite" | "disk.bitRot" | "disk.rot" | "disk.capacityBytes" | "clock.driftMax" | "clock.skewMax" | "network.duplicateMax" | "disk.misdirectedRead" | "network.bytesPerSecond" | "disk.errorBurst" | "network.resetBurst" | "network.hostBytesPerSecond" | "disk.bytesPerSecond" | "process.frameTime" | "process.bytesPerSecond";
 
 declare class WriteHandle {
   readonly ledgerId: bigint;
