@@ -115,7 +115,11 @@ export class QuorumlogError<Code extends string = string> extends Error {
   readonly retry: Retry;
 
   constructor(code: Code, message: string, retry: Retry, cause?: unknown) {
+    // Retryable errors are frequent under load, and their stack is of no use. Do not capture one.
+    const { stackTraceLimit } = stacks;
+    if (retry !== "never") stacks.stackTraceLimit = 0;
     super(message, cause === undefined ? undefined : { cause });
+    stacks.stackTraceLimit = stackTraceLimit;
     this.code = code;
     this.retry = retry;
   }
@@ -132,12 +136,7 @@ export class LogError extends QuorumlogError<FaultCode> {
     message: string,
     options?: { readonly retry?: Retry; readonly cause?: unknown; readonly firstIndex?: number | undefined },
   ) {
-    const retry = options?.retry ?? retries[code];
-    // Retryable errors are frequent under load, and their stack is of no use. Do not capture one.
-    const { stackTraceLimit } = stacks;
-    if (retry !== "never") stacks.stackTraceLimit = 0;
-    super(code, message, retry, options?.cause);
-    stacks.stackTraceLimit = stackTraceLimit;
+    super(code, message, options?.retry ?? retries[code], options?.cause);
     if (options?.firstIndex !== undefined) this.firstIndex = options.firstIndex;
   }
 }
