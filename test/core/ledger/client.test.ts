@@ -170,7 +170,7 @@ describe("ledger client", () => {
 
   it("rejects appends beyond its limit, and accepts them once there is capacity", () => {
     const cluster = new LedgerCluster(3);
-    const writer = cluster.create(cluster.client({ pendingAddsMax: 10 }));
+    const writer = cluster.create(cluster.client({ pendingAddsMax: 4, extraAddsMax: 6 }));
     const outcomes = flood(writer, 10);
     expect(faultOf(() => flood(writer, 1))).include({ code: "pending-full", retry: "later" });
     cluster.until(() => outcomes.length === 10);

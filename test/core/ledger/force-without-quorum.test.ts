@@ -6,13 +6,14 @@ describe("a force that waits for an add", () => {
     const inFlight = new Map();
     const soon = [];
     const ports = {
-      clock: { monotonic: () => 0, soon: (callback) => soon.push(callback) },
+      clock: { monotonic: () => 0, soon: (callback) => soon.push(callback), at: () => ({ cancel() {} }) },
       limits: { addTimeout: 1 },
       bookies: {
         sendRequest: (bookie, { type, entryId }, _timeout, onResponse) =>
           inFlight.set(`${bookie} ${entryId ?? type}`, (status) => onResponse({ type, status })),
         connectionTo: () => 1,
         suspect: () => undefined,
+        withdrawAdds: () => undefined,
       },
     };
     const writer = new EnsembleWriter(ports, {

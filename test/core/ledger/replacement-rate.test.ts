@@ -15,6 +15,7 @@ describe("a writer whose registered bookies refuse its connections", () => {
       sendRequest: (bookie, _request, _timeout, onResponse) =>
         later(() => onResponse(refusing.has(bookie) ? undefined : { type: "add", status: "EOK" })),
       suspect: () => undefined,
+      withdrawAdds: () => undefined,
       *pick(_count, excluded) {
         yield* wait(later);
         const bookie = spares.find((spare) => !excluded.has(spare));

@@ -220,6 +220,7 @@ export class BookieNode {
       refused: (operation, status, why) => events.refused?.(operation, status, why),
     });
     this.serving = bookie;
+    tasks?.queues.set("adds", () => ({ ...bookie.admission.load, resource: "disk" }));
     bookie.readOnly = config.readOnly;
     yield* this.watchDecommission(guard);
     this.checkDiskSpace();

@@ -25,6 +25,7 @@ import {
 import type { BookieResponse, ReadResponse, StatedIdentity } from "../protocol/response.ts";
 import type { Status } from "../protocol/status.ts";
 import type { BookieLimits } from "./limits.ts";
+import { AddAdmission } from "./serve/add-admission.ts";
 import type { CollectedLedgers } from "./serve/collected-ledgers.ts";
 import { LongPolls } from "./serve/long-polls.ts";
 import { readImmediately, type ScheduleRead } from "./serve/read-queue.ts";
@@ -62,6 +63,8 @@ const noAuthentication = "AuthDisabledPlugin";
 export class Bookie {
   /** Accept only recovery adds. */
   readOnly = false;
+  /** Connections pass their adds through it, before `handle`. */
+  readonly admission: AddAdmission;
   private readonly options: BookieOptions;
   private readonly store: EntryStore;
   private readonly polls: LongPolls;
@@ -72,6 +75,7 @@ export class Bookie {
     this.options = options;
     this.store = options.store;
     this.polls = new LongPolls(options.clock);
+    this.admission = new AddAdmission(options.clock, options.store, options.limits);
   }
 
   get identity(): StatedIdentity {
@@ -88,6 +92,7 @@ export class Bookie {
 
   stop(): void {
     this.polls.stop();
+    this.admission.stop();
     this.options.collected?.stop();
   }
 
@@ -211,17 +216,14 @@ export class Bookie {
   }
 
   private refusalOf({ body, priority }: AddRequest, isRecoveryAdd: boolean): Status | undefined {
-    const { limits } = this.options;
     const hasPriority = (priority ?? 0) >= highPriority;
     const urgent = isRecoveryAdd || hasPriority;
     if (this.readOnly && !urgent) return "EREADONLY";
     // A recovery has priority. Re-replication has none: its copies would use up the space for compaction.
     if (this.readOnly && !hasPriority && this.store.isOutOfSpace) return "EREADONLY";
-    const { journal, memoryBytes } = this.store;
+    const { journal } = this.store;
     if (body.length > (urgent ? journal.recoveryAvailableBytes : journal.availableBytes)) return "EREADONLY";
-    const isOverloaded =
-      journal.unsyncedBytes > limits.unsyncedBytesMax || memoryBytes > 3 * limits.memtableBytesMax;
-    return isOverloaded ? "ETOOMANYREQUESTS" : undefined;
+    return this.admission.isOutOfMemory ? "ETOOMANYREQUESTS" : undefined;
   }
 
   private writeLac(request: WriteLacRequest, respond: Respond): void {

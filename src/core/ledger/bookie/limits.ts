@@ -1,4 +1,4 @@
-import { mebibyte } from "../../base/units.ts";
+import { type Micros, mebibyte, second } from "../../base/units.ts";
 import { entryBytesMax } from "../protocol/entry.ts";
 
 /** A bookie's resource limits. */
@@ -7,9 +7,11 @@ export interface BookieLimits {
   readonly entryBytesMax: number;
   /** The memtable is flushed to an entry log when it exceeds this size. */
   readonly memtableBytesMax: number;
-  /** Bytes of entries waiting for a journal sync. Further adds get ETOOMANYREQUESTS. */
+  /** Bytes of entries waiting for a journal sync. As many again may wait for their turn. */
   readonly unsyncedBytesMax: number;
-  /** Requests in flight per connection. Further ones get ETOOMANYREQUESTS. */
+  /** While the journal's queue or the memtable is full, adds wait for this long. Then they get ETOOMANYREQUESTS. */
+  readonly memoryWaitMax: Micros;
+  /** Requests in flight per connection. At the limit it is paused if some are adds, and else gets ETOOMANYREQUESTS. */
   readonly connectionRequestsMax: number;
   /** Concurrent entry loads per connection; further reads wait. This bounds the memory used by responses. */
   readonly connectionReadsMax: number;
@@ -25,6 +27,7 @@ export const defaultBookieLimits: BookieLimits = {
   entryBytesMax,
   memtableBytesMax: 64 * mebibyte,
   unsyncedBytesMax: 64 * mebibyte,
+  memoryWaitMax: 4 * second,
   connectionRequestsMax: 10_000,
   connectionReadsMax: 16,
   longPollsMax: 100_000,

@@ -1,6 +1,8 @@
+import { FairQueue } from "../../base/fair-queue.ts";
 import { NumberMap } from "../../base/number-map.ts";
-import { type Micros, millisecond } from "../../base/units.ts";
+import { type Micros, mebibyte, millisecond } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
+import { DelayWindow, requestOverheadBytes, type Ticket } from "../../io/delay-window.ts";
 import type { OutboundWire, WireNetwork } from "../../io/wire.ts";
 import {
   bookieProtocol,
@@ -23,14 +25,20 @@ interface PendingRequest {
   /** 0 until it is sent. */
   txnId: number;
   readonly request: OutgoingRequest;
-  /** The link's `activity` when the request was issued. */
-  readonly activity: number;
-  readonly deadline: Micros;
+  /** The size of an add; 0 for other requests. */
+  readonly bytes: number;
+  readonly timeout: Micros;
+  /** The timeout counts from here: when it was issued or left the queue, or an earlier request was answered. */
+  since: Micros;
+  /** Set once a writer's add is sent. */
+  ticket: Ticket | undefined;
   readonly onResponse: ResponseHandler;
 }
 
 /** The resolution of timeouts. */
 const sweepInterval: Micros = 100 * millisecond;
+/** A bookie cannot respond while an entry is still arriving, so a larger one gets the timeout for each such part. */
+const bytesPerTimeout = mebibyte;
 
 export interface LinkPorts {
   readonly clock: Clock;
@@ -51,8 +59,13 @@ export interface LinkOptions {
  * The connection to one bookie. Requests wait until it is open and the server's identity is verified, because an
  * add or a fence must not even reach another bookie. If the connection breaks, all pending requests complete
  * without a response, and the next request reconnects. Late responses on an earlier connection are ignored.
+ *
+ * The adds of all writers share a window, and their ledgers take turns. Other requests bypass that queue. A timeout
+ * measures silence: it starts again whenever the bookie answers a request that was sent earlier.
  */
 export class BookieLink {
+  /** When a read, other than a long poll, last returned an entry. */
+  entryReadAt: Micros = Number.NEGATIVE_INFINITY;
   private readonly ports: LinkPorts;
   private readonly options: LinkOptions;
   private wire: OutboundWire | undefined;
@@ -62,14 +75,24 @@ export class BookieLink {
   private isConnecting = false;
   /** The connection's send buffer is full. */
   private isFull = false;
+  /** Requests that bypass the window, and wait only for the connection. */
   private unsent: PendingRequest[] = [];
+  /** Writers' adds that wait for the connection or the window, by ledger id. */
+  private readonly adds = new FairQueue<bigint, PendingRequest>();
+  private readonly window = new DelayWindow();
+  /** While no add is in flight, the queued ones fail at this time. */
+  private addsDeadline: Micros = 0;
   private readonly waiting = new NumberMap<PendingRequest>();
   private nextTxnId = 1;
   private sweeper: Timer | undefined;
   /** The sweeper is waiting to close the idle connection. */
   private isIdle = false;
-  /** Counts established connections and responses. */
-  private activity = 0;
+  /** When a connection was last established, or a response arrived. */
+  private heardAt: Micros = Number.NEGATIVE_INFINITY;
+  /** When a writer's add was last answered. */
+  private addAnsweredAt: Micros = Number.NEGATIVE_INFINITY;
+  /** The earliest request that has been answered since the last sweep, apart from long polls. */
+  private earliestAnswered = Number.POSITIVE_INFINITY;
 
   constructor(ports: LinkPorts, options: LinkOptions) {
     this.ports = ports;
@@ -83,16 +106,39 @@ export class BookieLink {
 
   /** @param onResponse is called once, asynchronously. */
   sendRequest(request: OutgoingRequest, timeout: Micros, onResponse: ResponseHandler): void {
-    const deadline = this.ports.clock.monotonic() + timeout;
-    const pending = { txnId: 0, request, activity: this.activity, deadline, onResponse };
+    const since = this.ports.clock.monotonic();
+    const bytes = request.type === "add" ? request.body.length + requestOverheadBytes : 0;
+    const pending = { txnId: 0, request, bytes, timeout, since, ticket: undefined, onResponse };
     if (this.sweeper === undefined || this.isIdle) this.sweepAfter(sweepInterval, false);
-    if (this.isOpen && !this.isFull && this.send(pending)) return;
-    this.unsent.push(pending);
+    const canSend = this.isOpen && !this.isFull;
+    if (request.type === "add" && request.flag === undefined) {
+      if (this.adds.size === 0) {
+        if (canSend && this.window.hasRoom) return this.sendAdd(pending);
+        this.addsDeadline = since + timeout;
+      }
+      this.adds.push(request.ledgerId, pending);
+    } else if (!canSend || !this.send(pending)) this.unsent.push(pending);
     if (!this.isOpen && !this.isConnecting) this.connect();
+  }
+
+  /** The size of a ledger's adds that wait for their turn. */
+  queuedBytes(ledgerId: bigint): number {
+    return this.adds.size === 0 ? 0 : this.adds.bytesOf(ledgerId);
+  }
+
+  /** Those adds complete without a response, and are never sent. */
+  withdrawAdds(ledgerId: bigint): void {
+    const withdrawn = this.adds.remove(ledgerId);
+    if (withdrawn.length === 0) return;
+    this.ports.clock.soon(() => {
+      for (const { onResponse } of withdrawn) onResponse(undefined);
+    });
   }
 
   /** Completes all pending requests without a response. */
   close(): void {
+    // A bookie that is behind its ensemble still lacks acknowledged entries.
+    this.releaseAdds(true);
     this.sweeper?.cancel();
     this.sweeper = undefined;
     this.failAll();
@@ -118,7 +164,7 @@ export class BookieLink {
       this.wire = this.ports.network.connect(address, bookieProtocol, {
         opened: () => {
           if (generation !== this.generation) return;
-          this.activity += 1;
+          this.heardAt = this.ports.clock.monotonic();
           const txnId = BigInt(this.nextTxnId++);
           this.wire?.send(encodeOutgoingRequest({ type: "bookie-info", requested: bookieIdentity }, txnId));
         },
@@ -126,7 +172,7 @@ export class BookieLink {
           if (generation !== this.generation) return;
           const response = decoded(frame);
           if (response === undefined) return this.failAll();
-          this.activity += 1;
+          this.heardAt = this.ports.clock.monotonic();
           if (greeting !== undefined) return this.receive(response);
           greeting = response;
           this.verify(address, response);
@@ -158,7 +204,7 @@ export class BookieLink {
   /** A bookie that denies the identity request denies every request. */
   private denyAll(): void {
     this.disconnect();
-    for (const { request, onResponse } of this.unsent.splice(0))
+    for (const { request, onResponse } of this.takeUnsent())
       onResponse({ type: "bare", txnId: 0n, status: "EUA", operation: operationOf(request) });
   }
 
@@ -170,6 +216,32 @@ export class BookieLink {
       sent += 1;
     }
     if (sent > 0) this.unsent.splice(0, sent);
+    this.releaseAdds();
+  }
+
+  private releaseAdds(ignoresWindow = false): void {
+    while (this.isOpen && !this.isFull && (ignoresWindow || this.window.hasRoom)) {
+      const pending = this.adds.shift();
+      if (pending === undefined) return;
+      this.sendAdd(pending);
+    }
+  }
+
+  private sendAdd(pending: PendingRequest): void {
+    pending.since = this.ports.clock.monotonic();
+    pending.ticket = this.window.sent(pending.bytes, pending.since);
+    if (!this.send(pending)) this.unsent.push(pending);
+  }
+
+  private takeUnsent(): PendingRequest[] {
+    const requests = this.unsent.splice(0);
+    for (let add = this.adds.shift(); add !== undefined; add = this.adds.shift()) requests.push(add);
+    for (const request of requests) this.abandon(request);
+    return requests;
+  }
+
+  private abandon({ ticket }: PendingRequest): void {
+    if (ticket !== undefined) this.window.abandoned(ticket);
   }
 
   /** @returns false if the send buffer is full. */
@@ -189,6 +261,18 @@ export class BookieLink {
     const pending = this.waiting.get(txnId);
     if (pending === undefined) return;
     this.waiting.delete(txnId);
+    const { request, ticket } = pending;
+    const isLongPoll = request.type === "read" && request.timeoutMs !== undefined;
+    if (!isLongPoll && txnId < this.earliestAnswered) this.earliestAnswered = txnId;
+    if (!isLongPoll && response.type === "read" && response.body !== undefined)
+      this.entryReadAt = this.heardAt;
+    if (ticket !== undefined) {
+      this.addAnsweredAt = this.heardAt;
+      this.addsDeadline = this.heardAt + pending.timeout;
+      if (response.status === "EOK") this.window.completed(ticket, this.heardAt);
+      else this.window.abandoned(ticket);
+      this.releaseAdds();
+    }
     pending.onResponse(response);
   }
 
@@ -197,9 +281,8 @@ export class BookieLink {
     this.disconnect();
     const waiting = this.waiting.values().sort((a, b) => a.txnId - b.txnId);
     for (const { txnId } of waiting) this.waiting.delete(txnId);
-    const ended = [...waiting, ...this.unsent];
-    this.unsent = [];
-    this.completeUnanswered(ended);
+    for (const pending of waiting) this.abandon(pending);
+    this.completeUnanswered([...waiting, ...this.takeUnsent()]);
   }
 
   private completeUnanswered(requests: readonly PendingRequest[]): void {
@@ -218,27 +301,38 @@ export class BookieLink {
       if (isIdle) return this.disconnect();
       this.sweep(clock.monotonic());
       if (this.sweeper !== undefined) return;
-      if (this.waiting.size > 0 || this.unsent.length > 0) this.sweepAfter(sweepInterval, false);
+      if (this.waiting.size + this.unsent.length + this.adds.size > 0) this.sweepAfter(sweepInterval, false);
       else if (this.wire !== undefined) this.sweepAfter(this.options.idleMax, true);
     });
   }
 
   private sweep(now: Micros): void {
+    const { earliestAnswered, heardAt } = this;
+    this.earliestAnswered = Number.POSITIVE_INFINITY;
     const expired: PendingRequest[] = [];
     for (const pending of this.waiting.values()) {
-      if (pending.deadline > now) continue;
-      this.waiting.delete(pending.txnId);
-      expired.push(pending);
+      if (pending.txnId > earliestAnswered) pending.since = Math.max(pending.since, heardAt);
+      if (isExpired(pending, now) && this.waiting.delete(pending.txnId)) expired.push(pending);
     }
-    if (this.unsent.some(({ deadline }) => deadline <= now)) {
-      for (const pending of this.unsent) if (pending.deadline <= now) expired.push(pending);
-      this.unsent = this.unsent.filter(({ deadline }) => deadline > now);
+    const hasProgressed = Number.isFinite(earliestAnswered);
+    for (const pending of this.unsent) {
+      if (hasProgressed) pending.since = Math.max(pending.since, heardAt);
+      if (isExpired(pending, now)) expired.push(pending);
     }
-    // A bookie that has been silent since an expired request was issued is down or partitioned. The next
-    // request reconnects.
-    if (expired.some(({ activity }) => activity === this.activity)) this.failAll();
+    if (expired.length > 0) this.unsent = this.unsent.filter((pending) => !isExpired(pending, now));
+    for (const pending of expired) this.abandon(pending);
+    // A silent bookie is down or partitioned, and one that answers no add has a stalled journal. The next request
+    // reconnects, so that no copy of a request queues behind the original.
+    const isSilent = expired.some(({ since, ticket }) => (ticket ? this.addAnsweredAt : heardAt) <= since);
+    const cannotSend = this.adds.size > 0 && (!this.isOpen || this.isFull) && this.window.inFlightBytes === 0;
+    if (isSilent || (cannotSend && now >= this.addsDeadline)) this.failAll();
+    else this.releaseAdds();
     this.completeUnanswered(expired);
   }
+}
+
+function isExpired({ since, timeout, bytes }: PendingRequest, now: Micros): boolean {
+  return now - since >= timeout * Math.max(1, bytes / bytesPerTimeout);
 }
 
 /** @returns undefined if the peer does not speak the bookie protocol. */

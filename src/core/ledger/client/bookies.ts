@@ -70,6 +70,21 @@ export class Bookies {
     return link;
   }
 
+  /** The size of a ledger's adds that wait for room on the connection to a bookie. */
+  queuedBytes(bookie: BookieId, ledgerId: bigint): number {
+    return this.links.get(bookie)?.queuedBytes(ledgerId) ?? 0;
+  }
+
+  /** Those adds complete without a response, and are never sent. */
+  withdrawAdds(bookie: BookieId, ledgerId: bigint): void {
+    this.links.get(bookie)?.withdrawAdds(ledgerId);
+  }
+
+  /** When a read last returned an entry from a bookie. */
+  entryReadAt(bookie: BookieId): Micros {
+    return this.links.get(bookie)?.entryReadAt ?? Number.NEGATIVE_INFINITY;
+  }
+
   /** Identifies the current connection to a bookie. On another one, the bookie may have restarted. */
   connectionTo(bookie: BookieId): number | undefined {
     return this.links.get(bookie)?.connection;

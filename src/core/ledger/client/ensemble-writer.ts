@@ -1,8 +1,9 @@
 import { assert } from "../../base/assert.ts";
 import { NumberMap } from "../../base/number-map.ts";
 import { type Done, runTask, type Task, wait } from "../../base/task.ts";
-import { type Micros, millisecond } from "../../base/units.ts";
+import { kibibyte, type Micros, millisecond } from "../../base/units.ts";
 import type { Clock, Timer } from "../../io/clock.ts";
+import { DelayWindow, requestOverheadBytes, type Ticket } from "../../io/delay-window.ts";
 import type { Events } from "../../io/events.ts";
 import { MetadataFault } from "../../io/metadata.ts";
 import { bookieDenial } from "../denial.ts";
@@ -16,6 +17,7 @@ import { forceAt, hasEntries, UnsyncedEntries } from "./force.ts";
 import { type LedgerClientLimits, portableRequestBytes } from "./limits.ts";
 import { hasAckQuorums } from "./placement.ts";
 import { positionInWriteSet, type Quorums } from "./schedule.ts";
+import { type Lag, paceOf, reviewsPerTimeout } from "./slow-bookies.ts";
 
 export interface EnsembleWriterOptions {
   readonly ledgerId: bigint;
@@ -48,7 +50,7 @@ export interface EnsembleWriterOptions {
   readonly confirmNotTruncated?: (lastEntryId: number) => Task<void>;
   /** Called when a bookie has stored an entry that readers are waiting for. */
   readonly onTailed?: (bookie: BookieId, entryId: number) => void;
-  /** Called when the number of pending entries drops, and when the writer ends. */
+  /** Called when the number of pending entries drops, when `hasRoom` may have changed, and when the writer ends. */
   readonly onCapacity?: () => void;
 }
 
@@ -66,7 +68,13 @@ export interface EnsembleWriterPorts {
 interface Slot {
   readonly bookie: BookieId;
   readonly joinedAt: Micros;
+  /** When it joined, or last stored an entry. */
+  progressAt: Micros;
   failed: boolean;
+  /** Its adds that have no result yet. */
+  requests: number;
+  /** The consecutive reviews at which it has held the writer up. */
+  slowReviews: number;
   readonly unsynced: UnsyncedEntries;
 }
 
@@ -74,6 +82,9 @@ interface PendingEntry {
   readonly entryId: number;
   readonly request: Omit<AddRequest, "txnId">;
   readonly since: Micros;
+  /** Undefined once it has reached an ack quorum. */
+  ticket: Ticket | undefined;
+  firstAckAt: Micros | undefined;
   /** Bit mask of the write set positions that have stored the entry. */
   acked: number;
   /** Bit mask of the positions with a request in flight. */
@@ -88,6 +99,8 @@ const busyDelay: Micros = 50 * millisecond;
  * The replacement may be the same bookie.
  */
 const urgentDelay: Micros = 250 * millisecond;
+/** A bookie has no room for a ledger while this much of it waits for a turn on the connection. */
+const backlogBytesMax = 8 * kibibyte;
 
 /**
  * Writes entries to the bookies of one ledger. It acknowledges them in id order, each once an ack quorum has
@@ -95,6 +108,8 @@ const urgentDelay: Micros = 250 * millisecond;
  * still reach an ack quorum.
  */
 export class EnsembleWriter {
+  /** Measures how fast entries reach an ack quorum. What may be in flight is decided by each connection's own window. */
+  readonly window: DelayWindow = new DelayWindow();
   private readonly ports: EnsembleWriterPorts;
   private readonly options: EnsembleWriterOptions;
   private slots: Slot[];
@@ -119,6 +134,8 @@ export class EnsembleWriter {
   /** Why the writer has stopped. */
   private failure: LedgerFault | undefined;
   private settled: (() => void)[] = [];
+  /** Armed while a bookie may be behind another. */
+  private reviewTimer: Timer | undefined;
 
   constructor(ports: EnsembleWriterPorts, options: EnsembleWriterOptions) {
     const { ensembleSize } = options.quorums;
@@ -148,6 +165,22 @@ export class EnsembleWriter {
     return this.failure;
   }
 
+  /** Whether enough bookies would receive another entry without much delay. `add` works regardless. */
+  get hasRoom(): boolean {
+    if (this.window.inFlightBytes === 0) return true;
+    const { quorums } = this.options;
+    let blocked = 0;
+    for (const slot of this.slots) if (this.isBlocked(slot)) blocked += 1;
+    if (blocked <= quorums.writeQuorumSize - quorums.ackQuorumSize) return true;
+    if (quorums.writeQuorumSize === quorums.ensembleSize) return false;
+    const isUsable = this.slots.map((slot) => !this.isBlocked(slot));
+    return hasAckQuorums(quorums, isUsable);
+  }
+
+  private isBlocked({ failed, bookie }: Slot): boolean {
+    return failed || this.ports.bookies.queuedBytes(bookie, this.options.ledgerId) >= backlogBytesMax;
+  }
+
   has(entryId: number): boolean {
     return entryId <= this.last || this.entries.has(entryId);
   }
@@ -164,7 +197,17 @@ export class EnsembleWriter {
     }
     const since = this.ports.clock.monotonic();
     const request = this.addRequestOf(entryId, body);
-    const entry: PendingEntry = { entryId, request, since, acked: 0, outstanding: 0, stored };
+    const ticket = this.window.sent(body.length + requestOverheadBytes, since);
+    const entry = {
+      entryId,
+      request,
+      since,
+      ticket,
+      firstAckAt: undefined,
+      acked: 0,
+      outstanding: 0,
+      stored,
+    };
     this.entries.set(entryId, entry);
     this.bytes += body.length;
     const { ensembleSize, writeQuorumSize } = this.options.quorums;
@@ -191,7 +234,9 @@ export class EnsembleWriter {
     if (slot.failed) return;
     const { entryId, request } = entry;
     entry.outstanding |= 1 << positionInWriteSet(this.options.quorums, entryId, index);
+    slot.requests += 1;
     const onResult = (response: BookieResponse | undefined): void => {
+      slot.requests -= 1;
       if (response?.type === "add" && response.tailed === true) this.options.onTailed?.(slot.bookie, entryId);
       if (this.failure === undefined && this.slots[index] === slot && !slot.failed)
         this.handleResponse(entry, index, slot, response);
@@ -213,8 +258,10 @@ export class EnsembleWriter {
           slot.unsynced.acknowledged(entry.entryId, this.ports.bookies.connectionTo(slot.bookie));
         entry.acked |= position;
         entry.outstanding &= ~position;
+        this.measure(entry, slot);
         this.acknowledge();
-        return this.settle(entry);
+        this.settle(entry);
+        return this.options.onCapacity?.();
       case "EFENCED":
         return this.end(new LedgerFault("ledger-fenced", `ledger ${this.options.ledgerId} was fenced`));
       case "EUA": {
@@ -222,8 +269,9 @@ export class EnsembleWriter {
         return this.end(bookieDenial(slot.bookie, `write ledger ${this.options.ledgerId}`, "append", reused));
       }
       case "ETOOMANYREQUESTS":
-        // A replacement receives all old entries at once. Dropping it for their age would overload the next one too.
-        if (clock.monotonic() - Math.max(entry.since, slot.joinedAt) >= limits.addTimeout) break;
+        // A bookie that stores other entries is slow, not failed. A replacement receives all old entries at once, and
+        // dropping it for their age would overload the next one too.
+        if (clock.monotonic() - Math.max(entry.since, slot.progressAt) >= limits.addTimeout) break;
         clock.at(clock.monotonic() + busyDelay, () => {
           if (this.failure === undefined && this.slots[index] === slot) this.send(entry, index);
         });
@@ -231,21 +279,31 @@ export class EnsembleWriter {
       default:
         break;
     }
-    this.ports.events?.emit(
-      handOverEvent("drops a bookie of", this.options.ledgerId, {
-        bookie: slot.bookie,
-        entry: entry.entryId,
-        status: response?.status ?? "no response",
-      }),
-    );
-    this.ports.bookies.suspect(slot.bookie);
-    this.dropSlot(index, slot);
+    this.failSlot(slot, { entry: entry.entryId, status: response?.status ?? "no response" });
+  }
+
+  private measure(entry: PendingEntry, slot: Slot): void {
+    const now = this.ports.clock.monotonic();
+    slot.progressAt = now;
+    entry.firstAckAt ??= now;
+    if (entry.outstanding !== 0 && this.reviewTimer === undefined) this.scheduleReview();
+    if (entry.ticket === undefined || countBits(entry.acked) < this.options.quorums.ackQuorumSize) return;
+    this.window.completed(entry.ticket, now);
+    entry.ticket = undefined;
+  }
+
+  private failSlot(slot: Slot, why: { readonly entry?: number; readonly status: string }): void {
+    const { bookie } = slot;
+    this.ports.events?.emit(handOverEvent("drops a bookie of", this.options.ledgerId, { bookie, ...why }));
+    this.ports.bookies.suspect(bookie);
+    this.dropSlot(this.slots.indexOf(slot), slot);
     this.startChange();
   }
 
   /** Marks the bookie as failed, and stops waiting for its responses. */
   private dropSlot(index: number, slot: Slot): void {
     slot.failed = true;
+    this.ports.bookies.withdrawAdds(slot.bookie, this.options.ledgerId);
     this.failedAt.set(slot.bookie, this.ports.clock.monotonic());
     for (const entry of this.entries.values()) {
       const position = positionInWriteSet(this.options.quorums, entry.entryId, index);
@@ -287,6 +345,41 @@ export class EnsembleWriter {
     this.ports.clock.soon(check);
   }
 
+  // ---- Slow bookies
+
+  private scheduleReview(): void {
+    const { clock, limits } = this.ports;
+    this.reviewTimer = clock.at(clock.monotonic() + Math.ceil(limits.addTimeout / reviewsPerTimeout), () => {
+      this.reviewTimer = undefined;
+      this.review();
+    });
+  }
+
+  /** A bookie that responds never times out, so it is compared with the others. */
+  private review(): void {
+    const entries = this.entries.values();
+    const lags = this.slots.map((slot, index) => this.lagOf(slot, index, entries));
+    if (lags.some((lag) => lag !== undefined)) this.scheduleReview();
+    for (const [index, slot] of this.slots.entries()) {
+      const pace = paceOf(lags[index], this.ports.limits.addTimeout);
+      slot.slowReviews = pace === "limiting" ? slot.slowReviews + 1 : 0;
+      if (this.failure !== undefined || slot.failed) continue;
+      if (pace === "lagging") this.failSlot(slot, { status: "far behind" });
+      else if (isTooSlow(slot) && slot.slowReviews % reviewsPerTimeout === 0) this.startChange();
+    }
+  }
+
+  private lagOf(slot: Slot, index: number, entries: readonly PendingEntry[]): Lag | undefined {
+    for (const { entryId, since, firstAckAt, outstanding, ticket } of entries) {
+      const position = positionInWriteSet(this.options.quorums, entryId, index);
+      if (firstAckAt === undefined || position < 0 || (outstanding & (1 << position)) === 0) continue;
+      const behind = this.ports.clock.monotonic() - Math.max(firstAckAt, slot.joinedAt);
+      const hasQuorum = ticket === undefined;
+      return { behind, fastest: firstAckAt - since, hasQuorum, hasBacklog: this.isBlocked(slot) };
+    }
+    return undefined;
+  }
+
   // ---- Bookie failures
 
   private startChange(): void {
@@ -307,7 +400,7 @@ export class EnsembleWriter {
   private *replaceFailed(): Task<void> {
     while (this.failure === undefined) {
       this.checkNotTooLarge();
-      const failed = this.slots.flatMap((slot, index) => (slot.failed ? [index] : []));
+      const failed = this.slots.flatMap((slot, index) => (slot.failed || isTooSlow(slot) ? [index] : []));
       const found = yield* this.replacementsFor(failed);
       if (this.failure !== undefined || found.size === 0) return;
       const bookies = this.slots.map(({ bookie }, index) => found.get(index) ?? bookie);
@@ -318,6 +411,11 @@ export class EnsembleWriter {
       this.isChanging = true;
       if (isChanged) yield* this.options.publish({ firstEntryId: this.last + 1, bookies });
       if (this.failure !== undefined) return;
+      for (const [index, slot] of this.slots.entries()) {
+        if (!found.has(index) || slot.failed) continue;
+        this.ports.bookies.suspect(slot.bookie);
+        this.dropSlot(index, slot);
+      }
       this.slots = this.slots.map((slot, index) => {
         const bookie = found.get(index);
         return bookie === undefined ? slot : slotOf(bookie, this.ports.clock.monotonic());
@@ -367,9 +465,13 @@ export class EnsembleWriter {
       // quorum.
       const excluded = this.slots.filter((_, position) => position !== index);
       const without = [...excluded.map(({ bookie }) => bookie), ...justFailed, ...found.values()];
+      const slot = this.slots[index] as Slot;
+      // While its connection still carries entries, their copies would only queue behind them.
+      if (!slot.failed || slot.requests > 0) without.push(slot.bookie);
       try {
         const [bookie] = yield* bookies.pick(1, new Set(without), taken);
-        if (bookie !== undefined) found.set(index, bookie);
+        // A slow bookie is better than one that has failed recently, or was slow too.
+        if (bookie !== undefined && (slot.failed || !bookies.isSuspect(bookie))) found.set(index, bookie);
       } catch (error) {
         if (error instanceof MetadataFault) return found;
         // No bookie is available for this position, but that of a later one may have returned.
@@ -460,6 +562,7 @@ export class EnsembleWriter {
         ? reason
         : new LedgerFault("metadata-unavailable", reason.message, reason);
     this.replacement?.cancel();
+    this.reviewTimer?.cancel();
     const waiting = [...this.entries.values()].sort((a, b) => a.entryId - b.entryId);
     for (const { entryId } of waiting) this.entries.delete(entryId);
     this.bytes = 0;
@@ -472,7 +575,12 @@ export class EnsembleWriter {
 }
 
 function slotOf(bookie: BookieId, joinedAt: Micros): Slot {
-  return { bookie, joinedAt, failed: false, unsynced: new UnsyncedEntries() };
+  const unsynced = new UnsyncedEntries();
+  return { bookie, joinedAt, progressAt: joinedAt, failed: false, requests: 0, slowReviews: 0, unsynced };
+}
+
+function isTooSlow({ slowReviews }: Slot): boolean {
+  return slowReviews >= reviewsPerTimeout;
 }
 
 function countBits(mask: number): number {

@@ -1,4 +1,5 @@
 import type { Done } from "../../base/task.ts";
+import type { Micros } from "../../base/units.ts";
 import type { Timer } from "../../io/clock.ts";
 import { bookieDenial } from "../denial.ts";
 import { LedgerFault } from "../fault.ts";
@@ -14,6 +15,8 @@ import { writeSet } from "./schedule.ts";
  * its disk reads and responses.
  */
 const runLength = 64;
+/** A bookie that delivers other entries postpones a speculative read by at most this many delays. */
+const speculationDelaysMax = 5;
 
 /** The bookies that should store the entry, healthy ones first. */
 export function bookiesFor(bookies: Bookies, metadata: LedgerMetadata, entryId: number): readonly BookieId[] {
@@ -27,6 +30,7 @@ export function bookiesFor(bookies: Bookies, metadata: LedgerMetadata, entryId: 
 
 /**
  * Reads one entry. Tries the next bookie if one has no valid copy, and speculatively if one is slow.
+ * @param expectedWait how long recent reads suggest that it takes. On a slow link, a second copy only adds load.
  * @param done receives the entry; or `no-such-entry`, `damaged`, `not-authorised`, `bookies-unavailable`.
  */
 export function readEntry(
@@ -35,8 +39,10 @@ export function readEntry(
   metadata: LedgerMetadata,
   entryId: number,
   done: Done<Entry>,
+  expectedWait: Micros = 0,
 ): void {
-  new EntryRead(context, keys, bookiesFor(context.bookies, metadata, entryId), entryId, done).tryNextBookie();
+  const bookies = bookiesFor(context.bookies, metadata, entryId);
+  new EntryRead(context, keys, bookies, { entryId, expectedWait }, done).tryNextBookie();
 }
 
 class EntryRead {
@@ -45,6 +51,8 @@ class EntryRead {
   /** The bookies to try, in order. */
   private readonly bookies: BookieId[];
   private readonly entryId: number;
+  /** No bookie counts as slow or failed before this time has passed. */
+  private readonly waitMin: Micros;
   private readonly done: Done<Entry>;
   private sent = 0;
   private refused = 0;
@@ -59,13 +67,14 @@ class EntryRead {
     context: ClientContext,
     keys: LedgerKeys,
     bookies: readonly BookieId[],
-    entryId: number,
+    { entryId, expectedWait }: { readonly entryId: number; readonly expectedWait: Micros },
     done: Done<Entry>,
   ) {
     this.context = context;
     this.keys = keys;
     this.bookies = [...bookies];
     this.entryId = entryId;
+    this.waitMin = Math.ceil(2 * Math.min(expectedWait, context.limits.readTimeout));
     this.done = done;
   }
 
@@ -76,20 +85,29 @@ class EntryRead {
     const { clock, limits, bookies } = this.context;
     const request = { type: "read" as const, ledgerId: this.keys.ledgerId, entryId: this.entryId };
     const since = clock.monotonic();
-    bookies.sendRequest(bookie, request, limits.readTimeout, (response) => {
+    const timeout = Math.max(limits.readTimeout, 2 * this.waitMin);
+    bookies.sendRequest(bookie, request, timeout, (response) => {
       if (this.isDone) return;
       // A broken connection does not mean that the bookie is down. Retry it once, after the others.
-      const isBroken = response === undefined && clock.monotonic() - since < limits.readTimeout;
+      const isBroken = response === undefined && clock.monotonic() - since < timeout;
       if (isBroken && this.bookies.indexOf(bookie) === this.bookies.lastIndexOf(bookie))
         this.bookies.push(bookie);
       this.handleResponse(bookie, response);
     });
     this.speculativeTimer?.cancel();
-    if (this.sent < this.bookies.length)
-      this.speculativeTimer = clock.at(clock.monotonic() + limits.speculativeReadDelay, () => {
-        bookies.noteSlow(bookie);
-        this.tryNextBookie();
-      });
+    if (this.sent < this.bookies.length) this.speculateAfterSilence(bookie, since, since);
+  }
+
+  /** Entries may be much larger than expected, so a bookie that is delivering others gets more time, up to a limit. */
+  private speculateAfterSilence(bookie: BookieId, sentAt: Micros, heardAt: Micros): void {
+    const { clock, limits, bookies } = this.context;
+    this.speculativeTimer = clock.at(heardAt + Math.max(limits.speculativeReadDelay, this.waitMin), () => {
+      const readAt = bookies.entryReadAt(bookie);
+      if (readAt > heardAt && readAt - sentAt < speculationDelaysMax * limits.speculativeReadDelay)
+        return this.speculateAfterSilence(bookie, sentAt, readAt);
+      bookies.noteSlow(bookie);
+      this.tryNextBookie();
+    });
   }
 
   private handleResponse(bookie: BookieId, response: BookieResponse | undefined): void {

@@ -1,4 +1,4 @@
-import { SlabAllocator } from "../../base/bytes.ts";
+import { allocateSlice, SlabAllocator } from "../../base/bytes.ts";
 import { entrySpaceBytes } from "./limits.ts";
 
 /** With fewer entries in flight, allocating each one separately costs less than a block. */
@@ -12,6 +12,15 @@ export class EntrySpace {
   allocator(pendingEntries: number): SlabAllocator | undefined {
     if (pendingEntries >= pendingEntriesMin) this.slab ??= new SlabAllocator(entrySpaceBytes);
     return this.slab;
+  }
+
+  /** A copy of a payload that has to wait, behind this many others. */
+  copyOf(payload: Uint8Array, waiting: number): Uint8Array {
+    const slab = this.allocator(waiting);
+    if (slab === undefined) return new Uint8Array(payload);
+    const copy = allocateSlice(slab, payload.length);
+    copy.set(payload);
+    return copy;
   }
 
   /** Call when no entry is in flight. */

@@ -1,4 +1,5 @@
 import { type Done, runTask } from "../../base/task.ts";
+import { DelayWindow, requestOverheadBytes } from "../../io/delay-window.ts";
 import type { Entry } from "../protocol/entry.ts";
 import type { LedgerReader } from "./ledger-reader.ts";
 import type { LedgerClientLimits } from "./limits.ts";
@@ -23,6 +24,8 @@ export class EntryStream {
   private readonly fetched = new Map<number, Entry>();
   private fetchedBytes = 0;
   private readonly window: ReadWindow;
+  /** Each request counts as the largest recent entry. */
+  private readonly delays = new DelayWindow();
   private readonly inFlight = new Set<number>();
   private readonly failed = new Map<number, Error>();
   private isAwaiting = false;
@@ -96,6 +99,7 @@ export class EntryStream {
       (this.fetchedBytes < this.limits.readAheadBytesMax || this.fetchId === this.nextId) &&
       // A failed read stops the read-ahead, but the entries before it must still be delivered.
       (this.failed.size === 0 || (this.fetchId === this.nextId && !this.failed.has(this.nextId))) &&
+      (this.delays.hasRoom || this.fetchId === this.nextId) &&
       !this.isStopped &&
       !this.reader.isEnded
     ) {
@@ -103,15 +107,22 @@ export class EntryStream {
       if (this.fetched.has(entryId) || this.inFlight.has(entryId)) continue;
       this.inFlight.add(entryId);
       const distance = entryId - this.nextId;
-      this.reader.read(entryId, (error, entry) => {
+      const ticket = this.delays.sent(this.window.largestBytes + requestOverheadBytes, this.reader.now);
+      const onRead: Done<Entry> = (error, entry) => {
         this.inFlight.delete(entryId);
+        const isMeasured = error === undefined && entry.payload.length <= 2 * ticket.bytes;
+        if (isMeasured) this.delays.completed(ticket, this.reader.now);
+        else this.delays.abandoned(ticket);
         if (error === undefined) this.keep(entry);
         // The request was sent before the window shrank, and may have timed out while queued after large
         // entries.
         else if (distance >= this.window.size) this.refetch(entryId);
         else if (entryId >= this.nextId && !this.fetched.has(entryId)) this.failed.set(entryId, error);
         this.proceed();
-      });
+      };
+      // A rate that was measured with smaller entries would exaggerate the wait.
+      const waitMax = this.delays.expectedWait(0) * this.inFlight.size;
+      this.reader.read(entryId, onRead, Math.min(this.delays.expectedWait(ticket.bytesAhead), waitMax));
     }
   }
 

@@ -79,10 +79,17 @@ export class LedgerReader {
     return this.confirmed;
   }
 
-  /** @param done receives the entry; or `no-such-entry`, `damaged`, `bookies-unavailable`, `metadata-unavailable`. */
-  read(entryId: number, done: Done<Entry>): void {
+  get now(): Micros {
+    return this.context.clock.monotonic();
+  }
+
+  /**
+   * @param done receives the entry; or `no-such-entry`, `damaged`, `bookies-unavailable`, `metadata-unavailable`.
+   * @param expectedWait see `readEntry`.
+   */
+  read(entryId: number, done: Done<Entry>, expectedWait: Micros = 0): void {
     const { context, keys, current } = this;
-    readEntry(context, keys, current.metadata, entryId, (error, entry) => {
+    const onRead: Done<Entry> = (error, entry) => {
       if (error === undefined) return done(undefined, entry);
       // Re-replication or an ensemble change may have put the entry on other bookies, so reread the metadata.
       const isFinal = error instanceof LedgerFault && ["no-such-entry", "damaged"].includes(error.code);
@@ -94,7 +101,8 @@ export class LedgerReader {
         const isUnproven = isFinal && cause !== undefined && cause.code !== "no-such-ledger";
         done(isUnproven ? cause : error, entry);
       });
-    });
+    };
+    readEntry(context, keys, current.metadata, entryId, onRead, expectedWait);
   }
 
   private *readMetadata(mustBeCurrent: boolean): Task<VersionedMetadata> {

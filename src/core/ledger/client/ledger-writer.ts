@@ -1,4 +1,7 @@
+import { LinkedQueue, type Queued } from "../../base/linked-queue.ts";
 import { type Done, runTask, type Task, wait } from "../../base/task.ts";
+import type { Micros } from "../../base/units.ts";
+import { requestOverheadBytes } from "../../io/delay-window.ts";
 import { asFault } from "../../io/faults.ts";
 import { isMetadataFault } from "../../io/metadata.ts";
 import { handOverEvent, ledgerEvent } from "../events.ts";
@@ -28,6 +31,15 @@ export interface WriterOptions {
   readonly absent: readonly BookieId[];
 }
 
+/** An append that waits for room. It has no entry id yet, unless its caller has chosen one. */
+export interface WaitingAppend {
+  readonly payload: Uint8Array;
+  readonly ownId: number | undefined;
+  readonly queuedAt: Micros;
+  readonly timeout: Micros;
+  readonly done: Done<number>;
+}
+
 /** The single writer of a ledger that this client created. */
 export class LedgerWriter {
   readonly ledgerId: bigint;
@@ -38,8 +50,14 @@ export class LedgerWriter {
   private readonly context: ClientContext;
   private readonly keys: LedgerKeys;
   private readonly options: WriterOptions;
-  private readonly entries: EnsembleWriter;
+  /** The appends that have been sent. */
+  readonly entries: EnsembleWriter;
   private readonly space = new EntrySpace();
+  /** In call order. It is only non-empty while an entry is in flight. */
+  private readonly waiting = new LinkedQueue<WaitingAppend>();
+  /** The payload bytes and the caller's entry ids in `waiting`. */
+  private waitingBytes = 0;
+  private readonly waitingIds = new Set<number>();
   private current: VersionedMetadata;
   private nextEntryId = 0;
   /** Total payload bytes appended. */
@@ -79,6 +97,7 @@ export class LedgerWriter {
       onTailed: (bookie, entryId) => this.announcer.awaited(bookie, entryId),
       onCapacity: () => {
         if (this.entries.fault !== undefined) context.writers.delete(this);
+        if (this.waiting.size > 0) this.release();
         if (this.entries.pendingEntries === 0) this.space.release();
         this.onCapacity();
       },
@@ -109,16 +128,95 @@ export class LedgerWriter {
     return new LedgerReader(this.context, this.keys, this.current, { confirmed: this.confirmed, isBrief });
   }
 
+  /** Whether a small append would be sent at once. */
+  get hasRoom(): boolean {
+    return this.waiting.size === 0 && this.canSend(0);
+  }
+
+  private canSend(bytes: number): boolean {
+    const { entries } = this;
+    const { pendingAddsMax, pendingBytesMax } = this.context.limits;
+    if (entries.pendingEntries === 0) return true;
+    return (
+      entries.pendingEntries < pendingAddsMax &&
+      entries.pendingBytes + bytes <= pendingBytesMax &&
+      entries.hasRoom
+    );
+  }
+
+  /** About how many bytes the bookies store within a round trip and a short queue. */
+  get windowBytes(): number {
+    return this.entries.window.windowBytes;
+  }
+
   /**
    * @param payload is copied.
-   * @param done receives the entry's id once it and all earlier entries are stored.
+   * @param done receives the entry's id once it and all earlier entries are stored; or `pending-full` if the append
+   * has waited so long that it could not finish within `timeout`.
    * @param ownId only with `ownEntryIds`.
-   * @throws LedgerFault pending-full while too many appends are in flight; ledger-closed; entry-too-large;
+   * @param timeout for how long the caller waits. The caller enforces it, with `withdraw`.
+   * @returns undefined if the entry was sent at once.
+   * @throws LedgerFault pending-full while too many appends are pending; ledger-closed; entry-too-large;
    * duplicate-entry
    */
-  append(payload: Uint8Array, done: Done<number>, ownId?: number): void {
-    this.admit(payload);
-    const entryId = this.assignEntryId(ownId);
+  append(
+    payload: Uint8Array,
+    done: Done<number>,
+    ownId?: number,
+    timeout: Micros = Number.POSITIVE_INFINITY,
+  ): Queued<WaitingAppend> | undefined {
+    this.admit(payload, timeout);
+    this.checkEntryId(ownId);
+    if (this.waiting.size === 0 && this.canSend(payload.length)) return void this.send(payload, done, ownId);
+    this.waitingBytes += payload.length;
+    if (ownId !== undefined) this.waitingIds.add(ownId);
+    const copy = this.space.copyOf(payload, this.waiting.size);
+    return this.waiting.push({
+      payload: copy,
+      ownId,
+      queuedAt: this.context.clock.monotonic(),
+      timeout,
+      done,
+    });
+  }
+
+  /** Drops an append without calling its callback. @returns false if it no longer waits, and so may be stored. */
+  withdraw(append: Queued<WaitingAppend> | undefined): boolean {
+    if (append === undefined || !this.waiting.remove(append)) return false;
+    this.forget(append.item);
+    this.checkDrainedSoon();
+    return true;
+  }
+
+  private forget({ payload, ownId }: WaitingAppend): void {
+    this.waitingBytes -= payload.length;
+    if (ownId !== undefined) this.waitingIds.delete(ownId);
+  }
+
+  /** Sends the waiting appends for which there is room. Those that fail here are certainly not stored. */
+  private release(): void {
+    const { entries, waiting } = this;
+    const now = this.context.clock.monotonic();
+    for (let append = waiting.first; append !== undefined; append = waiting.first) {
+      const { payload, ownId, queuedAt, timeout, done } = append;
+      if (!this.canSend(payload.length)) return;
+      waiting.shift();
+      this.forget(append);
+      if (entries.fault !== undefined) done(entries.fault.asPermanent(), -1);
+      else if (entries.window.canFinish(queuedAt, queuedAt + timeout, now)) this.send(payload, done, ownId);
+      else done(this.overloaded(), -1);
+    }
+    this.checkDrainedSoon();
+  }
+
+  /** Deferred, because an entry that has left `entries` may still await its callback. */
+  private checkDrainedSoon(): void {
+    if (this.drained.length > 0 && this.waiting.size === 0)
+      this.context.clock.soon(() => this.notifyIfDrained());
+  }
+
+  private send(payload: Uint8Array, done: Done<number>, ownId: number | undefined): void {
+    const entryId = ownId ?? this.nextEntryId++;
     this.bytes += payload.length;
     const length = this.bytes;
     const head = { ledgerId: this.ledgerId, entryId, lastAddConfirmed: this.confirmed, length };
@@ -143,8 +241,8 @@ export class LedgerWriter {
     return this.uncertain;
   }
 
-  private admit(payload: Uint8Array): void {
-    const { ledgerId, entries } = this;
+  private admit(payload: Uint8Array, timeout: Micros): void {
+    const { ledgerId, entries, waiting, waitingBytes } = this;
     if (entries.fault !== undefined) throw entries.fault.asPermanent();
     if (this.closing !== "no") throw new LedgerFault("ledger-closed", `ledger ${ledgerId} is closed`);
     if (payload.length > payloadBytesMax) {
@@ -154,32 +252,42 @@ export class LedgerWriter {
     if (this.isFull(payload.length))
       throw new LedgerFault(
         "pending-full",
-        `${entries.pendingEntries} appends are already waiting for the bookies`,
+        `${entries.pendingEntries + waiting.size} appends are already waiting for the bookies`,
       );
+    const bytesAhead = waitingBytes + waiting.size * requestOverheadBytes;
+    if (!entries.window.admits(bytesAhead, timeout, this.context.clock.monotonic())) throw this.overloaded();
+  }
+
+  private overloaded(): LedgerFault {
+    const text = `the bookies of ledger ${this.ledgerId} are overloaded, and would not store the entry within its timeout`;
+    return new LedgerFault("pending-full", text);
   }
 
   /** Whether `append` would refuse a payload of this size with `pending-full`. */
   isFull(bytes: number): boolean {
-    const { pendingEntries, pendingBytes } = this.entries;
-    const { pendingAddsMax, pendingBytesMax } = this.context.limits;
+    const pendingEntries = this.entries.pendingEntries + this.waiting.size;
+    const pendingBytes = this.entries.pendingBytes + this.waitingBytes;
+    const { pendingAddsMax, pendingBytesMax, extraAddsMax, extraBytesMax } = this.context.limits;
     // A payload that exceeds the limit by itself is admitted when nothing else is pending.
     if (pendingEntries === 0 || !this.isWritable || bytes > payloadBytesMax) return false;
-    return pendingEntries >= pendingAddsMax || pendingBytes + bytes > pendingBytesMax;
+    return (
+      pendingEntries >= pendingAddsMax + extraAddsMax ||
+      pendingBytes + bytes > pendingBytesMax + extraBytesMax
+    );
   }
 
-  private assignEntryId(ownId: number | undefined): number {
+  private checkEntryId(ownId: number | undefined): void {
     if (ownId === undefined) {
       if (this.options.ownEntryIds)
         throw new LedgerFault("bad-arguments", "this ledger requires the caller to supply entry ids");
-      return this.nextEntryId++;
+      return;
     }
     if (!this.options.ownEntryIds || !Number.isSafeInteger(ownId) || ownId < 0)
       throw new LedgerFault("bad-arguments", `the caller cannot choose entry id ${ownId}`);
-    if (this.entries.has(ownId)) {
+    if (this.entries.has(ownId) || this.waitingIds.has(ownId)) {
       const text = `entry ${ownId} of ledger ${this.ledgerId} was already appended`;
       throw new LedgerFault("duplicate-entry", text);
     }
-    return ownId;
   }
 
   private confirm(entryId: number, bytes: number): void {
@@ -293,7 +401,8 @@ export class LedgerWriter {
   }
 
   private notifyIfDrained(): void {
-    if (this.drained.length === 0 || this.entries.has(this.entries.lastStored + 1)) return;
+    if (this.drained.length === 0 || this.waiting.size > 0) return;
+    if (this.entries.has(this.entries.lastStored + 1)) return;
     const { drained } = this;
     this.drained = [];
     for (const notify of drained) notify();

@@ -5,7 +5,10 @@ export interface LedgerClientLimits {
   /** Limits on the number and size of one ledger's appends in flight. */
   readonly pendingAddsMax: number;
   readonly pendingBytesMax: number;
-  /** A bookie that does not store an entry within this time is replaced. */
+  /** An append is refused once the appends that are in flight or waiting exceed those limits by this much. */
+  readonly extraAddsMax: number;
+  readonly extraBytesMax: number;
+  /** A bookie is replaced if it is silent for this long, or this far behind its ensemble. */
   readonly addTimeout: Micros;
   readonly readTimeout: Micros;
   /** A read that has no response after this time is also sent to the next bookie. */
@@ -29,6 +32,8 @@ export interface LedgerClientLimits {
 export const defaultLedgerClientLimits: LedgerClientLimits = {
   pendingAddsMax: 10_000,
   pendingBytesMax: 64 * mebibyte,
+  extraAddsMax: 262_144,
+  extraBytesMax: 256 * mebibyte,
   addTimeout: 5 * second,
   readTimeout: 5 * second,
   speculativeReadDelay: 2 * second,

@@ -7,7 +7,7 @@ export class ReadWindow {
   private readonly entriesMax: number;
   private readonly bytesMax: number;
   /** The largest recent entry. It decays slowly, so that small entries between large ones do not reopen the window. */
-  private largestBytes = 1;
+  largestBytes = 1;
 
   constructor({ entriesMax, bytesMax }: { readonly entriesMax: number; readonly bytesMax: number }) {
     this.entriesMax = entriesMax;

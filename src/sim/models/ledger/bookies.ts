@@ -221,6 +221,10 @@ class BookieMachine implements SimNode, BookieProcess, MonitoredBookie {
     return this.ports.process.life === this.life && !this.isStopping;
   }
 
+  get hasWaitingAdds(): boolean {
+    return this.node.bookie?.admission.isIdle === false;
+  }
+
   get isLookingUp(): boolean {
     return (this.node.bookie?.collected?.lookupsInFlight ?? 0) > 0;
   }

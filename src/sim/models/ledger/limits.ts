@@ -17,6 +17,7 @@ export function drawBookieLimits(world: ServiceWorld): BookieLimits {
     ]),
     memtableBytesMax: pick(world, "memtable", [8, 16, 16, 96]) * kibibyte,
     unsyncedBytesMax: pick(world, "unsynced", [8, 64, 1_024]) * kibibyte,
+    memoryWaitMax: pick(world, "memoryWait", [0, 0, 100]) * millisecond,
     connectionRequestsMax: pick(world, "requests", [24, 100, 10_000]),
     connectionReadsMax: pick(world, "reads", [1, 4, 16]),
     longPollsMax: pick(world, "polls", [4, 1_000, 1_000]),
@@ -30,6 +31,8 @@ export function drawClientLimits(world: ServiceWorld): LedgerClientLimits {
   return {
     pendingAddsMax: pick(world, "adds", [8, 32, 1_000]),
     pendingBytesMax: pick(world, "addBytes", [4, 1_024]) * kibibyte,
+    extraAddsMax: pick(world, "extraAdds", [0, 0, 16]),
+    extraBytesMax: pick(world, "extraBytes", [0, 4]) * kibibyte,
     addTimeout: timeout,
     readTimeout: timeout,
     speculativeReadDelay: pick(world, "speculation", [10, 300]) * millisecond,

@@ -33,6 +33,9 @@ export class MemoryBookie {
   readonly requests: BookieRequest[] = [];
   /** Overrides the status of a response. Undefined gives the normal response, and "silence" gives none. */
   whim: (request: BookieRequest) => Status | "silence" | undefined = () => undefined;
+  /** Microseconds that each add takes. The adds are stored one after another. */
+  addTime = 0;
+  private busyUntil = 0;
   private readonly world: LedgerWorld;
   private readonly root: string;
   private readonly polls = new Set<() => void>();
@@ -104,6 +107,14 @@ export class MemoryBookie {
         encodeResponse({ type: "bookie-info", txnId: request.txnId, status: "EOK" }),
       );
     this.requests.push(request);
+    if (request.type !== "add" || this.addTime === 0) return this.execute(connection, request);
+    const clock = this.world.world.clock(this.machine);
+    const { now } = this.world.world.scheduler;
+    this.busyUntil = Math.max(this.busyUntil, now) + this.addTime;
+    clock.at(clock.monotonic() + this.busyUntil - now, () => this.execute(connection, request));
+  }
+
+  private execute(connection: WireConnection, request: BookieRequest): void {
     const whim = this.whim(request);
     if (whim === "silence") return;
     const send = (response: BookieResponse): void => void connection.send(encodeResponse(response));

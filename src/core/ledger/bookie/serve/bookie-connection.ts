@@ -1,11 +1,13 @@
 import { LogError } from "../../../base/errors.ts";
 import { kibibyte } from "../../../base/units.ts";
+import { requestOverheadBytes, type Ticket } from "../../../io/delay-window.ts";
+import type { Applicant } from "../../../io/fair-admission.ts";
 import type { CloseReason } from "../../../io/network.ts";
 import type { AcceptedEvents, WireConnection } from "../../../io/wire.ts";
 import { reportUnlessFatal } from "../../../wire/containment.ts";
 import { decodeRequest, encodeResponse } from "../../protocol/frames.ts";
 import { decodeV2Request, type V2Request } from "../../protocol/frames-v2.ts";
-import { asksIdentity } from "../../protocol/request.ts";
+import { asksIdentity, highPriority } from "../../protocol/request.ts";
 import type { Status } from "../../protocol/status.ts";
 import { type Bookie, refusal } from "../bookie.ts";
 import type { BookieLimits } from "../limits.ts";
@@ -18,6 +20,8 @@ import { BookieReadQueue, type ScheduleRead } from "./read-queue.ts";
  * hundred bytes.
  */
 const overheadBytesMax: number = 16 * kibibyte;
+/** A throttled connection is read again below this share of its limits. */
+const resumeShare = 0.75;
 
 function refusalFrame(v2Request: V2Request, status: Status): Uint8Array {
   return v2Request.type === "batch"
@@ -27,7 +31,7 @@ function refusalFrame(v2Request: V2Request, status: Status): Uint8Array {
 
 /**
  * One client's connection. Responses are sent as they become ready, in any order. If the client stops reading
- * responses, the bookie stops reading its requests.
+ * responses, or sends adds faster than they are stored, the bookie stops reading its requests.
  */
 export class BookieConnection implements AcceptedEvents {
   readonly connection: WireConnection;
@@ -41,6 +45,8 @@ export class BookieConnection implements AcceptedEvents {
   addsInFlight = 0;
   private isV2 = false;
   private isDraining = false;
+  /** It is not read until some of its adds have been answered. */
+  private isThrottled = false;
   private open = true;
   /** The client has half-closed the connection and is waiting for its responses. */
   private ending = false;
@@ -75,7 +81,22 @@ export class BookieConnection implements AcceptedEvents {
       return;
     }
     this.outstanding += 1;
-    new Call(this, v2Request).serve();
+    new Call(this, v2Request).submit();
+    if (this.isThrottled || !this.hasTooManyAdds(1)) return;
+    this.isThrottled = true;
+    this.connection.pause();
+  }
+
+  /** A refusal would make Apache's client replace this bookie, and fail its ledger if there is no spare. */
+  private hasTooManyAdds(shareOfLimits: number): boolean {
+    if (this.addsInFlight === 0) return false;
+    if (this.outstanding >= shareOfLimits * this.limits.connectionRequestsMax) return true;
+    return this.bookie.admission.hasBacklog(this, shareOfLimits);
+  }
+
+  private resumeUnlessBlocked(): void {
+    if (this.open && !this.isDraining && !this.isThrottled && this.unsent.length === 0)
+      this.connection.resume();
   }
 
   private refusalOf(v2Request: V2Request, frameBytes: number): Status | undefined {
@@ -124,6 +145,10 @@ export class BookieConnection implements AcceptedEvents {
   answer(frame: Uint8Array): void {
     this.outstanding -= 1;
     this.send(frame);
+    if (this.isThrottled && !this.hasTooManyAdds(resumeShare)) {
+      this.isThrottled = false;
+      this.resumeUnlessBlocked();
+    }
     if (this.ending) this.endWhenAnswered();
   }
 
@@ -148,7 +173,7 @@ export class BookieConnection implements AcceptedEvents {
     }
     this.unsent.splice(0, sent);
     if (this.unsent.length > 0) return;
-    if (!this.isDraining) this.connection.resume();
+    this.resumeUnlessBlocked();
     this.reads.advance();
     if (this.ending) this.endWhenAnswered();
   }
@@ -173,14 +198,18 @@ export class BookieConnection implements AcceptedEvents {
     if (reason === "protocol" && why !== undefined) this.noteRefusal("frame", "EBADREQ", why);
     this.open = false;
     this.unsent.length = 0;
+    this.bookie.admission.disconnected(this);
     this.forget();
   }
 }
 
 /** One request, which gets exactly one response even if serving it throws. */
-class Call {
+class Call implements Applicant {
+  bytes = requestOverheadBytes;
+  readonly timeout = Number.POSITIVE_INFINITY;
   private readonly owner: BookieConnection;
-  private readonly decoded: V2Request;
+  private decoded: V2Request;
+  private isServed = false;
   private readonly isAdd: boolean;
   private isAnswered = false;
 
@@ -191,7 +220,32 @@ class Call {
     if (this.isAdd) owner.addsInFlight += 1;
   }
 
+  /** Only ordinary adds take turns. A force stays behind those of its connection. */
+  submit(): void {
+    const { owner, decoded } = this;
+    const { admission } = owner.bookie;
+    if (decoded.type !== "single") return this.serve();
+    const { request } = decoded;
+    if (request.type === "force" && !admission.isIdle) return admission.submit(owner, this);
+    if (request.type !== "add" || (request.priority ?? 0) >= highPriority) return this.serve();
+    this.bytes += request.body.length;
+    admission.submit(owner, this);
+    if (this.isServed) return;
+    // The frame is a view into a larger buffer.
+    const copies = { body: new Uint8Array(request.body), masterKey: new Uint8Array(request.masterKey) };
+    this.decoded = { ...decoded, request: { ...request, ...copies } };
+  }
+
+  start(ticket: Ticket): void {
+    this.owner.bookie.admission.execute(ticket, this);
+  }
+
+  refuse(): void {
+    this.answer(refusalFrame(this.decoded, "ETOOMANYREQUESTS"));
+  }
+
   serve(): void {
+    this.isServed = true;
     const { decoded } = this;
     const { bookie } = this.owner;
     const schedule: ScheduleRead = (read) => this.schedule(read);

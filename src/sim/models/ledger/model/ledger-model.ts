@@ -82,6 +82,12 @@ export class LedgerModel {
     this.entries.set(entryId, { payload, lastAddConfirmed: this.confirmed, length: this.bytes });
   }
 
+  /** An entry that has waited for room carries the LAC of the moment when it is sent. */
+  sent(entryId: number): void {
+    const entry = this.entries.get(entryId);
+    if (entry !== undefined) this.entries.set(entryId, { ...entry, lastAddConfirmed: this.confirmed });
+  }
+
   acknowledge(entryId: number, now: Micros): void {
     if (entryId !== this.acknowledged + 1)
       this.fail(

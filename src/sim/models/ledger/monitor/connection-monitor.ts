@@ -32,6 +32,8 @@ export interface MonitoredBookie {
   readonly clock: Clock;
   /** Whether requests wait for the metadata. */
   readonly isLookingUp: boolean;
+  /** Whether adds wait for their turn, or for memory. */
+  readonly hasWaitingAdds: boolean;
   conditions(request?: BookieRequest): Conditions;
   /** Sees each response before it is sent. @returns the frame to send, which may be corrupt. */
   sending(frame: Uint8Array, request: BookieRequest, response: BookieResponse): Uint8Array;
@@ -43,7 +45,7 @@ interface Pending {
   /** The status with which the connection refuses it, before the bookie sees it. */
   readonly refusal: Status | undefined;
   dueAt: Micros;
-  /** It may have waited for a lookup, and been executed under other conditions. */
+  /** It may have waited for a lookup or its turn, and been executed under other conditions. */
   mayHaveWaited?: boolean;
 }
 
@@ -93,7 +95,8 @@ export class BookieConnectionMonitor {
       frame: (frame) => {
         this.receive(frame);
         inner.frame(frame);
-        if (this.arriving !== undefined) this.arriving.mayHaveWaited = this.bookie.isLookingUp;
+        if (this.arriving !== undefined)
+          this.arriving.mayHaveWaited = this.bookie.isLookingUp || this.bookie.hasWaitingAdds;
         this.arriving = undefined;
         if (this.isMalformed && this.isOpen)
           this.bookie.monitor.fail("bookie-response", "keeps a connection open after a malformed frame");

@@ -4,7 +4,7 @@ import type { LedgerWriter } from "../../../../core/ledger/client/ledger-writer.
 import { LedgerFault, type LedgerFaultCode } from "../../../../core/ledger/fault.ts";
 import type { Entry } from "../../../../core/ledger/protocol/entry.ts";
 import type { Dice } from "../../../engine/dice.ts";
-import { inject } from "../../../engine/hook.ts";
+import { inject, observe } from "../../../engine/hook.ts";
 import type { LedgerModel } from "../model/ledger-model.ts";
 import { bookiesOf } from "../model/ledger-registry.ts";
 import { AdminWorkload } from "./admin-workload.ts";
@@ -44,6 +44,7 @@ export class WriterWorkload {
     this.dice = dice;
     this.writer = writer;
     this.model = model;
+    observe(writer.entries, "add", (_call, entryId) => model.sent(entryId));
     client.wakes.watch(writer, model);
     client.acknowledgements.watch(writer, model);
     if (model.options.deferredSync) client.forces.watch(model.ledgerId, writer);
@@ -174,7 +175,7 @@ export class WriterWorkload {
 
   private *append(entryId: number, payload: Uint8Array): Task<void> {
     const { client, writer, model } = this;
-    const { pendingAddsMax, pendingBytesMax } = client.workload.limits;
+    const { pendingAddsMax, pendingBytesMax, extraAddsMax } = client.workload.limits;
     while (!this.hasFailed) {
       let completed = (_error: Error | undefined, _entryId: number): void =>
         client.fail("ledger-errors", model, `append ${entryId} completed synchronously`);
@@ -204,7 +205,7 @@ export class WriterWorkload {
         });
         continue;
       }
-      if (this.inFlight++ >= pendingAddsMax)
+      if (this.inFlight++ >= pendingAddsMax + extraAddsMax)
         client.fail("ledger-errors", model, `${this.inFlight} appends are pending`);
       model.idleWriter = undefined;
       model.appended(entryId, payload);

@@ -37,9 +37,15 @@ export const loadedLedgers: CreateLoadedService = (world) => {
       writers.push(writer);
       return {
         hasSpaceFor: ({ length }) => !writer.isFull(length),
-        write: (body, _timeout, done) => {
-          writer.append(body, (error) => done(outcomeOf(error)));
-          return () => false;
+        write: (body, timeout, done) => {
+          try {
+            const waiting = writer.append(body, (error) => done(outcomeOf(error)), undefined, timeout);
+            return () => writer.withdraw(waiting);
+          } catch (error) {
+            const outcome = outcomeOf(error as Error);
+            host.clock.soon(() => done(outcome));
+            return () => true;
+          }
         },
       };
     },
