@@ -2,10 +2,12 @@ import { NumberMap } from "../base/number-map.ts";
 import type { Done } from "../base/task.ts";
 import { type Micros, mebibyte, millisecond, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
+import { requestOverheadBytes } from "../io/delay-window.ts";
 import { type Random, secretBytes } from "../io/random.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault } from "./fault.ts";
 import { checkPending } from "./invariants.ts";
+import { LinkWindow } from "./link-window.ts";
 import { ProxyDirectory } from "./proxy-directory.ts";
 import { isRetried, type ProxyNetwork, type ProxyOutcome, writeFault } from "./proxy-protocol.ts";
 import { type Link, Route, type Write } from "./proxy-route.ts";
@@ -13,7 +15,7 @@ import { type Link, Route, type Write } from "./proxy-route.ts";
 export interface ProxyClientLimits {
   /** Total size of all unacknowledged records. */
   readonly pendingBytesMax: number;
-  /** A record that no proxy has accepted within this time fails. */
+  /** A record fails if no proxy has accepted it, or any other of its stream, for this long. */
   readonly acceptTimeout: Micros;
   /** A proxy that responds to no record for this long is abandoned. */
   readonly responseTimeout: Micros;
@@ -23,7 +25,7 @@ export interface ProxyClientLimits {
 }
 
 export const defaultProxyClientLimits: ProxyClientLimits = {
-  pendingBytesMax: 64 * mebibyte,
+  pendingBytesMax: 320 * mebibyte,
   acceptTimeout: 30 * second,
   responseTimeout: 10 * second,
   backlogTimeout: 300 * second,
@@ -99,6 +101,8 @@ export class ProxyClient {
   /**
    * @param done receives the record's DLSN, or a fault whose `retry` indicates whether the record may have
    * been stored anyway.
+   * @param timeout for how long the caller waits. The caller enforces it, with `withdraw`. A record that could not
+   * finish in time fails with `pending-full`, before it is sent.
    * @returns an id for `withdraw`; undefined if the record is refused.
    */
   write(
@@ -106,7 +110,7 @@ export class ProxyClient {
     payload: Uint8Array,
     txid: bigint | undefined,
     done: Done<Dlsn>,
-    acceptTimeoutMin: Micros = 0,
+    timeout?: Micros,
   ): number | undefined {
     if (this.isClosed) return this.refuse(done, new StreamFault("closed", "the client was closed"));
     const invalid = writeFault(stream, payload);
@@ -116,12 +120,13 @@ export class ProxyClient {
         done,
         new StreamFault("pending-full", `${this.pendingBytes} bytes are already waiting for proxies`),
       );
+    const startedAt = this.clock.monotonic();
+    if (timeout !== undefined && !this.admits(stream, timeout)) return this.refuse(done, overloaded(stream));
     const id = ++this.ids;
     this.pending += 1;
     this.pendingBytes += payload.length;
     const route = this.routeOf(stream);
     this.active.add(route);
-    const startedAt = this.clock.monotonic();
     if (!route.hasPending) {
       if (route.unreachable !== undefined && !this.isUnreachable(route.unreachable))
         route.unreachable = undefined;
@@ -132,11 +137,34 @@ export class ProxyClient {
     }
     route.lastWriteAt = startedAt;
     const sequence = route.nextSequence++;
-    const deadline = startedAt + Math.max(this.limits.acceptTimeout, acceptTimeoutMin);
-    route.waiting.push({ id, sequence, route, payload, txid, deadline, sentAt: 0, isInDoubt: false, done });
+    const bytes = payload.length + requestOverheadBytes;
+    route.push({
+      id,
+      sequence,
+      route,
+      payload,
+      txid,
+      bytes,
+      startedAt,
+      timeout,
+      ticket: undefined,
+      isInDoubt: false,
+      done,
+    });
     this.sweepSoon();
     this.pump(route);
     return id;
+  }
+
+  private admits(stream: string, timeout: Micros): boolean {
+    const route = this.routes.get(stream);
+    const window = route?.awaitedWindow;
+    if (route === undefined || window === undefined) return true;
+    const bytesAhead = Math.min(
+      window.bytesAheadOf(route),
+      this.pendingBytes + this.pending * requestOverheadBytes,
+    );
+    return window.delays.admits(bytesAhead, timeout, this.clock.monotonic());
   }
 
   private refuse(done: Done<Dlsn>, fault: StreamFault): undefined {
@@ -153,10 +181,8 @@ export class ProxyClient {
    * @returns false if it is in flight, may have been stored, or is already completed.
    */
   withdraw(stream: string, id: number): boolean {
-    const route = this.routes.get(stream);
     // A rejected record stays: its presence holds back later records until the next attempt.
-    const at = route?.waiting.findIndex((write) => write.id === id && !write.isInDoubt) ?? -1;
-    const [write] = at < 0 ? [] : (route?.waiting.splice(at, 1) ?? []);
+    const write = this.routes.get(stream)?.withdraw(id);
     if (write === undefined) return false;
     this.settle(write);
     return true;
@@ -180,12 +206,13 @@ export class ProxyClient {
     }
   }
 
-  private pump(route: Route): void {
+  /** @param turn the window that has given the route a turn. */
+  private pump(route: Route, turn?: LinkWindow): void {
     if (route.rejected.length > 0) {
       if (route.sent > 0) return;
       this.startAttempt(route);
     }
-    if (route.waiting.length === 0 || this.clock.monotonic() < route.notBefore) return;
+    if (!route.hasWaiting || route.isStalled || this.clock.monotonic() < route.notBefore) return;
     route.link ??= this.linkFor(route);
     const { link } = route;
     if (link?.isOpen !== true) return;
@@ -196,24 +223,50 @@ export class ProxyClient {
         this.abandonDoubts(route, `the proxy at ${link.address} does not deduplicate records`);
       return this.pump(route);
     }
+    if (route.awaitedWindow !== link.window) this.send(route, link, turn === link.window);
+  }
+
+  /** Sends the waiting records for which there is room. */
+  private send(route: Route, link: Link, hasTurn: boolean): void {
     const { writer } = this;
-    const { stream, attempt, session, firstPending, unreachable } = route;
+    const { window } = link;
+    const { stream, attempt, session, firstPending, unreachable, sentBytes } = route;
+    const now = this.clock.monotonic();
     const isProbing = link.deduplicates && !route.isServed;
-    if (isProbing && route.sent > 0) return;
-    for (const write of route.waiting.splice(0, isProbing ? 1 : route.waiting.length)) {
-      const { id, sequence, txid, payload } = write;
+    let late: Write[] | undefined;
+    while (route.hasWaiting && !(isProbing && route.sent > 0)) {
+      if (!window.allows(hasTurn ? route.sentBytes - sentBytes : undefined)) {
+        window.awaitTurn(route);
+        break;
+      }
+      const write = route.shift() as Write;
+      const { id, sequence, txid, payload, startedAt, timeout } = write;
+      if (
+        timeout !== undefined &&
+        !write.isInDoubt &&
+        !window.delays.canFinish(startedAt, startedAt + timeout, now)
+      ) {
+        late ??= [];
+        late.push(write);
+        continue;
+      }
       const origin = link.deduplicates ? { writer, sequence, firstPending, session } : undefined;
-      write.sentAt = this.clock.monotonic();
-      route.sent += 1;
+      window.sent(write, now);
       link.inFlight.set(id, write);
       link.link.send({ id, attempt, stream, txid, payload, origin, unreachable });
     }
+    if (late !== undefined) this.fail(late, overloaded(stream));
+  }
+
+  private giveTurns({ window }: Link): void {
+    for (let route = window.nextTurn(); route !== undefined; route = window.nextTurn())
+      this.pump(route, window);
   }
 
   /** Queues the rejected records again, with exponential backoff while no proxy accepts them. */
   private startAttempt(route: Route): void {
     const { pause, nextSession } = route;
-    route.waiting = [...route.rejected.sort((a, b) => a.id - b.id), ...route.waiting];
+    route.putBack(route.rejected.sort((a, b) => a.id - b.id));
     route.rejected = [];
     route.attempt += 1;
     route.link = undefined;
@@ -271,6 +324,7 @@ export class ProxyClient {
       address,
       startedAt: this.clock.monotonic(),
       inFlight: new NumberMap(),
+      window: new LinkWindow(),
       isOpen: false,
       isRedial: this.proxies.wasUnreachable(address),
       heardAt: 0,
@@ -303,8 +357,9 @@ export class ProxyClient {
     const write = id < 0 ? undefined : link.inFlight.get(id);
     if (write === undefined) return;
     const { route } = write;
+    const wasStalled = route.isStalled;
     link.inFlight.delete(id);
-    route.sent -= 1;
+    link.window.ended(write, "dlsn" in outcome, link.heardAt);
     route.unreachable = undefined;
     if (isRetried(outcome, link.deduplicates)) {
       if ("fault" in outcome && outcome.fault.retry === "unknown") route.markInDoubt(write);
@@ -315,7 +370,8 @@ export class ProxyClient {
       if ("fault" in outcome) this.fail([write], outcome.fault);
       else if ("dlsn" in outcome) this.acknowledge(write, link, outcome.dlsn);
     }
-    if (route.sent === 0) this.pump(route);
+    if (route.sent === 0 || wasStalled) this.pump(route);
+    this.giveTurns(link);
   }
 
   /** Chooses where the next attempt goes, by the first rejection of this one. */
@@ -368,6 +424,7 @@ export class ProxyClient {
 
   private acknowledge(write: Write, { address }: Link, dlsn: Dlsn): void {
     const { route } = write;
+    route.acknowledgedAt = this.clock.monotonic();
     if (route.rejected.length === 0) {
       route.owner = address;
       route.refusals = undefined;
@@ -413,24 +470,30 @@ export class ProxyClient {
       } else if (checkSilence(link)) this.lost(link, "it does not respond");
     }
     for (const route of this.active) {
-      // Records that wait for one in flight share its limits.
-      if (route.sent === 0) this.expire(route);
+      // Records that wait for one in flight, of their own stream or another, share its limits.
+      if (route.sent > 0) route.link?.window.checkProgress(route, now);
+      else if (route.link === undefined || route.awaitedWindow !== route.link.window) this.expire(route);
       if (route.link !== undefined && isStillSilent(route.link)) route.link = undefined;
       this.pump(route);
       if (!route.hasPending) this.active.delete(route);
     }
+    for (const link of [...this.links.values()]) this.giveTurns(link);
   }
 
   private expire(route: Route): void {
     const now = this.clock.monotonic();
-    const late = route.take(({ deadline }) => deadline <= now);
+    const { acceptTimeout } = this.limits;
+    if (now - route.acknowledgedAt < acceptTimeout) return;
+    const late = route.take(
+      ({ startedAt, timeout = 0 }) => now - startedAt >= Math.max(acceptTimeout, timeout),
+    );
     if (late.length > 0) this.fail(late, new StreamFault("unavailable", this.whyNotAccepted(route)));
   }
 
   private isOverdue({ inFlight, heardAt, deduplicates }: Link, now: Micros): boolean {
     if (inFlight.size === 0) return false;
     let oldest = now;
-    for (const { sentAt } of inFlight.values()) oldest = Math.min(oldest, sentAt);
+    for (const { ticket } of inFlight.values()) oldest = Math.min(oldest, ticket?.sentAt ?? now);
     const { responseTimeout, backlogTimeout } = this.limits;
     const factor = deduplicates && now < this.slowUntil ? slownessFactor : 1;
     return now - Math.max(oldest, heardAt) >= factor * responseTimeout || now - oldest >= backlogTimeout;
@@ -461,9 +524,9 @@ export class ProxyClient {
       unanswered,
       new StreamFault("outcome-unknown", "the client was closed before a proxy responded"),
     );
-    for (const { rejected, waiting } of this.routes.values()) {
+    for (const route of this.routes.values()) {
       // Empty the queues, because a backoff timer may still fire for this route.
-      this.fail([...rejected.splice(0), ...waiting.splice(0)], fault);
+      this.fail([...route.rejected.splice(0), ...route.take(() => true)], fault);
     }
     this.routes.clear();
     this.active.clear();
@@ -471,11 +534,11 @@ export class ProxyClient {
 }
 
 /** Removes a link's writes in flight. @returns them in call order. */
-function takeInFlight({ inFlight }: Link): Write[] {
+function takeInFlight({ inFlight, window, heardAt }: Link): Write[] {
   const writes = inFlight.values();
-  for (const { id, route } of writes) {
-    inFlight.delete(id);
-    route.sent -= 1;
+  for (const write of writes) {
+    inFlight.delete(write.id);
+    window.ended(write, false, heardAt);
   }
   return writes;
 }
@@ -503,6 +566,11 @@ function isStillSilent({ isRedial, isOpen, silentSweeps }: Link): boolean {
 
 function isInDoubt(write: Write): boolean {
   return write.isInDoubt;
+}
+
+function overloaded(stream: string): StreamFault {
+  const text = `stream ${stream} is overloaded, and would not store the record within its timeout`;
+  return new StreamFault("pending-full", text);
 }
 
 function unknownOutcome(why: string): StreamFault {

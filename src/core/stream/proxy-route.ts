@@ -1,7 +1,10 @@
+import { LinkedQueue } from "../base/linked-queue.ts";
 import type { NumberMap } from "../base/number-map.ts";
 import type { Done } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
+import type { Ticket } from "../io/delay-window.ts";
 import type { Dlsn } from "./dlsn.ts";
+import type { LinkWindow } from "./link-window.ts";
 import type { ProxyLink } from "./proxy-protocol.ts";
 
 /** A client's record that has no result yet. */
@@ -11,9 +14,13 @@ export interface Write {
   readonly route: Route;
   readonly payload: Uint8Array;
   readonly txid: bigint | undefined;
-  /** It fails if no proxy has accepted it by then. */
-  readonly deadline: Micros;
-  sentAt: Micros;
+  /** What it counts for in a window. */
+  readonly bytes: number;
+  readonly startedAt: Micros;
+  /** For how long its caller waits; undefined without a limit. */
+  readonly timeout: Micros | undefined;
+  /** Of its last sending. */
+  ticket: Ticket | undefined;
   /** An earlier copy may have been stored, or may still be. No refusal can disprove that. */
   isInDoubt: boolean;
   readonly done: Done<Dlsn>;
@@ -26,6 +33,7 @@ export interface Link {
   readonly link: ProxyLink;
   /** Writes in flight, by id. */
   readonly inFlight: NumberMap<Write>;
+  readonly window: LinkWindow;
   isOpen: boolean;
   /** The proxy was unreachable shortly before this connection was dialled. */
   readonly isRedial: boolean;
@@ -39,9 +47,19 @@ export interface Link {
 /** A client's ordered queue of writes to one stream. */
 export class Route {
   readonly stream: string;
-  waiting: Write[] = [];
-  /** The number of writes in flight. They are all on `link`. */
+  /** The writes that are to be sent, in call order, and the sum of their `bytes`. */
+  private readonly waiting = new LinkedQueue<Write>();
+  waitingBytes = 0;
+  /** The number of writes in flight, and the sum of their `bytes`. They are all on `link`. */
   sent = 0;
+  sentBytes = 0;
+  /** When a write in flight last got a response, or the first of them was sent. */
+  progressAt: Micros = 0;
+  /** Only while writes are in flight: see `LinkWindow`. */
+  isStalled = false;
+  /** The window in which it waits for a turn. */
+  awaitedWindow: LinkWindow | undefined;
+  acknowledgedAt: Micros = Number.NEGATIVE_INFINITY;
   /** Writes that a proxy rejected or did not answer. They are resent in order once nothing else is in flight. */
   rejected: Write[] = [];
   /** The number of writes in doubt. */
@@ -99,10 +117,42 @@ export class Route {
     while (this.settledEarly?.delete(this.firstPending));
   }
 
+  get hasWaiting(): boolean {
+    return this.waiting.size > 0;
+  }
+
+  push(write: Write): void {
+    this.waiting.push(write);
+    this.waitingBytes += write.bytes;
+  }
+
+  /** Puts earlier writes, given in call order, before the waiting ones. */
+  putBack(writes: readonly Write[]): void {
+    for (const write of writes.toReversed()) {
+      this.waiting.unshift(write);
+      this.waitingBytes += write.bytes;
+    }
+  }
+
+  shift(): Write | undefined {
+    const write = this.waiting.shift();
+    this.waitingBytes -= write?.bytes ?? 0;
+    return write;
+  }
+
+  /** Removes a waiting write, unless it is in doubt. */
+  withdraw(id: number): Write | undefined {
+    const position = this.waiting.find((write) => write.id >= id);
+    if (position?.item.id !== id || position.item.isInDoubt) return undefined;
+    this.waiting.remove(position);
+    this.waitingBytes -= position.item.bytes;
+    return position.item;
+  }
+
   /** Removes the waiting writes that match. */
   take(matches: (write: Write) => boolean): readonly Write[] {
-    const taken = this.waiting.filter(matches);
-    if (taken.length > 0) this.waiting = this.waiting.filter((write) => !matches(write));
+    const taken = this.waiting.take(matches);
+    for (const { bytes } of taken) this.waitingBytes -= bytes;
     return taken;
   }
 }

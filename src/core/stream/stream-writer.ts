@@ -24,6 +24,8 @@ import type { WriterTable } from "./writer-table.ts";
  * record, which every reader accepts.
  */
 const defaultEntryBytesTarget = 1_000 * kibibyte;
+/** With this many entries in flight, a slow link to the bookies is never idle. */
+const entriesPerWindow = 4;
 
 interface QueuedRecord {
   readonly payload: Uint8Array;
@@ -187,10 +189,11 @@ export class StreamWriter {
       return this.work(this.roll());
     }
     const { entryBytesTarget = defaultEntryBytesTarget } = this.config;
+    const batchBytesMin = Math.min(entryBytesTarget, open.ledger.windowBytes / entriesPerWindow);
     while (this.waiting.length > 0 && !this.isFull(open)) {
       // An entry costs as much as many records, so a small batch waits for the entry in flight and keeps
       // growing.
-      if (this.inFlight > 0 && this.waitingBytes < entryBytesTarget) return;
+      if (this.inFlight > 0 && (this.waitingBytes < batchBytesMin || !open.ledger.hasRoom)) return;
       this.send(open, this.takeBatch());
     }
   }
@@ -259,7 +262,6 @@ export class StreamWriter {
   }
 
   private settled(): void {
-    if (this.inFlight > 0) return;
     this.flush();
     if (this.isIdle) for (const notify of this.onIdle.splice(0)) notify();
   }

@@ -2,11 +2,13 @@ import { ConcurrencyLimit } from "../base/concurrency-limit.ts";
 import { type Done, runSteps, runTask, type Task, wait } from "../base/task.ts";
 import { type Micros, millisecond, second } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
+import { requestOverheadBytes } from "../io/delay-window.ts";
 import { pause } from "../io/pause.ts";
 import { isFatal } from "../wire/containment.ts";
 import type { Dlsn } from "./dlsn.ts";
 import { StreamFault, type StreamFaultCode, streamFaultOf } from "./fault.ts";
 import { originFault, type ProxyOutcome, type ProxyWrite, writeFault } from "./proxy-protocol.ts";
+import { StreamAdmission } from "./stream-admission.ts";
 import { lostLockFault, type StreamLock, StreamLocks, type StreamLocksOptions } from "./stream-locks.ts";
 import type { StreamConfig, StreamPorts } from "./stream-ports.ts";
 import { StreamWriter } from "./stream-writer.ts";
@@ -73,6 +75,7 @@ export class WriteProxy {
   private readonly options: WriteProxyOptions;
   private readonly owned = new Map<string, Owned>();
   private readonly locks: StreamLocks;
+  private readonly admission: StreamAdmission;
   private readonly writerPorts: StreamPorts;
   private readonly opening: ConcurrencyLimit;
   private readonly idleTimeout: Micros | undefined;
@@ -85,6 +88,8 @@ export class WriteProxy {
   constructor(options: WriteProxyOptions) {
     this.options = options;
     this.locks = new StreamLocks(options);
+    this.admission = new StreamAdmission(options.ports.clock, (stream) => this.owned.has(stream));
+    options.ports.tasks?.queues.set("records", () => ({ ...this.admission.load, resource: "bookies" }));
     const { idleTimeout, concurrentStreamsMax } = options.limits ?? defaultWriteProxyLimits;
     this.idleTimeout = idleTimeout;
     this.handOverBatchMin = concurrentStreamsMax * handOverBatchShare;
@@ -113,13 +118,27 @@ export class WriteProxy {
   ): void {
     const invalid = writeFault(stream, payload) ?? (context.origin && originFault(context.origin));
     if (invalid !== undefined) return this.refuse(done, invalid);
-    const write = { payload, txid, done, context };
+    // Clients that do not name themselves share one queue, because each may have reconnected.
+    const client = context.origin?.writer ?? "";
+    this.admission.submit(
+      { stream, client, bytes: payload.length + requestOverheadBytes },
+      done,
+      (finish) => {
+        const write = { payload, txid, done: finish, context };
+        if (!rejectIfOvertaking(write)) this.dispatch(stream, write);
+      },
+    );
+  }
+
+  private dispatch(stream: string, write: Write): void {
     const owned = this.owned.get(stream);
     if (owned !== undefined) owned.lastWriteAt = this.options.ports.clock.monotonic();
     if (owned?.writer !== undefined) return this.append(stream, owned.writer, write);
     if (owned !== undefined) {
       if (owned.waiting.length >= waitingMax)
-        return respond(done, { fault: new StreamFault("pending-full", `stream ${stream} is being opened`) });
+        return respond(write.done, {
+          fault: new StreamFault("pending-full", `stream ${stream} is being opened`),
+        });
       owned.waiting.push(write);
       return;
     }
@@ -259,6 +278,7 @@ export class WriteProxy {
       this.owned.delete(stream);
       const waiting = releasing.waiting.filter((write) => !rejectIfOvertaking(write));
       if (waiting.length > 0) this.open(stream, waiting);
+      else this.admission.forgetIfUnused(stream);
     };
     owned.writer.close(() => this.unlockInBackground(releasing, () => releasing.onReleased?.()));
   }
@@ -281,7 +301,14 @@ export class WriteProxy {
   close(done: () => void): void {
     this.isStopping = true;
     this.sweeper?.cancel();
-    runSteps(this.releaseInBatches(), () => this.closeRemaining(done));
+    runSteps(this.releaseInBatches(), () => this.closeRemaining(() => this.whenNoneWaits(done)));
+  }
+
+  /** The records that waited for their turn are being refused. Their clients must receive that before the proxy exits. */
+  private whenNoneWaits(done: () => void): void {
+    const { clock } = this.options.ports;
+    if (this.admission.load.waitingBytes === 0) done();
+    else clock.at(clock.monotonic() + millisecond, () => this.whenNoneWaits(() => clock.soon(done)));
   }
 
   /** The other streams are served meanwhile. If all moved at once, each would wait for all to be opened. */
