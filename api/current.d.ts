@@ -2079,6 +2079,7 @@ declare class StreamClient {
   truncate(stream: string, before: StreamPosition, options?: CallOptions): Promise<Dlsn>;
   delete(stream: string, options?: CallOptions): Promise<boolean>;
   append(stream: string, data: Uint8Array | string, options?: AppendRecordOptions): Promise<Dlsn>;
+  appendAll(stream: string, records: EntrySource<Uint8Array | string>, options?: CallOptions): AsyncGenerator<Dlsn, void, undefined>;
   tail(stream: string, options?: ReadStreamOptions): AsyncGenerator<StreamRecord, void, undefined>;
   read(stream: string, options?: ReadStreamOptions): AsyncGenerator<StreamRecord, void, undefined>;
   close(): Promise<void>;
@@ -2400,6 +2401,7 @@ declare class WriteHandle {
   get lastConfirmed(): number;
   get length(): number;
   append(data: Uint8Array | string, options?: AppendEntryOptions): Promise<number>;
+  appendAll(entries: EntrySource<Uint8Array | string>, options?: CallOptions): AsyncGenerator<number, void, undefined>;
   force(options?: CallOptions): Promise<number>;
   get(entryId: number, options?: CallOptions): Promise<LedgerEntry>;
   read(range?: LedgerRange): AsyncGenerator<LedgerEntry, void, undefined>;

@@ -52,6 +52,7 @@ describe("e2e: the three clients", function () {
       const client = log.client();
       return {
         append: async (data, options) => (await client.append(data, options)).index,
+        appendAll: (entries, options) => client.appendAll(entries, options),
         tail: (options) => client.tail(options),
         calls: {
           appendBatch: (options) => client.appendBatch(["x"], options),
@@ -77,6 +78,7 @@ describe("e2e: the three clients", function () {
       const reader = await client.open(ledger.ledgerId, { recover: false });
       return {
         append: (data, options) => ledger.append(data, options),
+        appendAll: (entries, options) => ledger.appendAll(entries, options),
         tail: (options) => ledger.tail(options),
         calls: {
           create: (options) => client.create({ ensembleSize: 1, ...options }),
@@ -103,6 +105,7 @@ describe("e2e: the three clients", function () {
       await client.create(stream);
       return {
         append: async (data, options) => formatDlsn(await client.append(stream, data, options)),
+        appendAll: (entries, options) => client.appendAll(stream, entries, options),
         tail: (options) => client.tail(stream, options),
         calls: {
           create: (options) => client.create(stream, options),

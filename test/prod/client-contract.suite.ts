@@ -7,6 +7,8 @@ type Options = { readonly [name: string]: unknown };
 export interface Session {
   /** @returns the entry's position, in the form that `from` and `after` take. */
   append(data: Uint8Array | string, options?: Options): Promise<unknown>;
+  /** @returns the positions, in any form. */
+  appendAll(entries: Iterable<unknown>, options?: Options): AsyncGenerator<unknown>;
   tail(options: Options): AsyncGenerator<{ readonly data: Uint8Array }>;
   /** Every other method that takes call options, with valid arguments. */
   readonly calls: { readonly [method: string]: (options: Options) => Promise<unknown> };
@@ -174,14 +176,45 @@ export function clientContract(name: string, subject: Subject): void {
       expect(await stored()).to.deep.equal(["aborted", "late", "end"]);
     });
 
-    it("makes an append wait in a full queue until its timeout, and bounds the number that wait", async () => {
+    it("appends an iterable with backpressure, and stops at an invalid entry or when the loop is left", async () => {
+      let produced = 0;
+      function* endless() {
+        for (;;) yield `${produced++}`;
+      }
+      let results = 0;
+      for await (const _ of session.appendAll(endless())) if (++results === 3_000) break;
+      expect(produced).to.be.at.most(3_000 + 2 * 1_024 + 1);
+      const prefix = await stored();
+      expect(prefix.length).to.be.at.least(3_000);
+      expect(prefix).to.deep.equal(prefix.map((_, n) => `${n}`));
+
+      const invalid = async () => {
+        for await (const _ of session.appendAll(["valid", 5, "after"])) results += 1;
+      };
+      expect(await failure(invalid)).to.equal(`${codes.badArgument} never`);
+      expect([results, (await stored()).slice(prefix.length)]).to.deep.equal([3_001, ["valid"]]);
+    });
+
+    it("leaves a prefix of an iterable whose batch times out", async () => {
+      subject.suspend();
+      const entries = Array.from({ length: 200 }, (_, n) => `${n}`.padEnd(4_000));
+      expect(await failure(() => session.appendAll(entries, { timeoutMs: 200 }).next())).to.match(
+        / unknown$/,
+      );
+      subject.resume();
+      await session.append("end");
+      const prefix = (await stored()).slice(0, -1);
+      expect(prefix).to.deep.equal(entries.slice(0, prefix.length));
+    });
+
+    it("makes an append wait in a full queue until its timeout, and bounds what waits", async () => {
       subject.suspend();
       const large = new Uint8Array(1_000_000);
       const patient = { timeoutMs: 60_000 };
       const filling = Array.from({ length: 70 }, () => failure(() => session.append(large, patient)));
       const timedOut = failure(() => session.append("x", { timeoutMs: 50 }));
-      const waiting = Array.from({ length: 16_384 }, () =>
-        session.append("x", patient).catch(({ code }) => code),
+      const waiting = Array.from({ length: 270 }, () =>
+        session.append(large, patient).catch(({ code }) => code),
       );
       expect(await timedOut).to.equal("timeout later");
       expect(await waiting.at(-1)).to.equal("pending-full");

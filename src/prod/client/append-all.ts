@@ -85,7 +85,7 @@ class ReadAhead<T> {
   }
 
   /** Stops reading and discards the buffer. @param error what `take` throws from then on. */
-  async stop(error?: LogError): Promise<void> {
+  async stop(error?: Error): Promise<void> {
     if (this.finished) return;
     this.finished = true;
     this.batch = [];
@@ -101,11 +101,14 @@ class ReadAhead<T> {
   }
 }
 
-export interface AppendAllOptions<T> {
+export interface AppendAllOptions<T, Position> {
   /** @throws if the entry is invalid. */
   readonly bodyOf: (data: T) => Uint8Array;
-  readonly append: (batch: readonly Uint8Array[]) => Promise<AppendResult>;
+  /** Yields the positions of a batch in groups, each once no append is in flight. */
+  readonly append: (batch: readonly Uint8Array[]) => AsyncIterable<readonly Position[]>;
   readonly signal: CallOptions["signal"];
+  /** Creates the client's `cancelled` error. */
+  readonly cancelled: (message: string, cause: unknown) => Error;
 }
 
 /** The position and outcome of one entry of a result. */
@@ -116,15 +119,16 @@ export function appendedAt({ indexes, term, outcomes }: AppendResult, at = 0): A
 }
 
 /** Splits a batch that the nodes reject as too large. A log with an application has a lower limit. */
-async function* appendSplit(
+export async function* appendSplit(
   batch: readonly Uint8Array[],
   append: (batch: readonly Uint8Array[]) => Promise<AppendResult>,
-): AsyncGenerator<AppendResult> {
+): AsyncGenerator<readonly Appended[]> {
   let entriesMax = batch.length;
   for (let at = 0; at < batch.length; ) {
     const piece = batch.slice(at, at + entriesMax);
     try {
-      yield await append(piece);
+      const result = await append(piece);
+      yield result.indexes.map((_, entry) => appendedAt(result, entry));
       at += piece.length;
     } catch (error) {
       const tooMany = error instanceof LogError && error.code === "batch-too-large";
@@ -138,25 +142,21 @@ async function* appendSplit(
  * Appends a source one batch at a time, so that a failure leaves no gap: the log always holds a prefix of the
  * source. No append is in flight while the caller handles a result.
  */
-export function appendAll<T>(
+export function appendAll<T, Position>(
   source: EntrySource<T>,
-  optionsOf: () => AppendAllOptions<T>,
-): AsyncGenerator<Appended, void, undefined> {
+  optionsOf: () => AppendAllOptions<T, Position>,
+): AsyncGenerator<Position, void, undefined> {
   let ahead: ReadAhead<T> | undefined;
   async function* results() {
-    const { bodyOf, append, signal } = optionsOf();
+    const { bodyOf, append, signal, cancelled } = optionsOf();
     const reader = new ReadAhead(source, bodyOf);
     ahead = reader;
-    const abort = (): void => {
-      const error = new LogError("cancelled", "cancelled by the caller", { cause: signal?.reason });
-      void reader.stop(error);
-    };
+    const abort = (): void => void reader.stop(cancelled("cancelled by the caller", signal?.reason));
     signal?.addEventListener("abort", abort, { once: true });
     if (signal?.aborted === true) abort();
     try {
       for (let batch = await reader.take(); batch !== undefined; batch = await reader.take()) {
-        for await (const result of appendSplit(batch, append))
-          for (let at = 0; at < result.indexes.length; at++) yield appendedAt(result, at);
+        for await (const positions of append(batch)) for (const position of positions) yield position;
       }
     } finally {
       signal?.removeEventListener("abort", abort);

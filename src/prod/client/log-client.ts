@@ -24,7 +24,7 @@ import { Turns } from "../base/turn.ts";
 import { SystemClock } from "../ports/clock.ts";
 import { HostRandom } from "../ports/random.ts";
 import { DialNetwork } from "../wire/dial-network.ts";
-import { appendAll, appendedAt, type EntrySource } from "./append-all.ts";
+import { appendAll, appendedAt, appendSplit, type EntrySource } from "./append-all.ts";
 import {
   checkedCluster,
   checkedGroup,
@@ -152,11 +152,14 @@ export class LogClient {
       signal: checkedSignal(options),
       bodyOf: (data) => this.copies.of(data),
       append: (batch) =>
-        this.submit(
-          () => batch,
-          options,
-          (result) => result,
+        appendSplit(batch, (piece) =>
+          this.submit(
+            () => piece,
+            options,
+            (result) => result,
+          ),
         ),
+      cancelled: (message, cause) => new LogError("cancelled", message, { cause }),
     }));
   }
 

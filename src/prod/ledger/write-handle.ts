@@ -1,9 +1,11 @@
+import { millisecond } from "../../core/base/units.ts";
 import type { LedgerWriter } from "../../core/ledger/client/ledger-writer.ts";
 import { LedgerFault } from "../../core/ledger/fault.ts";
-import { BackpressureQueue, type Waiter } from "../client/backpressure-queue.ts";
-import { type OptionRules, tolerantCall } from "../client/call-options.ts";
+import { appendAll, type EntrySource } from "../client/append-all.ts";
+import { appendInOrder, type OrderedAppender } from "../client/append-in-order.ts";
+import { type OptionRules, plainCall, tolerantCall } from "../client/call-options.ts";
 import type { CallLimits } from "../client/calls.ts";
-import { EntryCopies } from "../client/client-input.ts";
+import { checkedSource, copyOptions, EntryCopies } from "../client/client-input.ts";
 import type { CallOptions } from "../client/client-options.ts";
 import type { ClientContext } from "./client-context.ts";
 import { argument, checkedEntryId } from "./ledger-input.ts";
@@ -18,14 +20,12 @@ export class WriteHandle {
   readonly ledgerId: bigint;
   private readonly writer: LedgerWriter;
   private readonly context: ClientContext;
-  private readonly queue = new BackpressureQueue((text) => new LedgerFault("pending-full", text));
   private readonly copies = new EntryCopies();
 
   constructor(writer: LedgerWriter, context: ClientContext) {
     this.ledgerId = writer.ledgerId;
     this.writer = writer;
     this.context = context;
-    writer.onCapacity = () => this.queue.admit();
   }
 
   /** The last add confirmed (LAC): the last entry that readers may see, or -1. */
@@ -45,9 +45,10 @@ export class WriteHandle {
 
   /**
    * Appends one entry. Text is stored as UTF-8. Appends may be pipelined, and complete in the order of their
-   * ids. While too many are in flight the call waits, up to its timeout.
+   * ids. While the bookies have no room the call waits, up to its timeout.
    * @returns the entry's id, once an ack quorum of bookies has synced it and all earlier entries.
-   * @throws LedgerFault; `ledger-fenced` if another client has recovered the ledger.
+   * @throws LedgerFault; `ledger-fenced` if another client has recovered the ledger; `pending-full` if the entry was not
+   * sent because it could not be stored in time, or too many wait.
    */
   append(data: Uint8Array | string, options?: AppendEntryOptions): Promise<number> {
     try {
@@ -55,7 +56,7 @@ export class WriteHandle {
       const payload = data instanceof Uint8Array ? data : argument(() => this.copies.of(data));
       const entryId = options?.entryId === undefined ? undefined : checkedEntryId(options.entryId);
       const canBeInterrupted = limits.timeoutMs !== undefined || limits.signal !== undefined;
-      if (canBeInterrupted || this.mustWait(payload)) return this.submit(payload, entryId, limits);
+      if (canBeInterrupted) return this.submit(payload, entryId, limits);
       this.context.turns.enter();
       return new Promise((resolve, reject) =>
         this.writer.append(
@@ -69,27 +70,50 @@ export class WriteHandle {
     }
   }
 
-  private mustWait({ length }: Uint8Array): boolean {
-    return !this.queue.isEmpty || this.writer.isFull(length);
+  private submit(payload: Uint8Array, entryId: number | undefined, limits: CallLimits): Promise<number> {
+    return this.context.calls.run<number>(limits, (done, call) => {
+      const waiting = this.writer.append(
+        payload,
+        done,
+        entryId,
+        limits.timeoutMs && limits.timeoutMs * millisecond,
+      );
+      call.abandon = () =>
+        this.writer.withdraw(waiting) ? undefined : "the entry may or may not be in the ledger";
+    });
   }
 
-  private submit(data: Uint8Array, entryId: number | undefined, limits: CallLimits): Promise<number> {
-    // The writer copies an entry when it accepts it.
-    const payload = this.mustWait(data) ? this.copies.of(data) : data;
-    return this.context.calls.run<number>(limits, (done, call) => {
-      const waiter: Waiter = {
-        bytes: payload.length,
-        tryBegin: () => {
-          if (this.writer.isFull(payload.length)) return false;
-          this.writer.append(payload, done, entryId);
-          return true;
-        },
-        refuse: (error) => done(error, -1),
-      };
-      call.abandon = () =>
-        this.queue.withdraw(waiter) ? undefined : "the entry may or may not be in the ledger";
-      this.queue.submit(waiter);
-    });
+  /**
+   * Appends the entries of an iterable, with backpressure. It reads up to 1,024 entries ahead. After an error the
+   * ledger has a prefix of them. Leaving the loop stops it, with no append in flight.
+   * @returns each entry's id, in order. `timeoutMs` applies to each batch.
+   */
+  appendAll(
+    entries: EntrySource<Uint8Array | string>,
+    options?: CallOptions,
+  ): AsyncGenerator<number, void, undefined> {
+    const { writer, context } = this;
+    const given = copyOptions(options);
+    const appender: OrderedAppender<number> = {
+      calls: context.calls,
+      append: (payload, done, timeout) => {
+        const waiting = writer.append(payload, done, undefined, timeout);
+        return () => writer.withdraw(waiting);
+      },
+      uncertain: (error, effect) => (error instanceof LedgerFault ? error.withUnknownOutcome(effect) : error),
+    };
+    return appendAll(
+      argument(() => checkedSource(entries)),
+      () => {
+        const limits = context.callLimits(given, plainCall);
+        return {
+          signal: limits.signal,
+          bodyOf: (data) => argument(() => this.copies.of(data)),
+          append: (batch) => appendInOrder(appender, batch, limits),
+          cancelled: (message, cause) => new LedgerFault("cancelled", message, cause),
+        };
+      },
+    );
   }
 
   /** With `deferredSync`: waits until all acknowledged entries are synced. @returns the last such entry. */
@@ -128,7 +152,7 @@ export class WriteHandle {
     const { calls, callLimits } = this.context;
     return await calls.run<number>(callLimits(options, tolerantCall), (done, call) => {
       call.abandon = () => "the ledger may have been closed: call close again";
-      this.queue.whenEmpty(() => this.writer.close(done));
+      this.writer.close(done);
     });
   }
 

@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { LogError } from "../../core/base/errors.ts";
 import { type Done, runTask, type Task, wait } from "../../core/base/task.ts";
+import { millisecond } from "../../core/base/units.ts";
 import { isMetadataFault } from "../../core/io/metadata.ts";
 import { denialOf } from "../../core/ledger/denial.ts";
 import type { Dlsn } from "../../core/stream/dlsn.ts";
@@ -13,15 +14,18 @@ import type { StreamPorts } from "../../core/stream/stream-ports.ts";
 import { type ReadFrom, type ReadRecord, StreamReader } from "../../core/stream/stream-reader.ts";
 import { deleteStream, truncateStream } from "../../core/stream/stream-removal.ts";
 import { promisedTask } from "../base/promised.ts";
-import { BackpressureQueue, type Waiter } from "../client/backpressure-queue.ts";
+import { appendAll, type EntrySource } from "../client/append-all.ts";
+import { appendInOrder, type OrderedAppender } from "../client/append-in-order.ts";
 import { checkedLimits, type OptionRules, plainCall, tolerantCall } from "../client/call-options.ts";
 import { type CallLimits, Calls, type RunningCall } from "../client/calls.ts";
 import {
   checkedObject,
+  checkedSource,
   checkedSwitch,
   checkedText,
   checkedTimeoutMs,
   checkKeys,
+  copyOptions,
   EntryCopies,
 } from "../client/client-input.ts";
 import type { CallOptions } from "../client/client-options.ts";
@@ -41,6 +45,7 @@ import type {
   StreamRecord,
 } from "./stream-options.ts";
 
+const encoder = new TextEncoder();
 const appendRules: OptionRules = { names: ["txid"], decisive: ["txid"] };
 const tailRules: OptionRules = { names: ["from", "after", "follow", "recover"] };
 const readRules: OptionRules = { ...tailRules, decisive: [...tailRules.names, "to", "txid", "dlsn"] };
@@ -68,12 +73,10 @@ export class StreamClient {
   private readonly proxies: ProxyClient;
   private readonly calls: Calls;
   private readonly timeoutMs: number | undefined;
-  private readonly backpressure = new BackpressureQueue((text) => new StreamFault("pending-full", text));
   private readonly readers = new Set<StreamReader>();
   private readonly copies = new EntryCopies();
   private members: ProxyMembers | undefined;
   private ports: Promise<StreamPorts> | undefined;
-  private isAdmitting = false;
   private isClosed = false;
 
   /** @throws LogError bad-configuration. */
@@ -157,26 +160,62 @@ export class StreamClient {
 
   /**
    * Appends a record. Appends are pipelined, and the records of one stream are stored once each, in call order. The
-   * data is copied before the call returns. While the client's queue is full the call waits, up to its timeout.
+   * data is copied before the call returns. While the proxy has no room the call waits, up to its timeout.
    * @returns its DLSN, once it is durable.
    * @throws StreamFault. If its `retry` is "unknown", the record may have been stored.
    */
   append(stream: string, data: Uint8Array | string, options?: AppendRecordOptions): Promise<Dlsn> {
     try {
       checkName(stream);
-      if (typeof data !== "string" && !(data instanceof Uint8Array))
-        throw new StreamFault("bad-arguments", "data is neither text nor a Uint8Array");
+      const payload = this.payloadOf(data);
       const limits = this.limits(options, appendRules);
       const txid = options?.txid === undefined ? undefined : checkedTxid(options.txid);
-      const payload = typeof data === "string" ? new TextEncoder().encode(data) : this.copies.of(data);
       const canBeInterrupted = limits.timeoutMs !== undefined || limits.signal !== undefined;
-      const mustWait = !this.backpressure.isEmpty || !this.proxies.hasCapacity(payload.length);
-      return canBeInterrupted || mustWait
-        ? this.write(stream, payload, txid, limits)
-        : this.send(stream, payload, txid);
+      return canBeInterrupted ? this.write(stream, payload, txid, limits) : this.send(stream, payload, txid);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  /**
+   * Appends the records of an iterable, with backpressure. It reads up to 1,024 records ahead. After an error the stream
+   * has a prefix of them, unless its `retry` is "unknown". Leaving the loop stops it, with no append in flight.
+   * @returns each record's DLSN, in order. `timeoutMs` applies to each batch.
+   */
+  appendAll(
+    stream: string,
+    records: EntrySource<Uint8Array | string>,
+    options?: CallOptions,
+  ): AsyncGenerator<Dlsn, void, undefined> {
+    checkName(stream);
+    const given = copyOptions(options);
+    const appender: OrderedAppender<Dlsn> = {
+      calls: this.calls,
+      append: (payload, done, timeout) => {
+        this.beginWrite(stream, payload);
+        const id = this.proxies.write(stream, payload, undefined, done, timeout);
+        return id === undefined ? undefined : () => this.proxies.withdraw(stream, id);
+      },
+      uncertain: (error, effect) => new StreamFault("outcome-unknown", `${error.message}; ${effect}`, error),
+    };
+    return appendAll(
+      argument(() => checkedSource(records)),
+      () => {
+        const limits = this.limits(given, plainCall);
+        return {
+          signal: limits.signal,
+          bodyOf: (data) => this.payloadOf(data),
+          append: (batch) => appendInOrder(appender, batch, limits),
+          cancelled: (message, cause) => new StreamFault("cancelled", message, cause),
+        };
+      },
+    );
+  }
+
+  private payloadOf(data: Uint8Array | string): Uint8Array {
+    if (typeof data === "string") return encoder.encode(data);
+    if (data instanceof Uint8Array) return this.copies.of(data);
+    throw new StreamFault("bad-arguments", "data is neither text nor a Uint8Array");
   }
 
   /** The common case of `write`, without its bookkeeping. */
@@ -187,7 +226,6 @@ export class StreamClient {
       this.proxies.write(stream, payload, txid, (error, dlsn) => {
         if (error === undefined) resolve(dlsn);
         else reject(error);
-        this.admitSoon();
       });
     });
   }
@@ -211,37 +249,17 @@ export class StreamClient {
   ): Promise<Dlsn> {
     return this.calls.run<Dlsn>(limits, (done, call) => {
       this.beginWrite(stream, payload);
-      let id: number | undefined;
-      const written: Done<Dlsn> = (error, dlsn) => {
-        done(error, dlsn);
-        this.admitSoon();
-      };
-      const waiter: Waiter = {
-        bytes: payload.length,
-        tryBegin: () => {
-          if (!this.proxies.hasCapacity(payload.length)) return false;
-          id = this.proxies.write(stream, payload, txid, written, (limits.timeoutMs ?? 0) * 1_000);
-          return true;
-        },
-        refuse: (error) => done(error, undefined as never),
-      };
-      call.abandon = () => {
-        const isUnsent =
-          id === undefined ? this.backpressure.withdraw(waiter) : this.proxies.withdraw(stream, id);
-        this.admitSoon();
-        return isUnsent ? undefined : "the record may or may not be in the stream";
-      };
-      this.backpressure.submit(waiter);
-    });
-  }
-
-  /** Deferred, because the proxy client must not be reentered while it reports a result. */
-  private admitSoon(): void {
-    if (this.isAdmitting || this.backpressure.isEmpty) return;
-    this.isAdmitting = true;
-    this.cluster.clock.soon(() => {
-      this.isAdmitting = false;
-      this.backpressure.admit();
+      const id = this.proxies.write(
+        stream,
+        payload,
+        txid,
+        done,
+        limits.timeoutMs && limits.timeoutMs * millisecond,
+      );
+      call.abandon = () =>
+        id === undefined || this.proxies.withdraw(stream, id)
+          ? undefined
+          : "the record may or may not be in the stream";
     });
   }
 
@@ -396,7 +414,6 @@ export class StreamClient {
     this.isClosed = true;
     this.cluster.turns.enter();
     this.members?.close();
-    this.backpressure.refuseAll(closedFault());
     this.proxies.close();
     for (const reader of this.readers) reader.close();
     await this.cluster.close();
