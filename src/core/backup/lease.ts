@@ -1,12 +1,11 @@
 import { type Task, wait } from "../base/task.ts";
 import { type Micros, millisecond, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
-import { type Disk, DiskFault, type DiskFile, isMissing } from "../io/disk.ts";
+import { type Disk, DiskFault, type DiskFile, isMissing, removeFile } from "../io/disk.ts";
 import { asFault } from "../io/faults.ts";
 import { pause } from "../io/pause.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
 import { between, type Random } from "../io/random.ts";
-import { removeFile } from "../ledger/bookie/small-file.ts";
 import { BackupFault } from "./fault.ts";
 
 /** How long a writer must see a claim without a heartbeat, on its own monotonic clock, before it removes it. */

@@ -1,4 +1,4 @@
-import type { Done } from "../base/task.ts";
+import { type Done, type Task, wait } from "../base/task.ts";
 
 /** Disk error codes. `io` is a failed read, write or sync, after which the file's state is unknown. */
 export type DiskFaultCode = "missing" | "exists" | "full" | "io" | "locked";
@@ -93,4 +93,13 @@ export interface Disk {
    * killed.
    */
   lock(directory: string, done: Done<DiskLock>): void;
+}
+
+/** Ignores a missing file. */
+export function* removeFile(disk: Disk, path: string): Task<void> {
+  try {
+    yield* wait<void>((done) => disk.remove(path, done));
+  } catch (error) {
+    if (!isMissing(error)) throw error;
+  }
 }

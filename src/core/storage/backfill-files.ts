@@ -2,7 +2,7 @@ import { concatBytes } from "../base/bytes.ts";
 import { bodyLengthOf, type Entry, endOf, recordParts } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import { forEachConcurrently, type Task, wait } from "../base/task.ts";
-import { type DiskFile, isFull, isMissing } from "../io/disk.ts";
+import { type DiskFile, isFull, removeFile } from "../io/disk.ts";
 import { asFault } from "../io/faults.ts";
 import { replaceFile } from "../io/replace-file.ts";
 import {
@@ -203,11 +203,7 @@ export class BackfillFiles {
     }
   }
 
-  private *remove(name: string): Task<void> {
-    try {
-      yield* wait<void>((done) => this.source.disk.remove(this.path(name), done));
-    } catch (error) {
-      if (!isMissing(error)) throw error;
-    }
+  private remove(name: string): Task<void> {
+    return removeFile(this.source.disk, this.path(name));
   }
 }

@@ -3,7 +3,7 @@ import { crc32c } from "../base/crc32c.ts";
 import type { LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import { type Call, type Done, type Task, wait } from "../base/task.ts";
-import { DiskFault, isFull, isMissing } from "../io/disk.ts";
+import { DiskFault, isFull, removeFile } from "../io/disk.ts";
 import { decodeOrCorrupt } from "./decode-or-corrupt.ts";
 import { decodeManifest, encodeManifest, type SegmentManifest } from "./format/manifest.ts";
 import type { LogFiles } from "./log-files.ts";
@@ -181,11 +181,7 @@ export class Checkpoint {
   private *removeFile(): Task<void> {
     if (this.syncFailure !== undefined) throw this.syncFailure;
     if (!this.exists) return;
-    try {
-      yield* wait<void>((done) => this.files.disk.remove(this.path(checkpointName), done));
-    } catch (error) {
-      if (!isMissing(error)) throw error;
-    }
+    yield* removeFile(this.files.disk, this.path(checkpointName));
     this.exists = false;
     try {
       yield* this.files.syncDirectory();

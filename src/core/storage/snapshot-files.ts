@@ -1,6 +1,6 @@
 import type { LogEnd } from "../base/entry.ts";
 import { type Call, type Task, wait } from "../base/task.ts";
-import { type Disk, type DiskFile, isMissing } from "../io/disk.ts";
+import { type Disk, type DiskFile, removeFile } from "../io/disk.ts";
 import { createEmpty } from "../io/replace-file.ts";
 import { IncomingSnapshot } from "./incoming-snapshot.ts";
 import { readState, readStateHeader, type StateHeader, writeState } from "./state-file.ts";
@@ -146,11 +146,7 @@ export class SnapshotFiles {
     }
   }
 
-  private *removeFile(name: string): Task<void> {
-    try {
-      yield* wait<void>((done) => this.disk.remove(`${this.directory}/${name}`, done));
-    } catch (error) {
-      if (!isMissing(error)) throw error;
-    }
+  private removeFile(name: string): Task<void> {
+    return removeFile(this.disk, `${this.directory}/${name}`);
   }
 }

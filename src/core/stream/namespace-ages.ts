@@ -8,10 +8,10 @@ import {
   type Znode,
   type ZnodeStat,
 } from "../io/metadata.ts";
-import { retried, withRetries } from "../io/metadata-retries.ts";
+import { retried } from "../io/metadata-retries.ts";
 import { PeriodicTask, type TaskPorts } from "../io/periodic-task.ts";
 import { type Ages, ageAt, provenAges, thinned } from "../io/proven-age.ts";
-import { unlessMissing } from "../ledger/metadata/unless-missing.ts";
+import { findZnode } from "../ledger/metadata/unless-missing.ts";
 import { createParents } from "./parents.ts";
 import { proxiesNode } from "./proxy-members.ts";
 
@@ -38,10 +38,6 @@ function recordIn({ data, stat }: Znode): SavedAges | undefined {
   return decodeAges(String(stat.createdIn), data);
 }
 
-function find(metadata: Metadata, path: string): Task<Znode | undefined> {
-  return withRetries(metadata, () => unlessMissing<Znode>((done) => metadata.get(path, done)));
-}
-
 /** Makes a conditional change. @returns undefined if the znode has changed or is missing. */
 function* unlessChanged<T>(metadata: Metadata, call: Call<T>): Task<T | undefined> {
   try {
@@ -57,7 +53,7 @@ export type AgeOf = (zxid: bigint) => Micros;
 
 /** What the proxies have proven. A stale result only understates it. */
 export function* readProvenAges(metadata: Metadata, namespace: string): Task<AgeOf> {
-  const znode = yield* find(metadata, `${namespace}/${agesNode}`);
+  const znode = yield* findZnode(metadata, `${namespace}/${agesNode}`);
   const ages = (znode && recordIn(znode))?.observed ?? [];
   return (zxid) => ageAt(ages, Number(zxid));
 }
@@ -90,7 +86,7 @@ export class NamespaceAges {
   private *round(): Task<void> {
     const { metadata, self, ports } = this.options;
     const path = `${this.path}/${self}`;
-    const own = yield* find(metadata, path);
+    const own = yield* findZnode(metadata, path);
     if (own === undefined) {
       yield* createParents(metadata, `${path}/`);
       return this.task.runWithin(0);
@@ -119,7 +115,7 @@ export class NamespaceAges {
   /** If another proxy publishes at the same time, its result is as good. */
   private *publish(proven: Ages, condition: MetadataOperation): Task<void> {
     const { metadata } = this.options;
-    const stat = (yield* find(metadata, this.path))?.stat;
+    const stat = (yield* findZnode(metadata, this.path))?.stat;
     if (stat === undefined) return;
     const data = encodeAges(String(stat.createdIn), { wall: 0, observed: proven, stamps: [] });
     const set = { type: "set", path: this.path, data, version: stat.version } as const;
@@ -139,7 +135,7 @@ export class NamespaceAges {
     const shown = new Map<string, Ages>();
     const others = (yield* children(this.path)).filter((address) => address !== self);
     for (const address of others) {
-      const znode = yield* find(metadata, `${this.path}/${address}`);
+      const znode = yield* findZnode(metadata, `${this.path}/${address}`);
       if (znode === undefined) continue;
       const saved = recordIn(znode);
       if (saved !== undefined) this.record.adopt(saved.observed);
@@ -147,7 +143,7 @@ export class NamespaceAges {
       shown.set(hostOf(address), saved === undefined ? [] : reportOf(saved).shown);
     }
     // A proxy of an earlier version has a clock, but no record.
-    const hasRegistry = (yield* find(metadata, `${namespace}/${proxiesNode}`)) !== undefined;
+    const hasRegistry = (yield* findZnode(metadata, `${namespace}/${proxiesNode}`)) !== undefined;
     const registered = hasRegistry ? (yield* children(`${namespace}/${proxiesNode}`)).length : 0;
     const own = reportOf(this.record.current);
     shown.set(hostOf(self), own.shown);

@@ -13,15 +13,6 @@ export function isSealed(bytes: Uint8Array): boolean {
   return bytes.length > 4 && getU32(bytes, bytes.length - 4) === crc32c(bytes, 0, bytes.length - 4);
 }
 
-/** Ignores a missing file. */
-export function* removeFile(disk: Disk, path: string): Task<void> {
-  try {
-    yield* wait<void>((done) => disk.remove(path, done));
-  } catch (error) {
-    if (!isMissing(error)) throw error;
-  }
-}
-
 /** @returns undefined when there is no such file. */
 export function* readWholeFile(disk: Disk, path: string): Task<Uint8Array | undefined> {
   let file: DiskFile;

@@ -1,5 +1,6 @@
 import { type Call, type Task, wait } from "../../base/task.ts";
-import { isMetadataFault } from "../../io/metadata.ts";
+import { isMetadataFault, type Metadata, type Znode } from "../../io/metadata.ts";
+import { withRetries } from "../../io/metadata-retries.ts";
 
 /** Awaits one call to the metadata. @returns undefined if the znode does not exist. */
 export function* unlessMissing<T>(call: Call<T>): Task<T | undefined> {
@@ -9,4 +10,9 @@ export function* unlessMissing<T>(call: Call<T>): Task<T | undefined> {
     if (isMetadataFault(fault, "no-node")) return undefined;
     throw fault;
   }
+}
+
+/** Reads a znode, and repeats that if the response is lost. @returns undefined if it does not exist. */
+export function findZnode(metadata: Metadata, path: string): Task<Znode | undefined> {
+  return withRetries(metadata, () => unlessMissing<Znode>((done) => metadata.get(path, done)));
 }

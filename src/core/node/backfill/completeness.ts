@@ -14,6 +14,7 @@ import {
   union,
 } from "../../storage/entry-range.ts";
 import type { LogStore } from "../../storage/log-store.ts";
+import { lacksBase } from "../snapshot/base-repair.ts";
 import { encodeHoldingsRequest } from "../snapshot/snapshot-frame.ts";
 import { encodeHoldings, type Holdings, heldByNone } from "./holdings.ts";
 
@@ -71,10 +72,7 @@ export class Completeness {
   /** Whether no snapshot lets a program replay the retained entries, as a broker does to index them. */
   get lacksBase(): boolean {
     const { store, isCaughtUp } = this.options;
-    const { index } = this.start;
-    return (
-      store.start.index >= 0 && isCaughtUp() && store.snapshots.all.every(({ end }) => end.index > index)
-    );
+    return isCaughtUp() && lacksBase(store, this.start.index);
   }
 
   /** The retained entries that this member lacks. */

@@ -21,6 +21,11 @@ const requestInterval: Micros = 500 * millisecond;
 /** How long a peer that needs a snapshot waits for another to offer a base. */
 const deferralMax: Micros = 3 * second;
 
+/** Whether a trimmed log has no snapshot at or before the group's start. */
+export function lacksBase(store: Pick<LogStore, "start" | "snapshots">, startIndex: number): boolean {
+  return store.start.index >= 0 && store.snapshots.all.every(({ end }) => end.index > startIndex);
+}
+
 /**
  * Replaces a corrupt or missing base, the snapshot at or before the log's start, with a peer's copy. A later
  * snapshot is no substitute: a follower that starts from it is incomplete until it has fetched the retained entries
@@ -38,9 +43,7 @@ export class BaseRepair {
   }
 
   private get isMissing(): boolean {
-    const { store, startIndex } = this.options;
-    const [oldest] = store.snapshots.all;
-    return store.start.index >= 0 && (oldest === undefined || oldest.end.index > startIndex());
+    return lacksBase(this.options.store, this.options.startIndex());
   }
 
   /** Whether this snapshot, together with the local entries, would represent the whole log again. */

@@ -1,10 +1,11 @@
 import { expect } from "chai";
 import { wait } from "#core/base/task";
 import { second } from "#core/base/units";
+import { removeFile } from "#core/io/disk";
 import { replaceFile } from "#core/io/replace-file";
 import { recreateCookie } from "#core/ledger/bookie/identity/identity";
 import { WatermarkFile } from "#core/ledger/bookie/identity/watermark";
-import { readWholeFile, removeFile } from "#core/ledger/bookie/small-file";
+import { readWholeFile } from "#core/ledger/bookie/small-file";
 import { advanceLedgerIds, newLedgerId } from "#core/ledger/metadata/ledger-ids";
 import { bookieIds } from "#core/ledger/metadata/registration";
 import { SimDisk } from "#sim/world/disk";

@@ -1,5 +1,5 @@
 import { type Task, wait } from "../../../base/task.ts";
-import type { Disk, DiskFile, DiskLock } from "../../../io/disk.ts";
+import { type Disk, type DiskFile, type DiskLock, removeFile } from "../../../io/disk.ts";
 import type { Random } from "../../../io/random.ts";
 import { replaceFile } from "../../../io/replace-file.ts";
 import { identityName } from "../../../storage/format/identity.ts";
@@ -17,7 +17,6 @@ import {
 import { ExtraDirectories } from "../identity/extra-directories.ts";
 import { readWatermark, WatermarkFile } from "../identity/watermark.ts";
 import { defaultBookieLimits } from "../limits.ts";
-import { removeFile } from "../small-file.ts";
 import { checkpointName, encodeCheckpoint, readCheckpoint } from "../store/checkpoint.ts";
 import { BookieDiskSpace, defaultUsageLimits, type MeasureVolume } from "../store/disk-space.ts";
 import { entryLogName } from "../store/entry-log.ts";

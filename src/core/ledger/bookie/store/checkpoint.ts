@@ -2,9 +2,9 @@ import { assert } from "../../../base/assert.ts";
 import { ByteReader, ByteWriter } from "../../../base/bytes.ts";
 import { LogError } from "../../../base/errors.ts";
 import type { Task } from "../../../base/task.ts";
-import { type Disk, isFull } from "../../../io/disk.ts";
+import { type Disk, isFull, removeFile } from "../../../io/disk.ts";
 import { replaceFile } from "../../../io/replace-file.ts";
-import { isSealed, readWholeFile, removeFile, sealed } from "../small-file.ts";
+import { isSealed, readWholeFile, sealed } from "../small-file.ts";
 import { getLedger, type LedgerState, putLedger } from "./ledger-state.ts";
 
 export const checkpointName = "checkpoint";

@@ -1,9 +1,8 @@
 import { LogError } from "../../../base/errors.ts";
 import { runTask, type Task, wait } from "../../../base/task.ts";
-import { type Disk, type DiskFile, isFull } from "../../../io/disk.ts";
+import { type Disk, type DiskFile, isFull, removeFile } from "../../../io/disk.ts";
 import { rethrowBug } from "../../../io/faults.ts";
 import { OpenFiles, openSegmentsDefault } from "../../../storage/open-files.ts";
-import { removeFile } from "../small-file.ts";
 import { type CarriedRecord, copyEntries, selectForCompaction, selectForSpace } from "./compaction.ts";
 import type { BookieDiskSpace, Pressure } from "./disk-space.ts";
 import { EntryLog, type EntryLogHome, entryLogName, entryLogNumber, readEntryLog } from "./entry-log.ts";
