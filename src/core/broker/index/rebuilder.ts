@@ -98,11 +98,8 @@ export class IndexRebuilder {
     const base = state.firstCommitLogOffset;
     const { startingPoints } = this.history;
     const start = startingPoints.findLast((index) => base + index < from) ?? startingPoints[0];
-    if (start === undefined || base + start >= to)
-      throw new LogError(
-        "unavailable",
-        `this broker has no snapshot before entry ${to - base} from which to replay`,
-      );
+    // The node is fetching the retained entries and their base snapshot. Its status reports that.
+    if (start === undefined || base + start >= to) return;
     const replica = this.blankState();
     if (start >= 0) replica.restore(yield* this.history.snapshotAt(start), start);
     const builder = state.index.builderFrom(Math.max(from, base + start + 1));
