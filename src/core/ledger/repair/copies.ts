@@ -41,6 +41,8 @@ export interface SettledLedger {
   /** Called after each entry that is copied. */
   readonly onCopy?: (() => void) | undefined;
   readonly onReadBack?: (() => void) | undefined;
+  /** Called if no other bookie has returned an intact copy of an entry, with those that have not answered. */
+  readonly onNoCopy?: (silent: readonly BookieId[]) => void;
   /** Bookies that the metadata no longer names, but that may still have the entries. */
   readonly formerBookies?: readonly BookieId[];
 }
@@ -181,17 +183,17 @@ export function* callPatiently(
 /** Reads an intact copy from any bookie except `excluded`. */
 function* readIntactCopy(
   context: ClientContext,
-  { keys, metadata, formerBookies = [] }: SettledLedger,
+  { keys, metadata, formerBookies = [], onNoCopy }: SettledLedger,
   entryId: number,
   excluded: BookieId,
 ): Task<Uint8Array> {
   const { ledgerId } = keys;
   const refusals: string[] = [];
-  let isLost = true;
+  const silent: BookieId[] = [];
   for (const bookie of [...bookiesFor(context.bookies, metadata, entryId), ...formerBookies]) {
     if (bookie === excluded) continue;
     const response = yield* callBookie(context, bookie, { type: "read", ledgerId, entryId });
-    if (response === undefined || response.status === "ETOOMANYREQUESTS") isLost = false;
+    if (response === undefined || response.status === "ETOOMANYREQUESTS") silent.push(bookie);
     const body = intactBody(keys, entryId, response);
     if (body !== undefined) return body;
     refusals.push(
@@ -199,7 +201,8 @@ function* readIntactCopy(
     );
   }
   const text = `no copy of entry ${entryId} of ledger ${ledgerId} can be read (${refusals.join("; ")})`;
-  if (!isLost) throw new LedgerFault("bookies-unavailable", text);
+  onNoCopy?.(silent);
+  if (silent.length > 0) throw new LedgerFault("bookies-unavailable", text);
   const remedy = `if it is permanently lost, delete the ledger with \`bkshell deleteledger -l ${ledgerId}\``;
   throw new LedgerFault("no-such-entry", `${text}; ${remedy}`);
 }

@@ -12,6 +12,8 @@ import { findForRepair } from "./unreadable.ts";
 export interface CorruptionRepairOptions {
   readonly id: BookieId;
   readonly corrupt: CorruptLedgers;
+  /** Whether a bookie is not registered. */
+  isAbsent(bookie: BookieId): boolean;
   readonly interval: Micros;
   readonly ledgersInFlightMax?: number | undefined;
 }
@@ -23,6 +25,8 @@ export class CorruptionRepair {
   private readonly finished: (round: RepairRound) => void;
   /** Corrupt ledgers without metadata. They wait for garbage collection. */
   private readonly deleted = new Set<bigint>();
+  /** Corrupt ledgers whose latest repair has found no other copy of an entry on a registered bookie. */
+  private readonly withoutCopy = new Set<bigint>();
   private round: RepairRound | undefined;
   private readonly task: PeriodicTask;
 
@@ -47,9 +51,15 @@ export class CorruptionRepair {
     return [...this.options.corrupt.all.keys()].filter((ledgerId) => !this.deleted.has(ledgerId));
   }
 
+  /** How many of them cannot be read. The auditor does not check a ledger again once it has verified it. */
+  get unreadable(): number {
+    return this.pending.filter((ledgerId) => this.withoutCopy.has(ledgerId)).length;
+  }
+
   private *repairPending(): Task<void> {
     const { corrupt, ledgersInFlightMax } = this.options;
-    for (const ledgerId of this.deleted) if (!corrupt.all.has(ledgerId)) this.deleted.delete(ledgerId);
+    for (const known of [this.deleted, this.withoutCopy])
+      for (const ledgerId of known) if (!corrupt.all.has(ledgerId)) known.delete(ledgerId);
     const { pending } = this;
     if (pending.length === 0) return;
     const round = new RepairRound(
@@ -64,7 +74,7 @@ export class CorruptionRepair {
 
   private *repair(ledgerId: bigint): Task<RepairResult> {
     const { context } = this;
-    const { id, corrupt } = this.options;
+    const { id, corrupt, isAbsent } = this.options;
     const corruption = corrupt.all.get(ledgerId);
     if (corruption === undefined) return fullyReplicated;
     // Stale metadata may not name this bookie yet. Its corrupt copy would be dropped without a replacement.
@@ -81,9 +91,14 @@ export class CorruptionRepair {
       corruption.lastEntryId,
       isClosed(metadata) ? metadata.lastEntryId : Number.MAX_SAFE_INTEGER,
     );
+    let hasNoCopy = false;
+    const onNoCopy = (silent: readonly BookieId[]): void => {
+      hasNoCopy ||= silent.every(isAbsent);
+    };
     // Corruption can keep compaction from freeing a full disk.
-    const ledger = { keys, metadata, isUrgent: true };
+    const ledger = { keys, metadata, isUrgent: true, onNoCopy };
     const result = yield* completeOwnShare(context, id, ledger, { lastEntryId, copies: true });
+    this.withoutCopy[hasNoCopy ? "add" : "delete"](ledgerId);
     if (result.problem !== undefined && !isClosed(metadata)) {
       const remedy = `The entry may be unconfirmed, so first close the ledger with \`bkshell closeledger -l ${ledgerId}\``;
       return { ...result, problem: `${result.problem}. ${remedy}` };

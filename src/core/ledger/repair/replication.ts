@@ -38,7 +38,8 @@ export class Replication {
     this.membership = new Membership(context, { interval, lostAfter });
     const own = { ...options, ...repair, interval, isCandidate: repair !== undefined };
     this.refill = new Refill(context, this.membership, own, (lacking) => events.refilling(lacking));
-    this.corruption = new CorruptionRepair(context, own, (round) =>
+    const isAbsent = (bookie: string): boolean => this.membership.isAbsent(bookie);
+    this.corruption = new CorruptionRepair(context, { ...own, isAbsent }, (round) =>
       events.corruptionRepaired(round.copied, round.underReplicated),
     );
     this.auditor = repair && new Auditor(context, this.membership, { id, ...repair }, events);
@@ -52,9 +53,13 @@ export class Replication {
     return count > 0 || (own !== undefined && reported !== undefined) ? count : undefined;
   }
 
-  /** Ledgers in the cluster that have an entry without a reachable copy. Undefined while that is unknown. */
+  /**
+   * Ledgers in the cluster that have an entry without a reachable, intact copy. Undefined while that is unknown. It is a
+   * lower bound, because only the bookies with the corrupt copies know of those.
+   */
   get unreadableLedgers(): number | undefined {
-    return this.membership.reportedUnreadable;
+    const [own, reported] = [this.corruption.unreadable, this.membership.reportedUnreadable];
+    return own > (reported ?? 0) ? own : reported;
   }
 
   /** Reasons why this bookie is not ready; empty if it is. */

@@ -48,8 +48,8 @@ export function* clusterProblems(cluster: BookieCluster, snapshot: Snapshot): It
   if (unreadable > 0)
     yield critical(
       "unreadable",
-      `${counted(unreadable, "ledger")} of ${root} cannot be read: some entries have no reachable copy.`,
-      "Start the bookies that are down, with their disks; a new bookie does not help. `dlog bkshell listunderreplicated` names the ledgers.",
+      `${counted(unreadable, "ledger")} of ${root} cannot be read: some entries have no reachable, intact copy.`,
+      "Start the bookies that are down, with their disks; a new bookie does not help. `dlog bkshell listunderreplicated` names the ledgers, and a bookie logs those of which it has corrupt copies.",
     );
   const lacking = underReplicated(servers);
   if (lacking === undefined && servers.some(({ report }) => report !== undefined)) {
