@@ -70,9 +70,7 @@ describe("e2e: the restore of a whole cluster, as in docs/BACKUP.md", function (
           .map((word) => actual[word] ?? word),
       );
     const [reset, restore] = procedure.slice(3);
-    expect((await attempt(...reset.slice(0, -1), "1s")).stderr).to.contain(
-      "is registered, so nothing was deleted",
-    );
+    expect((await attempt(...reset)).stderr).to.contain("have no record of a restore");
 
     for (const server of all) await server.kill();
     for (const { data } of [metadata, broker, node, bookie])

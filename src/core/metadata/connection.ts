@@ -345,6 +345,7 @@ export class ZooKeeperConnection implements AcceptedEvents, Watcher {
     const { session } = this.attachment as Attachment;
     const context = {
       tree: state.tree,
+      skipped: state.skipped,
       ensemble,
       watches,
       watcher: this,

@@ -14,7 +14,9 @@ import {
   type SetWatches,
   setWatches,
 } from "./records.ts";
+import { restorePath, viewRestore } from "./restore-znode.ts";
 import { serversPath } from "./server-list.ts";
+import type { SkippedZxids } from "./snapshot.ts";
 import type { Tree } from "./tree.ts";
 import { type Watcher, type Watches, type WatchKind, watchModes } from "./watches.ts";
 import { putStat, type ZnodeView } from "./znode.ts";
@@ -23,6 +25,7 @@ import { putStat, type ZnodeView } from "./znode.ts";
 export interface ReadContext {
   readonly tree: Tree;
   readonly ensemble: EnsembleConfig;
+  readonly skipped: readonly SkippedZxids[];
   readonly watches: Watches;
   readonly watcher: Watcher;
   readonly session: bigint;
@@ -64,15 +67,16 @@ export function executeRead(type: number, context: ReadContext, r: ByteReader, w
   return (reads.get(type) as Read)(context, r, w);
 }
 
-function find(
-  { tree, ensemble, identities }: ReadContext,
-  path: string | null,
-  perms: number,
-): ZnodeView | ErrorCode {
+function view({ tree, ensemble, skipped }: ReadContext, path: string): ZnodeView | undefined {
+  if (path === configPath || path === serversPath) return ensemble.view(tree, path);
+  return path === restorePath ? viewRestore(tree, skipped, configPath) : tree.view(path);
+}
+
+function find(context: ReadContext, path: string | null, perms: number): ZnodeView | ErrorCode {
   if (path === null) return errors.marshalling;
-  const seen = path === configPath || path === serversPath ? ensemble.view(tree, path) : tree.view(path);
+  const seen = view(context, path);
   if (seen === undefined) return errors.noNode;
-  if (!permits(seen.znode.acl, perms, identities)) return errors.noAuth;
+  if (!permits(seen.znode.acl, perms, context.identities)) return errors.noAuth;
   return seen;
 }
 
