@@ -94,6 +94,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/core/restore/": [
     "src/core/base/",
+    "src/core/io/",
+    "src/core/node/",
     "src/core/broker/",
     "src/core/commitlog/",
     "src/core/metadata/",

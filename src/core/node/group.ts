@@ -25,6 +25,7 @@ import {
 } from "./config.ts";
 import { Health } from "./health.ts";
 import { logHistory } from "./log-history.ts";
+import { RivalClaims } from "./membership/rival-claims.ts";
 import { openGroup } from "./open-group.ts";
 import { AddressBook } from "./peers/address-book.ts";
 import type { LinkGroup, PeerLinks } from "./peers/links.ts";
@@ -64,6 +65,9 @@ export class Group implements LinkGroup {
   private readonly intake: WriteGate;
   private readonly messages: PeerMessages;
   private readonly addresses: AddressBook;
+  private readonly claims: RivalClaims;
+  /** Whether this node has found that another cluster serves its group. */
+  private hasYielded = false;
   private stopping = false;
   private lost: DiskFault | undefined;
   /** Called when opening the log succeeds or fails; undefined unless the log is being opened. */
@@ -87,6 +91,7 @@ export class Group implements LinkGroup {
     this.health = this.makeHealth();
     this.intake = this.makeIntake();
     this.messages = this.makeMessages();
+    this.claims = this.makeClaims();
   }
 
   private get at(): { readonly node: NodeId; readonly group: GroupId } {
@@ -289,6 +294,24 @@ export class Group implements LinkGroup {
     });
   }
 
+  private makeClaims(): RivalClaims {
+    return new RivalClaims({
+      self: this.self,
+      group: this.group,
+      clock: this.ports.clock,
+      cluster: () => this.cluster,
+      others: () => this.others,
+      isServing: () => {
+        if (this.replica === undefined || this.hasYielded || this.health.standing === "failed") return false;
+        const { leader, voters } = this.replica.runner.raft.view;
+        return leader !== "" || (voters.length === 1 && voters[0] === this.self);
+      },
+      fail: (reason) => {
+        if (this.replica !== undefined && !this.stopping) this.health.set("failed", reason);
+      },
+    });
+  }
+
   private makeMessages(): PeerMessages {
     return new PeerMessages({
       group: this.group,
@@ -387,6 +410,12 @@ export class Group implements LinkGroup {
   setReadOnly(readOnly: boolean, done: Done<void>): void {
     this.intake.setReadOnly(readOnly);
     if (this.serving(done)) done(undefined, undefined);
+  }
+
+  /** Refuses appends while `RivalGuard` is checking, and once it has yielded to a rival. */
+  hold(why: "checking" | "yielded" | undefined): void {
+    this.hasYielded = why === "yielded";
+    this.intake.setReadOnly(why !== undefined || this.config.readOnly);
   }
 
   private serving<T>(done: Done<T>): boolean {
@@ -500,13 +529,14 @@ export class Group implements LinkGroup {
   }
 
   onHello(hello: Hello): Refusal | undefined {
-    return this.stopping ? undefined : this.live.identities.heard(hello);
+    return this.stopping ? undefined : this.claims.heard(hello, this.live.identities.heard(hello));
   }
 
   frame(hello: Hello, type: GroupFrameType, reader: ByteReader): void {
     if (this.stopping || this.health.standing === "failed") return;
     // Ignore frames from another directory with the same node name.
     if (!this.live.identities.isLatest(hello)) return;
+    if (!this.claims.admitsFrame()) return;
     this.messages.dispatch(this.live, hello.from, type, reader);
   }
 
@@ -525,6 +555,7 @@ export class Group implements LinkGroup {
   refusedBy(peer: NodeId, refusal: Refusal): void {
     this.replica?.identities.duplicates.refused(peer, refusal.message);
     this.ports.trace.emit({ kind: "peer", ...this.at, peer, change: "refused", reason: refusal.message });
+    this.claims.refusedBy(peer, refusal);
   }
 
   refused(peer: string, refusal: Refusal): void {

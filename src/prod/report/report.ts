@@ -294,6 +294,6 @@ export interface ReportFailure {
    */
   readonly kind: "down" | "silent" | "refused" | "no-report";
   /** Set where the diagnosis depends on more than the kind. `certificate`: it has expired, or is not valid yet. */
-  readonly code?: "closed" | "other-protocol" | "other-server" | "split" | "certificate";
+  readonly code?: "closed" | "other-protocol" | "other-server" | "split" | "former" | "certificate";
   readonly why: string;
 }

@@ -6,6 +6,8 @@ import type { Trace } from "../../core/io/trace.ts";
 import type { NodeConfig, PeerAddress } from "../../core/node/config.ts";
 import { Node } from "../../core/node/node.ts";
 import type { GroupStatus } from "../../core/node/status.ts";
+import { RivalGuard } from "../../core/restore/rival-guard.ts";
+import { promisedTask } from "../base/promised.ts";
 import { Turns } from "../base/turn.ts";
 import { version } from "../base/version.ts";
 import { refuseOtherLog, refuseUnfinishedLog } from "../copy/put-in-place.ts";
@@ -27,7 +29,7 @@ import { Monitor, type MonitorOptions, noDescriptors } from "./monitor.ts";
 import { type NetworkOptions, TcpNetwork } from "./network.ts";
 import { fallbacksOf, nodesOf, PeerReachability } from "./peer-reachability.ts";
 import { groupNotReady, PeerRefusals } from "./raft-readiness.ts";
-import { RivalGuard } from "./rival-group.ts";
+import { probePeer } from "./rival-probe.ts";
 import { rejectionEvents } from "./server-network.ts";
 import { startFault } from "./start-fault.ts";
 import { withStartupProgress } from "./startup-progress.ts";
@@ -187,20 +189,19 @@ export class RaftNode {
     const { tls, logger } = this.options;
     try {
       for (const group of this.node.groups.values()) {
-        const { groupConfig } = group;
         const guard = new RivalGuard({
-          own: () => raftReport(group.status(), groupConfig),
-          mayBeRestored: group.mayBeRestored,
-          peers: groupConfig.peers,
-          context: () => tls && contextOf(tls),
-          hold: (isHeld) => {
-            this.turns.enter();
-            group.setReadOnly(isHeld || this.node.config.readOnly, () => undefined);
-          },
+          clock: this.clock,
+          group,
+          probe: ({ address }, done) =>
+            void probePeer(address, tls && contextOf(tls)).then((probed) => {
+              this.turns.enter();
+              done(undefined, probed);
+            }),
           report: (obstacle) => logger.error(obstacle),
         });
         this.guards.push(guard);
-        await guard.start();
+        this.turns.enter();
+        await promisedTask(guard.start());
       }
     } catch (error) {
       await new Promise<void>((resolve) => this.node.stop(resolve));

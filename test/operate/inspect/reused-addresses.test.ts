@@ -33,8 +33,19 @@ describe("status at a reused address", () => {
     }).report;
     const codes = async () => overviewOf(await collector.collect()).problems.map(({ code }) => code);
     expect(await codes()).to.deep.equal(["no-quorum", "split-group", "down"]);
+    reports["h2:1"].raft.standing = "failed";
+    expect(overviewOf(await collector.collect()).problems[2].text).to.contain(
+      "a directory of the former group",
+    );
     reports["h1:1"].raft.members = reports["h1:1"].raft.members.slice(1);
     expect(await codes()).to.deep.equal(["no-quorum", "down", "down"]);
+    reports["h1:1"] = withRaft(servers[1], {
+      cluster: "other",
+      role: "leader",
+      leader: servers[1].node,
+    }).report;
+    Object.assign(reports["h0:1"].raft, { role: "follower", leader: "", standing: "failed" });
+    expect(await codes()).to.include("split-group");
   });
 
   it("accepts a bookie or write proxy only from the cluster that lists it", () => {

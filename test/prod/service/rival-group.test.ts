@@ -81,8 +81,17 @@ for (const usesTls of [false, true])
       expect(await start("restored-n0")).to.equal(undefined);
     });
 
-    it("stops accepting appends once the former majority has returned", async () => {
+    it("keeps a former member that returns from completing a majority", async () => {
+      await start("n1");
+      await until(() => statusOf("n1").standing === "failed");
+      expect(statusOf("n1").reason).to.contain("n0 serves group default in another cluster");
       expect(statusOf("restored-n0").readOnly).to.equal(false);
+      await stop("n1");
+    });
+
+    it("stops accepting appends once a former majority that ignores it has returned", async () => {
+      // Like a member that runs 0.4.
+      [...running.get("restored-n0").node.groups.values()][0].claims.heard = (_, refusal) => refusal;
       await start("n1");
       await until(() => statusOf("restored-n0").readOnly);
       await stopAll();

@@ -17,6 +17,8 @@ const catchUpPausesMs = [50, 150, 400];
 
 const split: Failure = { kind: "down", code: "split", why: "it serves a separate copy of its group" };
 
+const former: Failure = { kind: "down", code: "former", why: "it has a directory of the former group" };
+
 const raftOf = (answer: Answer | undefined): RaftReport | undefined => answer?.report?.raft;
 
 /** The answer with the most authoritative list of members: the latest leader's, or else the longest log's. */
@@ -193,20 +195,23 @@ class GroupSurvey {
       // Where the peer port can be asked, its answer decides.
       const observed = prober.mayAskPeerPorts ? undefined : this.observedClientPort(member)?.failure;
       const answers = await Promise.all(asked);
-      const isSplit = [...answers, ...this.answers].some((answer) => this.isRival(answer, member));
-      this.failures.set(member.node, isSplit ? split : (observed ?? failureAmong(answers, role)));
+      const rivals = [...answers, ...this.answers].map((answer) => this.asRival(answer, member));
+      this.failures.set(member.node, rivals.find(Boolean) ?? observed ?? failureAmong(answers, role));
     }
   }
 
-  /** Whether the member serves another cluster, and both list each other. At a reused address, only one does. */
-  private isRival(answer: Answer, member: RaftMember): boolean {
+  /** Set if the member is of another cluster, and both list each other. At a reused address, only one does. */
+  private asRival(answer: Answer, member: RaftMember): Failure | undefined {
     const { group, cluster, leader, members } = this.roster;
     const raft = raftOf(answer);
-    if (raft?.group !== group || raft.node !== member.node || raft.cluster === cluster) return false;
+    if (raft?.group !== group || raft.node !== member.node || raft.cluster === cluster) return undefined;
     const lists = (ours: RaftMember | undefined): boolean =>
       raft.members.some(({ node, address }) => node === ours?.node && address === ours.address);
-    const hasOtherLeader = raft.leader !== "" && raft.leader !== leader;
-    return hasOtherLeader && lists(member) && lists(members.find(({ node }) => node === leader));
+    // Former members that have yielded to a restored node have no leader.
+    const witnesses = members.filter(({ node }) => (leader === "" ? node !== member.node : node === leader));
+    if (!lists(member) || !witnesses.some(lists)) return undefined;
+    if (raft.standing === "failed") return former;
+    return raft.leader !== "" && raft.leader !== leader ? split : undefined;
   }
 
   /** Asks again the members that have not stored what the leader had committed, for as long as they advance. */

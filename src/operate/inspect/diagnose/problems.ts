@@ -57,6 +57,13 @@ function* serverProblems(server: Server, snapshot: Snapshot): Iterable<Problem> 
         "Several nodes were restored, or the former group still runs. Choose the copy to keep: a restored one lacks what was written after the backup. Stop the servers of the others, set their directories aside, and start them with empty ones.",
         server,
       );
+    if (failure?.code === "former")
+      return yield warning(
+        "down",
+        `${where} is down: ${failure.why}.`,
+        "Start it with an empty directory.",
+        server,
+      );
     const { kind, why } = failure ?? { kind: "silent", why: "it was not asked" };
     const advice = {
       down: `Start it. ${ifLost(server, snapshot)}`,
