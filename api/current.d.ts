@@ -2110,6 +2110,7 @@ type StreamPosition = Dlsn | (string & {});
 
 interface StreamRecord {
   readonly dlsn: Dlsn;
+  readonly position: string;
   readonly txid: bigint;
   readonly data: Uint8Array;
 }
@@ -2151,7 +2152,10 @@ interface TailOperation extends Call {
 
 interface TailOptions {
   readonly from?: number;
-  readonly after?: number | undefined;
+  readonly after?: number | {
+    readonly index: number;
+    readonly term: number;
+  } | undefined;
   readonly follow?: boolean;
   readonly timeoutMs?: number;
   readonly signal?: Signal;

@@ -18,3 +18,12 @@ export function afterRestore(last: number, nowMs: number): number {
   const timed = Math.min(timedMax, Math.floor(nowMs - originMs) * positionsPerMs);
   return timed > Math.max(last, fixedSkip) ? timed : last + fixedSkip;
 }
+
+/** Covers the elections of the former group after its backup, if the clock cannot. */
+const fixedTermSkip = 2 ** 20;
+
+/** As `afterRestore`, for the term of a log. No group sustains an election per second. */
+export function termAfterRestore(last: number, nowMs: number): number {
+  const timed = Math.floor((nowMs - originMs) / 1_000);
+  return timed > Math.max(last, fixedTermSkip) ? timed : last + fixedTermSkip;
+}

@@ -47,6 +47,8 @@ export interface TailPlan {
   readonly orFirst: boolean;
   /** The caller has received the entry before `from`, so a log without it is not the one that it has read. */
   readonly resumes: boolean;
+  /** With `resumes`: the term of that entry, if the caller knows it. A restored log has another entry at a lost index. */
+  readonly afterTerm?: number | undefined;
   readonly target: Target;
   readonly entriesMax: number;
   readonly bytesMax: number;

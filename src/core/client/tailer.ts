@@ -30,6 +30,8 @@ interface TailState extends Waiter {
   inFlight: boolean;
   /** The tail has had a response. From then on, deleted entries are an error and are not skipped. */
   hasResponse: boolean;
+  /** Set until the entry before `next` has been read again, and found to have this term. */
+  expectedTerm: number | undefined;
   paused: boolean;
   /**
    * A response that arrived while the tail was paused. There is at most one, because a paused tail sends no
@@ -81,6 +83,7 @@ export class Tailer {
       link: undefined,
       inFlight: false,
       hasResponse: false,
+      expectedTerm: plan.afterTerm,
       paused: false,
       buffered: undefined,
       onResponse: (response, link, turn) => this.onResponse(tail, response, link, turn),
@@ -113,7 +116,7 @@ export class Tailer {
       tail.inFlight = true;
       const request = {
         type: "tail",
-        from: tail.next,
+        from: firstRequested(tail),
         entriesMax,
         bytesMax: tail.bytesMax,
         waitMicros: wait,
@@ -130,6 +133,12 @@ export class Tailer {
     if (response.type === "fault") {
       const error = errorOf(response);
       const { firstIndex } = error;
+      // The entry to compare is deleted, but not the next one.
+      if (tail.expectedTerm !== undefined && firstIndex === tail.next) {
+        tail.expectedTerm = undefined;
+        tail.inFlight = false;
+        return;
+      }
       if (tail.plan.orFirst && !tail.hasResponse && firstIndex !== undefined && firstIndex > tail.next) {
         tail.next = firstIndex;
         tail.inFlight = false;
@@ -146,7 +155,7 @@ export class Tailer {
       scheduleRetry(tail, link, turn.now + tail.backoff.next());
       return;
     }
-    if (response.type !== "entries" || !follows(tail.next, response)) {
+    if (response.type !== "entries" || !follows(firstRequested(tail), response)) {
       scheduleRetry(tail, link, turn.now + tail.backoff.next());
       this.router.drop(
         link,
@@ -156,14 +165,17 @@ export class Tailer {
       );
       return;
     }
-    if (checksPosition(tail) && response.commitIndex < tail.next - 1) {
+    const error = checksPosition(tail) ? whyLost(tail, response) : undefined;
+    if (error !== undefined) {
       this.tails.delete(tail.call);
-      turn.out.push({
-        type: "failed",
-        call: tail.call,
-        error: lostPosition(tail.next - 1, response.commitIndex),
-      });
+      turn.out.push({ type: "failed", call: tail.call, error });
       return;
+    }
+    if (tail.expectedTerm !== undefined) {
+      // A response without entries that has not advanced proves nothing.
+      if (response.next < tail.next) return scheduleRetry(tail, link, turn.now + tail.backoff.next());
+      tail.expectedTerm = undefined;
+      return this.onResponse(tail, { ...response, entries: response.entries.slice(1) }, link, turn);
     }
     tail.inFlight = false;
     tail.hasResponse = true;
@@ -197,12 +209,31 @@ export class Tailer {
   }
 }
 
+const restoreAdvice = "If it was restored, resume after the last index that `restore` or `recover` printed";
+
 /** The error for a tail that resumes after an entry that the log lacks. Waiting would skip the entries up to it. */
 export function lostPosition(after: number, last: number): LogError {
   return new LogError(
     "index-out-of-range",
-    `cannot resume after entry ${after}: the log ends at ${last}. If it was restored, resume after the last index that \`restore\` or \`recover\` printed`,
+    `cannot resume after entry ${after}: the log ends at ${last}. ${restoreAdvice}`,
   );
+}
+
+/** Why the first response to a tail that resumes shows that this is not the log that it has read. */
+function whyLost({ next, expectedTerm }: TailState, response: Entries): LogError | undefined {
+  const after = next - 1;
+  if (response.commitIndex < after) return lostPosition(after, response.commitIndex);
+  if (expectedTerm === undefined || response.next <= after) return undefined;
+  const [first] = response.entries;
+  if (first?.index === after && first.term === expectedTerm) return undefined;
+  return new LogError(
+    "index-out-of-range",
+    `cannot resume after entry ${after} of term ${expectedTerm}: the log has another entry there. ${restoreAdvice}`,
+  );
+}
+
+function firstRequested({ next, expectedTerm }: TailState): number {
+  return expectedTerm === undefined ? next : next - 1;
 }
 
 /** Only a majority can confirm that an entry does not exist. */

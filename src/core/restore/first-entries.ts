@@ -1,4 +1,5 @@
 import type { EntryContent } from "../base/entry.ts";
+import { termAfterRestore } from "../base/skipped-positions.ts";
 import { restoreEntries } from "../broker/state/entries.ts";
 import { changeContent } from "../commitlog/group-entry.ts";
 import { encodeEntry } from "../metadata/log-entry.ts";
@@ -18,7 +19,7 @@ export interface Restore {
 
 /**
  * The commands that make a service skip the positions that its former group may have issued. A log has none, because
- * its indexes are consecutive: its clients recognize the new cluster id.
+ * its indexes are consecutive: its clients recognize the new cluster id, or the new term.
  */
 function commandsOf({ service, atMs, skipsPositions }: Restore): readonly Uint8Array[] {
   if (!skipsPositions || service === "log") return [];
@@ -29,6 +30,11 @@ function commandsOf({ service, atMs, skipsPositions }: Restore): readonly Uint8A
 /** The directory format of the new group. From `trimmedFormatVersion` on, the members are stored in the log. */
 export function formatAfter(restore: Restore): number {
   return commandsOf(restore).length === 0 ? trimmedFormatVersion : restoredFormatVersion;
+}
+
+/** The term of the first entries. A log skips the former group's, so that an index and a term still identify an entry. */
+export function firstTerm({ service, atMs }: Restore, lastTerm: number): number {
+  return service === "log" ? termAfterRestore(lastTerm, atMs) : lastTerm + 1;
 }
 
 /** What a group that is created from another's log appends to that log. */

@@ -20,12 +20,18 @@ export interface ReadRecord {
   readonly payload: Uint8Array;
 }
 
+/** A record with the ledger of its segment. A restore reuses DLSNs, but no ledger id. */
+export interface LocatedRecord extends ReadRecord {
+  readonly ledgerId: bigint;
+}
+
 /**
  * Where a reader starts: at a DLSN, at the first record whose transaction id is at least `txid`, at the
- * current last record, or after it. With `resumes`, the caller has received the record before the DLSN.
+ * current last record, or after it. With `resumes`, the caller has received the record before the DLSN, from `ledgerId` if it
+ * knows that.
  */
 export type ReadFrom =
-  | { readonly dlsn: Dlsn; readonly resumes?: boolean }
+  | { readonly dlsn: Dlsn; readonly resumes?: boolean; readonly ledgerId?: bigint | undefined }
   | { readonly txid: bigint }
   | "last"
   | "end";
@@ -55,7 +61,7 @@ export class StreamReader {
   private ledger: OpenSegment | undefined;
   /** The segment that is being read or opened. */
   private current: Segment | undefined;
-  private readonly ready: ReadRecord[] = [];
+  private readonly ready: LocatedRecord[] = [];
   private closed = false;
   /** Ends a wait for the next segment. */
   private wake: (() => void) | undefined;
@@ -78,7 +84,7 @@ export class StreamReader {
   /** The zxid that created the stream in which the reader has its position. */
   private createdIn: bigint | undefined;
   /** The last segment of which an entry was read. Only a restore takes its sequence number from it. */
-  private lastRead: Segment | undefined;
+  private lastRead: Pick<Segment, "sequence" | "ledgerId"> | undefined;
 
   constructor(
     ports: StreamPorts,
@@ -92,6 +98,8 @@ export class StreamReader {
     this.stream = stream;
     this.begin = from;
     this.resumes = typeof from === "object" && "dlsn" in from && from.resumes === true;
+    if (typeof from === "object" && "dlsn" in from && from.ledgerId !== undefined)
+      this.lastRead = { sequence: from.dlsn.segment, ledgerId: from.ledgerId };
   }
 
   /** Whether bookies store records within the reader's bound that their writer has not confirmed. */
@@ -106,7 +114,7 @@ export class StreamReader {
    * @returns the next records, at least one; undefined once the reader is closed or has reached its end.
    * @throws StreamFault no-such-stream, end-of-stream, damaged, unavailable.
    */
-  *next(): Task<readonly ReadRecord[] | undefined> {
+  *next(): Task<readonly LocatedRecord[] | undefined> {
     try {
       while (!this.closed) {
         if (this.ready.length > 0) return this.ready.splice(0);
@@ -182,7 +190,8 @@ export class StreamReader {
       if (this.isAtMarker) return;
       const isWanted =
         compareDlsn(dlsn, this.from) >= 0 && (this.txid === undefined || record.txid >= this.txid);
-      if (!record.control && isWanted) this.ready.push({ dlsn, txid: record.txid, payload: record.payload });
+      if (!record.control && isWanted)
+        this.ready.push({ dlsn, ledgerId: segment.ledgerId, txid: record.txid, payload: record.payload });
     }
   }
 

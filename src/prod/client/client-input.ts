@@ -14,6 +14,20 @@ export function checkedIndex(index: number): number {
   throw new LogError("index-out-of-range", `not an index: ${shown(index)} (allowed: a whole number from 0)`);
 }
 
+/** The entry after which a tail resumes. @throws LogError index-out-of-range. */
+export function checkedAfter(
+  position: number | { readonly index: number; readonly term: number } | undefined,
+): {
+  readonly after?: number;
+  readonly afterTerm?: number;
+} {
+  if (position === undefined) return {};
+  if (typeof position !== "object" || position === null) return { after: checkedIndex(position) };
+  const { index, term } = position;
+  if (Number.isSafeInteger(term) && term >= 0) return { after: checkedIndex(index), afterTerm: term };
+  throw new LogError("index-out-of-range", `not a term: ${shown(term)} (allowed: a whole number from 0)`);
+}
+
 /** @throws LogError bad-configuration. */
 export function checkedGroup(text: string): GroupId {
   checkedText("group", text);

@@ -64,8 +64,11 @@ export interface ReadOptions extends CallOptions {
 export interface TailOptions {
   /** The first index. By default that of the first retained entry. */
   readonly from?: number;
-  /** Start with the entry that follows this index, which must exist. Not together with `from`. */
-  readonly after?: number | undefined;
+  /**
+   * Start after this entry, which must exist. With its term, the tail also fails if a restore has replaced the entry.
+   * Not together with `from`.
+   */
+  readonly after?: number | { readonly index: number; readonly term: number } | undefined;
   /** With false, the tail ends after the entries that were committed when it began. By default true. */
   readonly follow?: boolean;
   /** With `follow: false`, how long to wait for the next entries. By default the client's timeout. */

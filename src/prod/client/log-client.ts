@@ -26,6 +26,7 @@ import { HostRandom } from "../ports/random.ts";
 import { DialNetwork } from "../wire/dial-network.ts";
 import { appendAll, appendedAt, appendSplit, type EntrySource } from "./append-all.ts";
 import {
+  checkedAfter,
   checkedCluster,
   checkedGroup,
   checkedIndex,
@@ -327,20 +328,21 @@ export class LogClient {
     given: TailOptions,
   ): AsyncGenerator<LogEntry, void, undefined> {
     const signal = checkedSignal(given, ["after"]);
-    const { after, ...others } = given;
+    const { after: position, ...others } = given;
+    const { after, afterTerm } = checkedAfter(position);
     if (after !== undefined && others.from !== undefined)
       throw new LogError("bad-configuration", "pass either from or after, not both");
-    const options = after === undefined ? others : { ...others, from: checkedIndex(after) + 1 };
+    const options = after === undefined ? others : { ...others, from: after + 1 };
     const { from = 0 } = options;
     if (typeof from !== "number") checkedIndex(from);
     const follow = checkedSwitch(options.follow ?? true, "follow");
-    const last = follow ? Number.POSITIVE_INFINITY : await this.lastClientIndex(from, { ...options, after });
+    const last = follow ? Number.POSITIVE_INFINITY : await this.lastClientIndex(from, options, after);
     if (from > last || end.aborted) return;
     const idleMsMax = follow ? undefined : this.micros(options) / 1_000;
     this.begin();
     const first = options.from === undefined ? "first" : checkedIndex(from);
     const open = (events: TailEvents): TailHandle =>
-      this.client.tail(first, { resumes: after !== undefined }, events);
+      this.client.tail(first, { resumes: after !== undefined, afterTerm }, events);
     const iterator = new TailIterator(open, { signal, last, idleMsMax });
     end.addEventListener("abort", () => iterator.close());
     try {
@@ -362,7 +364,11 @@ export class LogClient {
    * The index of the newest committed client entry, or an index before `from`. A tail receives only client
    * entries, so it would wait forever for a trailing internal entry such as a no-op or a session.
    */
-  private async lastClientIndex(from: number, { after, ...options }: TailOptions): Promise<number> {
+  private async lastClientIndex(
+    from: number,
+    options: TailOptions,
+    after: number | undefined,
+  ): Promise<number> {
     let last = await this.readIndex(options);
     if (after !== undefined && after > last) throw lostPosition(after, last);
     while (last >= from) {

@@ -24,6 +24,8 @@ export interface CopyTarget {
   readonly committed?: number;
   /** Entries to append after the copied ones, in a new term. */
   readonly ending?: (copied: Copied) => readonly EntryContent[];
+  /** That term. By default the next one. */
+  readonly termAfter?: (lastTerm: number) => number;
   /** Use minimal disk space, for a copy that will not be appended to. */
   readonly small: boolean;
 }
@@ -116,7 +118,8 @@ export async function copyLog(log: LogSource, target: CopyTarget): Promise<void>
       end = await copy.append(entries);
     });
     const contents = ending?.({ incarnation: directoryId, members }) ?? [];
-    if (contents.length > 0) end = await copy.append(encodeEntries(end, end.term + 1, contents));
+    if (contents.length > 0)
+      end = await copy.append(encodeEntries(end, target.termAfter?.(end.term) ?? end.term + 1, contents));
     await copy.finish({ committed: target.committed ?? end.index, term: end.term }, identity);
   });
 }

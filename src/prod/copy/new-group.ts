@@ -4,7 +4,7 @@ import type { EntryContent } from "../../core/base/entry.ts";
 import { LogError } from "../../core/base/errors.ts";
 import { DiskFault } from "../../core/io/disk.ts";
 import type { Member } from "../../core/raft/members.ts";
-import { firstEntries, formatAfter } from "../../core/restore/first-entries.ts";
+import { firstEntries, firstTerm, formatAfter } from "../../core/restore/first-entries.ts";
 import { readIdentity } from "../../core/storage/format/identity.ts";
 import { defaultStoreLimits } from "../../core/storage/options.ts";
 import { promisedTask } from "../base/promised.ts";
@@ -137,7 +137,8 @@ export async function makeNewGroup(
         restore,
         membersOfNew({ node, address: "", directory: incarnation }, members ?? voters.map(learner)),
       );
-    await copyLog(log, { root: location.root, name, identity, last, ending, small: false });
+    const termAfter = (lastTerm: number): number => firstTerm(restore, lastTerm);
+    await copyLog(log, { root: location.root, name, identity, last, ending, termAfter, small: false });
     putInPlace(location, former);
     return former === undefined ? undefined : `${location.root}/${former}`;
   } finally {

@@ -24,7 +24,7 @@ export function groupAdvice(data: string, last: number): string {
   const { service, skipsPositions } = restoreAt(findLog(data));
   if (service === "log")
     return `New entries reuse the indexes after ${last}. Running clients fail with wrong-cluster: restart them.
-Before that, reset every saved position above ${last} to ${last}, or its reader skips new entries.
+Before that, reset every saved position above ${last} to ${last}, or its reader skips new entries (or fails, if it has saved the term too).
 On every node, delete the state of a program that has stored an appliedIndex above ${last}.`;
   if (service === "broker")
     return skipsPositions
@@ -39,4 +39,5 @@ Stop all consumers before you start the broker, and reset the positions that app
 
 export const streamAdvice = `New records reuse the positions (DLSNs) of lost ones, so restart the readers before the writers.
 A reader whose saved position is lost then fails, and names the position to continue from.
+Later, only one that has saved the field position of a record notices, and one that has saved a DLSN skips records.
 Reset saved transaction ids that are above a stream's last one, unless they are times.`;

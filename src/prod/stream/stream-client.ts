@@ -11,7 +11,7 @@ import { ProxyMembers, proxiesNode } from "../../core/stream/proxy-members.ts";
 import { writeFault } from "../../core/stream/proxy-protocol.ts";
 import { checkNewName } from "../../core/stream/stream-name.ts";
 import type { StreamPorts } from "../../core/stream/stream-ports.ts";
-import { type ReadFrom, type ReadRecord, StreamReader } from "../../core/stream/stream-reader.ts";
+import { type LocatedRecord, type ReadFrom, StreamReader } from "../../core/stream/stream-reader.ts";
 import { deleteStream, truncateStream } from "../../core/stream/stream-removal.ts";
 import { promisedTask } from "../base/promised.ts";
 import { appendAll, type EntrySource } from "../client/append-all.ts";
@@ -36,7 +36,14 @@ import { HostRandom } from "../ports/random.ts";
 import { contextOf } from "../tls/tls-context.ts";
 import { GrpcProxies } from "./grpc-proxies.ts";
 import { StreamCluster } from "./stream-cluster.ts";
-import { argument, checkedPosition, checkedStart, checkedTxid, checkName } from "./stream-input.ts";
+import {
+  argument,
+  checkedPosition,
+  checkedStart,
+  checkedTxid,
+  checkName,
+  positionOf,
+} from "./stream-input.ts";
 import type {
   AppendRecordOptions,
   ReadStreamOptions,
@@ -323,9 +330,9 @@ export class StreamClient {
       endWait?.(undefined, undefined);
       if (reader !== undefined && this.readers.delete(reader)) reader.close();
     };
-    const next = (done: Done<readonly ReadRecord[] | undefined>): void => {
+    const next = (done: Done<readonly LocatedRecord[] | undefined>): void => {
       endWait = done;
-      const read = (ports: StreamPorts): Promise<readonly ReadRecord[] | undefined> | undefined => {
+      const read = (ports: StreamPorts): Promise<readonly LocatedRecord[] | undefined> | undefined => {
         if (left.aborted || this.isClosed || endWait === undefined) return undefined;
         this.cluster.turns.enter();
         reader ??= new StreamReader(ports, stream, start, { follow, recover });
@@ -344,11 +351,12 @@ export class StreamClient {
       while (!left.aborted) {
         const records = await this.calls.run(tail, next);
         if (records === undefined) return;
-        for (const { dlsn, txid, payload } of records) {
+        for (const record of records) {
+          const { dlsn, txid, payload } = record;
           // Drop the rest of the batch. The next read throws the reason.
           if (signal?.aborted === true || this.isClosed) break;
           // The records of an entry share its buffer, and the caller may transfer or modify what it receives.
-          yield { dlsn, txid, data: new Uint8Array(payload) };
+          yield { dlsn, position: positionOf(record), txid, data: new Uint8Array(payload) };
         }
       }
     } catch (error) {

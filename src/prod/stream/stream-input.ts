@@ -2,7 +2,7 @@ import { LogError } from "../../core/base/errors.ts";
 import { type Dlsn, dlsnOfText, firstDlsn } from "../../core/stream/dlsn.ts";
 import { StreamFault } from "../../core/stream/fault.ts";
 import { nameFault } from "../../core/stream/stream-name.ts";
-import type { ReadFrom } from "../../core/stream/stream-reader.ts";
+import type { LocatedRecord, ReadFrom } from "../../core/stream/stream-reader.ts";
 import { shown } from "../client/client-input.ts";
 import type { ReadStreamOptions } from "./stream-options.ts";
 
@@ -35,9 +35,17 @@ export function checkedTxid(txid: unknown): bigint {
   throw new StreamFault("bad-arguments", "txid must be a bigint that fits a signed 64-bit integer");
 }
 
+/** A record's `position` ends in the id of its ledger. */
+const ledgerSuffix = /@(\d{1,19})\s*$/;
+
+/** The `position` of a record. */
+export function positionOf({ dlsn, ledgerId }: LocatedRecord): string {
+  return `${dlsn.segment}:${dlsn.entryId}:${dlsn.slot}@${ledgerId}`;
+}
+
 /** A DLSN that shares nothing with the caller's object; undefined if the value is not a position. */
 function dlsnOf(position: unknown): Dlsn | undefined {
-  if (typeof position === "string") return dlsnOfText(position);
+  if (typeof position === "string") return dlsnOfText(position.replace(ledgerSuffix, ""));
   const { segment, entryId, slot } = (position ?? {}) as { readonly [field: string]: unknown };
   return isInteger(segment) && isInteger(entryId) && isInteger(slot) ? { segment, entryId, slot } : undefined;
 }
@@ -79,7 +87,9 @@ export function checkedStart({ from, after }: ReadStreamOptions): ReadFrom {
   if (after === undefined) return checkedFrom(from === undefined ? "start" : from);
   if (from !== undefined) throw new StreamFault("bad-arguments", "pass either from or after, not both");
   const last = checkedPosition("after", after);
-  return { dlsn: { ...last, slot: last.slot + 1 }, resumes: true };
+  const ledgerId = typeof after === "string" ? ledgerSuffix.exec(after)?.[1] : undefined;
+  const start = { dlsn: { ...last, slot: last.slot + 1 }, resumes: true };
+  return ledgerId === undefined ? start : { ...start, ledgerId: BigInt(ledgerId) };
 }
 
 /** A position that shares nothing with the caller's object. @throws StreamFault bad-arguments. */

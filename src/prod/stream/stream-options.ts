@@ -19,6 +19,8 @@ export type StreamPosition = Dlsn | (string & {});
 /** A record as it is delivered to readers. */
 export interface StreamRecord {
   readonly dlsn: Dlsn;
+  /** The text to save, and to resume `after`. Unlike the DLSN, it never names another record after a restore. */
+  readonly position: string;
   /** The transaction id that the writer or its proxy assigned. It never decreases within a stream. */
   readonly txid: bigint;
   readonly data: Uint8Array;

@@ -29,6 +29,19 @@ describe("a stream reader whose position was lost in a restore", () => {
       );
   });
 
+  it("fails if it resumes after a record of another ledger, although the stream has grown past it", () => {
+    writeSegment();
+    writeSegment();
+    const [{ dlsn, ledgerId }] = read("s", { dlsn: { segment: 2, entryId: 0, slot: 0 } });
+    const from = { dlsn: { ...dlsn, slot: 1 }, resumes: true };
+    for (const follow of [false, true]) {
+      expect(read("s", { ...from, ledgerId }, follow)[0].dlsn.segment).to.equal(3);
+      expect(() => read("s", { ...from, ledgerId: ledgerId + 100n }, follow)).to.throw(
+        "lacks the reader's segment 2",
+      );
+    }
+  });
+
   it("continues with the next segment after lost records of the last one", () => {
     writeSegment();
     const [{ dlsn }] = read("s", { dlsn: { segment: 1, entryId: 50, slot: 1 }, resumes: true });
