@@ -1,5 +1,7 @@
 import type { Scenario } from "#sim/engine/scenario";
+import { acceptLoss } from "./accept-loss.ts";
 import { backupLock } from "./backup-lock.ts";
+import { backupProof } from "./backup-proof.ts";
 import { bitRot } from "./bit-rot.ts";
 import { brokerBacklog } from "./broker-backlog.ts";
 import { brokerDrain } from "./broker-drain.ts";
@@ -30,6 +32,7 @@ import { ledgerPartition } from "./ledger-partition.ts";
 import { ledgerReadonly } from "./ledger-readonly.ts";
 import { ledgerRestore } from "./ledger-restore.ts";
 import { ledgerSalvage } from "./ledger-salvage.ts";
+import { ledgerUnreadable } from "./ledger-unreadable.ts";
 import { limits } from "./limits.ts";
 import { lostDisks } from "./lost-disk.ts";
 import { members } from "./members.ts";
@@ -42,6 +45,8 @@ import { program } from "./program.ts";
 import { readonly } from "./readonly.ts";
 import { replaceDisks } from "./replace-disks.ts";
 import { restore } from "./restore.ts";
+import { restoreReset } from "./restore-reset.ts";
+import { restoreRivals } from "./restore-rivals.ts";
 import { retention } from "./retention.ts";
 import { rivalTails } from "./rival-tails.ts";
 import { singleFault } from "./single-fault.ts";
@@ -91,6 +96,11 @@ export const scenarios: readonly Scenario[] = [
   growAndMoveLog,
   brokerRelocation,
   restore,
+  restoreRivals,
+  backupProof,
+  ledgerUnreadable,
+  restoreReset,
+  acceptLoss,
   ledger,
   brokerFailover,
   brokerPartition,

@@ -474,6 +474,29 @@ export const properties: { readonly [checker: string]: Property } = {
     subject: "service",
     sentence: "A position that a client kept from before a restore never skips what is written after it.",
   },
+  "restore-splits-no-group": {
+    subject: "service",
+    sentence: "Once a restored group has acknowledged a write, its former members acknowledge none.",
+  },
+  "backup-is-current": {
+    subject: "service",
+    sentence:
+      "A node that reports itself current has stored every entry that was acknowledged before it was asked.",
+  },
+  "restore-keeps-acls": {
+    subject: "service",
+    sentence:
+      "A restored cluster that clients accept has the ACLs that its source had when the backup began.",
+  },
+  "resets-only-restored-metadata": {
+    subject: "service",
+    sentence:
+      "A reset deletes the ledgers and streams of restored metadata that nothing has used, and nothing else.",
+  },
+  "accepts-only-lost-entries": {
+    subject: "service",
+    sentence: "Unless it is forced, accepting a loss deletes only entries that no member has.",
+  },
   "restore-issues-new-ids": {
     subject: "service",
     sentence: "A restored cluster issues no ledger id of its source, even one from after the backup.",

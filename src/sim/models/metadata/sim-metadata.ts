@@ -2,7 +2,6 @@ import type { Done } from "../../../core/base/task.ts";
 import { type Micros, second } from "../../../core/base/units.ts";
 import type { Clock, Timer } from "../../../core/io/clock.ts";
 import {
-  type Metadata,
   MetadataFault,
   type MetadataFaultCode,
   type MetadataOperation,
@@ -14,6 +13,7 @@ import {
   type Znode,
   type ZnodeStat,
 } from "../../../core/io/metadata.ts";
+import type { AclStore, VersionedAcl } from "../../../core/metadata/acl-store.ts";
 import type { Watcher, WatchKind } from "../../../core/metadata/watches.ts";
 import type { SimProcess } from "../../world/process.ts";
 import { isRefused, type SimEnsemble } from "./ensemble.ts";
@@ -22,7 +22,7 @@ import type { ServerView } from "./recent-changes.ts";
 import { type MetadataCall, SimMetadataConnection } from "./sim-connection.ts";
 
 const defaultTimeout: Micros = 6 * second;
-const readVerbs: readonly string[] = ["get", "exists", "children"];
+const readVerbs: readonly string[] = ["get", "exists", "children", "getAcl"];
 
 /** The ensemble's response: a value or a fault. */
 type CallResult<T> = { readonly value: T } | { readonly fault: MetadataFault };
@@ -48,7 +48,7 @@ interface Watching {
  * The metadata port of one simulated process, backed by a simulated ensemble. It injects the delays and
  * faults that a client of a real ensemble must tolerate.
  */
-export class SimMetadata implements Metadata {
+export class SimMetadata implements AclStore {
   private ensemble: SimEnsemble;
   /** The ensemble for the next session. */
   private target: SimEnsemble;
@@ -381,6 +381,23 @@ export class SimMetadata implements Metadata {
       return { value: operations.map((one, at) => resultOf(one, parts[at] ?? outcome)) };
     };
     this.call({ verb: "multi", path: first.path }, bytesOf(operations), execute, done);
+  }
+
+  getAcl(path: string, done: Done<VersionedAcl>): void {
+    const execute = (): CallResult<VersionedAcl> => {
+      const seen = this.serverView(undefined).view(path);
+      if (seen === undefined) return { fault: new MetadataFault("no-node", path) };
+      return { value: { acl: seen.znode.acl, version: seen.znode.aversion, childrenCount: seen.children } };
+    };
+    this.call({ verb: "getAcl", path }, 0, execute, done);
+  }
+
+  setAcl(path: string, { acl, version }: VersionedAcl, done: Done<void>): void {
+    const execute = (session: bigint): CallResult<void> => {
+      const outcome = this.ensemble.write(session, { op: "setACL", path, acl, version });
+      return isRefused(outcome) ? { fault: faultOf(path, outcome.err) } : { value: undefined };
+    };
+    this.call({ verb: "setAcl", path }, 0, execute, done);
   }
 
   sync(path: string, done: Done<void>): void {

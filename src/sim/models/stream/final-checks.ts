@@ -1,10 +1,9 @@
 import type { Task } from "../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../core/base/units.ts";
-import { StreamFault } from "../../../core/stream/fault.ts";
+import { driftMax } from "../../engine/wrong-clocks.ts";
 import { DirectWriters } from "./direct-writers.ts";
-import { segmentNodeName } from "./stream-formats.ts";
 import { type StreamModel, startOf } from "./stream-model.ts";
-import { attempt, type StreamProcess, type Target } from "./stream-process.ts";
+import type { StreamProcess, Target } from "./stream-process.ts";
 import { CheckedReader } from "./stream-readers.ts";
 import { plans } from "./stream-settings.ts";
 import { StreamWriterClient } from "./stream-writers.ts";
@@ -12,6 +11,8 @@ import { StreamWriterClient } from "./stream-writers.ts";
 const retryAfter: Micros = 100 * millisecond;
 /** For a round of retention on slow links. Another attempt would start a segment, and so make another one due. */
 const retentionTimeout: Micros = 3 * second;
+/** For a proxy to mark a segment, to publish its age, and for another to read that. */
+const proofDelay: Micros = 2 * second;
 const readTimeout: Micros = 8 * second;
 
 /** After the faults end, every stream must accept records, apply its retention, and be readable in full. */
@@ -19,11 +20,17 @@ export class FinalChecks {
   private readonly process: StreamProcess;
   private readonly writer: StreamWriterClient;
   private readonly direct: DirectWriters;
+  private readonly startedAt: Micros;
+  /** The last completed segment of each stream at that time. */
+  private readonly completedAtStart: ReadonlyMap<StreamModel, number>;
   private readonly steps = new Map<string, string>();
 
   /** @param adminActivity what the administrator is still doing. */
   constructor(process: StreamProcess, adminActivity: () => string | undefined) {
     this.process = process;
+    this.startedAt = process.clock.monotonic();
+    const models = [...process.run.models.streams.values()];
+    this.completedAtStart = new Map(models.map((model) => [model, model.lastCompleted]));
     this.writer = new StreamWriterClient(process, process.name);
     this.direct = new DirectWriters(process);
     process.spawn(this.checkAll(adminActivity));
@@ -71,15 +78,17 @@ export class FinalChecks {
     const { model } = target;
     const { clock, run } = this.process;
     const { span = Number.POSITIVE_INFINITY, truncatedOnly } = run.settings.config.retention;
-    const ageOf = yield* attempt(model.name, this.process.store.provenAges());
-    if (ageOf instanceof StreamFault) return false;
+    // The proxies have run since these segments were complete, so they have observed their age.
+    const aged =
+      truncatedOnly || span === Number.POSITIVE_INFINITY ? 0 : (this.completedAtStart.get(model) ?? 0);
+    const agedAt = this.startedAt + Math.ceil(span * driftMax) + proofDelay;
+    if (model.segments.slice(0, aged).some(({ node }) => run.models.ledgers.has(node.ledgerId)))
+      yield* this.process.sleep(Math.max(0, agedAt - clock.monotonic()));
     const completed = model.segments.slice(0, model.lastCompleted).map(({ node }) => node);
     const isWritten = yield* this.direct.write(target, "close");
     const due: bigint[] = [];
     for (const node of completed.slice(0, -1)) {
-      const znode = run.models.znodeAt(model.name, `ledgers/${segmentNodeName("logrecs", node.sequence)}`);
-      // A proxy may replace the ages with those that it has read a round earlier.
-      const isExpired = !truncatedOnly && znode !== undefined && ageOf(BigInt(znode.czxid)) > span + second;
+      const isExpired = node.sequence <= aged;
       if (node.truncation !== 2 && !isExpired && !run.models.fillsSizeLimit(completed.slice(node.sequence)))
         break;
       due.push(node.ledgerId);

@@ -15,7 +15,6 @@ import { LogError } from "../../../../core/base/errors.ts";
 import { runSteps, type Task, wait, withoutWaiting } from "../../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../../core/base/units.ts";
 import { asFault } from "../../../../core/io/faults.ts";
-import type { Metadata } from "../../../../core/io/metadata.ts";
 import type { Ledgers } from "../../../../core/ledger/client/ledgers.ts";
 import type { Binding } from "../../../../core/stream/binding.ts";
 import { StreamStore } from "../../../../core/stream/stream-store.ts";
@@ -23,18 +22,20 @@ import { processDice } from "../../../engine/dice.ts";
 import type { MachinePorts } from "../../../engine/scenario.ts";
 import type { Role } from "../../../engine/service.ts";
 import type { ServiceFault } from "../../../engine/service-fault.ts";
+import { SimMetadata } from "../../metadata/sim-metadata.ts";
 import { scratch } from "../../stream/stream-admin.ts";
 import { StreamProcess, type StreamRun } from "../../stream/stream-process.ts";
 import { namespace } from "../../stream/stream-settings.ts";
 import { ExpectedBackup, failBackup } from "./expected-backup.ts";
 import type { PlainLedger } from "./plain-ledgers.ts";
+import { checkAcls, type ProtectedZnode } from "./protected-znodes.ts";
 import type { TargetCluster } from "./target-cluster.ts";
 
 /** The rest of the run is for the restore. */
 const backupsUntil: Micros = 12 * second;
 const timeout: Micros = second;
 const leaseTimeout: Micros = 450 * millisecond;
-const binding: Binding = {
+export const binding: Binding = {
   bkZkServers: "",
   bkLedgersPath: "",
   sanityCheckTxid: true,
@@ -57,12 +58,19 @@ export class BackupOperator {
   private readonly run: StreamRun;
   private readonly target: TargetCluster;
   private readonly ledgers: readonly PlainLedger[];
+  private readonly acls: readonly ProtectedZnode[];
   /** By the time at which the backup started. */
   private readonly expected = new Map<number, ExpectedBackup>();
   private acknowledgedGeneration = 0;
   private lastFault = "none";
 
-  constructor(run: StreamRun, target: TargetCluster, ledgers: readonly PlainLedger[]) {
+  constructor(
+    run: StreamRun,
+    target: TargetCluster,
+    ledgers: readonly PlainLedger[],
+    acls: readonly ProtectedZnode[],
+  ) {
+    this.acls = acls;
     this.run = run;
     this.cancellations = run.cluster.fault("cancelledBackup");
     this.powerLosses = run.cluster.fault("backupPowerLoss");
@@ -131,14 +139,16 @@ export class BackupOperator {
 
   private *backUpTo(source: StreamProcess, directory: BackupDestination): Task<void> {
     const context = yield* source.ledgers.begin();
-    const expected = new ExpectedBackup(this.run, this.ledgers);
+    const expected = new ExpectedBackup(this.run, this.ledgers, this.acls);
     this.expected.set(Math.floor(context.clock.wall() / millisecond), expected);
     const scope = {
       namespaces: [{ path: namespace, createdAtMs: 0, binding }],
       onForeignLedger: () => undefined,
     };
+    const { metadata } = source;
+    const aclStores = metadata instanceof SimMetadata ? { ledgers: metadata, streams: metadata } : undefined;
     const { generation } = yield* backUpCluster(
-      { context, streamMetadata: source.metadata, timeout },
+      { context, streamMetadata: metadata, timeout, aclStores },
       scope,
       directory,
     );
@@ -169,15 +179,20 @@ export class BackupOperator {
   }
 
   /** The operator ignores the result of a restore. Once a client accepts the cluster, it must be complete. */
-  private *restore(ports: MachinePorts, metadata: Metadata, backup: BackupReader<ClusterItem>): Task<void> {
+  private *restore(
+    ports: MachinePorts,
+    metadata: SimMetadata,
+    backup: BackupReader<ClusterItem>,
+  ): Task<void> {
     const { ledgers, context } = this.target.client(ports, metadata);
     try {
       if (!this.target.isTouched || (yield* isRefused(ledgers)))
         return yield* restoreCluster(
-          { context, streamMetadata: metadata, timeout },
+          { context, streamMetadata: metadata, timeout, aclStores: { ledgers: metadata, streams: metadata } },
           backup,
           backup.manifest.contents as LedgerContents,
         );
+      yield* checkAcls(this.run, metadata, context.store.root, this.expectedOf(backup).acls);
       yield* this.expectedOf(backup).checkRestored({
         clock: ports.clock,
         ledgers,

@@ -8,6 +8,7 @@ import { Streams } from "../../stream/streams.ts";
 import { BackupOperator } from "./backup-operator.ts";
 import { failBackup } from "./expected-backup.ts";
 import { type PlainLedger, writePlainLedger } from "./plain-ledgers.ts";
+import { type ProtectedZnode, protectZnode } from "./protected-znodes.ts";
 import { TargetCluster } from "./target-cluster.ts";
 
 const isOperator = (client: string): boolean => client.startsWith("operator");
@@ -15,14 +16,15 @@ const isOperator = (client: string): boolean => client.startsWith("operator");
 /** The workload of streams, with other ledgers beside them, an operator who backs them up, and a second cluster. */
 class Backups extends Streams {
   private readonly ledgers: PlainLedger[] = [];
+  private readonly acls: ProtectedZnode[] = [];
   private readonly operator: BackupOperator;
   private highestId = -1n;
 
   constructor(world: ServiceWorld) {
     super(world, false, drawExpiringSettings(world));
     const { cluster } = this.run;
-    const target = new TargetCluster(cluster);
-    this.operator = new BackupOperator(this.run, target, this.ledgers);
+    const target = new TargetCluster(world, cluster.fault("metadataBreak"));
+    this.operator = new BackupOperator(this.run, target, this.ledgers, this.acls);
     Object.assign(this.roles, {
       bookie: { ...this.roles["bookie"], harmedMax: 1 },
       target: target.bookies,
@@ -65,6 +67,8 @@ class Backups extends Streams {
     run.cluster.whenFormatted(host.clock, () => {
       const process = new StreamProcess(run, host);
       for (let n = 0; n < 2; n++) process.repeat(500 * millisecond, () => writePlainLedger(process, ledgers));
+      const attempted = new Set<string>();
+      process.repeat(500 * millisecond, () => protectZnode(process, ledgers, this.acls, attempted));
     });
   }
 

@@ -20,6 +20,7 @@ import {
 import type { StreamRun } from "../../stream/stream-process.ts";
 import { plans } from "../../stream/stream-settings.ts";
 import { ledgerPassword, type PlainLedger, payloadOf } from "./plain-ledgers.ts";
+import type { ProtectedZnode } from "./protected-znodes.ts";
 
 interface ExpectedStream {
   readonly model: StreamModel;
@@ -33,12 +34,14 @@ export function failBackup({ world }: StreamRun, checker: string, message: strin
 
 /** What had been acknowledged when a backup began. */
 export class ExpectedBackup {
+  acls: readonly ProtectedZnode[];
   private readonly run: StreamRun;
   private streams: readonly ExpectedStream[];
   private ledgers: readonly { readonly ledger: PlainLedger; readonly acknowledged: number }[];
   private isSettled = false;
 
-  constructor(run: StreamRun, ledgers: readonly PlainLedger[]) {
+  constructor(run: StreamRun, ledgers: readonly PlainLedger[], acls: readonly ProtectedZnode[]) {
+    this.acls = [...acls];
     this.run = run;
     this.streams = [...run.created].map((model) => ({
       model,
@@ -52,6 +55,7 @@ export class ExpectedBackup {
   settle(): void {
     if (this.isSettled) return;
     this.isSettled = true;
+    this.acls = this.acls.filter(({ isDeleted }) => !isDeleted());
     this.ledgers = this.ledgers.filter(({ ledger }) => !ledger.isDeleted);
     this.streams = this.streams
       .filter(({ model }) => !model.isDeleted)

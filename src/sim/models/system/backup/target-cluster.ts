@@ -1,3 +1,4 @@
+import type { NodeId } from "../../../../core/base/brand.ts";
 import { runSteps, type Task } from "../../../../core/base/task.ts";
 import { type Micros, millisecond, second } from "../../../../core/base/units.ts";
 import { rethrowBug } from "../../../../core/io/faults.ts";
@@ -9,14 +10,10 @@ import { formatCluster } from "../../../../core/ledger/metadata/cluster.ts";
 import { ensureNode } from "../../../../core/ledger/metadata/ledger-ids.ts";
 import { LedgerStore } from "../../../../core/ledger/metadata/ledger-store.ts";
 import type { MachineAddress, MachinePorts, SimNode } from "../../../engine/scenario.ts";
-import type { Role } from "../../../engine/service.ts";
+import type { Role, ServiceWorld } from "../../../engine/service.ts";
+import type { ServiceFault } from "../../../engine/service-fault.ts";
 import { journal, repair, smallLimits } from "../../ledger/bookies.ts";
-import {
-  type ClusterPorts,
-  type LedgerCluster,
-  limits,
-  sessionTimeout,
-} from "../../ledger/ledger-cluster.ts";
+import { type ClusterPorts, limits, sessionTimeout } from "../../ledger/ledger-cluster.ts";
 import { diskCapacity } from "../../ledger/model/bookie-model.ts";
 import { SimEnsemble } from "../../metadata/ensemble.ts";
 import { SimMetadata } from "../../metadata/sim-metadata.ts";
@@ -29,15 +26,18 @@ const restartDelay: Micros = 300 * millisecond;
 /** The empty cluster that a backup is restored into: metadata of its own, and bookies that fail like any machine. */
 export class TargetCluster {
   readonly bookies: Role = { createNode: (spec, ports) => this.bookie(spec, ports) };
-  private readonly source: LedgerCluster;
+  /** The latest process of each bookie that is not kept down. */
+  readonly running: Map<NodeId, BookieNode> = new Map();
+  /** Machines whose next process runs no bookie. */
+  readonly keptDown: Set<NodeId> = new Set();
+  private readonly world: ServiceWorld;
   private readonly ensemble: SimEnsemble;
   private isFormatted = false;
 
-  constructor(source: LedgerCluster) {
-    const { world, client } = source.world;
-    const breaks = source.fault("metadataBreak");
+  constructor(service: ServiceWorld, breaks: ServiceFault) {
+    const { world, client } = service;
     const mayBreak = (): boolean => this.isFormatted && breaks.isActive;
-    this.source = source;
+    this.world = service;
     this.ensemble = new SimEnsemble(world, {
       latencyMin: 0.2 * millisecond,
       latencyMax: 3 * millisecond,
@@ -56,7 +56,7 @@ export class TargetCluster {
     this.isFormatted = true;
   }
 
-  connect({ process, clock }: ClusterPorts): Metadata {
+  connect({ process, clock }: ClusterPorts): SimMetadata {
     return new SimMetadata(this.ensemble, process, clock, sessionTimeout);
   }
 
@@ -81,8 +81,11 @@ export class TargetCluster {
   }
 
   private bookie({ address, node }: MachineAddress, ports: MachinePorts): SimNode {
-    const { world } = this.source;
+    const { world } = this;
     const { clock, disk, wire, random, process } = ports;
+    this.running.delete(node);
+    if (this.keptDown.has(node))
+      return { start: (done) => clock.soon(done), stop: (done) => clock.soon(done) };
     const { life } = process;
     const host = address.replace(/:\d+$/, "");
     const id = `${host}:${port}`;
@@ -120,6 +123,7 @@ export class TargetCluster {
         metadataProblem: () => undefined,
       },
     );
+    this.running.set(node, bookie);
     return {
       start: (done) =>
         void clock.at(clock.monotonic() + restartDelay, () =>

@@ -5,6 +5,7 @@ import { millisecond, second } from "../../../../core/base/units.ts";
 import { utf8 } from "../../../../core/base/utf8.ts";
 import { Client } from "../../../../core/client/client.ts";
 import { clientConfig } from "../../../../core/client/client-config.ts";
+import type { LogEntry } from "../../../../core/commitlog/protocol.ts";
 import { pause } from "../../../../core/io/pause.ts";
 import { worldDice } from "../../../engine/dice.ts";
 import type { ClientHost } from "../../../engine/scenario.ts";
@@ -14,10 +15,9 @@ import { RestoredGroup } from "./restored-group.ts";
 import { type RestoredService, Written } from "./written.ts";
 
 const group = groupId("restored");
-const reader = "the tail";
 const lastText = "the last entry";
 
-/** A log node with a writer, and a tail that saves its position with the cluster id. */
+/** A log node with a writer, and tails that save their positions with the cluster id or with the term. */
 export class RestoredLog implements RestoredService {
   readonly group: RestoredGroup;
   private readonly world: ServiceWorld;
@@ -47,6 +47,7 @@ export class RestoredLog implements RestoredService {
   start(isOver: () => boolean): void {
     runSteps(this.append(this.world.client(), isOver));
     runSteps(this.follow(this.world.client()));
+    runSteps(this.resume(this.world.client()));
   }
 
   private connect(host: ClientHost, cluster = ""): Client {
@@ -77,6 +78,7 @@ export class RestoredLog implements RestoredService {
   /** After `wrong-cluster`, it resets its position as the restores have printed. */
   private *follow(host: ClientHost): Task<void> {
     const { group: restored, written } = this;
+    const reader = "the tail";
     const received = written.addReader(reader);
     let [after, generation] = [-1, 0];
     while (!received.has(lastText)) {
@@ -104,6 +106,43 @@ export class RestoredLog implements RestoredService {
       client.close(() => undefined);
       if (failure !== undefined && generation === restored.generation)
         restored.fail(`the tail fails without a restore: ${failure.message}`);
+    }
+    written.caughtUp(reader);
+  }
+
+  /** Restarts after every batch, often much later. It learns of a restore only if its position is refused. */
+  private *resume(host: ClientHost): Task<void> {
+    const { group: restored, written } = this;
+    const reader = "the restarting tail";
+    const received = written.addReader(reader);
+    const dice = worldDice(this.world, host.name);
+    let saved: { readonly index: number; readonly term?: number; readonly generation: number } = {
+      index: -1,
+      generation: 0,
+    };
+    while (!received.has(lastText)) {
+      yield* pause(
+        host.clock,
+        dice.below(!written.isComplete && dice.oneIn(4) ? 4 * second : 200 * millisecond),
+      );
+      const [client, { generation }] = [this.connect(host), restored];
+      const outcome = yield* wait<LogError | readonly LogEntry[]>((done) => {
+        const finish = (result: LogError | readonly LogEntry[]): void => {
+          tail.close();
+          done(undefined, result);
+        };
+        const plan = { resumes: true, afterTerm: saved.term };
+        const tail = client.tail(saved.index + 1, plan, { entries: finish, failed: finish });
+      });
+      client.close(() => undefined);
+      if (!(outcome instanceof LogError)) {
+        for (const { body } of outcome) received.add(new TextDecoder().decode(body));
+        saved = { ...(outcome.at(-1) as LogEntry), generation };
+      } else if (outcome.code === "index-out-of-range") {
+        if (saved.generation === restored.generation)
+          restored.fail(`${reader} fails without a restore: ${outcome.message}`);
+        saved = { index: -1, generation };
+      }
     }
     written.caughtUp(reader);
   }

@@ -3,6 +3,7 @@ import { millisecond, second } from "../../../../core/base/units.ts";
 import { anyVersion, isMetadataFault, MetadataFault, type ZnodeStat } from "../../../../core/io/metadata.ts";
 import { pause } from "../../../../core/io/pause.ts";
 import { defaultMetadataLimits } from "../../../../core/metadata/limits.ts";
+import { restorePath } from "../../../../core/metadata/restore-znode.ts";
 import type { MetadataState } from "../../../../core/metadata/state.ts";
 import { worldDice } from "../../../engine/dice.ts";
 import type { ClientHost } from "../../../engine/scenario.ts";
@@ -72,6 +73,7 @@ export class RestoredMetadata implements RestoredService {
             `${host.name} keeps its session, although a restore has undone its write at zxid ${zxid}`,
           );
         seen = { generation, zxid: stat.modifiedIn };
+        if (isLast || dice.oneIn(10)) yield* this.checkRecord(metadata, stat.modifiedIn);
         isDone = isLast;
       } catch (error) {
         if (!(error instanceof MetadataFault)) throw error;
@@ -80,6 +82,21 @@ export class RestoredMetadata implements RestoredService {
     }
     this.running -= 1;
     metadata.close(() => undefined);
+  }
+
+  /** `restore --reset` relies on this znode to separate the changes before the latest restore from later ones. */
+  private *checkRecord(metadata: WireMetadata, written: bigint): Task<void> {
+    const { group } = this;
+    const { generation } = group;
+    const stat = yield* wait<ZnodeStat | undefined>((done) => metadata.exists(restorePath, done));
+    if (generation !== group.generation) return;
+    const [zxid, restored] = [stat?.modifiedIn, group.restores.at(-1)?.position];
+    if (
+      restored === undefined ? zxid !== undefined : zxid === undefined || zxid < restored || zxid >= written
+    )
+      group.fail(
+        `${restorePath} has zxid ${zxid} after restore ${generation}, and before a write at ${written}`,
+      );
   }
 
   private checkZxid(zxid: bigint): void {

@@ -1,18 +1,13 @@
 import type { GroupId, NodeId } from "../../../../core/base/brand.ts";
-import { type Entry, encodeEntries, endOf } from "../../../../core/base/entry.ts";
-import { runTask, type Task, wait } from "../../../../core/base/task.ts";
+import { runTask, type Task } from "../../../../core/base/task.ts";
 import { type Micros, millisecond } from "../../../../core/base/units.ts";
-import type { Disk } from "../../../../core/io/disk.ts";
 import { rethrowBug } from "../../../../core/io/faults.ts";
 import type { Group } from "../../../../core/node/group.ts";
-import { firstEntries, formatAfter, type GroupService } from "../../../../core/restore/first-entries.ts";
-import type { Identity } from "../../../../core/storage/format/identity.ts";
-import type { StoreEvents } from "../../../../core/storage/log-store.ts";
-import { type Opened, openStore } from "../../../../core/storage/recovery/open-store.ts";
+import type { GroupService } from "../../../../core/restore/first-entries.ts";
 import { worldDice } from "../../../engine/dice.ts";
 import type { MachinePorts, NodeSpec, SimNode } from "../../../engine/scenario.ts";
 import type { Role, ServiceWorld } from "../../../engine/service.ts";
-import { simulatedLimits } from "../../log/core-node.ts";
+import { portsBelow, restoreDirectory } from "./restore-directory.ts";
 
 const restartDelay: Micros = 200 * millisecond;
 
@@ -114,15 +109,9 @@ export class RestoredGroup {
         runTask(this.restore(spec.node, ports), (error) => {
           if (error !== undefined) return restart(error);
           const alone = { groups: [options.group], keepBytes: 0, report: undefined };
-          // The log's checkers would take a restore for a loss of committed entries.
-          const own = {
-            ...ports,
-            disk: below(ports.disk, this.directory),
-            trace: { detailed: false, emit: () => undefined },
-          };
           server = options.createServer(
             { ...spec, ...alone, peers: [{ node: spec.node, address: spec.address }] },
-            own,
+            portsBelow(ports, this.directory),
           );
           server.start((failure) => {
             if (failure !== undefined) return restart(failure);
@@ -141,89 +130,12 @@ export class RestoredGroup {
     if (backup === undefined) return;
     const { group, service } = options;
     const restore = { service, atMs: Math.floor(clock.wall() / millisecond), skipsPositions: true };
-    const attempt = String(++this.attempts);
+    const attempt = ++this.attempts;
     const directory = `log-${attempt}`;
-    const directoryId = attempt.padStart(16, "0");
-    const formatVersion = formatAfter(restore);
-    const fresh: Identity = {
-      formatVersion,
-      cluster: "",
-      group,
-      node,
-      directoryId,
-      voters: [],
-      stage: "empty",
-    };
-    const entries = yield* readUpTo(below(disk, backup.directory), fresh, backup.last);
-    const end = endOf(entries.at(-1) as Entry);
-    const first = firstEntries(restore, [{ node, address: "", directory: directoryId }]);
-    entries.push(...encodeEntries(end, end.term + 1, first));
-    yield* writeLog(below(disk, directory), fresh, entries);
+    const target = { group, node, learners: [], directory, attempt };
+    yield* restoreDirectory(disk, backup, target, restore);
     this.directory = directory;
     this.restores.push(backup);
     this.pending = undefined;
   }
-}
-
-function openLog(disk: Disk, fresh: Identity, events: Partial<StoreEvents> = {}): Task<Opened> {
-  const { group, node } = fresh;
-  const ignore = (): void => undefined;
-  const all = { synced: ignore, saved: ignore, failed: ignore, spaceChanged: ignore, ...events };
-  const options = { ...simulatedLimits, directory: group, group, node };
-  return wait<Opened>((done) => openStore(disk, options, () => fresh, all, done));
-}
-
-function* readUpTo(disk: Disk, fresh: Identity, last: number): Task<Entry[]> {
-  const { store } = yield* openLog(disk, fresh);
-  const entries: Entry[] = [];
-  while (entries.length <= last) {
-    const limit = { last, bytesMax: simulatedLimits.readBytesMax };
-    const read = yield* wait<{ entries: readonly Entry[] }>((done) =>
-      store.read(entries.length, limit, done),
-    );
-    entries.push(...read.entries);
-  }
-  yield* wait<void>((done) => store.close(() => done(undefined, undefined)));
-  return entries;
-}
-
-function* writeLog(disk: Disk, fresh: Identity, entries: readonly Entry[]): Task<void> {
-  const { index, term } = entries.at(-1) as Entry;
-  let synced = -1;
-  let changed = (_?: Error): void => undefined;
-  const { store } = yield* openLog(disk, fresh, {
-    synced: (upTo) => {
-      synced = upTo;
-      changed();
-    },
-    saved: () => changed(),
-    failed: (error) => changed(error),
-  });
-  yield* wait<void>((done) => {
-    changed = (error) => {
-      if (error === undefined && (synced < index || store.meta.record.meta.term < term)) return;
-      changed = () => undefined;
-      done(error, undefined);
-    };
-    store.append(entries);
-    store.saveMeta({ term, votedFor: "", peers: [] });
-  });
-  const identity: Identity = { ...store.identity, cluster: fresh.directoryId.repeat(2), stage: "active" };
-  yield* wait<void>((done) => store.saveIdentity(identity, done));
-  yield* wait<void>((done) => store.close(() => done(undefined, undefined)));
-}
-
-/** A directory of a disk, as a disk. */
-function below(disk: Disk, root: string): Disk {
-  const at = (path: string): string => (path === "" ? root : `${root}/${path}`);
-  return {
-    makeDirectory: (path, done) => disk.makeDirectory(at(path), done),
-    list: (path, done) => disk.list(at(path), done),
-    open: (path, mode, done) => disk.open(at(path), mode, done),
-    rename: (from, to, done) => disk.rename(at(from), at(to), done),
-    remove: (path, done) => disk.remove(at(path), done),
-    syncDirectory: (path, done) => disk.syncDirectory(at(path), done),
-    watch: (lost, except) => disk.watch(lost, except?.map(at)),
-    lock: (path, done) => disk.lock(at(path), done),
-  };
 }
