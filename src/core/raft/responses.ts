@@ -101,6 +101,7 @@ function backtrack(s: RaftState, p: Progress, m: AppendRejected): void {
   if (m.rejectedIndex <= start.index) {
     // Probe again periodically until a snapshot has caught the follower up.
     p.pause(start.index + 1, s.now);
+    p.isNextProbeEmpty = true;
     s.out.push({ type: "behind", peer: p.peer });
     return;
   }
