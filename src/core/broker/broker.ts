@@ -405,6 +405,7 @@ export class Broker {
       case requests.litePullMessage:
         return this.pulls.pull(connection, fields, reply);
       case requests.popMessage:
+      case requests.withdrawPop:
       case requests.ackMessage:
       case requests.changeInvisibleTime:
         return this.pops.handle(connection, request, reply);

@@ -80,6 +80,7 @@ const brokerSamples: readonly Sample[] = [
     requests.popMessage,
     { fields: { ...receipt, maxMsgNums: "2", pollTime: "10", exp: "a", expType: "TAG" } },
   ],
+  [requests.withdrawPop, { fields: { ...receipt, popId: "1" } }],
   [requests.changeInvisibleTime, { fields: receipt }],
   [requests.ackMessage, { fields: receipt }],
   [requests.sendMessageBack, { fields: { ...receipt, extraInfo: "0:1:1" } }],

@@ -215,6 +215,12 @@ describe("RocketMQ's gRPC proxy", function () {
     expect(cluster.broker.pull("t").map(textOf)).to.deep.equal(texts);
   });
 
+  it("reports a broker that stays overloaded as too many requests, and stores nothing", async () => {
+    cluster.broker.faults.push(...Array(4).fill("pending-full"));
+    expect((await send(messageOf("refused"))).status.code).to.equal(42_900);
+    expect(cluster.broker.pull("t")).to.deep.equal([]);
+  });
+
   it("stores nothing of a request with an invalid message, and reports mixed results per message", async () => {
     const invalid = await send(messageOf("valid"), messageOf("long", { tag: "订".repeat(12_000) }));
     expect([invalid.status.code, cluster.broker.pull("t").length]).to.deep.equal([43_101, 0]);

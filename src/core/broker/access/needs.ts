@@ -97,6 +97,7 @@ const accessByCode: ReadonlyMap<number, Access> = new Map([
   [requests.popMessage, consumer],
   [requests.ackMessage, consumer],
   [requests.changeInvisibleTime, consumer],
+  [requests.withdrawPop, consumer],
   [
     requests.sendMessageBack,
     (request) => (request.fields["extraInfo"] === undefined ? member : consumer)(request),

@@ -1,6 +1,7 @@
 import type { Task } from "../../base/task.ts";
 import type { BrokerContext } from "../context.ts";
 import { orElse } from "../index/message-index.ts";
+import type { BrokerState } from "../state/broker-state.ts";
 import { type Scan, skipped } from "../state/deliveries.ts";
 import type { Queue } from "../state/queues.ts";
 import type { Filter } from "./filter.ts";
@@ -36,13 +37,29 @@ export function* planTake(context: BrokerContext, plan: PopPlan): Task<readonly 
   const scans: Scan[] = [];
   for (let at = 0; at < queues && budget.messages > 0 && budget.scan.mayRead; at++) {
     const queue = state.queue(topic, (firstQueue + at) % queues);
-    const progress = state.deliveries.of(group, topic);
-    const next = progress === undefined ? state.consumed(group, topic, queue.id) : progress.next[queue.id];
-    const from = Math.max(next ?? 0, queue.first);
+    const from = nextOffset(state, plan, queue);
     const scan = from < queue.end ? yield* scanQueue(context, plan, { queue, from }, budget) : undefined;
     if (scan !== undefined) scans.push(scan);
   }
   return scans;
+}
+
+type Subscription = Pick<PopPlan, "group" | "topic">;
+
+/** Whether a plan would have any message to look at. It reads no index. */
+export function hasUntakenMessages(state: BrokerState, subscription: Subscription): boolean {
+  const queues = state.topics.get(subscription.topic)?.readQueues ?? 0;
+  for (let id = 0; id < queues; id++) {
+    const queue = state.queue(subscription.topic, id);
+    if (queue.first < queue.end && nextOffset(state, subscription, queue) < queue.end) return true;
+  }
+  return false;
+}
+
+function nextOffset(state: BrokerState, { group, topic }: Subscription, queue: Queue): number {
+  const progress = state.deliveries.of(group, topic);
+  const next = progress === undefined ? state.consumed(group, topic, queue.id) : progress.next[queue.id];
+  return Math.max(next ?? 0, queue.first);
 }
 
 function* scanQueue(

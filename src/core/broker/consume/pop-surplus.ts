@@ -22,6 +22,10 @@ export class PopSurplus {
     return all.slice(0, countMax);
   }
 
+  has(group: string, topic: string): boolean {
+    return this.deliveries.has(`${group}@${topic}`);
+  }
+
   clear(): void {
     this.deliveries.clear();
   }

@@ -18,7 +18,7 @@ import { receiptEntry, takeEntry, takenOf } from "../state/entries.ts";
 import { retains } from "../state/queues.ts";
 import { respondAfter } from "../steps.ts";
 import { everything, type Filter, filterOf, matches } from "./filter.ts";
-import { planTake } from "./pop-planner.ts";
+import { hasUntakenMessages, planTake } from "./pop-planner.ts";
 import { PopSizes, popMessagesMax } from "./pop-sizes.ts";
 import { PopSurplus } from "./pop-surplus.ts";
 
@@ -33,6 +33,10 @@ interface PendingPop {
   readonly reply: Reply;
   /** Its last take skipped messages and delivered none. It waits for the next poll, so that skips share entries. */
   hasSkipped?: boolean;
+  /** By which its client can withdraw it. */
+  readonly id: string | undefined;
+  /** A position of the state at which its group had no message to take and none in flight. */
+  idlePosition: number | undefined;
 }
 
 /** What the leader remembers about a group's takes of a topic. */
@@ -50,6 +54,7 @@ const subscriptionsMax = 65_536;
 const waitMax: Micros = 60_000 * millisecond;
 /** How often waiting pops are retried, because a message's invisible time may have expired. */
 const pollInterval: Micros = 100 * millisecond;
+const noMessage = { code: responseCodes.pullNotFound, remark: "no message is available" };
 const receiptText = ({ queue, offset, attempt }: Delivery): string => `${queue}:${offset}:${attempt}`;
 
 /** @param text `QUEUE:OFFSET:ATTEMPT`. */
@@ -72,7 +77,8 @@ export function receiptOf(
 export class Pops {
   private readonly context: BrokerContext;
   private readonly sends: Sends;
-  private readonly waiting = new Set<PendingPop>();
+  /** By topic. No set is empty. */
+  private readonly waiting = new Map<string, Set<PendingPop>>();
   /** A pop that was being served when its connection closed must not wait again. */
   private readonly closedConnections = new WeakSet<WireConnection>();
   private readonly sizes = new PopSizes();
@@ -99,9 +105,12 @@ export class Pops {
       maxMsgNums,
       invisibleTime,
       pollTime,
+      popId,
+      longPollTime = pollTime,
       exp,
       expType,
     } = fields;
+    if (code === requests.withdrawPop) return this.withdraw(connection, topic, popId, reply);
     const invisibleMs = Number(invisibleTime);
     if (code !== requests.popMessage)
       return this.settleOrExtend(
@@ -122,10 +131,20 @@ export class Pops {
       countMax: Math.max(1, Number(maxMsgNums) || 1),
       invisibleMs,
       filter,
-      until: this.context.clock.monotonic() + Math.min(waitMax, (Number(pollTime) || 0) * millisecond),
+      until: this.context.clock.monotonic() + Math.min(waitMax, (Number(longPollTime) || 0) * millisecond),
       reply,
+      id: popId,
+      idlePosition: undefined,
     };
     this.serve(pending, () => this.wait(pending));
+  }
+
+  /** Ends a waiting pop without a message. It misses one that is being served, so the client repeats it. */
+  private withdraw(connection: WireConnection, topic: string, id: string | undefined, reply: Reply): void {
+    for (const pending of this.waiting.get(topic) ?? [])
+      if (pending.id === id && pending.connection === connection && this.forget(pending))
+        pending.reply(noMessage);
+    reply({});
   }
 
   private settleOrExtend(
@@ -356,7 +375,26 @@ export class Pops {
   private wait(pending: PendingPop): void {
     if (!this.isOpen) return pending.reply(notLeader);
     if (this.closedConnections.has(pending.connection)) return;
-    this.waiting.add(pending);
+    this.waiting.set(pending.topic, (this.waiting.get(pending.topic) ?? new Set<PendingPop>()).add(pending));
+    this.schedulePoll();
+  }
+
+  /** @returns false if it was not waiting. */
+  private forget(pending: PendingPop): boolean {
+    const pops = this.waiting.get(pending.topic);
+    if (pops?.delete(pending) !== true) return false;
+    if (pops.size === 0) this.waiting.delete(pending.topic);
+    return true;
+  }
+
+  private waitingPops(isWanted: (pending: PendingPop) => boolean = () => true): PendingPop[] {
+    const found: PendingPop[] = [];
+    for (const pops of this.waiting.values())
+      for (const pending of pops) if (isWanted(pending)) found.push(pending);
+    return found;
+  }
+
+  private schedulePoll(): void {
     this.pollTimer ??= this.context.clock.at(this.context.clock.monotonic() + pollInterval, () => {
       this.pollTimer = undefined;
       this.poll();
@@ -365,34 +403,50 @@ export class Pops {
 
   private poll(): void {
     const now = this.context.clock.monotonic();
-    for (const pending of [...this.waiting]) {
+    for (const pending of this.waitingPops((one) => now >= one.until || !this.isIdle(one))) {
       // A take that was refused at once has woken it already.
-      if (!this.waiting.delete(pending)) continue;
+      if (!this.forget(pending)) continue;
       pending.hasSkipped = false;
       this.serve(pending, () => {
         if (now < pending.until) this.wait(pending);
-        else pending.reply({ code: responseCodes.pullNotFound, remark: "no message is available" });
+        else pending.reply(noMessage);
       });
     }
+    if (this.waiting.size > 0) this.schedulePoll();
+  }
+
+  /** Whether a take would certainly find nothing. That is far cheaper to establish than to plan one. */
+  private isIdle(pending: PendingPop): boolean {
+    const { state } = this.context;
+    const { group, topic } = pending;
+    if (pending.idlePosition === state.position) return true;
+    if (pending.hasSkipped === true || hasUntakenMessages(state, pending)) return false;
+    if ((state.deliveries.of(group, topic)?.open.size ?? 0) > 0)
+      return (
+        !this.surplus.has(group, topic) && state.deliveries.countExpired(group, topic, this.now, 1) === 0
+      );
+    pending.idlePosition = state.position;
+    return true;
   }
 
   /** Wakes one waiting pop of each consumer group, or of only one group. */
   arrived(topic: string, only?: string): void {
     this.changes += 1;
-    if (this.waiting.size === 0) return;
+    const pops = this.waiting.get(topic);
+    if (pops === undefined) return;
     const groups = new Set<string>();
-    for (const pending of this.waiting) {
-      if (pending.topic !== topic || groups.has(pending.group) || pending.hasSkipped === true) continue;
+    for (const pending of pops) {
+      if (groups.has(pending.group) || pending.hasSkipped === true) continue;
       if (only !== undefined && pending.group !== only) continue;
       groups.add(pending.group);
-      this.waiting.delete(pending);
+      this.forget(pending);
       this.context.clock.soon(() => this.serve(pending, () => this.wait(pending)));
     }
   }
 
   gone(connection: WireConnection): void {
     this.closedConnections.add(connection);
-    for (const pending of this.waiting) if (pending.connection === connection) this.waiting.delete(pending);
+    for (const pending of this.waitingPops((one) => one.connection === connection)) this.forget(pending);
   }
 
   open(): void {
@@ -405,7 +459,7 @@ export class Pops {
     this.surplus.clear();
     this.pollTimer?.cancel();
     this.pollTimer = undefined;
-    for (const { reply } of this.waiting) reply(notLeader);
+    for (const { reply } of this.waitingPops()) reply(notLeader);
     this.waiting.clear();
   }
 }

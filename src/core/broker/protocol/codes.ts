@@ -84,6 +84,8 @@ export const requests = {
   changeInvisibleTime: 200_053,
   /** Not RocketMQ's: the proxy fetches the half messages that its producers must decide. */
   pollTransactionChecks: 290_039,
+  /** Not RocketMQ's: the proxy ends a waiting pop, because its consumer has left. */
+  withdrawPop: 290_040,
 } as const;
 
 export const responseCodes = {

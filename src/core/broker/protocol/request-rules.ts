@@ -154,11 +154,18 @@ const brokerRequests: RequestRules = new Map([
         maxMsgNums: int,
         invisibleTime,
         pollTime: long,
+        // A pop that can be withdrawn waits for `longPollTime` instead. Releases up to 0.4 ignore both.
+        popId: optional(name),
+        longPollTime: long,
         exp: expression,
         expType: optional(name),
       },
       responseCodes.illegalMessage,
     ),
+  ],
+  [
+    requests.withdrawPop,
+    rule("read", { consumerGroup: groupName, topic: name, popId: name }, responseCodes.illegalMessage),
   ],
   [requests.ackMessage, rule("read", receipt, responseCodes.staleReceipt)],
   [requests.changeInvisibleTime, rule("read", { ...receipt, invisibleTime }, responseCodes.illegalMessage)],

@@ -11,6 +11,7 @@ import { addressedTo } from "../addressees.ts";
 import { isWritable, queryRoutes, type TopicRoute } from "../name-servers.ts";
 import { RemotingClient } from "../remoting-client.ts";
 import { LongPolls } from "./long-polls.ts";
+import type { PopWithdrawal } from "./pop-withdrawal.ts";
 import { WriteDenials } from "./write-denials.ts";
 
 /** Selects the group with this name, or any group if no name is given. */
@@ -180,7 +181,12 @@ export class BrokerRoutes {
   async sendToLeader(
     topic: string,
     choose: (routes: readonly TopicRoute[]) => TopicRoute | undefined,
-    request: { readonly code: number; readonly fields: Fields; readonly body?: Uint8Array } & FromCaller,
+    request: {
+      readonly code: number;
+      readonly fields: Fields;
+      readonly body?: Uint8Array;
+      readonly withdrawal?: PopWithdrawal;
+    } & FromCaller,
     { msMax, responseMsMax }: { readonly msMax: number; readonly responseMsMax: number },
   ): Promise<RemotingCommand> {
     const until = performance.now() + msMax;
@@ -197,7 +203,9 @@ export class BrokerRoutes {
           const { code, body, caller = { [proxyFields.client]: "unknown" } } = request;
           const fields = { ...request.fields, ...caller, ...addressedTo(route.name, route.groupId) };
           const sent = this.client.send(leader, code, fields, body, responseMsMax);
+          request.withdrawal?.watch(sent, () => this.client.send(leader, requests.withdrawPop, fields));
           const answer = await (isPoll(code) ? this.polls.wait(sent, { topic, route, fields }) : sent);
+          if (this.arePollsEnded) request.withdrawal?.begin();
           why = answer.remark ?? why;
           const isForwarded = forwardedField in answer.fields;
           if (answer.code === responseCodes.notServing || isForwarded)

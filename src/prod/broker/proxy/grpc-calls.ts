@@ -33,6 +33,8 @@ export interface StreamingCall {
   readonly remainingMs: number;
   /** Whether the client has cancelled it or disconnected, or its deadline has passed. */
   isCancelled(): boolean;
+  /** Calls `listener` once that happens. */
+  onCancelled(listener: () => void): void;
 }
 
 export const clientOf = ({ metadata }: Call): string => String(metadata.get("x-mq-client-id")[0] ?? "");
@@ -87,6 +89,7 @@ export class GrpcCalls {
           language: String(call.metadata.get("x-mq-language")[0] ?? ""),
           remainingMs: Number(call.getDeadline()) - Date.now(),
           isCancelled: () => call.cancelled,
+          onCancelled: (listener) => void call.once("cancelled", listener),
         });
         for (const part of parts) {
           if (call.destroyed) return;

@@ -29,6 +29,7 @@ import {
   type Time,
   timeOf,
 } from "./message-format.ts";
+import { PopWithdrawal } from "./pop-withdrawal.ts";
 import { type Attempt, type InvisibleMessage, Renewals, redeliveryMs, renewalPeriodMs } from "./renewals.ts";
 
 export interface ReceiveRequest extends FromCaller {
@@ -67,7 +68,7 @@ interface Receiver {
 }
 
 const pollMsMax = 30_000;
-/** At most the delay of a release, so that the pops of other consumers that have left are over by then. */
+/** For a pop that cannot be withdrawn. At most the delay of a release, so that the pops of other consumers that have left are over by then. */
 const popMsMax = redeliveryMs;
 /** For the response to reach the client. A message that is taken too late would stay invisible. */
 const deadlineMarginMs = 1_000;
@@ -130,19 +131,23 @@ export class GrpcMessages {
   }
 
   /**
-   * Waits for messages with a series of short pops. A pop cannot be withdrawn from the connection that all consumers
-   * share, so a long one would keep taking messages for a consumer that has left.
+   * All consumers share one connection, so a pop would keep taking messages for a consumer that has left. It is
+   * therefore withdrawn. A broker of release 0.4 cannot do that, and gets a series of short pops.
    */
   private async pop(request: ReceiveRequest, call: StreamingCall, fields: Fields): Promise<RemotingCommand> {
     const { messageQueue, longPollingTimeout, caller } = request;
     let leftMs = pollMsOf(longPollingTimeout, call.remainingMs);
     const until = performance.now() + leftMs;
+    const withdrawal = new PopWithdrawal();
+    if (call.isCancelled()) withdrawal.begin();
+    call.onCancelled(() => withdrawal.begin());
     for (;;) {
       const pollMs = Math.min(leftMs, popMsMax);
+      const times = { pollTime: String(pollMs), longPollTime: String(leftMs), popId: withdrawal.popId };
       const answer = await this.routes.sendToLeader(
         messageQueue.topic.name,
         routeNamed(messageQueue.broker?.name),
-        { code: requests.popMessage, caller, fields: { ...fields, pollTime: String(pollMs) } },
+        { code: requests.popMessage, caller, withdrawal, fields: { ...fields, ...times } },
         { ...leaderTimeouts, responseMsMax: leftMs + leaderTimeouts.responseMsMax },
       );
       leftMs = Math.min(leftMs - pollMs, Math.floor(until - performance.now()));

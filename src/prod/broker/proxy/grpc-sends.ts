@@ -1,9 +1,11 @@
+import { setTimeout as pause } from "node:timers/promises";
 import { gunzipSync } from "node:zlib";
 import { LogError } from "../../../core/base/errors.ts";
 import { mebibyte } from "../../../core/base/units.ts";
 import { bodyBytesMax, propertiesBytesMax } from "../../../core/broker/limits.ts";
 import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { commitLogOffsetOf, hashOf } from "../../../core/broker/protocol/message.ts";
+import type { RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
 import { bytesOf } from "../../../core/broker/protocol/shapes.ts";
 import type { FromCaller } from "../access/grpc-access.ts";
 import { isWritable, type TopicRoute } from "../name-servers.ts";
@@ -21,6 +23,9 @@ import {
 } from "./grpc-status.ts";
 import { type GrpcTransactions, transactionIdOf } from "./grpc-transactions.ts";
 import { type ClientMessage, encodings, messageTypes, msOf, storedProperties } from "./message-format.ts";
+
+const busyDelayMsMin = 100;
+const busyRetryMsMax = 800;
 
 /** The limit on the total size of a request's bodies, after decompression. */
 const requestBytesMax = 16 * mebibyte;
@@ -113,14 +118,13 @@ export class GrpcSends {
           status: refusal(codes.forbidden, `topic ${topic} does not accept messages in any broker group`),
         };
       let chosen: TopicRoute | undefined;
-      const answer = await this.routes.sendToLeader(
-        topic,
-        (some) => {
-          chosen = this.choose(some, messageGroup);
-          return chosen;
-        },
-        { code: requests.sendMessageV2, fields, body, caller },
-        leaderTimeouts,
+      const choose = (some: readonly TopicRoute[]): TopicRoute | undefined => {
+        chosen = this.choose(some, messageGroup);
+        return chosen;
+      };
+      const request = { code: requests.sendMessageV2, fields, body, caller };
+      const answer = await retryWhileBusy((msMax) =>
+        this.routes.sendToLeader(topic, choose, request, { msMax, responseMsMax: msMax }),
       );
       if (answer.code !== responseCodes.success) return { status: statusOf(answer) };
       return {
@@ -187,5 +191,19 @@ function plainBody({ body, systemProperties }: ClientMessage): Uint8Array | "too
     return gunzipSync(body, { maxOutputLength: bodyBytesMax });
   } catch (error) {
     return error instanceof RangeError ? "too-large" : "corrupt";
+  }
+}
+
+/**
+ * Rides out a short burst. A later attempt could not finish within the producer's timeout, so a lasting overload is
+ * reported to the producer.
+ */
+async function retryWhileBusy(send: (msMax: number) => Promise<RemotingCommand>): Promise<RemotingCommand> {
+  const startedAt = performance.now();
+  for (let delayMs = busyDelayMsMin; ; delayMs *= 2) {
+    const answer = await send(leaderTimeouts.msMax - Math.floor(performance.now() - startedAt));
+    const isTooLate = performance.now() + delayMs - startedAt > busyRetryMsMax;
+    if (answer.code !== responseCodes.systemBusy || isTooLate) return answer;
+    await pause(delayMs);
   }
 }

@@ -81,6 +81,7 @@ export function allows(
     case requests.pullMessage:
     case requests.litePullMessage:
     case requests.popMessage:
+    case requests.withdrawPop:
     case requests.ackMessage:
     case requests.changeInvisibleTime:
     case requests.queryConsumerOffset:

@@ -503,6 +503,8 @@ export class BrokerMonitor implements ServerModel {
         return expectSearch(context, fields);
       case requests.popMessage:
         return this.popsOf({ group, topic }).expect(fields);
+      case requests.withdrawPop:
+        return this.popsOf({ group, topic }).expectWithdrawal(fields);
       case requests.ackMessage: {
         const write = this.write({ kind: "receipt", receipt: receiptIn(context, fields) });
         write.settled = (result) => {

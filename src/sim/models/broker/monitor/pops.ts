@@ -48,6 +48,8 @@ interface Pop {
   readonly failures: Expected[];
   /** Whether an append may have been made for it. */
   hasAppended: boolean;
+  readonly id: string | undefined;
+  isWithdrawn: boolean;
   /** Counts down once its connection has closed. */
   ticksLeft?: number;
   /** Its connection has closed, and any planning that was in progress then is over. Nothing may be taken for it. */
@@ -152,7 +154,15 @@ export class PopModel {
     };
   }
 
-  expect({ maxMsgNums, invisibleTime, pollTime, exp, expType, AccessKey = "" }: Fields): Expectation {
+  /** The pop may end at once. The broker misses it if it is being served, so it may also keep waiting. */
+  expectWithdrawal({ popId }: Fields): Expectation {
+    for (const pop of this.pops) if (pop.id === popId) pop.isWithdrawn = true;
+    return { code: 0 };
+  }
+
+  expect(fields: Fields): Expectation {
+    const { maxMsgNums, invisibleTime, popId, exp, expType, AccessKey = "" } = fields;
+    const pollTime = fields["longPollTime"] ?? fields["pollTime"];
     const { context, group, topic } = this;
     const filter = filterFor(exp, expType);
     if (!context.state().topics.has(topic)) return noTopic;
@@ -173,6 +183,8 @@ export class PopModel {
       isPolling,
       failures: [],
       hasAppended: false,
+      id: popId,
+      isWithdrawn: false,
     };
     this.pops.add(pop);
     const { failures } = context.log;
@@ -190,6 +202,7 @@ export class PopModel {
               : []),
             ...(context.stepDowns() > stepDowns ? [notServing] : []),
           ]);
+        if (pop.isWithdrawn) return undefined;
         if (context.monotonic() < deadline) return "no message is reported before the poll time has ended";
         return isLate || isEmpty() ? undefined : "no message is reported, but one is available";
       },

@@ -36,11 +36,24 @@ export class PopConsumer {
       exp: filter?.subString,
       expType: filter?.expressionType,
     };
-    const response = yield* client.send({ code: requests.popMessage, fields });
+    const withdrawable = dice.oneIn(8) && {
+      popId: String(dice.below(2 ** 30)),
+      longPollTime: client.spanMs(1_400),
+    };
+    if (withdrawable) client.fork(this.withdraw({ consumerGroup, topic, popId: withdrawable.popId }));
+    const response = yield* client.send({
+      code: requests.popMessage,
+      fields: { ...fields, ...withdrawable },
+    });
     const receipts = response.fields["receipts"]?.split(" ") ?? [];
     // Acknowledgements leave a few milliseconds apart: a simulated leader admits only a few appends at a time.
     for (const [at, extraInfo] of receipts.entries())
       client.fork(this.process({ consumerGroup, topic, extraInfo }, 8 * at));
+  }
+
+  private *withdraw(fields: Fields): Task<void> {
+    yield* this.client.pause(this.client.dice.below(500) * millisecond);
+    yield* this.client.send({ code: requests.withdrawPop, fields });
   }
 
   private *process(receipt: Fields, afterMs: number): Task<void> {
