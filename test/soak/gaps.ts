@@ -4,7 +4,7 @@ import { type Cell, measure, signals } from "./gaps/cell.ts";
 import { jetStream } from "./gaps/jetstream.ts";
 import { ownSystems } from "./gaps/victims.ts";
 import { withProcesses } from "./nodes/on-cluster.ts";
-import type { Soak, SoakResult } from "./support/soak.ts";
+import { patternOption, type Soak, type SoakResult } from "./support/soak.ts";
 
 export const soak: Soak = {
   summary:
@@ -17,7 +17,7 @@ export const soak: Soak = {
   ],
   async run(context) {
     const { values, short, progress } = context;
-    const filter = parseFilter(String(values["only"] ?? (short ? "log leader SIGTERM" : "")));
+    const filter = patternOption(values, "only", short ? "log leader SIGTERM" : "");
     const nats = values["nats-server"];
     if (typeof nats === "string" && !isInstalled(nats))
       throw new UsageError(`--nats-server: ${nats} is not a program`);
@@ -43,14 +43,6 @@ export const soak: Soak = {
     return report(cells.flat());
   },
 };
-
-function parseFilter(text: string): RegExp {
-  try {
-    return new RegExp(text);
-  } catch (error) {
-    throw new UsageError(`--only: ${(error as Error).message}`);
-  }
-}
 
 function report(cells: readonly Cell[]): SoakResult {
   return {

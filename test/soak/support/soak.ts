@@ -60,6 +60,15 @@ export function integerOption(values: SoakValues, name: string, fallback: number
   return value;
 }
 
+/** @throws UsageError if the option is not a regular expression. */
+export function patternOption(values: SoakValues, name: string, fallback: string): RegExp {
+  try {
+    return new RegExp(String(values[name] ?? fallback));
+  } catch (error) {
+    throw new UsageError(`--${name}: ${(error as Error).message}`);
+  }
+}
+
 /** @throws UsageError if the option is given and matches no name. */
 export function selectByName<T extends { readonly name: string }>(
   values: SoakValues,
