@@ -7,6 +7,7 @@ import {
   recordOverheadBytes,
 } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
+import type { Micros } from "../base/units.ts";
 import { applyAppend, applyOpening } from "./commit-log.ts";
 import type { CommitLogLimits } from "./limits.ts";
 import { openingBody } from "./session-entry.ts";
@@ -20,6 +21,16 @@ export interface AppendBatch {
   /** The sequence of the first body; the others follow it. */
   readonly firstSequence: number;
   readonly bodies: readonly Uint8Array[];
+}
+
+/** The client behind an append. An append without one, such as the leader's own, does not wait. */
+export interface AppendOrigin {
+  /** Appends of one source keep their order, and sources take turns. */
+  readonly source: unknown;
+  /** For how long the client waits; Infinity if the append must not be refused for its delay. */
+  readonly timeout: Micros;
+  /** Whether the client has left, so that an append that has waited is pointless. */
+  isGone?(): boolean;
 }
 
 /**

@@ -4,10 +4,9 @@ import type { Done } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
 import { Client, type ClientPorts } from "../client/client.ts";
 import type { ClientConfig } from "../client/client-config.ts";
-import type { AppendBatch } from "../commitlog/admission.ts";
+import type { AppendBatch, AppendOrigin } from "../commitlog/admission.ts";
 import type { Roster } from "../commitlog/roster.ts";
 import type { Standing } from "../io/trace.ts";
-import type { AppendOrigin } from "../node/append-admission.ts";
 import { isMetadataEntry } from "./log-entry.ts";
 import type { MetadataLog } from "./server.ts";
 

@@ -1,21 +1,10 @@
 import { type FaultCode, LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
-import type { Micros } from "../base/units.ts";
-import type { AppendBatch } from "../commitlog/admission.ts";
+import type { AppendBatch, AppendOrigin } from "../commitlog/admission.ts";
 import type { Clock } from "../io/clock.ts";
 import { requestOverheadBytes, type Ticket } from "../io/delay-window.ts";
 import { type Applicant, FairAdmission, type Load } from "../io/fair-admission.ts";
 import type { Appended, ProposalLimits } from "./proposals.ts";
-
-/** The client behind an append. An append without one, such as the leader's own, does not wait. */
-export interface AppendOrigin {
-  /** Appends of one source keep their order, and sources take turns. */
-  readonly source: unknown;
-  /** For how long the client waits; Infinity if the append must not be refused for its delay. */
-  readonly timeout: Micros;
-  /** Whether the client has left, so that an append that has waited is pointless. */
-  isGone?(): boolean;
-}
 
 /** By this factor a source with no waiting append may exceed the limits, so that heavy ones cannot lock it out. */
 const lightSourceFactor = 1.25;

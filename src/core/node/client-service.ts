@@ -5,6 +5,7 @@ import { LogError } from "../base/errors.ts";
 import { HighWaterMark } from "../base/high-water.ts";
 import type { Done } from "../base/task.ts";
 import { type Micros, second } from "../base/units.ts";
+import type { AppendOrigin } from "../commitlog/admission.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
 import {
   type ClientHello,
@@ -29,7 +30,6 @@ import type { Timer } from "../io/clock.ts";
 import type { Connection, ConnectionEvents } from "../io/network.ts";
 import type { Backlog } from "../io/trace.ts";
 import { contain } from "../wire/containment.ts";
-import type { AppendOrigin } from "./append-admission.ts";
 import type { NodeConfig } from "./config.ts";
 import type { Group } from "./group.ts";
 import type { NodePorts } from "./ports.ts";

@@ -5,7 +5,7 @@ import type { Entry, LogEnd } from "../base/entry.ts";
 import { LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
 import type { Micros } from "../base/units.ts";
-import type { AppendBatch } from "../commitlog/admission.ts";
+import type { AppendBatch, AppendOrigin } from "../commitlog/admission.ts";
 import { CommitLog } from "../commitlog/commit-log.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
 import type { LogHistory } from "../commitlog/log-history.ts";
@@ -13,7 +13,6 @@ import type { MemberStatus } from "../commitlog/protocol.ts";
 import type { Roster } from "../commitlog/roster.ts";
 import type { DiskFault } from "../io/disk.ts";
 import type { MembersChange } from "../raft/members.ts";
-import type { AppendOrigin } from "./append-admission.ts";
 import type { LossAcceptance } from "./backfill/gap-requests.ts";
 import {
   commitLogLimits,

@@ -3,6 +3,7 @@ import type { GroupId, NodeId } from "../base/brand.ts";
 import type { Entry, EntryContent } from "../base/entry.ts";
 import { type FaultCode, LogError } from "../base/errors.ts";
 import type { Done } from "../base/task.ts";
+import type { AppendOrigin } from "../commitlog/admission.ts";
 import { Admission, type AppendBatch } from "../commitlog/admission.ts";
 import type { CommitLog } from "../commitlog/commit-log.ts";
 import type { CommitLogLimits } from "../commitlog/limits.ts";
@@ -10,7 +11,7 @@ import { SessionKey, sessionSecretBytes } from "../commitlog/session-key.ts";
 import { secretBytes } from "../io/random.ts";
 import type { QueueLoad } from "../io/task-health.ts";
 import type { RaftView } from "../raft/view.ts";
-import { AppendAdmission, type AppendOrigin } from "./append-admission.ts";
+import { AppendAdmission } from "./append-admission.ts";
 import type { NodePorts } from "./ports.ts";
 import { type Appended, type ProposalLimits, Proposals, type Proposer } from "./proposals.ts";
 

@@ -1,6 +1,6 @@
 import { runTask, type Task, wait } from "../../base/task.ts";
+import type { AppendOrigin } from "../../commitlog/admission.ts";
 import { pause } from "../../io/pause.ts";
-import type { AppendOrigin } from "../../node/append-admission.ts";
 import type { BrokerContext } from "../context.ts";
 import { responseCodes } from "../protocol/codes.ts";
 import { outcomeUnknown, type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
