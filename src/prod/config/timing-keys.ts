@@ -63,7 +63,7 @@ export const timingSettings: readonly TimingSetting[] = [
     "retransmitTimeoutMs",
     "retransmitTimeout",
     [10, 600_000],
-    "Entries that a follower has not acknowledged are resent after this long.",
+    "After this long without an acknowledgement, the leader asks a follower whether entries were lost.",
   ),
   setting(
     "reconnectDelayMsMin",

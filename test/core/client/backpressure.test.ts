@@ -40,6 +40,23 @@ describe("client backpressure", () => {
     expect(h.drains).to.equal(1);
   });
 
+  it("sends only a window of a burst, and fails the rest as certainly not stored", () => {
+    const leader = soleLeader();
+    const h = new Harness([
+      (request, link, node) => (request.type === "append" ? undefined : leader(request, link, node)),
+    ]);
+    const calls = Array.from({ length: 100 }, () => h.append("x".repeat(32_000), second));
+    h.run(second / 2);
+    calls[50].handle.cancel();
+    h.run(second);
+    const codes = calls.map(codeOf);
+    const sent = codes.lastIndexOf("outcome-unknown") + 1;
+    expect(sent).to.be.within(1, 10);
+    expect(codes.slice(sent)).to.deep.equal(
+      calls.map((_, n) => (n === 50 ? "cancelled" : "timeout")).slice(sent),
+    );
+  });
+
   it("counts bytes too", () => {
     const limits = { entryBodyBytesMax: 10, appendBytesMax: 10, pendingBytesMax: 25 };
     const h = new Harness(["absent"], limits);

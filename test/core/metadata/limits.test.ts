@@ -54,6 +54,16 @@ describe("a metadata server at its limits", () => {
     expect(client.waiting).to.equal(100);
   });
 
+  it("counts a client as heard while it has paused that client's connection", () => {
+    const small = new Small({ requestsInFlightMax: 10 });
+    const line = small.line();
+    const client = small.client(line);
+    small.log.append = () => undefined;
+    for (let i = 0; i < 100; i++) client.create(`/n${i}`);
+    small.clock.pass(30 * second);
+    expect([line.isPaused, line.isOver, small.server.state.sessions.size]).to.deep.equal([true, false, 1]);
+  });
+
   it("disconnects a client that does not read its responses, and keeps its session", () => {
     const small = new Small({ answerBytesMax: 1_000_000 });
     const line = small.line();

@@ -129,6 +129,26 @@ describe("Raft's replication", () => {
     expect(again?.entries.map(({ index }) => index)).to.deep.equal([3, 4]);
   });
 
+  it("sends entries to a silent follower again only after it has rejected an empty AppendEntries behind them", () => {
+    const m = new Machine({ term: 1, log: [] });
+    m.becomeLeader();
+    const { term } = m.raft.view;
+    const sent = () =>
+      m
+        .sent("append-entries")
+        .filter(({ to }) => to === node(1))
+        .map(({ prevIndex, entries }) => [prevIndex, entries.length]);
+    m.receive(1, accepted(term, 0));
+    const contents = [{ kind: "data", body: new Uint8Array(100), session: 0, sequence: 0 }];
+    m.step({ type: "propose", now: m.now, request: 1, contents });
+    expect(sent()).to.deep.equal([[0, 1]]);
+    m.now += 300_000;
+    m.tick();
+    expect(sent()).to.deep.equal([[1, 0]]);
+    m.receive(1, refusal(term, 1, 0, term));
+    expect(sent()).to.deep.equal([[0, 1]]);
+  });
+
   it("fills a wiped node that does not count, from the first entry on", () => {
     const network = new RaftNetwork(3);
     const leader = network.elect();

@@ -1,0 +1,50 @@
+import { expect } from "chai";
+import { kibibyte } from "#core/base/units";
+import { AppendAdmission } from "#core/node/append-admission";
+
+/** A leader whose appends commit only when the test says so. Each fills the initial window. */
+function stalledLeader() {
+  const [turns, started, results] = [[], [], []];
+  const admission = new AppendAdmission({
+    clock: { monotonic: () => 0, soon: (fire) => turns.push(fire) },
+    limits: { pendingAppendsMax: 4, pendingAppendBytesMax: 2 ** 30 },
+    lastIndex: () => 0,
+    submit: (batch, done) => started.push({ name: batch.name, done }),
+  });
+  function append(name, origin = {}) {
+    const batch = { name, bodies: [new Uint8Array(256 * kibibyte)] };
+    const done = (error) => results.push(`${name} ${error?.code ?? "ok"}`);
+    admission.submit(batch, { source: name[0], timeout: Number.POSITIVE_INFINITY, ...origin }, done);
+  }
+  function commit() {
+    started.at(-1).done(undefined, { indexes: [1] });
+    while (turns.length > 0) turns.shift()();
+  }
+  return { admission, append, commit, started, results };
+}
+
+describe("a leader's admission of appends", () => {
+  it("refuses a heavy client at the limit, but not one that has nothing waiting", () => {
+    const { admission, append, results } = stalledLeader();
+    for (const name of ["a0", "a1", "a2", "a3", "a4", "a5", "b0", "c0"]) append(name);
+    expect(results).to.deep.equal(["a5 pending-full", "c0 pending-full"]);
+    expect(admission.load.refusals).to.equal(2);
+  });
+
+  it("does not propose the waiting appends of a client that has left", () => {
+    const { append, commit, started, results } = stalledLeader();
+    append("a0");
+    append("b0", { isGone: () => true });
+    append("c0");
+    commit();
+    expect(started.map(({ name }) => name)).to.deep.equal(["a0", "c0"]);
+    expect(results).to.deep.equal(["a0 ok", "b0 cancelled"]);
+  });
+
+  it("fails the waiting appends as not stored when the leader steps down", () => {
+    const { admission, append, results } = stalledLeader();
+    for (const name of ["a0", "a1", "a2"]) append(name);
+    admission.abandon("not-leader");
+    expect(results).to.deep.equal(["a1 not-leader", "a2 not-leader"]);
+  });
+});
