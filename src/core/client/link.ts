@@ -77,6 +77,8 @@ const responseTimesMax = 16;
 const largeFrameBytes = 64 * kibibyte;
 /** Assumes a slow link of 8 Mbit/s. */
 const microsPerSlowByte = 1;
+/** A large append passes the leader's link once, and again for each follower. Pings detect a dead node sooner. */
+const transfersPerRequestMax = 5;
 /** The most times that the timeouts of a slow link are doubled. */
 const timeoutDoublingsMax = 4;
 /** A timeout this soon after the handshake suggests a slow link rather than a dead node. */
@@ -375,7 +377,7 @@ export class NodeLink {
    */
   private nextDue(now: Micros): Micros {
     const { requestTimeout, keepaliveBusyInterval } = this.config;
-    const usual = requestTimeout + this.sendingTime();
+    const usual = requestTimeout + transfersPerRequestMax * this.sendingTime();
     const scaledTimeout = this.scaledTimeout(requestTimeout) - requestTimeout;
     let next = Number.POSITIVE_INFINITY;
     for (const one of this.outstanding.values()) {

@@ -28,9 +28,10 @@ interface Period {
   /** In bytes per microsecond. */
   rateMax: number;
   latencyMin: Micros;
+  latencyMax: Micros;
 }
 
-const emptyPeriod = (): Period => ({ rateMax: 0, latencyMin: Number.POSITIVE_INFINITY });
+const emptyPeriod = (): Period => ({ rateMax: 0, latencyMin: Number.POSITIVE_INFINITY, latencyMax: 0 });
 
 /**
  * Bounds a queue by its delay. It measures the rate and latency of completions, and allows as many bytes in flight as
@@ -101,6 +102,7 @@ export class DelayWindow {
     const rate = completedMeanwhile / Math.max(1, now - ticket.completedAt);
     if (rate > this.current.rateMax) this.current.rateMax = rate;
     if (latency < this.current.latencyMin) this.current.latencyMin = latency;
+    if (latency > this.current.latencyMax) this.current.latencyMax = latency;
     if (ticket.bytesAhead >= bytesMin && this.standingLatency > this.targetLatency) this.hasQueued = true;
     if (wasFull && this.doubtsBaseLatency(now)) this.isProbing = true;
   }
@@ -133,10 +135,13 @@ export class DelayWindow {
    * stored, which is better for the caller than an unknown outcome, and leaves the capacity to those that can finish.
    */
   canFinish(queuedAt: Micros, deadline: Micros, now: Micros): boolean {
-    const latency = this.standingLatency;
+    // Latencies vary with the batches of a disk, and with the load of other senders.
+    const latency = Math.max(this.current.latencyMax, this.previous.latencyMax);
+    const margin = Math.max(latency / 2, Math.min(latency, 2 * queueingDelay));
     const remaining = deadline - now;
     const wasDelayed = now - queuedAt > remaining;
-    if (!wasDelayed || remaining >= latency + Math.min(latency, 2 * queueingDelay)) return true;
+    const joinsBacklog = this.isOverloaded(now) && this.inFlightBytes >= bytesMin;
+    if (!(wasDelayed || joinsBacklog) || remaining >= latency + margin) return true;
     this.refuse(deadline - queuedAt, now);
     return false;
   }

@@ -63,6 +63,21 @@ describe("a delay window", () => {
     expect(saturate(pathAt, { from: 25 * second, to: 45 * second }).share).to.be.above(0.7);
   });
 
+  it("judges a delayed request by the longest recent latency", () => {
+    const window = new DelayWindow();
+    const [fast, slow] = [window.sent(kibibyte, 0), window.sent(kibibyte, 0)];
+    window.completed(fast, 100 * millisecond);
+    window.completed(slow, 400 * millisecond);
+    const now = 2 * second;
+    expect(window.canFinish(0, now + 900 * millisecond, now)).to.equal(true);
+    expect(window.canFinish(0, now + 700 * millisecond, now)).to.equal(false);
+    expect(window.canFinish(now, now + 700 * millisecond, now), "alone, it measures the latency").to.equal(
+      true,
+    );
+    window.sent(32 * kibibyte, now);
+    expect(window.canFinish(now, now + 700 * millisecond, now), "behind a backlog").to.equal(false);
+  });
+
   it("accepts any burst, and refuses new requests only after one could not finish", () => {
     const window = new DelayWindow();
     const now = 5 * second;
