@@ -6,6 +6,8 @@ import { bitRot } from "./bit-rot.ts";
 import { brokerBacklog } from "./broker-backlog.ts";
 import { brokerDrain } from "./broker-drain.ts";
 import { brokerFailover } from "./broker-failover.ts";
+import { brokerOverload } from "./broker-overload.ts";
+import { brokerOverloadFaults } from "./broker-overload-faults.ts";
 import { brokerPartition } from "./broker-partition.ts";
 import { brokerRelocation } from "./broker-relocation.ts";
 import { brokerRestart } from "./broker-restart.ts";
@@ -34,10 +36,14 @@ import { ledgerRestore } from "./ledger-restore.ts";
 import { ledgerSalvage } from "./ledger-salvage.ts";
 import { ledgerUnreadable } from "./ledger-unreadable.ts";
 import { limits } from "./limits.ts";
+import { logOverload } from "./log-overload.ts";
+import { logOverloadFaults } from "./log-overload-faults.ts";
 import { lostDisks } from "./lost-disk.ts";
 import { members } from "./members.ts";
 import { metadata } from "./metadata.ts";
 import { metadataObservers } from "./metadata-observers.ts";
+import { metadataOverload } from "./metadata-overload.ts";
+import { metadataOverloadFaults } from "./metadata-overload-faults.ts";
 import { minority } from "./minority.ts";
 import { partitions } from "./partition.ts";
 import { powerLoss } from "./power-loss.ts";
@@ -133,5 +139,11 @@ export const scenarios: readonly Scenario[] = [
   corruptSnapshot,
   replaceDisks,
   streamPartition,
+  logOverload,
+  logOverloadFaults,
+  metadataOverload,
+  metadataOverloadFaults,
+  brokerOverload,
+  brokerOverloadFaults,
   swarm,
 ];

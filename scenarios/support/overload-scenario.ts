@@ -8,16 +8,17 @@ import { type LoadCase, underLoad } from "#sim/models/system/overload/overload-s
 
 export const bursts: readonly LoadCase[] = [
   ["burst", "link", 1],
-  ["burst", "disk", 24],
+  ["burst", "disk", 12],
   ["burst", "CPU", 4],
   ["burst", "disk", 1],
-  ["burst", "link", 24],
+  ["burst", "link", 12],
 ];
 export const batches: readonly LoadCase[] = [
   ["batch", "link", 1],
-  ["batch", "disk", 4],
+  ["batch", "disk", 24],
 ];
-export const largeWrites: LoadCase = ["large writes", "link", 1];
+/** Clients cannot see the progress of a frame, and assume at least 8 Mbit/s. */
+export const largeWrites: LoadCase = ["large writes", "10 Mbit/s", 1];
 export const catchUp: LoadCase = ["catch-up", "link", 1];
 export const reader: LoadCase = ["reader", "link", 1];
 const duringFaults: readonly LoadCase[] = [

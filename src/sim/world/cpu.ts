@@ -1,4 +1,4 @@
-import type { Micros } from "../../core/base/units.ts";
+import { type Micros, millisecond } from "../../core/base/units.ts";
 import {
   callEvent,
   type EventTarget,
@@ -8,8 +8,8 @@ import {
   turnTimer,
 } from "./scheduler.ts";
 
-/** How many events of one connection an iteration of the event loop handles. */
-const eventsPerConnectionMax = 4;
+/** After a connection's events have taken this long, it is the next one's turn, as in production's servers. */
+const timeSlice: Micros = 10 * millisecond;
 const connectionEvents: readonly number[] = [
   eventKinds.opened,
   eventKinds.frame,
@@ -26,9 +26,10 @@ export class Cpu {
   private busyUntil: Micros = 0;
   /** The waiting events of each connection, in order. No list is empty. */
   private readonly inputs = new Map<EventTarget, SimEvent[]>();
-  private others: SimEvent[] = [];
-  /** The rest of the current round, last event first. */
-  private round: SimEvent[] = [];
+  private readonly others: SimEvent[] = [];
+  /** The connections that are still due in this round, and since when the first one has had its turn. */
+  private round: EventTarget[] = [];
+  private turnStartedAt: Micros = 0;
   /** The event that has had its wait, and is back in the scheduler. */
   private released: SimEvent | undefined;
   /** Set whenever an event waits. */
@@ -68,21 +69,28 @@ export class Cpu {
     const { scheduler } = this;
     this.isWakeScheduled = false;
     if (this.busyUntil > scheduler.now) return this.scheduleWake();
-    if (this.round.length === 0) this.round = this.nextRound().reverse();
-    this.released = this.round.pop();
+    this.released = this.nextInput() ?? this.others.shift();
+    if (this.released === undefined) {
+      this.round = [...this.inputs.keys()];
+      this.turnStartedAt = scheduler.now;
+      this.released = this.nextInput();
+    }
     if (this.released === undefined) return;
     scheduler.schedule(scheduler.now, this.released);
     this.scheduleWake();
   }
 
-  private nextRound(): SimEvent[] {
-    const round = this.others;
-    this.others = [];
-    if (round.length > 0) return round;
-    for (const [connection, events] of this.inputs) {
-      round.push(...events.splice(0, eventsPerConnectionMax));
-      if (events.length === 0) this.inputs.delete(connection);
+  private nextInput(): SimEvent | undefined {
+    const { now } = this.scheduler;
+    for (let connection = this.round[0]; connection !== undefined; connection = this.round[0]) {
+      const events = this.inputs.get(connection);
+      if (events !== undefined && now - this.turnStartedAt < timeSlice) {
+        if (events.length === 1) this.inputs.delete(connection);
+        return events.shift();
+      }
+      this.round.shift();
+      this.turnStartedAt = now;
     }
-    return round;
+    return undefined;
   }
 }

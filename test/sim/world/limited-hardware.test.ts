@@ -126,9 +126,9 @@ describe("the CPU of a process", () => {
       firedAt = world.scheduler.now;
     });
     const received = run();
-    expect(received.findIndex(({ bytes }) => bytes === 2)).to.equal(5);
+    expect(received.findIndex(({ bytes }) => bytes === 2)).to.equal(11);
     expect(received.at(-1).at).to.equal(100 * millisecond);
-    expect(firedAt).to.be.within(20 * millisecond, 24 * millisecond);
+    expect(firedAt).to.be.within(20 * millisecond, 31 * millisecond);
   });
 
   it("does not exist by default", () => {

@@ -2,7 +2,7 @@ import { type Micros, second } from "../../../../core/base/units.ts";
 import type { Dice } from "../../../engine/dice.ts";
 import type { WorldSettings } from "../../../world/settings.ts";
 
-export type Bottleneck = "link" | "disk" | "CPU";
+export type Bottleneck = "link" | "10 Mbit/s" | "disk" | "CPU";
 
 const unlimited = {
   "network.hostBytesPerSecond": 0,
@@ -18,12 +18,13 @@ function drawLimits(dice: Dice, bottleneck: Bottleneck, copiesSent: number): Lim
   const bytesPerSecond = dice.between(300, 700) * 1_000;
   if (bottleneck === "link")
     return { ...unlimited, "network.hostBytesPerSecond": copiesSent * bytesPerSecond };
+  if (bottleneck === "10 Mbit/s") return { ...unlimited, "network.hostBytesPerSecond": 1_250_000 };
   if (bottleneck === "disk") return { ...unlimited, "disk.bytesPerSecond": bytesPerSecond };
   // On a slower CPU, a single message of the default size would outlast an election timeout.
   const frameTime: Micros = dice.between(50, 300);
   return {
     ...unlimited,
-    "process.bytesPerSecond": 5_000_000 + 4 * bytesPerSecond,
+    "process.bytesPerSecond": 2_500_000 + 2 * bytesPerSecond,
     "process.frameTime": frameTime,
   };
 }

@@ -1,4 +1,5 @@
 import type { NodeId } from "../../../../../core/base/brand.ts";
+import { openSegmentsDefault } from "../../../../../core/storage/open-files.ts";
 import type { ServiceWorld } from "../../../../engine/service.ts";
 import type { SimProcess } from "../../../../world/process.ts";
 
@@ -27,7 +28,7 @@ export class IdleLevels {
       { name: "timers", slack: 8, level: ({ clock }) => clock?.timerCount ?? 0 },
       {
         name: "open files",
-        slack: 8,
+        slack: openSegmentsDefault + 8,
         level: ({ id }) => (machines.has(id) ? service.diskOf(id as NodeId).open.size : 0),
       },
       {

@@ -4,7 +4,7 @@ import { kibibyte, type Micros, mebibyte, millisecond, second } from "../../../.
 import { utf8 } from "../../../../../core/base/utf8.ts";
 import type { Address } from "../../../../../core/io/network.ts";
 import { pause } from "../../../../../core/io/pause.ts";
-import { errors, operations } from "../../../../../core/metadata/codes.ts";
+import { errors, operations, zookeeperProtocol } from "../../../../../core/metadata/codes.ts";
 import { keptLog } from "../../../../../core/metadata/limits.ts";
 import type { ClientHost } from "../../../../engine/scenario.ts";
 import { clientAddress, metadataGroup, metadataServer } from "../../../metadata/servers.ts";
@@ -89,6 +89,8 @@ class ZnodeWriter implements Writer {
 export const loadedMetadata: CreateLoadedService = (world, { needsSnapshots, hasFaults }) => {
   const servers = (world.machines["metadata"] ?? []).map(({ address }) => clientAddress(address));
   const retention = needsSnapshots ? shortLog : keptLog;
+  // ZooKeeper's clients have no window, and would take most of a link until the buffers of their sockets are full.
+  world.world.network.unmetered.add(zookeeperProtocol.name);
   const expired = (): void => {
     const message = "the session of a client that kept pinging has expired";
     if (!hasFaults) world.fail({ checker: "sessions-last", kind: "liveness", message, explanation: "" });
