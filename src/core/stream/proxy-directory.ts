@@ -1,6 +1,7 @@
 import { crc32 } from "../base/crc32.ts";
 import { type Micros, second } from "../base/units.ts";
 import type { Clock } from "../io/clock.ts";
+import { ServerHealth } from "../io/server-health.ts";
 
 /** An unreachable proxy is not dialled for this long. Refusals are forgotten this long after the last one. */
 const redialTime: Micros = 2 * second;
@@ -11,26 +12,29 @@ const demotionTime: Micros = 30 * second;
 export class ProxyDirectory {
   addresses: readonly string[] = [];
   private readonly clock: Clock;
-  private readonly failures = new Map<string, { readonly at: Micros; readonly isUnreachable: boolean }>();
+  /** A proxy is in at most one of the two, by its last failure. */
+  private readonly unreachable: ServerHealth<string>;
+  private readonly refusing: ServerHealth<string>;
   private refusedAt: Micros = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {
     this.clock = clock;
+    this.unreachable = new ServerHealth(clock, { memory: demotionTime, pause: redialTime });
+    this.refusing = new ServerHealth(clock, { memory: demotionTime });
   }
 
   recordFailure(address: string, isUnreachable: boolean): void {
-    const at = this.clock.monotonic();
-    this.failures.set(address, { at, isUnreachable });
-    if (!isUnreachable) this.refusedAt = at;
+    (isUnreachable ? this.unreachable : this.refusing).failed(address);
+    (isUnreachable ? this.refusing : this.unreachable).succeeded(address);
+    if (!isUnreachable) this.refusedAt = this.clock.monotonic();
   }
 
   isUnreachable(address: string): boolean {
-    return this.wasUnreachable(address, redialTime);
+    return this.unreachable.isPaused(address);
   }
 
-  wasUnreachable(address: string, within: Micros = demotionTime): boolean {
-    const failure = this.failures.get(address);
-    return failure?.isUnreachable === true && this.clock.monotonic() - failure.at < within;
+  wasUnreachable(address: string): boolean {
+    return this.unreachable.hasFailed(address);
   }
 
   /**
@@ -43,18 +47,13 @@ export class ProxyDirectory {
     isSuitable: (address: string) => boolean,
     refusals?: ReadonlyMap<string, Micros>,
   ): string | undefined {
-    const now = this.clock.monotonic();
-    for (const [address, { at, isUnreachable }] of this.failures)
-      if (now - at >= demotionTime || (!isUnreachable && now - this.refusedAt >= redialTime))
-        this.failures.delete(address);
+    const { unreachable, refusing } = this;
+    if (this.clock.monotonic() - this.refusedAt >= redialTime) refusing.clear();
     const beforeRefusals = Math.min(...(refusals?.values() ?? [])) - 1;
-    const failedAt = (address: string): Micros => {
-      const failure = this.failures.get(address);
-      if (failure === undefined) return Number.MIN_SAFE_INTEGER;
-      return failure.isUnreachable
-        ? failure.at
-        : (refusals?.get(address) ?? Math.min(failure.at, beforeRefusals));
-    };
+    const failedAt = (address: string): Micros =>
+      refusing.hasFailed(address)
+        ? (refusals?.get(address) ?? Math.min(refusing.failedAt(address), beforeRefusals))
+        : Math.max(unreachable.failedAt(address), Number.MIN_SAFE_INTEGER);
     return this.addresses
       .filter((address) => isSuitable(address) && !this.isUnreachable(address))
       .sort((a, b) => failedAt(a) - failedAt(b) || weight(stream, b) - weight(stream, a))[0];
