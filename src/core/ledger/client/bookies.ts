@@ -3,6 +3,7 @@ import { type Call, runTask, type Task, wait } from "../../base/task.ts";
 import type { Micros } from "../../base/units.ts";
 import type { Events } from "../../io/events.ts";
 import type { Random } from "../../io/random.ts";
+import { ServerHealth } from "../../io/server-health.ts";
 import type { WireNetwork } from "../../io/wire.ts";
 import { LedgerFault } from "../fault.ts";
 import type { BookieId } from "../metadata/ledger-metadata.ts";
@@ -33,8 +34,9 @@ export class Bookies {
   private readonly listWritable: Call<readonly BookieId[]>;
   private readonly limits: LedgerClientLimits;
   private readonly links = new Map<BookieId, BookieLink>();
-  private readonly suspectedAt = new Map<BookieId, Micros>();
-  private readonly slowAt = new Map<BookieId, Micros>();
+  private readonly suspects: ServerHealth<BookieId>;
+  /** The suspects, and those that were slow to answer a read. */
+  private readonly slow: ServerHealth<BookieId>;
   private draws = 0;
   private isStopped = false;
 
@@ -44,6 +46,8 @@ export class Bookies {
       runTask(bookieIds(ports.metadata, root), (error, ids) => done(error, ids?.writable ?? [])),
     );
     this.limits = limits;
+    this.suspects = new ServerHealth(ports.clock, { memory: limits.suspicionTime });
+    this.slow = new ServerHealth(ports.clock, { memory: limits.suspicionTime });
     this.identities = new BookieIdentities(ports, root);
     this.replacements = new Replacements(ports, ports.metadata, root);
   }
@@ -93,30 +97,22 @@ export class Bookies {
   /** Avoids the bookie for a while, if there are alternatives. */
   suspect(bookie: BookieId): void {
     this.noteSlow(bookie);
-    this.suspectedAt.set(bookie, this.ports.clock.monotonic());
+    this.suspects.failed(bookie);
     if (!this.isStopped) this.ports.suspected?.(bookie);
   }
 
   /** Reads prefer other bookies for a while. */
   noteSlow(bookie: BookieId): void {
-    this.slowAt.set(bookie, this.ports.clock.monotonic());
+    this.slow.failed(bookie);
   }
 
   /** Moves the slow ones to the end. The latest is last, because the others have had time to recover. */
   inReadOrder(bookies: readonly BookieId[]): readonly BookieId[] {
-    if (this.slowAt.size === 0) return bookies;
-    const since = this.ports.clock.monotonic() - this.limits.suspicionTime;
-    for (const [bookie, at] of this.slowAt) if (at <= since) this.slowAt.delete(bookie);
-    const slowAt = (bookie: BookieId): Micros => this.slowAt.get(bookie) ?? since;
-    return bookies.toSorted((a, b) => slowAt(a) - slowAt(b));
+    return this.slow.order(bookies);
   }
 
   isSuspect(bookie: BookieId): boolean {
-    const since = this.suspectedAt.get(bookie);
-    if (since === undefined) return false;
-    if (this.ports.clock.monotonic() - since < this.limits.suspicionTime) return true;
-    this.suspectedAt.delete(bookie);
-    return false;
+    return this.suspects.hasFailed(bookie);
   }
 
   /**

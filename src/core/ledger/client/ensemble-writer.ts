@@ -6,6 +6,7 @@ import type { Clock, Timer } from "../../io/clock.ts";
 import { DelayWindow, requestOverheadBytes, type Ticket } from "../../io/delay-window.ts";
 import type { Events } from "../../io/events.ts";
 import { MetadataFault } from "../../io/metadata.ts";
+import { ServerHealth } from "../../io/server-health.ts";
 import { bookieDenial } from "../denial.ts";
 import { handOverEvent } from "../events.ts";
 import { LedgerFault } from "../fault.ts";
@@ -113,8 +114,8 @@ export class EnsembleWriter {
   private readonly ports: EnsembleWriterPorts;
   private readonly options: EnsembleWriterOptions;
   private slots: Slot[];
-  /** When each bookie last failed this writer, including those that were replaced since. */
-  private readonly failedAt = new Map<BookieId, Micros>();
+  /** The bookies that have just failed this writer, including those that were replaced since. */
+  private readonly health: ServerHealth<BookieId>;
   /** Entries that are unacknowledged or still have a request in flight. */
   private readonly entries = new NumberMap<PendingEntry>();
   private last: number;
@@ -142,6 +143,7 @@ export class EnsembleWriter {
     assert(options.bookies.length === ensembleSize, "the ensemble has the ledger's ensemble size");
     this.ports = ports;
     this.options = options;
+    this.health = new ServerHealth(ports.clock, { memory: urgentDelay });
     this.slots = options.bookies.map((bookie) => slotOf(bookie, ports.clock.monotonic()));
     this.last = options.lastStored;
     for (const slot of this.slots) slot.failed = options.absent?.includes(slot.bookie) === true;
@@ -304,7 +306,7 @@ export class EnsembleWriter {
   private dropSlot(index: number, slot: Slot): void {
     slot.failed = true;
     this.ports.bookies.withdrawAdds(slot.bookie, this.options.ledgerId);
-    this.failedAt.set(slot.bookie, this.ports.clock.monotonic());
+    this.health.failed(slot.bookie);
     for (const entry of this.entries.values()) {
       const position = positionInWriteSet(this.options.quorums, entry.entryId, index);
       if (position < 0) continue;
@@ -452,13 +454,12 @@ export class EnsembleWriter {
 
   /** @returns replacements for as many positions as possible; none if the metadata is unavailable. */
   private *replacementsFor(failed: readonly number[]): Task<ReadonlyMap<number, BookieId>> {
-    const { bookies, clock } = this.ports;
+    const { bookies } = this.ports;
     const found = new Map<number, BookieId>();
     const healthy = this.slots.filter((slot) => !slot.failed).map(({ bookie }) => bookie);
     // A bookie that has just failed is no replacement, or two such bookies would replace each other without a
     // pause. After a short delay it is, because it may have restarted.
-    const since = clock.monotonic() - urgentDelay;
-    const justFailed = [...this.failedAt].flatMap(([bookie, at]) => (at > since ? [bookie] : []));
+    const justFailed = this.health.failing;
     for (const index of failed) {
       const taken = [...healthy, ...found.values()];
       // A failed bookie may rejoin only at its own index. At two indexes it would count twice towards the ack
