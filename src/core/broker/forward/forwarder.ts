@@ -1,6 +1,7 @@
 import type { NodeId } from "../../base/brand.ts";
 import { kibibyte, type Micros, millisecond, second } from "../../base/units.ts";
 import { frameBytesMax } from "../../io/network.ts";
+import { ServerHealth } from "../../io/server-health.ts";
 import type { RemoteEnd } from "../../io/wire.ts";
 import { notLeader } from "../context.ts";
 import { decodeCommand, encodeCommand, type RemotingCommand } from "../protocol/remoting.ts";
@@ -28,13 +29,15 @@ export class Forwarder {
   private readonly queue: RequestQueue<HeldRequest>;
   private readonly contact: GroupContact;
   private link: LeaderLink | undefined;
-  private backoff:
-    | { readonly term: number; readonly until: Micros; readonly isRejected: boolean }
-    | undefined;
+  /** The leaders, by term, whose channel has just closed, and those that have rejected it. */
+  private readonly closed: ServerHealth<number>;
+  private readonly rejecting: ServerHealth<number>;
   private isAccepting = true;
 
   constructor(host: ForwardingHost) {
     this.host = host;
+    this.closed = new ServerHealth(host.clock, { memory: redialDelay });
+    this.rejecting = new ServerHealth(host.clock, { memory: rejectedDelay });
     this.contact = new GroupContact(host.clock);
     this.queue = new RequestQueue(host.clock, {
       dispatch: (request) => this.dispatch(request),
@@ -53,14 +56,8 @@ export class Forwarder {
 
   /** Whether the current leader accepts no forwarded requests. */
   get isRejected(): boolean {
-    return this.isBackingOff && this.backoff?.isRejected === true;
-  }
-
-  private get isBackingOff(): boolean {
-    const { backoff, host } = this;
-    return (
-      backoff !== undefined && backoff.term === host.group()?.term && host.clock.monotonic() < backoff.until
-    );
+    const group = this.host.group();
+    return group !== undefined && this.rejecting.hasFailed(group.term);
   }
 
   /** @throws InvalidRequest */
@@ -101,7 +98,7 @@ export class Forwarder {
       executeAsClient(host, request, (frame) => request.reply(decodeCommand(frame)));
     else if (this.isRejected) request.reply(notLeader);
     else {
-      if (leader !== "" && leader !== host.self && !this.isBackingOff) this.dial(leader, term);
+      if (leader !== "" && leader !== host.self && !this.closed.hasFailed(term)) this.dial(leader, term);
       return false;
     }
     return true;
@@ -116,13 +113,8 @@ export class Forwarder {
       term,
       writable: () => this.queue.advance(),
       closed: (returned, reason) => {
-        const isRejected = reason === "protocol";
         this.link = undefined;
-        this.backoff = {
-          term,
-          isRejected,
-          until: clock.monotonic() + (isRejected ? rejectedDelay : redialDelay),
-        };
+        (reason === "protocol" ? this.rejecting : this.closed).failed(term);
         this.queue.putBack(returned);
         if (this.isAccepting) this.queue.advance();
         else this.queue.refuseAll();
