@@ -1,5 +1,7 @@
 import { type Micros, millisecond, second } from "../base/units.ts";
+import { Backoff } from "../io/backoff.ts";
 import type { Clock, Timer } from "../io/clock.ts";
+import type { Random } from "../io/random.ts";
 
 /** The four-letter word that every ZooKeeper server has enabled. */
 export const probeWord = "srvr";
@@ -43,10 +45,15 @@ export class ServerWatchdog {
   private probeEndedAt: Micros = Number.NEGATIVE_INFINITY;
   private probeTime: Micros = 0;
   private probePause: Micros = 0;
+  private readonly backoff: Backoff;
   private departures = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, random: Random) {
     this.clock = clock;
+    let draws = 0;
+    this.backoff = new Backoff({ min: probePauseMin, max: probePauseMax }, () =>
+      random.draw("metadata.probe", draws++),
+    );
   }
 
   /** The client has begun to connect. */
@@ -54,6 +61,7 @@ export class ServerWatchdog {
     this.stop();
     this.connection = connection;
     this.probePause = 0;
+    this.backoff.reset();
     this.heard();
     this.checkAt(this.silentSince + silenceMax);
   }
@@ -103,8 +111,10 @@ export class ServerWatchdog {
   private probe(connection: WatchedConnection): void {
     const { clock } = this;
     const startedAt = clock.monotonic();
-    if (startedAt - this.probeEndedAt > memory)
+    if (startedAt - this.probeEndedAt > memory) {
       [this.departures, this.probePause, this.probeTime] = [0, 0, 0];
+      this.backoff.reset();
+    }
     const timeout = Math.max(probeTimeoutMin << Math.min(this.departures, doublingsMax), 3 * this.probeTime);
     const end = (hasFailed: boolean): void => {
       this.cancel();
@@ -124,9 +134,7 @@ export class ServerWatchdog {
       const now = clock.monotonic();
       const isLeaderless = response.startsWith(leaderlessText);
       this.probeTime = Math.min(now - startedAt, timeout);
-      this.probePause =
-        Math.min(Math.max(probePauseMin, isLeaderless ? timeout / 2 : 2 * this.probePause), probePauseMax) |
-        0;
+      this.probePause = isLeaderless ? Math.min(timeout >> 1, probePauseMax) : this.backoff.next();
       this.leaderlessSince = isLeaderless ? Math.min(this.leaderlessSince, now) : Number.POSITIVE_INFINITY;
       end(now - this.leaderlessSince >= timeout);
     });

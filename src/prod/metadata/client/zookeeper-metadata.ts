@@ -22,6 +22,7 @@ import { ServerWatchdog } from "../../../core/metadata/server-watchdog.ts";
 import type { Turns } from "../../base/turn.ts";
 import { type ClusterAccess, plainAccess, tlsTo } from "../../client/cluster-access.ts";
 import { warnOnce } from "../../client/command-access.ts";
+import { HostRandom } from "../../ports/random.ts";
 import { EnsembleIdentity } from "./ensemble-identity.ts";
 import { type Dialled, type GuardedClient, guardedClient, libraryAcl, setVersion } from "./guarded-client.ts";
 import { type Refusal, serverListOf } from "./server-dialler.ts";
@@ -96,7 +97,7 @@ export class ZookeeperMetadata implements Metadata {
     this.options = options;
     this.clock = clock;
     this.turns = turns;
-    this.watchdog = new ServerWatchdog(clock);
+    this.watchdog = new ServerWatchdog(clock, new HostRandom());
     this.watches = new ZookeeperWatches(turns);
     this.heardAt = clock.monotonic() - options.sessionTimeoutMs * millisecond;
     this.identity =

@@ -89,7 +89,7 @@ export class SessionClient {
     this.timeoutMs = options.timeoutMs;
     this.waitsWhileResponding = options.waitsWhileResponding === true;
     this.now = options.now;
-    this.watchdog = new ServerWatchdog(options.host.clock);
+    this.watchdog = new ServerWatchdog(options.host.clock, options.host.random);
     this.events = options.events;
   }
 
