@@ -3,9 +3,9 @@ import type { GroupId, NodeId } from "../../base/brand.ts";
 import { ByteReader } from "../../base/bytes.ts";
 import { LogError } from "../../base/errors.ts";
 import type { Micros } from "../../base/units.ts";
+import { Backoff } from "../../io/backoff.ts";
 import type { Timer } from "../../io/clock.ts";
 import type { Address, CloseReason, Connection, ConnectionEvents } from "../../io/network.ts";
-import { between } from "../../io/random.ts";
 import type { NodeLimits } from "../config.ts";
 import type { NodePorts } from "../ports.ts";
 import type { Lane, LinkGroup } from "./links.ts";
@@ -38,7 +38,7 @@ export class OutboundLink implements ConnectionEvents {
   /** The groups whose handshake is complete, with the peer's directory id in each. */
   private readonly welcomed = new Map<GroupId, string>();
   private readonly refused = new Set<GroupId>();
-  private attempts = 0;
+  private readonly backoff: Backoff;
   /** Since the last handshake. */
   private dials = 0;
   /** Consecutive attempts that were refused. */
@@ -56,6 +56,10 @@ export class OutboundLink implements ConnectionEvents {
 
   constructor(options: OutboundLinkOptions) {
     this.options = options;
+    const { limits, ports, peer, lane } = options;
+    this.backoff = new Backoff({ min: limits.reconnectDelayMin, max: limits.reconnectDelayMax }, () =>
+      ports.random.draw(`reconnect/${peer}/${lane}`, ++this.randomCounter),
+    );
   }
 
   dial(): void {
@@ -168,7 +172,7 @@ export class OutboundLink implements ConnectionEvents {
       group.refused(hello.from, refusal);
       return this.onRejected(group);
     }
-    this.attempts = 0;
+    this.backoff.reset();
     this.dials = 0;
     this.refused.delete(group.group);
     const isNew = !this.welcomed.has(group.group);
@@ -209,7 +213,7 @@ export class OutboundLink implements ConnectionEvents {
     // A peer that has moved refuses at its other address, although it is running.
     if ((wasUp && reason === "reset") || this.refusedDials >= this.addresses().length)
       for (const group of this.options.groups) group.peerLost(this.options.peer);
-    this.timer = this.options.ports.clock.at(this.options.ports.clock.monotonic() + this.backoffDelay(), () =>
+    this.timer = this.options.ports.clock.at(this.options.ports.clock.monotonic() + this.backoff.next(), () =>
       this.dial(),
     );
   }
@@ -219,21 +223,6 @@ export class OutboundLink implements ConnectionEvents {
     if (this.connection !== undefined || this.stopped || this.timer === undefined) return;
     this.timer.cancel();
     this.dial();
-  }
-
-  /** Exponential backoff with up to 50% jitter, so that peers do not reconnect in lockstep. */
-  private backoffDelay(): Micros {
-    const { reconnectDelayMin, reconnectDelayMax } = this.options.limits;
-    let backoffDelay = reconnectDelayMin;
-    for (let n = 0; n < this.attempts && backoffDelay < reconnectDelayMax; n++) backoffDelay *= 2;
-    backoffDelay = Math.min(backoffDelay, reconnectDelayMax);
-    this.attempts += 1;
-    this.randomCounter += 1;
-    const draw = this.options.ports.random.draw(
-      `reconnect/${this.options.peer}/${this.options.lane}`,
-      this.randomCounter,
-    );
-    return between(draw, Math.ceil(backoffDelay / 2), backoffDelay);
   }
 
   stop(): void {
