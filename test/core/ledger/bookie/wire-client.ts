@@ -11,9 +11,10 @@ export class WireClient {
   isClosed = false;
   /** While true, the client reads no responses. */
   isStalled = false;
+  isPaused = false;
   private readonly rig: BookieRig;
 
-  constructor(rig: BookieRig) {
+  constructor(rig: BookieRig, limits = defaultBookieLimits) {
     this.rig = rig;
     const connection = {
       remote: { host: "10.0.0.9", port: 1, isLoopback: false },
@@ -23,11 +24,15 @@ export class WireClient {
       },
       report: (error: unknown) => void this.contained.push(error),
       refusal: () => undefined,
-      pause: () => undefined,
-      resume: () => undefined,
+      pause: () => {
+        this.isPaused = true;
+      },
+      resume: () => {
+        this.isPaused = false;
+      },
       queuedBytes: () => 0,
     };
-    this.server = new BookieConnection(connection, rig.bookie, defaultBookieLimits, () => undefined);
+    this.server = new BookieConnection(connection, rig.bookie, limits, () => undefined);
   }
 
   /** @returns the response; undefined when the connection was closed instead. */

@@ -1,0 +1,72 @@
+import { expect } from "chai";
+import { kibibyte, mebibyte, millisecond, second } from "#core/base/units";
+import { defaultBookieLimits } from "#core/ledger/bookie/limits";
+import { decodeResponse, encodeOutgoingRequest } from "#core/ledger/protocol/frames";
+import { BookieRig, entryOf, key } from "./bookie-rig.ts";
+import { WireClient } from "./wire-client.ts";
+
+const text = "x".repeat(8 * kibibyte);
+
+function add(client, ledgerId, entryId) {
+  const body = entryOf(ledgerId, entryId, -1, text);
+  client.server.frame(
+    encodeOutgoingRequest({ type: "add", ledgerId, entryId, masterKey: key, body }, BigInt(entryId)),
+  );
+}
+
+const statuses = ({ responses }) => responses.map((frame) => decodeResponse(frame).status);
+
+/** Sends adds whenever the connection is not paused, until all are answered. @returns whether it was ever paused. */
+function pour(rig, client, count) {
+  let [sent, wasPaused] = [0, false];
+  for (let step = 0; client.responses.length < count && step < 10_000; step++) {
+    while (!client.isPaused && sent < count) add(client, 1n, sent++);
+    wasPaused ||= client.isPaused;
+    rig.store.checkpointIfDue();
+    rig.pass(5 * millisecond);
+  }
+  return wasPaused;
+}
+
+describe("a bookie under overload", () => {
+  it("serves another connection's add and fence before the backlog of a heavy one", () => {
+    const rig = new BookieRig(1, 64 * mebibyte);
+    const [heavy, light] = [new WireClient(rig), new WireClient(rig)];
+    rig.world.settings["disk.bytesPerSecond"] = mebibyte;
+    for (let entryId = 0; entryId < 400; entryId++) add(heavy, 1n, entryId);
+    add(light, 2n, 0);
+    const fence = { type: "read", ledgerId: 1n, entryId: -1, masterKey: key, flag: "FENCE_LEDGER" };
+    light.server.frame(encodeOutgoingRequest(fence, 1n));
+    rig.settle(() => light.responses.length === 2);
+    expect(statuses(light)).to.deep.equal(["EOK", "EOK"]);
+    rig.pass(second);
+    // The fence has overtaken the adds that waited, so it applies to them.
+    const stored = statuses(heavy).filter((status) => status === "EOK").length;
+    expect(stored).to.be.within(1, 40);
+    expect(statuses(heavy).filter((status) => status === "EFENCED").length).to.equal(400 - stored);
+    expect(rig.list(1n).length).to.equal(stored);
+  });
+
+  it("pauses a connection at its limit on requests, and refuses none of its adds", () => {
+    const rig = new BookieRig(1, 64 * mebibyte);
+    const client = new WireClient(rig, { ...defaultBookieLimits, connectionRequestsMax: 20 });
+    expect(pour(rig, client, 100)).to.equal(true);
+    expect(statuses(client)).to.deep.equal(Array(100).fill("EOK"));
+  });
+
+  it("holds adds while its memtable is full, and refuses them only if no flush ends that", () => {
+    const rig = new BookieRig(1, 32 * kibibyte);
+    const client = new WireClient(rig);
+    pour(rig, client, 100);
+    expect(statuses(client)).to.deep.equal(Array(100).fill("EOK"));
+    rig.flush();
+    rig.store.checkpoint = () => undefined;
+    rig.store.checkpointIfDue = () => undefined;
+    for (let entryId = 100; entryId < 150; entryId++) add(client, 1n, entryId);
+    rig.pass(defaultBookieLimits.memoryWaitMax - second);
+    expect(statuses(client)).not.to.include("ETOOMANYREQUESTS");
+    rig.pass(2 * second);
+    expect(statuses(client).length).to.equal(150);
+    expect(statuses(client).at(-1)).to.equal("ETOOMANYREQUESTS");
+  });
+});
