@@ -1,4 +1,5 @@
 import type { Processes } from "#bench/servers/processes";
+import { ledgersRoot } from "#bench/servers/roles";
 import type { Server } from "#bench/servers/server";
 import { type OtherBuild, otherBuild } from "#bench/support/other-build";
 import { retry } from "#bench/support/processes";
@@ -11,6 +12,7 @@ import { exitCodes } from "#prod/base/exit-codes";
 import { UsageError } from "#prod/base/usage-error";
 import { holdVariable } from "#prod/config/service-keys";
 import { writeInBulk } from "./nodes/bulk-writes.ts";
+import { burstWithClients } from "./nodes/client-burst.ts";
 import { withProcesses } from "./nodes/on-cluster.ts";
 import { type ServiceLoad, startLoads } from "./nodes/service-loads.ts";
 import { followGuide, type Section } from "./nodes/upgrade-guide.ts";
@@ -112,6 +114,7 @@ class ClusterUpgrade {
       for (const load of this.loads) await this.awaitWrite([load], `${load.service} after "${section}"`);
       // The old release must then start from files that this one has written.
       if (at === 0) await writeInBulk(processes, stack);
+      if (at === 0 && stack === "streams" && old.version === releases.at(-1)?.version) await this.burst();
     }
     for (const load of this.loads) {
       const lost = await load.lost();
@@ -121,6 +124,19 @@ class ClusterUpgrade {
     }
     if (stack === "brokers" && releaseFormats[old.version] < carryingFormatVersion)
       await this.checkNoReturn();
+  }
+
+  private async burst(): Promise<void> {
+    const { processes, old, outcome } = this;
+    const { QUORUMLOG_METADATA: zkServers = "", QUORUMLOG_NAMESPACE: namespace = "" } = processes.environment;
+    const results = await burstWithClients(old.clients, { zkServers, ledgersRoot, namespace });
+    for (const { service, acknowledged, lost } of results) {
+      outcome.rows.push([service, this.restarts, acknowledged, lost]);
+      if (lost > 0 || acknowledged === 0)
+        outcome.problems.push(
+          `${service}: ${acknowledged} writes were acknowledged, and ${lost} of them lost`,
+        );
+    }
   }
 
   private status(...args: readonly string[]): ReturnType<Processes["command"]> {

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import { StreamClient } from "quorumlog";
+import { LedgerClient, StreamClient } from "quorumlog";
 import { ApacheDriver, type ApacheRecord } from "#bench/servers/apache-driver";
 import { Processes } from "#bench/servers/processes";
 import { type DlogLocal, startDlogLocal } from "#bench/servers/stream-cluster";
@@ -120,6 +120,26 @@ describe("interop: Apache's libraries on our servers", function () {
     await apache.run("close-writer", "l");
     await waits;
     expect(await readHere("locked", 3)).to.deep.equal(["1", "2", "2"]);
+  });
+
+  it("BookKeeper's writer keeps its ledger in a burst beyond the bookies' limits, without a spare bookie", async () => {
+    const uri = `zk+hierarchical://${cluster.servers}${cluster.ledgersRoot}`;
+    const count = 30_000;
+    await apache.run("client", uri, "throttle=0", "addEntryTimeoutSec=60");
+    const id = await apache.run<string>("create-ledger", "burst", uri, "CRC32C");
+    await apache.run("append", "burst", 0, 1, 10);
+    // The adds pile up in the sockets, so each bookie reads more than its limit before its next sync.
+    for (const pid of cluster.pids("bookie")) process.kill(pid, "SIGSTOP");
+    const appended = apache.run("append", "burst", 1, count - 1, 10);
+    await new Promise((resolve) => setTimeout(resolve, 2_000));
+    for (const pid of cluster.pids("bookie")) process.kill(pid, "SIGCONT");
+    expect(await appended).to.equal(count - 1);
+    await apache.run("close-ledger", "burst");
+    await using ledgers = new LedgerClient({ zkServers: cluster.servers, ledgersRoot: cluster.ledgersRoot });
+    const read: string[] = [];
+    for await (const { data } of (await ledgers.open(BigInt(id), { password: "secret" })).read())
+      read.push(text(data));
+    expect(read).to.deep.equal(numbers(0, count).map((n) => dots(n, 10)));
   });
 
   describe("ledgers", () =>
