@@ -24,7 +24,7 @@ import type { WriterTable } from "./writer-table.ts";
  * record, which every reader accepts.
  */
 const defaultEntryBytesTarget = 1_000 * kibibyte;
-/** With this many entries in flight, a slow link to the bookies is never idle. */
+/** On a slow link to the bookies, entries are smaller: with this many in flight, the link is never idle. */
 const entriesPerWindow = 4;
 
 interface QueuedRecord {
@@ -189,12 +189,12 @@ export class StreamWriter {
       return this.work(this.roll());
     }
     const { entryBytesTarget = defaultEntryBytesTarget } = this.config;
-    const batchBytesMin = Math.min(entryBytesTarget, open.ledger.windowBytes / entriesPerWindow);
+    const batchBytes = Math.min(entryBytesTarget, open.ledger.windowBytes / entriesPerWindow);
     while (this.waiting.length > 0 && !this.isFull(open)) {
       // An entry costs as much as many records, so a small batch waits for the entry in flight and keeps
       // growing.
-      if (this.inFlight > 0 && (this.waitingBytes < batchBytesMin || !open.ledger.hasRoom)) return;
-      this.send(open, this.takeBatch());
+      if (this.inFlight > 0 && (this.waitingBytes < batchBytes || !open.ledger.hasRoom)) return;
+      this.send(open, this.takeBatch(batchBytes));
     }
   }
 
@@ -204,8 +204,7 @@ export class StreamWriter {
   }
 
   /** The records of the next entry. */
-  private takeBatch(): QueuedRecord[] {
-    const { entryBytesTarget = defaultEntryBytesTarget } = this.config;
+  private takeBatch(bytesMax: number): QueuedRecord[] {
     let bytes = 0;
     let count = 0;
     let stamps = 0;
@@ -213,7 +212,7 @@ export class StreamWriter {
     for (const record of this.waiting) {
       bytes += recordSize(record);
       if (record.origin !== undefined && !continuesRun(previous, record.origin)) stamps += 1;
-      if (count > 0 && (bytes > entryBytesTarget || stamps > entryStampsMax)) break;
+      if (count > 0 && (bytes > bytesMax || stamps > entryStampsMax)) break;
       previous = record.origin;
       count += 1;
     }
