@@ -1,10 +1,13 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { LogError } from "../../../core/base/errors.ts";
+import { type Micros, second } from "../../../core/base/units.ts";
 import { proxyFields } from "../../../core/broker/access/signatures.ts";
 import { forwardedField } from "../../../core/broker/forward/frames.ts";
 import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import type { Fields, RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
 import { isOutcomeUnknown } from "../../../core/broker/protocol/remoting-server.ts";
+import { ServerHealth } from "../../../core/io/server-health.ts";
+import { hostMicros } from "../../base/turn.ts";
 import type { WireTls } from "../../wire/wire-tcp.ts";
 import type { FromCaller } from "../access/grpc-access.ts";
 import { addressedTo } from "../addressees.ts";
@@ -37,6 +40,8 @@ const firstLookUpMsMax = 2_800;
 const stragglerMsMax = 1_000;
 /** How long a broker group may be missing from the name servers before its message groups move to others. */
 const missingMsMax = 60_000;
+/** Name servers stop listing a dead leader long before this time. */
+const failureMemory: Micros = 3_600 * second;
 
 interface CachedRoute extends TopicRoute {
   readonly missingSince?: number;
@@ -71,8 +76,8 @@ export class BrokerRoutes {
     { readonly routes: readonly CachedRoute[]; readonly at: number }
   >();
   private readonly denials = new WriteDenials();
-  /** When each broker last failed to act as a leader, unless it has succeeded since. */
-  private readonly failedAt = new Map<string, number>();
+  /** The brokers that have failed to act as a leader. */
+  private readonly health = new ServerHealth<string>({ monotonic: hostMicros }, { memory: failureMemory });
 
   /** @param tls for servers that use TLS. */
   constructor(services: readonly string[], tls?: WireTls) {
@@ -134,7 +139,7 @@ export class BrokerRoutes {
     const found = new Map<string, TopicRoute>();
     const faults: Error[] = [];
     const failedAt = (route: TopicRoute | undefined): number =>
-      route?.leader === undefined ? Infinity : (this.failedAt.get(route.leader) ?? -Infinity);
+      route?.leader === undefined ? Infinity : this.health.failedAt(route.leader);
     // A name server of another cluster, at a reused address, may list a group with a known name.
     const namesakes = new Map<string, TopicRoute>();
     const isNamesake = ({ name, groupId }: TopicRoute): boolean =>
@@ -208,9 +213,8 @@ export class BrokerRoutes {
           if (this.arePollsEnded) request.withdrawal?.begin();
           why = answer.remark ?? why;
           const isForwarded = forwardedField in answer.fields;
-          if (answer.code === responseCodes.notServing || isForwarded)
-            this.failedAt.set(leader, performance.now());
-          else this.failedAt.delete(leader);
+          if (answer.code === responseCodes.notServing || isForwarded) this.health.failed(leader);
+          else this.health.succeeded(leader);
           if (isForwarded) this.expire(topic);
           const isDenied = code === requests.sendMessageV2 && answer.code === responseCodes.forbidden;
           if (isDenied && (await this.isDrained(topic, route))) continue;
@@ -222,7 +226,7 @@ export class BrokerRoutes {
         } catch (error) {
           if (!(error instanceof LogError)) throw error;
           why = error.message;
-          this.failedAt.set(leader, performance.now());
+          this.health.failed(leader);
           // There may be no time left to retry, and the next call must not wait for the same broker.
           this.expire(topic);
           if (error.retry === "unknown") uncertain = why;
