@@ -98,6 +98,12 @@ export function* openLedger(
   return yield* wait<LedgerReader>((done) => ledgers.open(ledgerId, { password, recover, isBrief }, done));
 }
 
+/** For a reader that starts with `readLastUnconfirmed`. */
+export function* openToFindEnd({ ledgers }: StreamPorts, ledgerId: bigint): Task<LedgerReader> {
+  const options = { password, recover: false, isBrief: true, skipsLac: true };
+  return yield* wait<LedgerReader>((done) => ledgers.open(ledgerId, options, done));
+}
+
 /** Appends wait for these reads, so they do not wait for a slow bookie. */
 export function* openForTakeover(
   { ledgers }: StreamPorts,

@@ -10,7 +10,7 @@ import { compareDlsn, type Dlsn, firstDlsn } from "./dlsn.ts";
 import { clientFaultOf, StreamFault } from "./fault.ts";
 import { decodeRecords } from "./record.ts";
 import type { Segment } from "./segment.ts";
-import { openLedger, type StreamPorts } from "./stream-ports.ts";
+import { openLedger, openToFindEnd, type StreamPorts } from "./stream-ports.ts";
 import type { StreamSegments } from "./stream-store.ts";
 
 /** A record as delivered to readers. */
@@ -258,7 +258,9 @@ export class StreamReader {
     if (last === undefined || last.completed !== undefined || this.isFinished) return;
     const { ledgerId } = last;
     try {
-      const probe = yield* openLedger(this.ports, ledgerId, false, !this.follow);
+      const probe = yield* this.mayRecover
+        ? openToFindEnd(this.ports, ledgerId)
+        : openLedger(this.ports, ledgerId, false, !this.follow);
       this.probe = probe;
       const entry = this.mayRecover ? yield* probe.readLastUnconfirmed() : undefined;
       // DistributedLog's writers confirm their records with a control record, which nothing confirms in turn.

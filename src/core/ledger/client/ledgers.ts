@@ -56,6 +56,8 @@ export interface OpenLedger {
   readonly isBrief?: boolean;
   /** Writers wait for this reader's few reads, so it asks another bookie after `urgentReadDelay`. */
   readonly isUrgent?: boolean;
+  /** The caller reads the last add confirmed itself. Each bookie responds to that with a whole entry. */
+  readonly skipsLac?: boolean;
 }
 
 export interface LedgersOptions {
@@ -215,7 +217,7 @@ export class Ledgers {
 
   private *openLedger(
     ledgerId: bigint,
-    { password, recover, isBrief = false, isUrgent = false }: OpenLedger,
+    { password, recover, isBrief = false, isUrgent = false, skipsLac = false }: OpenLedger,
   ): Task<LedgerReader> {
     const shared = yield* this.begin();
     const context = isUrgent
@@ -233,7 +235,7 @@ export class Ledgers {
     const keys = keysOf(ledgerId, metadata.digestType ?? "CRC32", password);
     if (recover && !isClosed(metadata)) current = yield* recoverLedger(context, keys, current);
     const reader = new LedgerReader(context, keys, current, { isBrief });
-    if (!isClosed(current.metadata)) yield* reader.readLastAddConfirmed();
+    if (!skipsLac && !isClosed(current.metadata)) yield* reader.readLastAddConfirmed();
     return reader;
   }
 
