@@ -1,8 +1,11 @@
 import { once } from "node:events";
 import * as fs from "node:fs";
 import * as net from "node:net";
+import * as path from "node:path";
+import { pathToFileURL } from "node:url";
 import type { Processes } from "#bench/servers/processes";
 import type { Server } from "#bench/servers/server";
+import { projectRoot } from "#bench/support/project";
 import { slowBytesPerSecond } from "./basics.ts";
 import { SlowLink } from "./slow-link.ts";
 
@@ -37,7 +40,7 @@ export class Hardware {
   /** Puts the bottleneck in front of one port or directory of a server that is not started yet. */
   async apply(server: Server, port: number, directory: string = server.data): Promise<void> {
     if (this.bottleneck === "none") return;
-    const preload = new URL("preload.js", import.meta.url);
+    const preload = pathToFileURL(path.join(projectRoot, "dist/soak/overload/preload.js"));
     const { environment } = server;
     environment["NODE_OPTIONS"] = `${process.env["NODE_OPTIONS"] ?? ""} --import ${preload}`;
     if (this.bottleneck === "disk") {
