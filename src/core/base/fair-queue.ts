@@ -67,6 +67,11 @@ export class FairQueue<Source, Item extends { readonly bytes: number }> {
     return items;
   }
 
+  /** The number of sources that have items. */
+  get sourceCount(): number {
+    return this.lanes.size;
+  }
+
   bytesOf(source: Source): number {
     return this.lanes.get(source)?.bytes ?? 0;
   }

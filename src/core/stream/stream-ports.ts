@@ -98,9 +98,9 @@ export function* openLedger(
   return yield* wait<LedgerReader>((done) => ledgers.open(ledgerId, { password, recover, isBrief }, done));
 }
 
-/** For a reader that starts with `readLastUnconfirmed`. */
-export function* openToFindEnd({ ledgers }: StreamPorts, ledgerId: bigint): Task<LedgerReader> {
-  const options = { password, recover: false, isBrief: true, skipsLac: true };
+/** For a brief reader that already knows a last add confirmed, or reads it itself. Contacts no bookie. */
+export function* openAtLac({ ledgers }: StreamPorts, ledgerId: bigint, knownLac: number): Task<LedgerReader> {
+  const options = { password, recover: false, isBrief: true, knownLac };
   return yield* wait<LedgerReader>((done) => ledgers.open(ledgerId, options, done));
 }
 

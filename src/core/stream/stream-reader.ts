@@ -10,7 +10,7 @@ import { compareDlsn, type Dlsn, firstDlsn } from "./dlsn.ts";
 import { clientFaultOf, StreamFault } from "./fault.ts";
 import { decodeRecords } from "./record.ts";
 import type { Segment } from "./segment.ts";
-import { openLedger, openToFindEnd, type StreamPorts } from "./stream-ports.ts";
+import { openAtLac, openLedger, type StreamPorts } from "./stream-ports.ts";
 import type { StreamSegments } from "./stream-store.ts";
 
 /** A record as delivered to readers. */
@@ -74,7 +74,9 @@ export class StreamReader {
   private readonly follow: boolean;
   private readonly mayRecover: boolean;
   /** Without `follow`: the last entry to read of the segment that was in progress at the start. */
-  private bound: { readonly ledgerId: bigint; readonly entryId: number } | undefined;
+  private bound:
+    | { readonly ledgerId: bigint; readonly entryId: number; readonly isConfirmed: boolean }
+    | undefined;
   /** The ledger that is being examined to find that bound. */
   private probe: LedgerReader | undefined;
   private abandoned: AbandonedSegment | undefined;
@@ -237,6 +239,9 @@ export class StreamReader {
 
   /** @returns undefined if a reader that follows must try again, because too few bookies responded. */
   private *open({ ledgerId }: Segment): Task<LedgerReader | undefined> {
+    const { bound } = this;
+    if (bound?.ledgerId === ledgerId && bound.isConfirmed)
+      return yield* openAtLac(this.ports, ledgerId, bound.entryId);
     try {
       return yield* openLedger(this.ports, ledgerId, false, !this.follow);
     } catch (error) {
@@ -259,14 +264,14 @@ export class StreamReader {
     const { ledgerId } = last;
     try {
       const probe = yield* this.mayRecover
-        ? openToFindEnd(this.ports, ledgerId)
+        ? openAtLac(this.ports, ledgerId, -1)
         : openLedger(this.ports, ledgerId, false, !this.follow);
       this.probe = probe;
       const entry = this.mayRecover ? yield* probe.readLastUnconfirmed() : undefined;
       // DistributedLog's writers confirm their records with a control record, which nothing confirms in turn.
       const isControl = entry !== undefined && decodeRecords(entry.payload).every(({ control }) => control);
       const entryId = entry === undefined ? probe.lastAddConfirmed : entry.entryId - Number(isControl);
-      this.bound = { ledgerId, entryId };
+      this.bound = { ledgerId, entryId, isConfirmed: entryId <= probe.lastAddConfirmed };
       // An earlier attempt may have found another segment.
       this.abandoned?.close();
       if (entry !== undefined && !this.closed)

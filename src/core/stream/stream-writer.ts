@@ -24,8 +24,10 @@ import type { WriterTable } from "./writer-table.ts";
  * record, which every reader accepts.
  */
 const defaultEntryBytesTarget = 1_000 * kibibyte;
-/** On a slow link to the bookies, entries are smaller: with this many in flight, the link is never idle. */
+/** Slow bookies get smaller entries. With this many in flight they are never idle, and other streams wait little. */
 const entriesPerWindow = 4;
+/** Smaller entries would reduce the throughput of a proxy with thousands of busy streams. */
+const batchBytesMin = 16 * kibibyte;
 
 interface QueuedRecord {
   readonly payload: Uint8Array;
@@ -189,7 +191,10 @@ export class StreamWriter {
       return this.work(this.roll());
     }
     const { entryBytesTarget = defaultEntryBytesTarget } = this.config;
-    const batchBytes = Math.min(entryBytesTarget, open.ledger.windowBytes / entriesPerWindow);
+    const batchBytes = Math.min(
+      entryBytesTarget,
+      Math.max(batchBytesMin, open.ledger.windowBytes / entriesPerWindow),
+    );
     while (this.waiting.length > 0 && !this.isFull(open)) {
       // An entry costs as much as many records, so a small batch waits for the entry in flight and keeps
       // growing.

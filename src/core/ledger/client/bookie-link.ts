@@ -126,6 +126,11 @@ export class BookieLink {
     return this.adds.size === 0 ? 0 : this.adds.bytesOf(ledgerId);
   }
 
+  /** The window, divided among the ledgers that wait for it. */
+  get shareBytes(): number {
+    return this.window.windowBytes / Math.max(1, this.adds.sourceCount);
+  }
+
   /** Those adds complete without a response, and are never sent. */
   withdrawAdds(ledgerId: bigint): void {
     const withdrawn = this.adds.remove(ledgerId);

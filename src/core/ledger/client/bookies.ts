@@ -79,6 +79,13 @@ export class Bookies {
     return this.links.get(bookie)?.queuedBytes(ledgerId) ?? 0;
   }
 
+  /** A ledger's share of the largest window among these bookies; Infinity if none has been contacted yet. */
+  shareBytes(bookies: readonly BookieId[]): number {
+    let bytes = 0;
+    for (const bookie of bookies) bytes = Math.max(bytes, this.links.get(bookie)?.shareBytes ?? 0);
+    return bytes || Number.POSITIVE_INFINITY;
+  }
+
   /** Those adds complete without a response, and are never sent. */
   withdrawAdds(bookie: BookieId, ledgerId: bigint): void {
     this.links.get(bookie)?.withdrawAdds(ledgerId);

@@ -144,9 +144,9 @@ export class LedgerWriter {
     );
   }
 
-  /** About how many bytes the bookies store within a round trip and a short queue. */
+  /** About how many bytes of this ledger may be in flight while others share its connections. */
   get windowBytes(): number {
-    return this.entries.window.windowBytes;
+    return this.context.bookies.shareBytes(lastFragment(this.metadata).bookies);
   }
 
   /**

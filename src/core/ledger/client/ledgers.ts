@@ -56,8 +56,8 @@ export interface OpenLedger {
   readonly isBrief?: boolean;
   /** Writers wait for this reader's few reads, so it asks another bookie after `urgentReadDelay`. */
   readonly isUrgent?: boolean;
-  /** The caller reads the last add confirmed itself. Each bookie responds to that with a whole entry. */
-  readonly skipsLac?: boolean;
+  /** Start with this last add confirmed, instead of asking the bookies. Each of them responds with a whole entry. */
+  readonly knownLac?: number;
 }
 
 export interface LedgersOptions {
@@ -217,7 +217,7 @@ export class Ledgers {
 
   private *openLedger(
     ledgerId: bigint,
-    { password, recover, isBrief = false, isUrgent = false, skipsLac = false }: OpenLedger,
+    { password, recover, isBrief = false, isUrgent = false, knownLac }: OpenLedger,
   ): Task<LedgerReader> {
     const shared = yield* this.begin();
     const context = isUrgent
@@ -234,8 +234,8 @@ export class Ledgers {
       throw new LedgerFault("wrong-password", `wrong password for ledger ${ledgerId}`);
     const keys = keysOf(ledgerId, metadata.digestType ?? "CRC32", password);
     if (recover && !isClosed(metadata)) current = yield* recoverLedger(context, keys, current);
-    const reader = new LedgerReader(context, keys, current, { isBrief });
-    if (!skipsLac && !isClosed(current.metadata)) yield* reader.readLastAddConfirmed();
+    const reader = new LedgerReader(context, keys, current, { isBrief, confirmed: knownLac ?? -1 });
+    if (knownLac === undefined && !isClosed(current.metadata)) yield* reader.readLastAddConfirmed();
     return reader;
   }
 
