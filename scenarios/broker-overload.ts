@@ -10,5 +10,5 @@ export const brokerOverload: Scenario = overloadScenario(
     roles: { broker: 3 },
   },
   loadedBrokers,
-  [...bursts, largeWrites, catchUp],
+  [largeWrites, catchUp, ...bursts],
 );

@@ -30,6 +30,8 @@ import { ledgerDiskFull } from "./ledger-disk-full.ts";
 import { ledgerFailover } from "./ledger-failover.ts";
 import { ledgerLostDisk } from "./ledger-lost-disk.ts";
 import { ledgerOutage } from "./ledger-outage.ts";
+import { ledgerOverload } from "./ledger-overload.ts";
+import { ledgerOverloadFaults } from "./ledger-overload-faults.ts";
 import { ledgerPartition } from "./ledger-partition.ts";
 import { ledgerReadonly } from "./ledger-readonly.ts";
 import { ledgerRestore } from "./ledger-restore.ts";
@@ -62,6 +64,8 @@ import { streamBackup } from "./stream-backup.ts";
 import { streamFailover } from "./stream-failover.ts";
 import { streamOperations } from "./stream-operations.ts";
 import { streamOutage } from "./stream-outage.ts";
+import { streamOverload } from "./stream-overload.ts";
+import { streamOverloadFaults } from "./stream-overload-faults.ts";
 import { streamPartition } from "./stream-partition.ts";
 import { streamPause } from "./stream-pause.ts";
 import { streamResend } from "./stream-resend.ts";
@@ -145,5 +149,9 @@ export const scenarios: readonly Scenario[] = [
   metadataOverloadFaults,
   brokerOverload,
   brokerOverloadFaults,
+  ledgerOverload,
+  ledgerOverloadFaults,
+  streamOverload,
+  streamOverloadFaults,
   swarm,
 ];

@@ -9,5 +9,5 @@ export const ledgerOverload: Scenario = overloadScenario(
     roles: { bookie: [3, 4] },
   },
   loadedLedgers,
-  [...bursts, ...batches, largeWrites, reader],
+  [largeWrites, ...batches, ...bursts, reader],
 );

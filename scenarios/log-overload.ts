@@ -16,5 +16,5 @@ export const logOverload: Scenario = overloadScenario(
     roles: { log: 3 },
   },
   loadedLog,
-  [...bursts, ...batches, largeWrites, catchUp, reader],
+  [largeWrites, catchUp, ...batches, ...bursts, reader],
 );

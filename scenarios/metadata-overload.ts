@@ -9,5 +9,5 @@ export const metadataOverload: Scenario = overloadScenario(
     roles: { metadata: 3 },
   },
   loadedMetadata,
-  [...bursts, ...batches, largeWrites, catchUp, ["snapshot", "link", 1]],
+  [["snapshot", "3 Mbit/s", 1], ...batches, largeWrites, catchUp, ...bursts],
 );

@@ -1,6 +1,6 @@
 import type { Scenario } from "#sim/engine/scenario";
 import { loadedStreams } from "#sim/models/system/overload/services/streams";
-import { batches, bursts, largeWrites, overloadScenario, reader } from "./support/overload-scenario.ts";
+import { largeWrites, overloadScenario } from "./support/overload-scenario.ts";
 
 export const streamOverload: Scenario = overloadScenario(
   {
@@ -9,5 +9,12 @@ export const streamOverload: Scenario = overloadScenario(
     roles: { bookie: [3, 4], proxy: [1, 2] },
   },
   loadedStreams,
-  [...bursts, ...batches, largeWrites, reader],
+  [
+    largeWrites,
+    ["batch", "disk", 24, "shared"],
+    ["burst", "disk", 1],
+    ["burst", "link", 1],
+    ["burst", "CPU", 1],
+    ["batch", "link", 1],
+  ],
 );

@@ -7,23 +7,23 @@ import type { CreateLoadedService } from "#sim/models/system/overload/loaded-ser
 import { type LoadCase, underLoad } from "#sim/models/system/overload/overload-service";
 
 export const bursts: readonly LoadCase[] = [
-  ["burst", "link", 1],
-  ["burst", "disk", 12],
-  ["burst", "CPU", 4],
   ["burst", "disk", 1],
   ["burst", "link", 12],
+  ["burst", "disk", 12],
+  ["burst", "link", 1],
+  ["burst", "CPU", 1],
 ];
 export const batches: readonly LoadCase[] = [
-  ["batch", "link", 1],
   ["batch", "disk", 24],
+  ["batch", "link", 1],
 ];
 /** Clients cannot see the progress of a frame, and assume at least 8 Mbit/s. */
-export const largeWrites: LoadCase = ["large writes", "10 Mbit/s", 1];
+export const largeWrites: LoadCase = ["large writes", "10 Mbit/s", 2];
 export const catchUp: LoadCase = ["catch-up", "link", 1];
 export const reader: LoadCase = ["reader", "link", 1];
 const duringFaults: readonly LoadCase[] = [
   ["bursts during faults", "link", 2],
-  ["bursts during faults", "disk", 8],
+  ["bursts during faults", "disk", 8, "shared"],
   ["bursts during faults", "disk", 1],
   ["bursts during faults", "link", 8],
 ];

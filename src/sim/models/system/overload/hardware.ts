@@ -2,7 +2,7 @@ import { type Micros, second } from "../../../../core/base/units.ts";
 import type { Dice } from "../../../engine/dice.ts";
 import type { WorldSettings } from "../../../world/settings.ts";
 
-export type Bottleneck = "link" | "10 Mbit/s" | "disk" | "CPU";
+export type Bottleneck = "link" | "3 Mbit/s" | "10 Mbit/s" | "disk" | "CPU";
 
 const unlimited = {
   "network.hostBytesPerSecond": 0,
@@ -18,6 +18,7 @@ function drawLimits(dice: Dice, bottleneck: Bottleneck, copiesSent: number): Lim
   const bytesPerSecond = dice.between(300, 700) * 1_000;
   if (bottleneck === "link")
     return { ...unlimited, "network.hostBytesPerSecond": copiesSent * bytesPerSecond };
+  if (bottleneck === "3 Mbit/s") return { ...unlimited, "network.hostBytesPerSecond": 375_000 };
   if (bottleneck === "10 Mbit/s") return { ...unlimited, "network.hostBytesPerSecond": 1_250_000 };
   if (bottleneck === "disk") return { ...unlimited, "disk.bytesPerSecond": bytesPerSecond };
   // On a slower CPU, a single message of the default size would outlast an election timeout.

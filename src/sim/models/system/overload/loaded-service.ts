@@ -62,6 +62,8 @@ export interface LoadOptions {
   /** Whether the log is kept so short that a member that has been down needs a snapshot. */
   readonly needsSnapshots: boolean;
   readonly hasFaults: boolean;
+  /** Whether all clients write to the same stream. */
+  readonly isShared: boolean;
 }
 
 export type CreateLoadedService = (world: ServiceWorld, options: LoadOptions) => LoadedService;

@@ -26,7 +26,12 @@ const shapes: { readonly [shape in Shape]: (run: LoadRun) => Task<void> } = {
 };
 
 /** One run. `load.clients` replaces its number of heavy clients, and the settings of the hardware its bottleneck. */
-export type LoadCase = readonly [shape: Shape, bottleneck: Bottleneck, heavyClients: number];
+export type LoadCase = readonly [
+  shape: Shape,
+  bottleneck: Bottleneck,
+  heavyClients: number,
+  destination?: "shared",
+];
 
 const clientsStartAt: Micros = 2 * second;
 /** Timers that are not cancelled have fired by then. */
@@ -36,9 +41,13 @@ const idleWithin: Micros = 45 * second;
 export function underLoad(createService: CreateLoadedService, cases: readonly LoadCase[]): CreateService {
   return (world) => {
     const position = (world.world.seed + cases.length - 1) % cases.length;
-    const [shape, bottleneck, heavyClients] = required(cases[position], "every seed has a case");
+    const [shape, bottleneck, heavyClients, destination] = required(cases[position], "every seed has a case");
     const hasFaults = shape === "bursts during faults";
-    const service = createService(world, { needsSnapshots: shape === "snapshot", hasFaults });
+    const service = createService(world, {
+      needsSnapshots: shape === "snapshot",
+      hasFaults,
+      isShared: destination === "shared",
+    });
     const run = new LoadRun(world, service, `"${shape}"`, bottleneck);
     const leaders = new StableLeaders(world);
     const responses = new Responses();

@@ -17,10 +17,10 @@ import { DefaultBookies } from "./bookies.ts";
 
 const proxyAddress = (address: Address): Address => address.replace(/:\d+$/, ":4181");
 
-/** Each client writes its own stream, through write proxies. */
-export const loadedStreams: CreateLoadedService = (world) => {
+/** Clients write through proxies, by default each to its own stream. */
+export const loadedStreams: CreateLoadedService = (world, { isShared }) => {
   const bookies = new DefaultBookies(world);
-  const streams: string[] = [];
+  const streams = new Set<string>();
   const portsOf = (host: ClusterPorts) => {
     const { metadata, ledgers } = bookies.connect(host);
     const { clock, events } = host;
@@ -50,9 +50,9 @@ export const loadedStreams: CreateLoadedService = (world) => {
     copiesSent: 3,
     bodyBytesMax: recordBytesMax,
     *connect(host) {
-      const stream = host.name;
+      const stream = isShared ? "shared" : host.name;
       yield* portsOf(host).store.create(stream);
-      streams.push(stream);
+      streams.add(stream);
       const client = new ProxyClient(host, new SimProxies(host.wire));
       client.setProxies((world.machines["proxy"] ?? []).map(({ address }) => proxyAddress(address)));
       return {
