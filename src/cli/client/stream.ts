@@ -32,7 +32,7 @@ interface AppendValues extends SourceValues {
 
 interface TailValues {
   readonly from?: Start;
-  readonly after?: Dlsn;
+  readonly after?: string;
   readonly count?: number;
   readonly follow?: boolean;
 }
@@ -48,6 +48,12 @@ function position(text: string): Dlsn {
   } catch {
     throw new InvalidArgumentError("Allowed: a position as `append` and `tail` print it, such as 1:0:0.");
   }
+}
+
+/** Keeps the text, because a record's `position` has more than the DLSN. */
+function savedPosition(text: string): string {
+  position(text);
+  return text;
 }
 
 function start(text: string): Start {
@@ -108,7 +114,7 @@ export function streamProgram(finish: Finish = () => undefined): Command {
   named("tail", "Read a stream's records, with their positions.")
     .option("--from <position>", "the first record: a position, start, last or end (default: start)", start)
     .addOption(
-      new Option("--after <position>", "resume after this record").argParser(position).conflicts("from"),
+      new Option("--after <position>", "resume after this record").argParser(savedPosition).conflicts("from"),
     )
     .option("--count <n>", "stop after n records", wholeNumber(1))
     .option("-f, --follow", "wait for new records")
