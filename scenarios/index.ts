@@ -10,6 +10,7 @@ import { brokerOverload } from "./broker-overload.ts";
 import { brokerOverloadFaults } from "./broker-overload-faults.ts";
 import { brokerPartition } from "./broker-partition.ts";
 import { brokerRelocation } from "./broker-relocation.ts";
+import { brokerReplaceDisks } from "./broker-replace-disks.ts";
 import { brokerRestart } from "./broker-restart.ts";
 import { brokerUpgrade } from "./broker-upgrade.ts";
 import { checkpoint } from "./checkpoint.ts";
@@ -46,6 +47,7 @@ import { metadata } from "./metadata.ts";
 import { metadataObservers } from "./metadata-observers.ts";
 import { metadataOverload } from "./metadata-overload.ts";
 import { metadataOverloadFaults } from "./metadata-overload-faults.ts";
+import { metadataReplaceDisks } from "./metadata-replace-disks.ts";
 import { minority } from "./minority.ts";
 import { partitions } from "./partition.ts";
 import { powerLoss } from "./power-loss.ts";
@@ -108,6 +110,8 @@ export const scenarios: readonly Scenario[] = [
   restore,
   restoreRivals,
   backupProof,
+  metadataReplaceDisks,
+  brokerReplaceDisks,
   ledgerUnreadable,
   restoreReset,
   acceptLoss,

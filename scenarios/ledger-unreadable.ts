@@ -18,7 +18,7 @@ export const ledgerUnreadable: Scenario = {
     "process.downMax": [100 * millisecond, 2 * second],
   },
   disturbances: {
-    crashNode: { first: 3 * second, min: 1 * second, max: 4 * second },
+    crashNode: { first: 3 * second, min: 2 * second, max: 12 * second },
     metadataBreak: { oneIn: [0, 400] },
   },
 };

@@ -14,7 +14,7 @@ export const streamResend: Scenario = {
   // A recoverable run loses messages around its last appends.
   budget: "unrestricted",
   workload: noWorkload,
-  disturbances: { metadataLag: { oneIn: 2 }, wrongClock: { every: [0, 200 * millisecond] } },
+  disturbances: { metadataLag: { oneIn: 2 }, wrongClock: { every: 100 * millisecond } },
   faults: {
     "network.latencyMax": [200, 2 * millisecond],
     "disk.syncMax": [1 * millisecond, 15 * millisecond],

@@ -12,6 +12,7 @@ import { carryingFormatVersion } from "../../../core/storage/format/format.ts";
 import { worldDice } from "../../engine/dice.ts";
 import type { Role, ServiceWorld } from "../../engine/service.ts";
 import { ServiceFault } from "../../engine/service-fault.ts";
+import type { GroupService } from "../log/cluster.ts";
 import { coreNode, simulatedLimits } from "../log/core-node.ts";
 import { accessControl } from "./accounts.ts";
 import { groupName } from "./describe.ts";
@@ -149,7 +150,12 @@ export function brokerRole({
       const node = coreNode({ ...spec, compatibleWith }, { ...ports, network }, () => replica);
       groups.set(spec.node, node.groups.get(group));
       let isDraining = false;
+      const reports: GroupService = {
+        group: () => node.groups.get(group),
+        isIndexed: () => service.broker.rebuilder.gaps.length === 0,
+      };
       return {
+        ...reports,
         start: (done) =>
           node.start((error) => {
             if (error !== undefined) return done(error);

@@ -1,4 +1,5 @@
 import { type GroupId, type NodeId, nodeId } from "../../../core/base/brand.ts";
+import type { Group } from "../../../core/node/group.ts";
 import { Node } from "../../../core/node/node.ts";
 import type { GroupStatus } from "../../../core/node/status.ts";
 import type { Report, Topology } from "../../engine/checker.ts";
@@ -11,6 +12,13 @@ import { DiskCorruption } from "./disk-corruption.ts";
 import { DuplicateProcesses } from "./duplicate-processes.ts";
 import { Operator } from "./operator.ts";
 import { RetainedCopies } from "./retained-copies.ts";
+
+/** What the process of a service on one Raft group offers beside `SimNode`. */
+export interface GroupService {
+  group(): Group | undefined;
+  /** For a service that indexes the retained entries: whether its index has them all. */
+  isIndexed?(): boolean;
+}
 
 export interface ClusterOptions {
   /** The number of initial members of each group. */
@@ -107,12 +115,15 @@ export class Cluster extends MachineKinds {
     return this.corruptions.get(node);
   }
 
-  /** What a running node of the log reports about a group. */
+  /** What a running server reports about a group. */
   statusOf(node: NodeId, group: GroupId): GroupStatus | undefined {
     const { instance } = this.of(node);
-    return this.hasStarted(node) && instance instanceof Node
-      ? instance.groups.get(group)?.status()
-      : undefined;
+    if (!this.hasStarted(node)) return undefined;
+    return (instance instanceof Node ? instance.groups.get(group) : this.serviceOf(node).group?.())?.status();
+  }
+
+  serviceOf(node: NodeId): Partial<GroupService> {
+    return (this.of(node).instance ?? {}) as Partial<GroupService>;
   }
 
   override isComplete(node: NodeId): boolean {

@@ -19,6 +19,8 @@ export function replaceDisks(world: FaultControls, every: Every, cluster: Cluste
   world.repeat(name, every, (n) => {
     if (!world.groups.every((group) => isHealthy(world.nodes.map((node) => cluster.statusOf(node, group)))))
       return;
+    const indexed = world.nodes.map((node) => cluster.serviceOf(node).isIndexed?.());
+    if (indexed.includes(false)) return;
     for (const node of world.nodes)
       for (const group of world.groups) {
         const gaps = cluster.copies.gaps(node, group, "count").map(firstAndLast);
@@ -31,7 +33,7 @@ export function replaceDisks(world: FaultControls, every: Every, cluster: Cluste
       pick(world, { stream: `${name}.who`, key: n }, world.nodes),
     );
     const node = nodeNamed(world, value);
-    if (node !== undefined && world.mayHarm(node)) replace(world, node, n);
+    if (node !== undefined && world.mayHarm(node)) replace(world, node, n, indexed.includes(true));
   });
 }
 
@@ -48,12 +50,13 @@ function isHealthy(statuses: readonly (GroupStatus | undefined)[]): boolean {
   );
 }
 
-function replace(world: FaultControls, node: NodeId, n: number): void {
+/** @param needsBase a new disk cannot be indexed without a base snapshot, so none is corrupted. */
+function replace(world: FaultControls, node: NodeId, n: number, needsBase: boolean): void {
   const draw = drawsOf(world, name, n);
   world.crash(node, { how: "power" });
   if (!world.wipe(node)) return world.restart(node);
   world.struck();
-  if (draw("corrupt", 0, 3) > 0) {
+  if (!needsBase && draw("corrupt", 0, 3) > 0) {
     world.pauseClients(clientPause);
     for (const other of world.nodes)
       if (world.hasStarted(other)) world.corruptSnapshots(other, "older", world.draw(`${name}.${other}`, n));

@@ -58,17 +58,21 @@ class UnreadableLedgers implements SimService {
     const entryId = dice.below(entryCount);
     const nodes = (world.machines["target"] ?? []).map(({ node }) => node);
     // Further ledgers make the bookies flush it.
-    while (nodes.some((node) => this.copiesOn(node, ledgerId, entryId).length === 0)) {
+    const isFlushed = (): boolean => nodes.every((node) => this.copiesOn(node, ledgerId, entryId).length > 0);
+    while (!isFlushed()) {
       yield* pause(host.clock, retryDelay);
       yield* orUndefined(write(ledgers));
     }
+    // The auditor verifies the ledger meanwhile, and does not check it again.
+    yield* pause(host.clock, dice.below(2 * settleTime));
+    while (!isFlushed()) yield* pause(host.clock, retryDelay);
     // The first two copies are corrupt, or on bookies that stay down. One bookie must be left to report.
     const last = dice.pick(["intact", "corrupt"] as const);
     for (const [at, node] of nodes.entries()) {
       const fate = at === nodes.length - 1 ? last : dice.pick(["corrupt", "corrupt", "down"] as const);
-      if (fate === "down") cluster.keptDown.add(node);
       if (fate === "corrupt") for (const corrupt of this.copiesOn(node, ledgerId, entryId)) corrupt();
-      // A restart empties the read cache.
+      if (fate !== "down") continue;
+      cluster.keptDown.add(node);
       world.at(world.now(), () => world.restart(node));
     }
     const expected = last === "intact" ? 0 : 1;

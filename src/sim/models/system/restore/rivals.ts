@@ -69,7 +69,8 @@ class Rivals implements SimService {
     yield* sleep(second + dice.below(second));
     if (this.finishedAt !== undefined) return;
     this.backupEnd = storedIndex();
-    for (const node of others.filter(() => !dice.oneIn(3))) {
+    const keepsRunning = dice.pick([1, 3, 3, 10]);
+    for (const node of others.filter(() => !dice.oneIn(keepsRunning))) {
       this.use(node, "none");
       const directory = dice.oneIn(4) ? "empty" : "former";
       world.at(world.now() + dice.below(dice.oneIn(3) ? 300 * millisecond : 4 * second), () => {
