@@ -15,7 +15,7 @@ import { regionsOf } from "../../ledger/faults/entry-log-layout.ts";
 import { ledgerPassword } from "./plain-ledgers.ts";
 import { TargetCluster } from "./target-cluster.ts";
 
-const entryCount = 6;
+const entryCount = 12;
 const entryBytes = 1_024;
 const retryDelay: Micros = 300 * millisecond;
 /** Several rounds of repair and of the audit. */
