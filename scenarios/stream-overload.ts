@@ -1,7 +1,8 @@
 import type { Scenario } from "#sim/engine/scenario";
 import { loadedStreams } from "#sim/models/system/overload/services/streams";
-import { largeWrites, overloadScenario } from "./support/overload-scenario.ts";
+import { largeWrites, overloadScenario, reader } from "./support/overload-scenario.ts";
 
+/** Twelve or more busy streams on such hardware do not yet meet the bounds on unknown outcomes and on the light client. */
 export const streamOverload: Scenario = overloadScenario(
   {
     name: "stream-overload",
@@ -16,5 +17,6 @@ export const streamOverload: Scenario = overloadScenario(
     ["burst", "link", 1],
     ["burst", "CPU", 1],
     ["batch", "link", 1],
+    reader,
   ],
 );
