@@ -65,8 +65,8 @@ export class Group implements LinkGroup {
   private readonly messages: PeerMessages;
   private readonly addresses: AddressBook;
   private readonly claims: RivalClaims;
-  /** Whether this node has found that another cluster serves its group. */
-  private hasYielded = false;
+  /** Another cluster serves its group, or may. This node then claims nothing. */
+  private isHeld = false;
   private stopping = false;
   private lost: DiskFault | undefined;
   /** Called when opening the log succeeds or fails; undefined unless the log is being opened. */
@@ -301,7 +301,7 @@ export class Group implements LinkGroup {
       cluster: () => this.cluster,
       others: () => this.others,
       isServing: () => {
-        if (this.replica === undefined || this.hasYielded || this.health.standing === "failed") return false;
+        if (this.replica === undefined || this.isHeld || this.health.standing === "failed") return false;
         const { leader, voters } = this.replica.runner.raft.view;
         return leader !== "" || (voters.length === 1 && voters[0] === this.self);
       },
@@ -412,9 +412,9 @@ export class Group implements LinkGroup {
   }
 
   /** Refuses appends while `RivalGuard` is checking, and once it has yielded to a rival. */
-  hold(why: "checking" | "yielded" | undefined): void {
-    this.hasYielded = why === "yielded";
-    this.intake.setReadOnly(why !== undefined || this.config.readOnly);
+  hold(isHeld: boolean): void {
+    this.isHeld = isHeld;
+    this.intake.setReadOnly(isHeld || this.config.readOnly);
   }
 
   private serving<T>(done: Done<T>): boolean {

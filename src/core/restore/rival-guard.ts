@@ -81,7 +81,7 @@ export class RivalGuard {
   *start(): Task<void> {
     const { group } = this.options;
     if (this.suspects().length === 0) return;
-    group.hold("checking");
+    group.hold(true);
     this.obstacle = "it is checking that no other member leads its group";
     // Only a restored node waits. A sole voter may well start while its observers are down.
     for (
@@ -94,7 +94,7 @@ export class RivalGuard {
       if (this.isStopped) throw new LogError("stopping", "the node was stopped during startup");
     }
     this.obstacle = undefined;
-    group.hold(undefined);
+    group.hold(false);
     runTask(this.watch(), (error) => {
       if (error === undefined) return;
       if (!(error instanceof LogError)) throw error;
@@ -153,7 +153,7 @@ export class RivalGuard {
     });
     const rival = suspects.find(({ node }) => reports.some((one) => one.node === node && isRival(own, one)));
     if (rival !== undefined) {
-      options.group.hold("yielded");
+      options.group.hold(true);
       throw new LogError(
         "wrong-directory",
         `${rival.node} at ${rival.address} already leads group ${own.group} in another cluster, so this restored node would split the group. ` +
