@@ -215,6 +215,30 @@ describe("RocketMQ's gRPC proxy", function () {
     expect(cluster.broker.pull("t").map(textOf)).to.deep.equal(texts);
   });
 
+  it("asks a proxy of release 0.4 to retry, because it would report a busy broker as a bad request", () => {
+    const codes = ["grpc", "any"].map((a) => {
+      cluster.broker.faults.push("pending-full");
+      return cluster.broker.ask(requests.sendMessageV2, { a, b: "t", e: "0" }, Buffer.from("busy")).code;
+    });
+    expect(codes).to.deep.equal([14, 2]);
+  });
+
+  it("keeps a consumer waiting through a change of leader late in its poll @slow", async function () {
+    this.timeout(30_000);
+    cluster.isPaused = true;
+    const poll = cluster.call("ReceiveMessage", { ...receiveOf("t"), longPollingTimeout: { seconds: 20 } });
+    await sleep(3_500);
+    const { broker } = cluster;
+    const { self } = broker.broker.options;
+    broker.elect("other");
+    broker.elect(self);
+    cluster.isPaused = false;
+    await send(messageOf("after"));
+    expect((await poll).flatMap(({ message }) => (message ? [`${message.body}`] : []))).to.deep.equal([
+      "after",
+    ]);
+  });
+
   it("reports a broker that stays overloaded as too many requests, and stores nothing", async () => {
     cluster.broker.faults.push(...Array(4).fill("pending-full"));
     expect((await send(messageOf("refused"))).status.code).to.equal(42_900);

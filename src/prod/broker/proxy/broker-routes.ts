@@ -14,7 +14,7 @@ import { addressedTo } from "../addressees.ts";
 import { isWritable, queryRoutes, type TopicRoute } from "../name-servers.ts";
 import { RemotingClient } from "../remoting-client.ts";
 import { LongPolls } from "./long-polls.ts";
-import type { PopWithdrawal } from "./pop-withdrawal.ts";
+import type { LongPop } from "./long-pop.ts";
 import { WriteDenials } from "./write-denials.ts";
 
 /** Selects the group with this name, or any group if no name is given. */
@@ -190,11 +190,11 @@ export class BrokerRoutes {
       readonly code: number;
       readonly fields: Fields;
       readonly body?: Uint8Array;
-      readonly withdrawal?: PopWithdrawal;
+      readonly longPop?: LongPop;
     } & FromCaller,
     { msMax, responseMsMax }: { readonly msMax: number; readonly responseMsMax: number },
   ): Promise<RemotingCommand> {
-    const until = performance.now() + msMax;
+    let until = performance.now() + msMax;
     let why = `no broker group has the topic ${topic}`;
     /** Why an attempt may have taken effect. A later rejection does not prove that it did not. */
     let uncertain: string | undefined;
@@ -203,14 +203,20 @@ export class BrokerRoutes {
       const route = choose(routes);
       if (route?.leader !== undefined) {
         const { leader } = route;
+        const sentAt = performance.now();
         try {
           // Even without a caller, the request must not get the rights of the proxy's address.
           const { code, body, caller = { [proxyFields.client]: "unknown" } } = request;
-          const fields = { ...request.fields, ...caller, ...addressedTo(route.name, route.groupId) };
+          const fields = {
+            ...request.fields,
+            ...request.longPop?.fields,
+            ...caller,
+            ...addressedTo(route.name, route.groupId),
+          };
           const sent = this.client.send(leader, code, fields, body, responseMsMax);
-          request.withdrawal?.watch(sent, () => this.client.send(leader, requests.withdrawPop, fields));
+          request.longPop?.watch(sent, () => this.client.send(leader, requests.withdrawPop, fields));
           const answer = await (isPoll(code) ? this.polls.wait(sent, { topic, route, fields }) : sent);
-          if (this.arePollsEnded) request.withdrawal?.begin();
+          if (this.arePollsEnded) request.longPop?.withdraw();
           why = answer.remark ?? why;
           const isForwarded = forwardedField in answer.fields;
           if (answer.code === responseCodes.notServing || isForwarded) this.health.failed(leader);
@@ -231,6 +237,9 @@ export class BrokerRoutes {
           this.expire(topic);
           if (error.retry === "unknown") uncertain = why;
         }
+        // The time that a pop has rightly waited for messages is not spent on finding a leader.
+        if (request.longPop !== undefined)
+          until += Math.max(0, Math.min(performance.now(), request.longPop.until) - sentAt);
       } else if (routes.length > 0) why = "the group currently has no leader";
       await pause(retryMs);
     }

@@ -20,6 +20,7 @@ import {
   type Status,
   statusOf,
 } from "./grpc-status.ts";
+import { LongPop } from "./long-pop.ts";
 import {
   type BodyLimits,
   bodyLimitsOf,
@@ -29,7 +30,6 @@ import {
   type Time,
   timeOf,
 } from "./message-format.ts";
-import { PopWithdrawal } from "./pop-withdrawal.ts";
 import { type Attempt, type InvisibleMessage, Renewals, redeliveryMs, renewalPeriodMs } from "./renewals.ts";
 
 export interface ReceiveRequest extends FromCaller {
@@ -138,16 +138,15 @@ export class GrpcMessages {
     const { messageQueue, longPollingTimeout, caller } = request;
     let leftMs = pollMsOf(longPollingTimeout, call.remainingMs);
     const until = performance.now() + leftMs;
-    const withdrawal = new PopWithdrawal();
-    if (call.isCancelled()) withdrawal.begin();
-    call.onCancelled(() => withdrawal.begin());
+    const longPop = new LongPop(until);
+    if (call.isCancelled()) longPop.withdraw();
+    call.onCancelled(() => longPop.withdraw());
     for (;;) {
       const pollMs = Math.min(leftMs, popMsMax);
-      const times = { pollTime: String(pollMs), longPollTime: String(leftMs), popId: withdrawal.popId };
       const answer = await this.routes.sendToLeader(
         messageQueue.topic.name,
         routeNamed(messageQueue.broker?.name),
-        { code: requests.popMessage, caller, withdrawal, fields: { ...fields, ...times } },
+        { code: requests.popMessage, caller, longPop, fields: { ...fields, pollTime: String(pollMs) } },
         { ...leaderTimeouts, responseMsMax: leftMs + leaderTimeouts.responseMsMax },
       );
       leftMs = Math.min(leftMs - pollMs, Math.floor(until - performance.now()));

@@ -3,7 +3,7 @@ import { gunzipSync } from "node:zlib";
 import { LogError } from "../../../core/base/errors.ts";
 import { mebibyte } from "../../../core/base/units.ts";
 import { bodyBytesMax, propertiesBytesMax } from "../../../core/broker/limits.ts";
-import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
+import { proxyProducerGroups, requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { commitLogOffsetOf, hashOf } from "../../../core/broker/protocol/message.ts";
 import type { RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
 import { bytesOf } from "../../../core/broker/protocol/shapes.ts";
@@ -102,7 +102,7 @@ export class GrpcSends {
     const { name: topic } = message.topic;
     const { messageId, bornTimestamp, messageGroup, messageType } = message.systemProperties;
     const fields = {
-      a: "grpc",
+      a: proxyProducerGroups.current,
       b: topic,
       e: "-1",
       f: "0",

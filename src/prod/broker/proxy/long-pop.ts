@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { LogError } from "../../../core/base/errors.ts";
 import { responseCodes } from "../../../core/broker/protocol/codes.ts";
-import type { RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
+import type { Fields, RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
 
 /** A broker misses a pop that it is serving at that moment. */
 const repeatMs = 200;
@@ -11,12 +11,26 @@ interface SentPop {
   withdraw(): Promise<RemotingCommand>;
 }
 
-/** Ends the pops of one call at their broker, once the consumer has left. */
-export class PopWithdrawal {
-  readonly popId: string = String(++lastPopId);
+/** The pops of one call. They wait at the broker until the call's time is up, or are withdrawn once the consumer has left. */
+export class LongPop {
+  private readonly popId = String(++lastPopId);
+  readonly until: number;
   /** The pop that has no response yet. */
   private current: SentPop | undefined;
-  private hasBegun = false;
+  private isWithdrawn = false;
+
+  /** @param until on the clock of `performance.now`. */
+  constructor(until: number) {
+    this.until = until;
+  }
+
+  /** For a pop that is sent now. A broker of release 0.4 ignores them. */
+  get fields(): Fields {
+    return {
+      popId: this.popId,
+      longPollTime: String(Math.max(0, Math.ceil(this.until - performance.now()))),
+    };
+  }
 
   /** @param withdraw sends the request that withdraws this pop. */
   watch(response: Promise<unknown>, withdraw: SentPop["withdraw"]): void {
@@ -26,12 +40,12 @@ export class PopWithdrawal {
     };
     this.current = pop;
     response.then(answered, answered);
-    if (this.hasBegun) void this.repeat(pop);
+    if (this.isWithdrawn) void this.repeat(pop);
   }
 
-  begin(): void {
-    if (this.hasBegun) return;
-    this.hasBegun = true;
+  withdraw(): void {
+    if (this.isWithdrawn) return;
+    this.isWithdrawn = true;
     if (this.current !== undefined) void this.repeat(this.current);
   }
 
