@@ -297,8 +297,8 @@ function readLegacy(
     });
 }
 
-export const withoutTimeout = ({ source }: AppendOrigin): AppendOrigin => ({
-  source,
+export const withoutTimeout = (origin: AppendOrigin): AppendOrigin => ({
+  ...origin,
   timeout: Number.POSITIVE_INFINITY,
 });
 

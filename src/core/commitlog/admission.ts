@@ -31,6 +31,8 @@ export interface AppendOrigin {
   readonly timeout: Micros;
   /** Whether the client has left, so that an append that has waited is pointless. */
   isGone?(): boolean;
+  /** Called when an append has waited and is about to enter the log. It may update times in the bodies, in place. */
+  refresh?(bodies: readonly Uint8Array[]): void;
 }
 
 /**

@@ -38,12 +38,16 @@ export class AppendAdmission {
   }
 
   submit(batch: AppendBatch, origin: AppendOrigin, done: Done<Appended>): void {
+    const submittedAt = this.options.clock.monotonic();
     let bytes = 0;
     for (const body of batch.bodies) bytes += body.length + requestOverheadBytes;
     const applicant: Applicant = {
       bytes,
       timeout: origin.timeout,
-      start: (ticket) => this.start(batch, origin, ticket, done),
+      start: (ticket) => {
+        if (ticket.sentAt > submittedAt) origin.refresh?.(batch.bodies);
+        this.start(batch, origin, ticket, done);
+      },
       refuse: () => done(this.refusal(), undefined as never),
     };
     if (this.isFull(origin.source)) this.admission.reject(applicant);

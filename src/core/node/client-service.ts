@@ -333,8 +333,9 @@ export class ClientConnection implements ConnectionEvents {
     const origin: AppendOrigin = {
       // A member's forwarded entries must stay in order with those that it has appended directly, as the leader.
       source: group.groupConfig.isForwardedEntry === undefined ? this : this.name,
-      // The response to an earlier append restarts the client's timeout.
-      timeout: this.appends === 0 ? clientSilenceMax : Number.POSITIVE_INFINITY,
+      // The response to an earlier append restarts the client's timeout. Without a session, later appends would overtake
+      // a refused one.
+      timeout: this.appends === 0 && request.session !== 0 ? clientSilenceMax : Number.POSITIVE_INFINITY,
       isGone: this.isGone,
     };
     const done: Done<Appended> = (error, appended) => {

@@ -241,7 +241,7 @@ function sendLoaded(s: RaftState, p: Progress, before: LogEnd, entries: readonly
     const taken = sendsEmptyProbe(s, p) ? noEntries : entries.slice(from, to);
     sendAppend(s, p, end.index, end.term, end.chainCrc, end.pos, taken);
     const last = taken[taken.length - 1];
-    if (last === undefined || p.state === "probe" || p.inFlightFull) return;
+    if (last === undefined || p.state === "probe" || p.inFlightFull || !p.window.hasRoom) return;
     end = endOf(last);
     from = to;
   }

@@ -6,7 +6,7 @@ import { AppendAdmission } from "#core/node/append-admission";
 function stalledLeader() {
   const [turns, started, results] = [[], [], []];
   const admission = new AppendAdmission({
-    clock: { monotonic: () => 0, soon: (fire) => turns.push(fire) },
+    clock: { monotonic: () => started.length + results.length, soon: (fire) => turns.push(fire) },
     limits: { pendingAppendsMax: 4, pendingAppendBytesMax: 2 ** 30 },
     lastIndex: () => 0,
     submit: (batch, done) => started.push({ name: batch.name, done }),
@@ -39,6 +39,14 @@ describe("a leader's admission of appends", () => {
     commit();
     expect(started.map(({ name }) => name)).to.deep.equal(["a0", "c0"]);
     expect(results).to.deep.equal(["a0 ok", "b0 cancelled"]);
+  });
+
+  it("lets an append that has waited update its bodies before it is proposed", () => {
+    const { append, commit, started } = stalledLeader();
+    const refreshedAt = [];
+    for (const name of ["a0", "a1"]) append(name, { refresh: () => refreshedAt.push(started.length) });
+    commit();
+    expect(refreshedAt).to.deep.equal([1]);
   });
 
   it("fails the waiting appends as not stored when the leader steps down", () => {

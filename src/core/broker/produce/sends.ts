@@ -15,6 +15,7 @@ import {
   defaultTopic,
   permissions,
   propertyNames,
+  proxyProducerGroups,
   requests,
   responseCodes,
   retryTopicOf,
@@ -29,6 +30,7 @@ import {
   type NewMessage,
   propertiesOf,
   type StoredMessage,
+  setStoredAt,
 } from "../protocol/message.ts";
 import type { RemotingCommand } from "../protocol/remoting.ts";
 import { outcomeUnknown, type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
@@ -40,6 +42,7 @@ import {
   defaultQueueCount,
   type MessageNote,
   messageEntry,
+  messageOf,
   noteFor,
   queueOffsetOf,
 } from "../state/entries.ts";
@@ -135,6 +138,11 @@ export class Sends {
     return Math.floor(this.context.clock.wall() / millisecond);
   }
 
+  /** Store times must follow the order of the log, or a search by time would skip the messages that have overtaken these. */
+  private readonly restamp = (entries: readonly Uint8Array[]): void => {
+    for (const entry of entries) setStoredAt(messageOf(entry) as Uint8Array, this.now);
+  };
+
   /** @throws InvalidRequest */
   send(connection: WireConnection, request: RemotingCommand, reply: Reply): void {
     const fields = fieldsOf(request);
@@ -218,6 +226,8 @@ export class Sends {
           startedAt,
         );
       }
+      if (refusal?.code === responseCodes.systemBusy && request.fields["a"] === proxyProducerGroups.former)
+        return reply({ ...refusal, code: responseCodes.notServing });
       reply(refusal ?? this.sent(message.queue, uniqueId ?? "", applied));
     };
     const origin = {
@@ -225,6 +235,7 @@ export class Sends {
       source: `${connection.remote.host}:${connection.remote.port}`,
       // A one-way producer would not learn of a refusal.
       timeout: request.isOneWay ? Number.POSITIVE_INFINITY : producerTimeout,
+      refresh: this.restamp,
     };
     this.pacer.store(topic, message.queue, { count: parts.length, origin, encode, accept, stored }, reply);
   }

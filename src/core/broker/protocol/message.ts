@@ -154,6 +154,11 @@ export function propertiesBytesOf(message: Uint8Array): number {
   return to - from;
 }
 
+/** Changes a message in place. */
+export function setStoredAt(message: Uint8Array, storedAt: number): void {
+  putU64(message, at.storedAt + layoutOf(message).born, storedAt);
+}
+
 /** The fields that decide where a message is enqueued. This is much cheaper than `decodeMessage`. */
 export function addressOf(message: Uint8Array): Pick<NewMessage, "topic" | "queue" | "storedAt"> {
   const { born, topicStart, topicEnd } = layoutOf(message);
