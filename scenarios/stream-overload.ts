@@ -2,7 +2,6 @@ import type { Scenario } from "#sim/engine/scenario";
 import { loadedStreams } from "#sim/models/system/overload/services/streams";
 import { largeWrites, overloadScenario, reader } from "./support/overload-scenario.ts";
 
-/** Twelve or more busy streams on such hardware do not yet meet the bounds on unknown outcomes and on the light client. */
 export const streamOverload: Scenario = overloadScenario(
   {
     name: "stream-overload",
@@ -18,5 +17,7 @@ export const streamOverload: Scenario = overloadScenario(
     ["burst", "CPU", 1],
     ["batch", "link", 1],
     reader,
+    ["burst", "disk", 12],
+    ["burst", "link", 12],
   ],
 );

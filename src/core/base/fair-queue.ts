@@ -1,7 +1,7 @@
 import { required } from "./assert.ts";
 import { kibibyte } from "./units.ts";
 
-/** What a source may send per turn. A larger item is paid for in later turns. */
+/** What a source may send per turn. A larger item saves up over several turns, so small ones pass it. */
 const quantumBytes = 8 * kibibyte;
 
 interface Slot<Item> {
@@ -14,7 +14,7 @@ interface Lane<Source, Item> {
   first: Slot<Item> | undefined;
   last: Slot<Item> | undefined;
   bytes: number;
-  /** What the lane may still send in its turn. It is negative after a large item. */
+  /** What the lane may still send in its turn. */
   credit: number;
   next: Lane<Source, Item> | undefined;
 }
@@ -49,7 +49,7 @@ export class FairQueue<Source, Item extends { readonly bytes: number }> {
   /** Removes the oldest item of the source whose turn it is. */
   shift(): Item | undefined {
     for (let lane = this.first; lane !== undefined; lane = this.first) {
-      if (lane.first !== undefined && (lane.credit > 0 || this.lanes.size === 1)) return this.take(lane);
+      if (lane.first !== undefined && (lane.credit >= lane.first.item.bytes || this.lanes.size === 1)) return this.take(lane);
       this.first = lane.next;
       if (this.first === undefined) this.last = undefined;
       if (lane.first === undefined) continue;

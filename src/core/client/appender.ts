@@ -19,6 +19,9 @@ import { SessionBinding } from "./session-binding.ts";
  */
 const frameEntriesMax = 512;
 
+/** On a slow path frames are smaller, because every other client waits for one of them in each turn. */
+const framesPerWindowMin = 8;
+
 /** Within a leader's limit on uncommitted records (8 MiB), so that a single client never exceeds it. */
 const inFlightBytesMax = 6 * mebibyte;
 
@@ -161,7 +164,7 @@ export class Appender {
       server?.appendEntriesMax ?? frameEntriesMax,
     );
     const bytesMax = Math.min(config.appendBytesMax, server?.appendBytesMax ?? config.appendBytesMax);
-    const fullAt = Math.min(bytesMax, config.frameBytesMax);
+    const fullAt = Math.min(bytesMax, config.frameBytesMax, this.window.windowBytes / framesPerWindowMin);
     const inFlightMax = Math.min(config.inFlightMax, server?.inFlightMax ?? config.inFlightMax);
     const calls: AppendCall[] = [];
     let position = -1;

@@ -29,9 +29,12 @@ interface Period {
   rateMax: number;
   latencyMin: Micros;
   latencyMax: Micros;
+  /** The completed bytes, and for how long requests were in flight. */
+  bytes: number;
+  busyTime: Micros;
 }
 
-const emptyPeriod = (): Period => ({ rateMax: 0, latencyMin: Number.POSITIVE_INFINITY, latencyMax: 0 });
+const emptyPeriod = (): Period => ({ rateMax: 0, latencyMin: Number.POSITIVE_INFINITY, latencyMax: 0, bytes: 0, busyTime: 0 });
 
 /**
  * Bounds a queue by its delay. It measures the rate and latency of completions, and allows as many bytes in flight as
@@ -83,6 +86,8 @@ export class DelayWindow {
   completed(ticket: Ticket, now: Micros): void {
     const wasFull = this.inFlightBytes >= this.windowBytes;
     const latency = Math.max(1, now - ticket.sentAt);
+    this.current.bytes += ticket.bytes;
+    this.current.busyTime += now - this.completedAt;
     this.inFlightBytes -= ticket.bytes;
     this.completedBytes += ticket.bytes;
     this.completedAt = now;
@@ -114,7 +119,7 @@ export class DelayWindow {
 
   /** How long a request takes if `waitingBytes` are sent before it. It is only accurate while the window is full. */
   expectedWait(waitingBytes: number): Micros {
-    const { rate } = this;
+    const rate = this.averageRate;
     return rate === 0 ? 0 : this.standingLatency + waitingBytes / rate;
   }
 
@@ -136,7 +141,9 @@ export class DelayWindow {
    */
   canFinish(queuedAt: Micros, deadline: Micros, now: Micros): boolean {
     // Latencies vary with the batches of a disk, and with the load of other senders.
-    const latency = Math.max(this.current.latencyMax, this.previous.latencyMax);
+    const recent = Math.max(this.current.latencyMax, this.previous.latencyMax);
+    // Under overload the window fills up to its target, which may just have grown.
+    const latency = this.isOverloaded(now) ? Math.max(recent, this.targetLatency) : recent;
     const margin = Math.max(latency / 2, Math.min(latency, 2 * queueingDelay));
     const remaining = deadline - now;
     const wasDelayed = now - queuedAt > remaining;
@@ -157,8 +164,16 @@ export class DelayWindow {
     this.overloadedUntil = Math.max(this.overloadedUntil, now + Math.min(timeout / 2, idleTimeMax));
   }
 
+  /** While the path is not known to be full, its best sample lets the window grow quickly. */
   private get rate(): number {
+    if (this.hasQueued || this.isOverloaded(this.completedAt)) return this.averageRate;
     return Math.max(this.current.rateMax, this.previous.rateMax);
+  }
+
+  /** The best sample overstates a full path: completions arrive in batches, and other senders pause. */
+  private get averageRate(): number {
+    const { current, previous } = this;
+    return (current.bytes + previous.bytes) / Math.max(1, current.busyTime + previous.busyTime);
   }
 
   /** The latency that every recent request has had. */
