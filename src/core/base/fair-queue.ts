@@ -49,7 +49,8 @@ export class FairQueue<Source, Item extends { readonly bytes: number }> {
   /** Removes the oldest item of the source whose turn it is. */
   shift(): Item | undefined {
     for (let lane = this.first; lane !== undefined; lane = this.first) {
-      if (lane.first !== undefined && (lane.credit >= lane.first.item.bytes || this.lanes.size === 1)) return this.take(lane);
+      if (lane.first !== undefined && (lane.credit >= lane.first.item.bytes || this.lanes.size === 1))
+        return this.take(lane);
       this.first = lane.next;
       if (this.first === undefined) this.last = undefined;
       if (lane.first === undefined) continue;

@@ -4,6 +4,8 @@ import { kibibyte, type Micros, millisecond, second } from "../base/units.ts";
 const queueingDelay: Micros = 200 * millisecond;
 /** The window until a queue has been seen. It drains in `queueingDelay` at 10 Mbit/s. */
 const initialBytes = 256 * kibibyte;
+/** The same if the base latency is short. The window then grows quickly, and many senders together send less. */
+const quickInitialBytes = 64 * kibibyte;
 const bytesMin = 32 * kibibyte;
 /** After this long without requests, the measured rate no longer applies. */
 const idleTimeMax: Micros = 2 * second;
@@ -34,7 +36,13 @@ interface Period {
   busyTime: Micros;
 }
 
-const emptyPeriod = (): Period => ({ rateMax: 0, latencyMin: Number.POSITIVE_INFINITY, latencyMax: 0, bytes: 0, busyTime: 0 });
+const emptyPeriod = (): Period => ({
+  rateMax: 0,
+  latencyMin: Number.POSITIVE_INFINITY,
+  latencyMax: 0,
+  bytes: 0,
+  busyTime: 0,
+});
 
 /**
  * Bounds a queue by its delay. It measures the rate and latency of completions, and allows as many bytes in flight as
@@ -68,7 +76,8 @@ export class DelayWindow {
   }
 
   get windowBytes(): number {
-    return Math.max(this.hasQueued ? bytesMin : initialBytes, this.rate * this.targetLatency);
+    const unprovenBytes = this.hasSlowBase ? initialBytes : quickInitialBytes;
+    return Math.max(this.hasQueued ? bytesMin : unprovenBytes, this.rate * this.targetLatency);
   }
 
   /** @param bytes at least 1; usually the payload and `requestOverheadBytes`. */
@@ -182,6 +191,11 @@ export class DelayWindow {
     return Number.isFinite(latency) ? latency : 0;
   }
 
+  /** Also while it is unknown. */
+  private get hasSlowBase(): boolean {
+    return 1.5 * this.baseLatency > queueingDelay;
+  }
+
   /** A pipelined request may wait for the sync before its own, so a slow path needs more than twice its base latency. */
   private get targetLatency(): Micros {
     const base = Number.isFinite(this.baseLatency) ? this.baseLatency : 0;
@@ -196,7 +210,7 @@ export class DelayWindow {
     const target = this.targetLatency;
     const age = now - this.baseMeasuredAt;
     if (this.windowBytes === bytesMin && this.standingLatency > target) return age > 4 * this.standingLatency;
-    return 1.5 * this.baseLatency > queueingDelay && age > probeIntervalInTargets * target;
+    return this.hasSlowBase && age > probeIntervalInTargets * target;
   }
 
   private forgetRate(): void {

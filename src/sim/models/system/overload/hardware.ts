@@ -13,7 +13,7 @@ const unlimited = {
 type Limits = typeof unlimited;
 const limitNames = Object.keys(unlimited) as readonly (keyof Limits)[];
 
-/** Senders start with a window of 256 KiB, which must not take much longer than a second. */
+/** Senders start with a window of up to 256 KiB, which must not take much longer than a second. */
 function drawLimits(dice: Dice, bottleneck: Bottleneck, copiesSent: number): Limits {
   const bytesPerSecond = dice.between(300, 700) * 1_000;
   if (bottleneck === "link")
