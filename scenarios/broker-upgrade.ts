@@ -17,6 +17,6 @@ export const brokerUpgrade: Scenario = brokerScenario({
     brokerReset: { oneIn: 40 },
     crashLeader: { first: 1 * second, min: 2 * second, max: 6 * second },
     partition: { min: 4 * second, max: 12 * second, last: { min: 500 * millisecond, max: 1 * second } },
-    wipe: { first: 7 * second, min: 1 * second, max: 2 * second },
+    wipe: { first: 8 * second, min: 1 * second, max: 2 * second },
   },
 });

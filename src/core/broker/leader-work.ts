@@ -2,14 +2,18 @@ import type { Task } from "../base/task.ts";
 import { type Micros, millisecond, second } from "../base/units.ts";
 import type { Timer } from "../io/clock.ts";
 import { PeriodicTask } from "../io/periodic-task.ts";
-import { carryingFormatVersion, indexedBrokerFormatVersion } from "../storage/format/format.ts";
+import {
+  carryingFormatVersion,
+  indexedBrokerFormatVersion,
+  sharedProgressFormatVersion,
+} from "../storage/format/format.ts";
 import type { BrokerContext } from "./context.ts";
 import { isIncomplete } from "./index/message-index.ts";
 import type { IndexRebuilder } from "./index/rebuilder.ts";
 import { DelayedDelivery } from "./produce/delayed-delivery.ts";
 import { Carrier } from "./retention/carrier.ts";
 import { expireMessages } from "./retention/expiry.ts";
-import { upgradeEntry, upgradeToThreeEntry } from "./state/entries.ts";
+import { upgradeEntry, upgradeToFourEntry, upgradeToThreeEntry } from "./state/entries.ts";
 
 /** Bounds on the interval between rounds. Within them, the earliest due time decides. */
 const intervalMin: Micros = 20 * millisecond;
@@ -114,7 +118,9 @@ export class LeaderWork {
   /** Switches the group to the latest format that every member reads, once this broker can serve from its index. */
   private *upgrade(): Task<void> {
     const { state, log, clock, warn } = this.context;
-    if (state.format === 3 || this.rebuilder.gaps.length > 0) return;
+    if (state.format === 4 || this.rebuilder.gaps.length > 0) return;
+    if (log.requireFormat(sharedProgressFormatVersion)) return void (yield* log.commit([upgradeToFourEntry]));
+    if (state.format === 3) return;
     if (log.requireFormat(carryingFormatVersion)) return void (yield* log.commit([upgradeToThreeEntry]));
     if (state.format === 2) return;
     if (log.requireFormat(indexedBrokerFormatVersion)) return void (yield* log.commit([upgradeEntry]));

@@ -122,7 +122,7 @@ export const metricSections: { readonly [section: string]: readonly MetricDefini
     ["quorumlog_broker_active", "gauge", [], "1 while this broker serves clients as its group's leader."],
     ["quorumlog_broker_topics", "gauge", [], "Topics of the group."],
     ["quorumlog_broker_delayed_messages", "gauge", [], "Delayed messages that are not yet released."],
-    ["quorumlog_broker_format", "gauge", [], "The [format](UPGRADING.md#points-of-no-return) of the group's entries: 3 once an upgrade is finalized."],
+    ["quorumlog_broker_format", "gauge", [], "The [format](UPGRADING.md#points-of-no-return) of the group's entries: 4 once an upgrade is finalized."],
     ["quorumlog_broker_retention_held", "gauge", [], "1 while the leader keeps expired entries, because it cannot [carry their waiting messages forward](BROKERS.md#retention)."],
     ["quorumlog_broker_refused_commits_total", "counter", [], "Commits that were refused, because the [transaction](BROKERS.md#transactions) had been rolled back or discarded."],
     ["quorumlog_broker_forwarded_total", "counter", [], "Requests that this broker has [forwarded](BROKERS.md#restarts-and-failover) to its leader."],

@@ -130,9 +130,9 @@ describe("storage codecs", () => {
   });
 
   it("of a later version are rejected with wrong-version, not treated as corrupt", () => {
-    const later = encodeIdentity({ ...identity, formatVersion: 7 });
+    const later = encodeIdentity({ ...identity, formatVersion: 8 });
     expect(() => decodeIdentity(later))
-      .to.throw(LogError, "version 7")
+      .to.throw(LogError, "version 8")
       .with.property("code", "wrong-version");
     const bytes = encodeBatchHeader(
       {

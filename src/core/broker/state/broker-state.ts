@@ -42,9 +42,9 @@ import { TransactionTable } from "./transaction-table.ts";
 /** The size of a topic in a registration, excluding its name, which appears twice. */
 const registeredTopicBytes = 90;
 
-/** The first line of a snapshot in format 2 or 3. */
+/** The first line of a snapshot from format 2 on. */
 interface SnapshotHead {
-  readonly version: 2 | 3;
+  readonly version: 2 | 3 | 4;
   readonly expired: number;
   readonly schedule: ScheduleProgress;
 }
@@ -130,7 +130,7 @@ export class BrokerState implements Application {
   }
 
   /** The format of the entries and snapshots that the group writes. */
-  get format(): 1 | 2 | 3 {
+  get format(): 1 | 2 | 3 | 4 {
     return this.formatOne === undefined ? this.version : 1;
   }
 
@@ -229,7 +229,11 @@ export class BrokerState implements Application {
       case kinds.upgrade:
         return void this.upgrade();
       case kinds.upgradeToThree:
-        this.version = 3;
+        // A restore appends this entry in any format.
+        if (this.version < 3) this.version = 3;
+        return void this.upgrade();
+      case kinds.upgradeToFour:
+        this.version = 4;
         return void this.upgrade();
       case kinds.trim:
         return void this.trim(fromJson<Trim>(content));
@@ -372,13 +376,13 @@ export class BrokerState implements Application {
   }
 
   private deleteTopic(name: string): void {
-    if (this.format === 3 && this.topics.has(name)) this.deletions.record(name, this.position);
+    if (this.format >= 3 && this.topics.has(name)) this.deletions.record(name, this.position);
     if (this.topics.delete(name)) this.topicNameBytes -= name.length;
     this.queues.forgetTopic(name);
     this.clientOffsets.forgetTopic(name);
     this.formatOne?.forgetTopic(name);
     for (const group of this.readers.groupsOf(name).keys())
-      this.forgetReader(group, name, this.format === 3 ? 0 : undefined);
+      this.forgetReader(group, name, this.format >= 3 ? 0 : undefined);
     this.topicDeleted(name);
     this.topicsChanged();
   }
@@ -420,7 +424,7 @@ export class BrokerState implements Application {
       this.addToSchedule({ due, message: commitLogOffset });
       return outcome;
     }
-    const extended = this.queues.append(topic, queue, { commitLogOffset, storedAt }, this.format === 3);
+    const extended = this.queues.append(topic, queue, { commitLogOffset, storedAt }, this.format >= 3);
     this.clientOffsets.appended(extended);
     const { topicId, end, newest } = extended;
     const entry = { commitLogOffset, storedAt: newest.storedAt, tag, order };

@@ -92,6 +92,7 @@ export const kinds = {
   trim: 9,
   postpone: 10,
   upgradeToThree: 11,
+  upgradeToFour: 12,
   groups: 16,
   deleteGroup: 17,
   reset: 18,
@@ -165,6 +166,8 @@ export const expireEntry = (commitLogOffset: number): Uint8Array =>
 export const upgradeEntry: Uint8Array = entry(kinds.upgrade, noOutcome);
 /** Switches the group to format 3, from either earlier format. */
 export const upgradeToThreeEntry: Uint8Array = entry(kinds.upgradeToThree, noOutcome);
+/** Switches the group to format 4, from any earlier format. */
+export const upgradeToFourEntry: Uint8Array = entry(kinds.upgradeToFour, noOutcome);
 
 /** The first entries of a restored group. A snapshot in format 1 could not hold the gaps in its offsets. */
 export const restoreEntries = (atMs: number): readonly Uint8Array[] => [

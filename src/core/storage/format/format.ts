@@ -22,6 +22,8 @@ export const providedAclFormatVersion = 4;
 export const carryingFormatVersion = 5;
 /** The same for a restored broker or metadata group. Older builds would reuse the positions that it has skipped. */
 export const restoredFormatVersion = 6;
+/** The same for a broker group in broker format 4, whose entries older builds would apply differently. */
+export const sharedProgressFormatVersion = 7;
 
 /**
  * Frames start at multiples of this, so a header never crosses a 512-byte sector. After a crash it is either

@@ -11,6 +11,7 @@ import {
   indexedBrokerFormatVersion,
   providedAclFormatVersion,
   restoredFormatVersion,
+  sharedProgressFormatVersion,
   trimmedFormatVersion,
 } from "./format.ts";
 
@@ -75,11 +76,12 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
     providedAclFormatVersion,
     carryingFormatVersion,
     restoredFormatVersion,
+    sharedProgressFormatVersion,
   ].find((one) => field("formatVersion") === String(one));
   if (first !== firstLine || version === undefined) {
     throw new LogError(
       "wrong-version",
-      `the identity file has format version ${field("formatVersion")}; this build reads ${formatVersion} to ${restoredFormatVersion}`,
+      `the identity file has format version ${field("formatVersion")}; this build reads ${formatVersion} to ${sharedProgressFormatVersion}`,
     );
   }
   const voters = field("voters");

@@ -167,7 +167,11 @@ export class BrokerGroups implements SimService {
 export const brokerGroups: CreateService = (world) => new BrokerGroups(world);
 
 export const upgradedBrokerGroups: CreateService = (world) =>
-  new BrokerGroups(world, { upgradeAt: 0, carriesFrom: 0 }, new RollingUpgrade(world, groupName));
+  new BrokerGroups(
+    world,
+    { upgradeAt: 0, carriesFrom: 0, sharesProgressFrom: 0 },
+    new RollingUpgrade(world, groupName),
+  );
 
 /** Brokers that owe more delayed messages than retention keeps, from before an upgrade, with a clock that jumps. */
 export const brokersWithBacklog: CreateService = (world) =>

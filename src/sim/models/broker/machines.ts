@@ -8,7 +8,7 @@ import type { Address, Listener } from "../../../core/io/network.ts";
 import { NameServer } from "../../../core/name-server/name-server.ts";
 import type { Group } from "../../../core/node/group.ts";
 import { InProcessNetwork } from "../../../core/node/peers/in-process-network.ts";
-import { carryingFormatVersion } from "../../../core/storage/format/format.ts";
+import { carryingFormatVersion, sharedProgressFormatVersion } from "../../../core/storage/format/format.ts";
 import { worldDice } from "../../engine/dice.ts";
 import type { Role, ServiceWorld } from "../../engine/service.ts";
 import { ServiceFault } from "../../engine/service-fault.ts";
@@ -104,7 +104,12 @@ export function brokerRole({
         group: () => node.groups.get(group),
         legacyStart: () => old?.retainedFrom(0) ?? 0,
         mayUpgrade: (format) =>
-          world.now() >= Math.max(setup.upgradeAt, format < carryingFormatVersion ? 0 : setup.carriesFrom),
+          world.now() >=
+          Math.max(
+            setup.upgradeAt,
+            format < carryingFormatVersion ? 0 : setup.carriesFrom,
+            format < sharedProgressFormatVersion ? 0 : setup.sharesProgressFrom,
+          ),
         isOverDiskLimit,
         isBufferFull: () => fullBuffers.strikes(),
         isResetting: () => resets.strikes(),

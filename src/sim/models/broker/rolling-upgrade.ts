@@ -10,11 +10,12 @@ import { failureReporter } from "./monitor/violations.ts";
 const stages: readonly { readonly release: Release; readonly directoryFormatMax: number }[] = [
   { release: "0.2", directoryFormatMax: 2 },
   { release: "0.3", directoryFormatMax: 4 },
+  { release: "0.4", directoryFormatMax: 5 },
 ];
 const checkInterval: Micros = 20 * millisecond;
 
 /**
- * An operator who restarts the brokers one by one: from `compatibleWith=0.2` to `0.3`, and then without it. Every
+ * An operator who restarts the brokers one by one: from `compatibleWith=0.2` to `0.3` and `0.4`, and then without it. Every
  * directory must stay readable by the oldest release that a member is held to. After the switch the setting returns
  * by mistake, as from an old template, and must do no harm.
  */

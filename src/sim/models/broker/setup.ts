@@ -24,6 +24,8 @@ export interface Setup {
   readonly upgradeAt: Micros;
   /** Until this time it does not reach format 3. */
   readonly carriesFrom: Micros;
+  /** Until this time it does not reach format 4. */
+  readonly sharesProgressFrom: Micros;
   /** By how much the brokers' wall clocks are wrong, for a moment every few seconds. */
   readonly clockError: Micros;
   /** Bytes of messages that are delayed beyond the end of the run. */
@@ -91,6 +93,7 @@ export function drawSetup(dice: Dice, fixedSpeed?: number): Setup {
     carriesFrom: dice.oneIn(2) ? (2_000 + dice.below(3_000)) * millisecond : 0,
     clockError: dice.pick([2, 2, -2]) * speed * second,
     areAdminsUnrestricted: dice.oneIn(2),
+    sharesProgressFrom: dice.oneIn(3) ? (2_000 + dice.below(3_000)) * millisecond : 0,
   };
 }
 

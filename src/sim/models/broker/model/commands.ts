@@ -26,7 +26,7 @@ export type Command =
   | ({ readonly kind: "abort" } & Abort)
   | ({ readonly kind: "checks" } & Checks)
   | { readonly kind: "deleteTopic"; readonly name: string }
-  | { readonly kind: "upgrade"; readonly format: 2 | 3 }
+  | { readonly kind: "upgrade"; readonly format: 2 | 3 | 4 }
   | { readonly kind: "trim"; readonly trim: Trim }
   | { readonly kind: "postpone"; readonly postponement: Postponement }
   | { readonly kind: "expire"; readonly before: number };
@@ -58,6 +58,8 @@ export function readCommand(body: Uint8Array): Command {
       return { kind: "upgrade", format: 2 };
     case 11:
       return { kind: "upgrade", format: 3 };
+    case 12:
+      return { kind: "upgrade", format: 4 };
     case 9:
       return { kind: "trim", trim: parse(content) };
     case 10:

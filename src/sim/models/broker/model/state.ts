@@ -92,7 +92,7 @@ export class StateModel {
   readonly subscriptions: Map<string, Subscription> = new Map();
   /** Due times by commit log offset. */
   readonly delayed: Map<number, number> = new Map();
-  format: 1 | 2 | 3 = 1;
+  format: 1 | 2 | 3 | 4 = 1;
   /** In format 2: the entry that set each due time, the number of sweeps, and the count that the entries imply. */
   readonly scheduledBy: Map<number, number> = new Map();
   sweeps = 0;
@@ -266,12 +266,12 @@ export class StateModel {
   }
 
   private deleteTopic(name: string, at: number): void {
-    if (this.topics.delete(name) && this.format === 3)
+    if (this.topics.delete(name) && this.format >= 3)
       this.deletedAt.set(name, [...(this.deletedAt.get(name) ?? []), at]);
     this.deletions.set(name, this.generation(name) + 1);
     for (const [key, position] of this.offsets) {
       if (position.topic !== name) continue;
-      if (this.format === 3) this.resets.set(key, { ...position, offset: 0 });
+      if (this.format >= 3) this.resets.set(key, { ...position, offset: 0 });
       else this.resets.delete(key);
     }
     for (const table of [this.queues, this.offsets, this.subscriptions])
@@ -382,7 +382,7 @@ export class StateModel {
     const setBackMs = Math.max(0, (previous?.time ?? 0) - message.storedAt);
     queue.all.push({
       message: { ...message, queueOffset },
-      time: message.storedAt + (this.format === 3 && setBackMs > 1_000 ? 0 : setBackMs),
+      time: message.storedAt + (this.format >= 3 && setBackMs > 1_000 ? 0 : setBackMs),
       tag: hash(message.properties["TAGS"]),
       order: hash(message.properties["__SHARDINGKEY"]),
     });

@@ -5,7 +5,11 @@ import type { BrokerGroup } from "../../../../core/broker/raft-log.ts";
 import type { BrokerService } from "../../../../core/broker/service.ts";
 import type { Clock } from "../../../../core/io/clock.ts";
 import type { AcceptedEvents, WireConnection, WireNetwork } from "../../../../core/io/wire.ts";
-import { carryingFormatVersion, indexedBrokerFormatVersion } from "../../../../core/storage/format/format.ts";
+import {
+  carryingFormatVersion,
+  indexedBrokerFormatVersion,
+  sharedProgressFormatVersion,
+} from "../../../../core/storage/format/format.ts";
 import { aboutGroup, groupName } from "../describe.ts";
 import { type Command, plainTopic, topicExtras } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
@@ -32,6 +36,13 @@ import { SendModel } from "./sends.ts";
 import { TimerModel } from "./timers.ts";
 import { offsetsOf, TransactionMonitor } from "./transactions.ts";
 import type { Fail } from "./violations.ts";
+
+/** The directory format that each broker format needs. */
+const directoryFormats = {
+  2: indexedBrokerFormatVersion,
+  3: carryingFormatVersion,
+  4: sharedProgressFormatVersion,
+};
 
 export interface MonitorOptions
   extends Pick<
@@ -337,9 +348,7 @@ export class BrokerMonitor implements ServerModel {
         this.retention.expires(first.trim.before);
         return this.timers.trim(first.trim, this.retainedFrom());
       case "upgrade":
-        return this.options.mayUpgrade(
-          first.format === 3 ? carryingFormatVersion : indexedBrokerFormatVersion,
-        )
+        return this.options.mayUpgrade(directoryFormats[first.format])
           ? this.timers.busy()
           : "the group upgrades while a member runs an older version";
       case "postpone":

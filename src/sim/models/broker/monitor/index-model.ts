@@ -116,7 +116,7 @@ export class IndexModel {
   audit(): string | undefined {
     const { state, broker } = this.service();
     if (this.audited === "yes") return undefined;
-    if (state.format < 3) return "upgrades to format 3";
+    if (state.format < 4) return "upgrades to format 4";
     const [gap] = broker.rebuilder.gaps;
     if (gap !== undefined) return `rebuilds its index from ${gap.from} to ${gap.to}`;
     if (this.audited === "running") return "reads its index";
