@@ -9,6 +9,7 @@ import {
   topicNameRule,
 } from "../../core/broker/protocol/codes.ts";
 import { propertyOf } from "../../core/broker/protocol/message.ts";
+import { originalTopicOf } from "../../core/broker/state/origins.ts";
 import { CommandFault } from "../../prod/base/command-fault.ts";
 import { defaultNameServer } from "../../prod/base/defaults.ts";
 import { escapeControls } from "../../prod/base/escape-controls.ts";
@@ -219,10 +220,22 @@ async function tail(run: ClientRun, client: TopicClient, topic: string, values: 
       const { queue, queueOffset: offset, storedAt, properties } = message;
       const key = propertyOf(properties, propertyNames.keys);
       const tag = propertyOf(properties, propertyNames.tag);
+      const originalTopic = originalTopicOf(message);
+      const origin = originalTopic === undefined ? "" : `${escapeControls(originalTopic)}  `;
       const body = await plainBody(message);
       await run.print(
-        { broker, queue, offset, id: uniqueIdOf(message), storedAt, key, tag, ...dataFields(body) },
-        `${`${queue}:${offset}`.padEnd(10)}  ${dataText(body)}`,
+        {
+          broker,
+          queue,
+          offset,
+          id: uniqueIdOf(message),
+          storedAt,
+          key,
+          tag,
+          originalTopic,
+          ...dataFields(body),
+        },
+        `${`${queue}:${offset}`.padEnd(10)}  ${origin}${dataText(body)}`,
       );
       left -= 1;
       if (left === 0) return;

@@ -10,6 +10,7 @@ import {
   type StoredMessage,
 } from "../../core/broker/protocol/message.ts";
 import type { Fields } from "../../core/broker/protocol/remoting.ts";
+import { originalTopicOf } from "../../core/broker/state/origins.ts";
 import { UsageError } from "../../prod/base/usage-error.ts";
 import { plainBody } from "../../prod/broker/compression.ts";
 import { required } from "../command/dash-command.ts";
@@ -103,7 +104,11 @@ async function* messagesOf(
 
 async function printLine(message: StoredMessage, withBody = true): Promise<void> {
   const body = withBody ? ` BODY: ${new TextDecoder().decode(await plainBody(message))}` : "";
-  print(`MSGID: ${uniqueIdOf(message)} queueId=${message.queue} queueOffset=${message.queueOffset}${body}`);
+  const originalTopic = originalTopicOf(message);
+  const origin = originalTopic === undefined ? "" : ` originalTopic=${originalTopic}`;
+  print(
+    `MSGID: ${uniqueIdOf(message)} queueId=${message.queue} queueOffset=${message.queueOffset}${origin}${body}`,
+  );
 }
 
 async function consumeMessage(admin: Admin, options: Options): Promise<void> {

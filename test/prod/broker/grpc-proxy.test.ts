@@ -36,6 +36,22 @@ describe("RocketMQ's gRPC proxy", function () {
       message ? [`${message.body}`] : [],
     );
 
+  it("names the topic of a dead letter", async () => {
+    await cluster.register(["t", "other", "%DLQ%g"]);
+    await send(messageOf("fails"));
+    const first = async (topic: string) =>
+      (await cluster.call("ReceiveMessage", receiveOf(topic))).find(({ message }) => message).message
+        .systemProperties;
+    const { receiptHandle, deadLetterQueue } = await first("t");
+    expect(deadLetterQueue).to.equal(null);
+    await cluster.call("ForwardMessageToDeadLetterQueue", {
+      group: { name: "g" },
+      topic: { name: "t" },
+      receiptHandle,
+    });
+    expect((await first("%DLQ%g")).deadLetterQueue).to.deep.equal({ topic: "t", messageId: "id" });
+  });
+
   it("finishes sends and ends long polls without an error when it drains", async () => {
     const { proxy } = cluster;
     await received("other");

@@ -49,6 +49,7 @@ import {
 import { isGroupTopic } from "../state/origins.ts";
 import { halfOf, isHalf } from "../transactions/half-messages.ts";
 import { delayOfLevel, delayOfRetry, dueOf } from "./delay.ts";
+import { RoundRobin } from "./round-robin.ts";
 import { SendPacer } from "./send-pacer.ts";
 
 type SendFields = { readonly [name in keyof typeof shortSendNames]: string };
@@ -115,6 +116,7 @@ export class Sends {
   private readonly context: BrokerContext;
   /** The number of queues of each topic whose first message is in flight. */
   private readonly creating = new Map<string, number>();
+  private readonly roundRobin = new RoundRobin();
   readonly pacer: SendPacer;
   private acceptedCount = 0;
   readonly rate: Rate;
@@ -163,8 +165,9 @@ export class Sends {
       request.code === requests.sendBatch || fields.batch === "true"
         ? partsOf(request.body)
         : [{ flag: Number(fields.flag), properties: fields.properties, body: request.body }];
-    const queue = this.queueFor(fields, queues, parts[0]?.properties ?? "");
-    if (typeof queue !== "number") return reply(queue);
+    const given = this.queueFor(fields, queues, parts[0]?.properties ?? "");
+    if (typeof given === "object") return reply(given);
+    const queue = given ?? this.roundRobin.peek(topic, queues);
     const now = this.now;
     const message = {
       topic,
@@ -212,6 +215,7 @@ export class Sends {
     const accept = (): readonly Uint8Array[] => {
       checkEntrySizes(bodies);
       this.acceptedCount += parts.length;
+      if (given === undefined) this.roundRobin.advance(topic);
       if (creates) this.creating.set(topic, queues);
       return bodies;
     };
@@ -240,18 +244,18 @@ export class Sends {
     this.pacer.store(topic, message.queue, { count: parts.length, origin, encode, accept, stored }, reply);
   }
 
-  /** The queue that the producer specifies, or one that the broker picks if it specifies none. */
+  /** The queue that the producer specifies, or else that of the message group. Undefined if any queue will do. */
   private queueFor(
     { topic, queueId }: SendFields,
     queues: number,
     properties: string,
-  ): number | RemotingResponse {
+  ): number | RemotingResponse | undefined {
     const requested = queueId === "" ? -1 : Number(queueId);
     const existing = Math.max(queues, this.context.state.topics.get(topic)?.readQueues ?? 0);
     if (requested >= 0 && requested < existing) return requested;
     // Retries are unordered, and a consumer that has no route for its retry topic yet specifies an arbitrary
     // queue.
-    if (requested < 0 || topic.startsWith("%RETRY%")) return this.chooseQueue(queues, properties);
+    if (requested < 0 || topic.startsWith("%RETRY%")) return queueOfGroup(queues, properties);
     return refuse(
       responseCodes.noTopic,
       `topic ${topic} has no queue ${requested}; its queues are 0 to ${existing - 1}`,
@@ -285,12 +289,6 @@ export class Sends {
       Math.max(1, Number(defaultTopicQueueNums) || defaultQueueCount),
     );
     return this.creating.get(topic) ?? requested;
-  }
-
-  /** Messages of the same message group go to the same queue. */
-  private chooseQueue(queues: number, properties: string): number {
-    const group = hashOf(propertiesOf(properties).get(propertyNames.messageGroup));
-    return (group === 0 ? this.acceptedCount : group) % queues;
   }
 
   private sent(queue: number, transactionId: string, applied: readonly Applied[]): RemotingResponse {
@@ -409,6 +407,12 @@ export class Sends {
     });
     return undefined;
   }
+}
+
+/** Messages of the same message group go to the same queue. */
+function queueOfGroup(queues: number, properties: string): number | undefined {
+  const group = hashOf(propertiesOf(properties).get(propertyNames.messageGroup));
+  return group === 0 ? undefined : group % queues;
 }
 
 /** The destination topic of a message. One that has been retried too often goes to the dead-letter queue. */

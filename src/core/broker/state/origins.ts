@@ -1,5 +1,5 @@
 import { deadLetterTopicOf, propertyNames, retryTopicOf } from "../protocol/codes.ts";
-import { decodeMessage, propertiesOf } from "../protocol/message.ts";
+import { decodeMessage, type NewMessage, propertiesOf, propertyOf } from "../protocol/message.ts";
 
 /** Receives the half messages that no producer has decided after the last check. */
 export const discardTopic = "TRANS_CHECK_MAX_TIME_TOPIC";
@@ -19,6 +19,12 @@ export const isGroupTopic = (topic: string): boolean =>
 function originPropertyOf(topic: string): string | undefined {
   if (isGroupTopic(topic)) return propertyNames.retryTopic;
   return holdingTopics.has(topic) ? propertyNames.realTopic : undefined;
+}
+
+/** The topic from which a retry, a dead letter or a discarded half message came. Undefined for other messages. */
+export function originalTopicOf({ topic, properties }: NewMessage): string | undefined {
+  const property = originPropertyOf(topic);
+  return property && propertyOf(properties, property);
 }
 
 /** The topics from which a message came into a system topic, the latest first. Empty for any other topic. */

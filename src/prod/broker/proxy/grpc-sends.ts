@@ -3,6 +3,7 @@ import { gunzipSync } from "node:zlib";
 import { LogError } from "../../../core/base/errors.ts";
 import { mebibyte } from "../../../core/base/units.ts";
 import { bodyBytesMax, propertiesBytesMax } from "../../../core/broker/limits.ts";
+import { RoundRobin } from "../../../core/broker/produce/round-robin.ts";
 import { proxyProducerGroups, requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { commitLogOffsetOf, hashOf } from "../../../core/broker/protocol/message.ts";
 import type { RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
@@ -48,7 +49,7 @@ export class GrpcSends {
   readonly bodyBytesMax: number;
   private readonly routes: BrokerRoutes;
   private readonly transactions: GrpcTransactions;
-  private sends = 0;
+  private readonly roundRobin = new RoundRobin();
 
   constructor(routes: BrokerRoutes, transactions: GrpcTransactions, bodyBytesMax: number) {
     this.bodyBytesMax = bodyBytesMax;
@@ -119,7 +120,7 @@ export class GrpcSends {
         };
       let chosen: TopicRoute | undefined;
       const choose = (some: readonly TopicRoute[]): TopicRoute | undefined => {
-        chosen = this.choose(some, messageGroup);
+        chosen = this.choose(topic, some, messageGroup);
         return chosen;
       };
       const request = { code: requests.sendMessageV2, fields, body, caller };
@@ -146,7 +147,11 @@ export class GrpcSends {
    * A message group maps to the same broker group while that is writable, so draining one group moves no message
    * group between the others. Other messages go round-robin to the writable groups that have a leader.
    */
-  private choose(routes: readonly TopicRoute[], messageGroup: string | undefined): TopicRoute | undefined {
+  private choose(
+    topic: string,
+    routes: readonly TopicRoute[],
+    messageGroup: string | undefined,
+  ): TopicRoute | undefined {
     const writable = routes.filter(isWritable);
     if (messageGroup) {
       const hash = hashOf(messageGroup);
@@ -154,8 +159,8 @@ export class GrpcSends {
       return home && isWritable(home) ? home : writable[Math.floor(hash / routes.length) % writable.length];
     }
     const led = writable.filter(({ leader }) => leader !== undefined);
-    this.sends += 1;
-    return led[this.sends % led.length];
+    this.roundRobin.advance(topic);
+    return led[this.roundRobin.peek(topic, led.length)];
   }
 }
 

@@ -3,6 +3,7 @@ import { crc32, gzipSync } from "node:zlib";
 import { mebibyte } from "../../../core/base/units.ts";
 import { propertyNames, sysFlags } from "../../../core/broker/protocol/codes.ts";
 import { joinProperties, propertiesOf, type StoredMessage } from "../../../core/broker/protocol/message.ts";
+import { isRetryTopic, originalTopicOf } from "../../../core/broker/state/origins.ts";
 import { proxyProducerGroup } from "../../../core/broker/transactions/half-messages.ts";
 import { decompress } from "../compression.ts";
 
@@ -157,13 +158,15 @@ export function deliveredMessage(
   const order = properties.get(messageGroup);
   const { normal, ordered, delayed, transaction } = messageTypes;
   const plainType = (message.sysFlag & sysFlags.transaction) === 0 ? normal : transaction;
+  const messageId = properties.get(uniqueId) ?? `${group}-${message.commitLogOffset}`;
+  const originalTopic = isRetryTopic(message.topic) ? undefined : originalTopicOf(message);
   return {
     topic: { name: message.topic },
     userProperties: Object.fromEntries([...properties].filter(([name]) => !systemPropertyNames.has(name))),
     systemProperties: {
       tag: properties.get(tag),
       keys: (properties.get(keys) ?? "").split(" ").filter((key) => key !== ""),
-      messageId: properties.get(uniqueId) ?? `${group}-${message.commitLogOffset}`,
+      messageId,
       bodyDigest: { type: md5, checksum: createHash("md5").update(body).digest("hex").toUpperCase() },
       bodyEncoding,
       messageType: deliverAt !== undefined ? delayed : order !== undefined ? ordered : plainType,
@@ -176,6 +179,7 @@ export function deliveredMessage(
       storeTimestamp: timeOf(message.storedAt),
       queueId: message.queue,
       queueOffset: message.queueOffset,
+      ...(originalTopic !== undefined && { deadLetterQueue: { topic: originalTopic, messageId } }),
       ...("receipt" in delivery && {
         receiptHandle: receiptHandleOf(delivery),
         invisibleDuration: timeOf(delivery.invisibleMs),

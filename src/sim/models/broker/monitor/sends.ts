@@ -58,6 +58,9 @@ export class SendModel {
   /** The queue count of each topic whose first send is in flight. */
   private readonly creating = new Map<string, number>();
   private accepted = 0;
+  /** The sends for which any queue would do: their number, and the next turn of each topic. */
+  private spread = 0;
+  private readonly turns = new Map<string, number>();
   /** For each stored message, the second in which it was acknowledged. */
   private readonly seconds: number[] = [];
 
@@ -99,8 +102,9 @@ export class SendModel {
     const exists = requested < Math.max(queues, known?.readQueues ?? 0);
     if (!exists && !isRetry) return noTopic;
     const order = hash(parts[0]?.properties["__SHARDINGKEY"]);
-    // A message group stays in one queue. Other messages go to the write queues in turn.
-    const queue = isDead ? 0 : exists && requested >= 0 ? requested : (order || this.accepted) % queues;
+    // A message group stays in one queue. Other sends go to their topic's write queues in turn.
+    const [isSpecified, turn] = [exists && requested >= 0, this.turns.get(topic) ?? this.spread];
+    const queue = isDead ? 0 : isSpecified ? requested : (order || turn) % queues;
     const dues: (number | undefined)[] = [];
     let half: Half | undefined;
     for (const { properties } of parts) {
@@ -137,6 +141,10 @@ export class SendModel {
       commands.some(({ note, message }) => 3 + JSON.stringify(note).length + sizeOf(message) > entryBytesMax)
     )
       return illegal;
+    if (!isSpecified && order === 0) {
+      this.turns.set(topic, turn + 1);
+      this.spread += 1;
+    }
     const write = this.announce(topic, queues, parts, commands);
     return afterWrite(write, (stored) => this.response(queue, parts, stored));
   }
