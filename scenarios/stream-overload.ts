@@ -5,7 +5,7 @@ import { largeWrites, overloadScenario, reader } from "./support/overload-scenar
 export const streamOverload: Scenario = overloadScenario(
   {
     name: "stream-overload",
-    summary: "proxies and bookies get more load than their hardware can take",
+    summary: "proxies and bookies get more load than they can take",
     roles: { bookie: [3, 4], proxy: [1, 2] },
   },
   loadedStreams,

@@ -55,7 +55,7 @@ describe("Raft §5.3, making logs consistent", () => {
     expect(m.raft.view.progress(node(1))).to.include({ nextIndex: 2, matchIndex: 1 });
   });
 
-  it("§5.3: entries that are not acknowledged in time are resent from the match index", () => {
+  it("§5.3: entries that are not acknowledged in time are resent once the follower reports them missing", () => {
     const m = new Machine();
     m.becomeReadyLeader();
     m.propose("a");
@@ -66,13 +66,15 @@ describe("Raft §5.3, making logs consistent", () => {
     expect(m.sent("append-entries")).to.deep.equal([]);
     m.tick(1);
     expect(m.sent("append-entries").map((sent) => sent.to)).to.deep.equal([node(2)]);
-    expect(m.sent("append-entries")[0]).to.include({ prevIndex: 0 });
-    expect(m.sent("append-entries")[0]?.entries).to.have.length(2);
+    expect(m.sent("append-entries")[0]).to.deep.include({ prevIndex: 2, entries: [] });
     m.tick(200_000);
     expect(
       m.sent("append-entries").map((sent) => sent.to),
       "again and again",
     ).to.deep.equal([node(2)]);
+    m.receive(2, refusal(1, 2, 0, 1));
+    expect(m.sent("append-entries")[0]).to.include({ prevIndex: 0 });
+    expect(m.sent("append-entries")[0]?.entries).to.have.length(2);
   });
 
   it("§5.3: the response to one message does not acknowledge later ones", () => {
@@ -85,6 +87,8 @@ describe("Raft §5.3, making logs consistent", () => {
     m.tick(199_999);
     expect(m.sent("append-entries")).to.deep.equal([]);
     m.tick(1);
+    expect(m.sent("append-entries")[0]).to.deep.include({ prevIndex: 2, entries: [] });
+    m.receive(1, refusal(1, 2, 1, 1));
     expect(m.sent("append-entries")[0]).to.include({ prevIndex: 1 });
     expect(m.sent("append-entries")[0]?.entries).to.have.length(1);
   });

@@ -27,8 +27,14 @@ export function listed(): object {
   };
 }
 
+/** A longer name gets a line of its own, so that the table fits into 80 columns. */
+const nameWidth = 19;
+
 export function listTable(): string {
   const all = [...scenarios, ...prodScenarios];
-  const width = Math.max(...all.map(({ name }) => name.length));
-  return all.map(({ name, summary }) => `${name.padEnd(width)}  ${summary}\n`).join("");
+  const line = ({ name, summary }: (typeof all)[number]): string =>
+    name.length > nameWidth
+      ? `${name}\n${"".padEnd(nameWidth)}  ${summary}\n`
+      : `${name.padEnd(nameWidth)}  ${summary}\n`;
+  return all.map(line).join("");
 }

@@ -12,7 +12,7 @@ describe("a broker's responses", () => {
   it("report a send as rejected only if none of it is stored", () => {
     const broker = new InProcessBroker();
     broker.faults.push("pending-full", "outcome-unknown");
-    expect(verdict(broker.send("t", "refused"))).to.deep.equal([14, undefined]);
+    expect(verdict(broker.send("t", "refused"))).to.deep.equal([responseCodes.systemBusy, undefined]);
     expect(verdict(broker.send("t", "uncertain"))).to.deep.equal(unknown);
     expect(broker.pull("t").map(textOf)).to.deep.equal(["uncertain"]);
   });

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { LogError } from "#core/base/errors";
 import type { AppendResult } from "#core/client/client";
-import { appendAll, batchEntriesMax, type EntrySource } from "#prod/client/append-all";
+import { appendAll, appendSplit, batchEntriesMax, type EntrySource } from "#prod/client/append-all";
 
 /** A log in memory, and the batches that it was given. */
 class Log {
@@ -26,7 +26,8 @@ class Log {
         if (text === "") throw new LogError("bad-configuration", "no entry");
         return Buffer.from(text);
       },
-      append: (batch) => this.append(batch),
+      append: (batch) => appendSplit(batch, (piece) => this.append(piece)),
+      cancelled: (message) => new LogError("cancelled", message),
     }));
   }
 }
