@@ -31,6 +31,7 @@ const prodLayers = [
   "ledger",
   "stream",
   "broker",
+  "queue",
   "backup",
 ];
 /** The same for `src/cli`. */
@@ -102,6 +103,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/core/raft/",
     "src/core/storage/format/",
   ],
+  "src/core/queue/": ["src/core/queue/", "src/core/broker/", "src/core/base/", "src/core/io/"],
   "src/core/name-server/": ["src/core/name-server/", "src/core/broker/", "src/core/base/", "src/core/io/"],
   "src/core/metadata/": [
     "src/core/metadata/",
@@ -206,6 +208,7 @@ const syncOnly = [
   "src/core/ledger/",
   "src/core/broker/",
   "src/core/name-server/",
+  "src/core/queue/",
 ];
 const pure = ["src/core/", "src/sim/", "scenarios/"];
 const parserOptions: ParserOptions = { sourceType: "module", plugins: ["typescript"], errorRecovery: true };

@@ -1,7 +1,6 @@
 /** The client of `prod-status-brokers`. */
 import { sendRequest } from "#cli/mq/messages";
 import { permissions, requests, responseCodes } from "#core/broker/protocol/codes";
-import { queryRoutes } from "#prod/broker/name-servers";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import { brokers, nameServers, portOf, topic } from "../brokers/cluster.ts";
 import { startProducer } from "../brokers/grpc.ts";
@@ -16,7 +15,7 @@ const client = new RemotingClient();
 async function send(): Promise<void> {
   const leader = await Promise.any(
     addresses.map(async (address) => {
-      const [route] = await queryRoutes(client, address, topic);
+      const [route] = await client.routes(address, topic);
       if (route?.leader === undefined || (route.perm & permissions.write) === 0) throw new Error("no route");
       return route.leader;
     }),

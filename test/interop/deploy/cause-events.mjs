@@ -1,7 +1,6 @@
 // Causes events in the cluster of deploy/compose.yaml, whose counters have no series until then.
 import assert from "node:assert";
 import { requests } from "../../../dist/core/broker/protocol/codes.js";
-import { queryRoutes } from "../../../dist/prod/broker/name-servers.js";
 import { RemotingClient } from "../../../dist/prod/broker/remoting-client.js";
 import { LogClient } from "../../../dist/prod/index.js";
 import { sendWord } from "../../../dist/prod/report/exchange.js";
@@ -16,7 +15,7 @@ const refusal = await sendWord({ address: "metadata1:2181", timeoutMs: 30_000 },
 assert.match(String(refusal), /not in the whitelist/);
 
 const remoting = new RemotingClient();
-const [{ leader }] = await queryRoutes(remoting, "name-server:9876", "greetings", 30_000);
+const [{ leader }] = await remoting.routes("name-server:9876", "greetings", 30_000);
 const offset = { consumerGroup: "readers", topic: "greetings", queueId: "0", commitOffset: "0" };
 assert.equal((await remoting.send(leader, requests.updateConsumerOffset, offset)).code, 0);
 process.exit(0);

@@ -4,7 +4,6 @@ import { PlainClient, type PlainClientOptions } from "#bench/metadata/plain-clie
 import { requests } from "#core/broker/protocol/codes";
 import { errors, operations } from "#core/metadata/codes";
 import { createRequest } from "#core/metadata/records";
-import { queryRoutes } from "#prod/broker/name-servers";
 import { RemotingClient } from "#prod/broker/remoting-client";
 import type { WireTls } from "#prod/wire/wire-tcp";
 import { BrokerSender } from "../nodes/broker-sender.ts";
@@ -89,7 +88,7 @@ export function remotingProducer(nameServers: readonly string[], topic: string, 
   let isClosed = false;
   const send = async (number: number): Promise<void> => {
     for (const address of nameServers)
-      if (!isClosed) leader ??= (await queryRoutes(client, address, topic).catch(() => []))[0]?.leader;
+      if (!isClosed) leader ??= (await client.routes(address, topic).catch(() => []))[0]?.leader;
     if (leader === undefined) throw new Error("the route has no leader");
     const { code, remark } = await client.send(
       leader,

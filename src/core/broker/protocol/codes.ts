@@ -86,6 +86,8 @@ export const requests = {
   pollTransactionChecks: 290_039,
   /** Not RocketMQ's: the proxy ends a waiting pop, because its consumer has left. */
   withdrawPop: 290_040,
+  /** Not RocketMQ's: returns a dead letter to its consumer group. */
+  replayDeadLetter: 290_050,
 } as const;
 
 export const responseCodes = {
@@ -178,3 +180,13 @@ export const propertyNames = {
   realQueue: "REAL_QID",
   dueAtMs: "TIMER_OUT_MS",
 } as const;
+
+const systemPropertyNames: ReadonlySet<string> = new Set([
+  ...Object.values(propertyNames),
+  "WAIT",
+  "MSG_REGION",
+  "TRACE_ON",
+  "CLUSTER",
+]);
+/** Whether a property is one of RocketMQ's, and not the application's. */
+export const isSystemProperty = (name: string): boolean => systemPropertyNames.has(name);

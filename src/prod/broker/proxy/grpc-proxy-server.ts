@@ -1,5 +1,6 @@
 import type { Logger } from "pino";
 import { LogError } from "../../../core/base/errors.ts";
+import { leadersIn, noLeaderAt } from "../../../core/broker/client/topic-route.ts";
 import { requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { joinAddress } from "../../base/address.ts";
 import { Turns } from "../../base/turn.ts";
@@ -12,7 +13,6 @@ import { DependencyProbes } from "../../service/dependency-probes.ts";
 import { Monitor } from "../../service/monitor.ts";
 import { logContained } from "../../wire/contained-log.ts";
 import { WatchedAcl } from "../access/watched-acl.ts";
-import { leadersIn, noLeaderAt } from "../name-servers.ts";
 import type { GrpcProxySettings } from "../port-config.ts";
 import { RemotingClient } from "../remoting-client.ts";
 import { GrpcProxy } from "./grpc-proxy.ts";

@@ -2,14 +2,14 @@ import { setTimeout as pause } from "node:timers/promises";
 import { gunzipSync } from "node:zlib";
 import { LogError } from "../../../core/base/errors.ts";
 import { mebibyte } from "../../../core/base/units.ts";
+import { isWritable, routeOfMessageGroup, type TopicRoute } from "../../../core/broker/client/topic-route.ts";
 import { bodyBytesMax, propertiesBytesMax } from "../../../core/broker/limits.ts";
 import { RoundRobin } from "../../../core/broker/produce/round-robin.ts";
 import { proxyProducerGroups, requests, responseCodes } from "../../../core/broker/protocol/codes.ts";
-import { commitLogOffsetOf, hashOf } from "../../../core/broker/protocol/message.ts";
+import { commitLogOffsetOf } from "../../../core/broker/protocol/message.ts";
 import type { RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
 import { bytesOf } from "../../../core/broker/protocol/shapes.ts";
 import type { FromCaller } from "../access/grpc-access.ts";
-import { isWritable, type TopicRoute } from "../name-servers.ts";
 import type { BrokerRoutes } from "./broker-routes.ts";
 import {
   codes,
@@ -143,22 +143,14 @@ export class GrpcSends {
     }
   }
 
-  /**
-   * A message group maps to the same broker group while that is writable, so draining one group moves no message
-   * group between the others. Other messages go round-robin to the writable groups that have a leader.
-   */
+  /** Messages without a message group go round-robin to the writable groups that have a leader. */
   private choose(
     topic: string,
     routes: readonly TopicRoute[],
     messageGroup: string | undefined,
   ): TopicRoute | undefined {
-    const writable = routes.filter(isWritable);
-    if (messageGroup) {
-      const hash = hashOf(messageGroup);
-      const home = routes[hash % routes.length];
-      return home && isWritable(home) ? home : writable[Math.floor(hash / routes.length) % writable.length];
-    }
-    const led = writable.filter(({ leader }) => leader !== undefined);
+    if (messageGroup) return routeOfMessageGroup(routes, messageGroup);
+    const led = routes.filter((route) => isWritable(route) && route.leader !== undefined);
     this.roundRobin.advance(topic);
     return led[this.roundRobin.peek(topic, led.length)];
   }

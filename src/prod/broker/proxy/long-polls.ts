@@ -1,8 +1,8 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { LogError } from "../../../core/base/errors.ts";
+import type { TopicRoute } from "../../../core/broker/client/topic-route.ts";
 import { responseCodes } from "../../../core/broker/protocol/codes.ts";
 import { type Fields, noBody, type RemotingCommand } from "../../../core/broker/protocol/remoting.ts";
-import type { TopicRoute } from "../name-servers.ts";
 
 interface PollTarget {
   readonly topic: string;

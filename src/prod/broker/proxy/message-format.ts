@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { crc32, gzipSync } from "node:zlib";
 import { mebibyte } from "../../../core/base/units.ts";
-import { propertyNames, sysFlags } from "../../../core/broker/protocol/codes.ts";
+import { isSystemProperty, propertyNames, sysFlags } from "../../../core/broker/protocol/codes.ts";
 import { joinProperties, propertiesOf, type StoredMessage } from "../../../core/broker/protocol/message.ts";
 import { isRetryTopic, originalTopicOf } from "../../../core/broker/state/origins.ts";
 import { proxyProducerGroup } from "../../../core/broker/transactions/half-messages.ts";
@@ -37,14 +37,6 @@ export const messageTypes = { normal: 1, ordered: 2, delayed: 3, transaction: 4 
 /** The values of `bodyEncoding`. */
 export const encodings = { plain: 1, gzip: 2 } as const;
 const md5 = 2;
-/** RocketMQ's system properties, which are not user properties. */
-const systemPropertyNames = new Set<string>([
-  ...Object.values(propertyNames),
-  "WAIT",
-  "MSG_REGION",
-  "TRACE_ON",
-  "CLUSTER",
-]);
 
 export const timeOf = (ms: number): Time => ({
   seconds: Math.floor(ms / 1_000),
@@ -162,7 +154,7 @@ export function deliveredMessage(
   const originalTopic = isRetryTopic(message.topic) ? undefined : originalTopicOf(message);
   return {
     topic: { name: message.topic },
-    userProperties: Object.fromEntries([...properties].filter(([name]) => !systemPropertyNames.has(name))),
+    userProperties: Object.fromEntries([...properties].filter(([name]) => !isSystemProperty(name))),
     systemProperties: {
       tag: properties.get(tag),
       keys: (properties.get(keys) ?? "").split(" ").filter((key) => key !== ""),

@@ -1,7 +1,7 @@
-import { groupIdFields } from "../../core/broker/protocol/addressee.ts";
-import { requests, responseCodes } from "../../core/broker/protocol/codes.ts";
-import { looseJson } from "../../core/broker/protocol/loose-json.ts";
-import type { Fields, RemotingCommand } from "../../core/broker/protocol/remoting.ts";
+import { groupIdFields } from "../protocol/addressee.ts";
+import { requests, responseCodes } from "../protocol/codes.ts";
+import { looseJson } from "../protocol/loose-json.ts";
+import type { Fields, RemotingCommand } from "../protocol/remoting.ts";
 
 export interface ListedGroup {
   readonly brokerName: string;

@@ -1,5 +1,5 @@
-import { permissions } from "../../../core/broker/protocol/codes.ts";
-import { isWritable, type TopicRoute } from "../name-servers.ts";
+import { permissions } from "../protocol/codes.ts";
+import { isWritable, type TopicRoute } from "./topic-route.ts";
 
 /**
  * Name servers may disagree about a write permission, because `wipeWritePerm` changes them one at a time. Proxies

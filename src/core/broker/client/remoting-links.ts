@@ -1,0 +1,158 @@
+import { type FaultCode, LogError } from "../../base/errors.ts";
+import type { Done } from "../../base/task.ts";
+import { type Micros, millisecond } from "../../base/units.ts";
+import type { Clock } from "../../io/clock.ts";
+import type { OutboundWire, WireNetwork } from "../../io/wire.ts";
+import {
+  decodeCommand,
+  encodeCommand,
+  type Fields,
+  noBody,
+  type RemotingCommand,
+  remotingProtocol,
+} from "../protocol/remoting.ts";
+import { Addressees } from "./addressees.ts";
+
+export interface RemotingPorts {
+  readonly clock: Clock;
+  readonly wires: Pick<WireNetwork, "connect">;
+  /** Adds an access key and a signature to the fields of a request. */
+  readonly sign?: ((request: Pick<RemotingCommand, "fields" | "body">) => Fields) | undefined;
+}
+
+export interface RemotingRequest {
+  readonly code: number;
+  readonly fields?: Fields;
+  readonly body?: Uint8Array;
+  /** Includes the time to connect. */
+  readonly timeout: Micros;
+}
+
+/** Fails a request that has no response yet, as its timeout would. */
+export type AbandonRequest = (why: string) => void;
+
+interface Link {
+  readonly connection: OutboundWire;
+  isOpen: boolean;
+  readonly waiting: Map<number, (response: RemotingCommand | LogError) => void>;
+  /** Requests waiting for the connection to open or for buffer space, in order, keyed by request id. */
+  readonly unsent: Map<number, Uint8Array>;
+}
+
+/** A client's connections to brokers and name servers. Each request is sent at most once. */
+export class RemotingLinks {
+  private readonly ports: RemotingPorts;
+  /** The link that new requests to an address use. */
+  private readonly current = new Map<string, Link>();
+  /** The open links: the current ones, and those that only await their last responses. */
+  private readonly links = new Set<Link>();
+  private readonly addressees = new Addressees();
+  private requests = 0;
+
+  constructor(ports: RemotingPorts) {
+    this.ports = ports;
+  }
+
+  /**
+   * @param done receives the LogError `unavailable` if the server does not respond. Its `retry` is `unknown` once the
+   * request has been sent.
+   */
+  send(address: string, request: RemotingRequest, done: Done<RemotingCommand>): AbandonRequest {
+    const { clock, sign } = this.ports;
+    const { code, body = noBody, timeout } = request;
+    // Request ids are 32 bits wide, and 0 is reserved for a broker's notifications.
+    this.requests = (this.requests % 0x7fff_ffff) + 1;
+    const opaque = this.requests;
+    const addressed = this.addressees.complete(address, code, request.fields ?? {});
+    const fields = sign?.({ fields: addressed, body }) ?? addressed;
+    // Encode immediately: the caller may reuse its buffer.
+    const frame = encodeCommand({ code, opaque, isResponse: false, isOneWay: false, fields, body });
+    const link = this.current.get(address) ?? this.dial(address);
+    const fail = (fault: FaultCode, why: string): void => {
+      const retry = link.unsent.delete(opaque) ? "later" : "unknown";
+      done(new LogError(fault, why, { retry }), undefined as never);
+    };
+    const abandon: AbandonRequest = (why) => {
+      if (!link.waiting.delete(opaque)) return;
+      timer.cancel();
+      // The server may have died silently, so stop using this connection. Keep it open for requests still in flight.
+      this.retire(address, link);
+      fail("unavailable", why);
+    };
+    const timer = clock.at(clock.monotonic() + timeout, () =>
+      abandon(`${address} did not respond within ${Math.round(timeout / millisecond)} ms`),
+    );
+    link.waiting.set(opaque, (response) => {
+      timer.cancel();
+      if (response instanceof LogError) return fail(response.code, response.message);
+      this.addressees.learn(code, response);
+      done(undefined, response);
+    });
+    link.unsent.set(opaque, frame);
+    flush(link);
+    return abandon;
+  }
+
+  private dial(address: string): Link {
+    const lost = (why: string): void => {
+      if (this.current.get(address) === link) this.current.delete(address);
+      this.drop(link, new LogError("unavailable", `${address} does not respond: ${why}`));
+    };
+    const connection = this.ports.wires.connect(address, remotingProtocol, {
+      opened: () => {
+        link.isOpen = true;
+        flush(link);
+      },
+      frame: (frame) => {
+        const response = commandOf(frame);
+        if (response === undefined) return lost("it does not speak RocketMQ's remoting protocol");
+        const onResponse = link.waiting.get(response.opaque);
+        link.waiting.delete(response.opaque);
+        if (this.current.get(address) !== link) this.retire(address, link);
+        onResponse?.(response);
+      },
+      drained: () => flush(link),
+      closed: lost,
+    });
+    const link: Link = { connection, isOpen: false, waiting: new Map(), unsent: new Map() };
+    this.current.set(address, link);
+    this.links.add(link);
+    return link;
+  }
+
+  /** Sends no further request on a link, and closes it once none is in flight. */
+  private retire(address: string, link: Link): void {
+    if (this.current.get(address) === link) this.current.delete(address);
+    if (link.waiting.size === 0 && this.links.delete(link)) link.connection.close();
+  }
+
+  private drop(link: Link, error: LogError): void {
+    if (this.links.delete(link)) link.connection.close();
+    const waiting = [...link.waiting.values()];
+    link.waiting.clear();
+    for (const notify of waiting) notify(error);
+  }
+
+  /** Fails all pending requests, and closes the connections. */
+  close(): void {
+    this.current.clear();
+    for (const link of [...this.links]) this.drop(link, new LogError("stopping", "this client was closed"));
+  }
+}
+
+function flush({ connection, isOpen, unsent }: Link): void {
+  if (!isOpen) return;
+  for (const [opaque, frame] of unsent) {
+    if (!connection.send(frame)) return;
+    unsent.delete(opaque);
+  }
+}
+
+function commandOf(frame: Uint8Array): RemotingCommand | undefined {
+  try {
+    return decodeCommand(frame);
+  } catch (error) {
+    if (!(error instanceof LogError)) throw error;
+    return undefined;
+  }
+}
