@@ -6,6 +6,8 @@ export type { MemberStatus, NodeStatus } from "../core/commitlog/protocol.ts";
 export type { LedgerFaultCode } from "../core/ledger/fault.ts";
 export { LedgerFault } from "../core/ledger/fault.ts";
 export { jsonOutcome, Refusal } from "../core/program/json-outcome.ts";
+export type { QueueFaultCode } from "../core/queue/fault.ts";
+export { QueueFault } from "../core/queue/fault.ts";
 export type { Dlsn } from "../core/stream/dlsn.ts";
 export type { StreamFaultCode } from "../core/stream/fault.ts";
 export { StreamFault } from "../core/stream/fault.ts";
@@ -32,6 +34,18 @@ export type {
 } from "./ledger/ledger-options.ts";
 export type { ReadHandle, ReadHandle as ReadLedger } from "./ledger/read-handle.ts";
 export type { WriteHandle, WriteHandle as WrittenLedger } from "./ledger/write-handle.ts";
+export { deadLetterTopic, QueueClient } from "./queue/queue-client.ts";
+export type {
+  CreateTopicOptions,
+  Job,
+  JobOptions,
+  NewJob,
+  QueueClientOptions,
+  SendOptions,
+  SentJob,
+  StoredJob,
+  WorkOptions,
+} from "./queue/queue-options.ts";
 export { StreamClient } from "./stream/stream-client.ts";
 export { formatDlsn, parseDlsn } from "./stream/stream-input.ts";
 export type {

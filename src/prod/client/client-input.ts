@@ -128,11 +128,12 @@ export function checkedSource<T extends object>(source: T): T {
 /** All supported runtimes have this method, but the compiler's library predates it. */
 type Text = string & { isWellFormed(): boolean };
 
-function checkedUnicode(text: string): string {
+/** @throws LogError bad-configuration. */
+export function checkedUnicode(text: string, what = "an entry"): string {
   if ((text as Text).isWellFormed()) return text;
   throw new LogError(
     "bad-configuration",
-    "an entry is text with a lone surrogate, which UTF-8 cannot encode; allowed: well-formed text, or bytes",
+    `${what} is text with a lone surrogate, which UTF-8 cannot encode; allowed: well-formed text, or bytes`,
   );
 }
 

@@ -49,7 +49,8 @@ const long = optional(decimal(-(2 ** 63), 2 ** 63));
 const natural = decimal(0, Number.MAX_SAFE_INTEGER);
 const queueId = decimal(0, queueIdMax);
 const expression = optional(text(expressionBytesMax));
-const invisibleTime = decimal(0, 12 * 3_600_000);
+export const invisibleMsMax: number = 12 * 3_600_000;
+const invisibleTime = decimal(0, invisibleMsMax);
 const receipt = {
   consumerGroup: groupName,
   topic: name,

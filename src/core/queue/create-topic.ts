@@ -1,0 +1,128 @@
+import { type Task, wait } from "../base/task.ts";
+import { type Micros, millisecond, second } from "../base/units.ts";
+import type { RemotingRequest } from "../broker/client/remoting-links.ts";
+import { groupsIn, type RegisteredGroup, type TopicRoute } from "../broker/client/topic-route.ts";
+import { fixedTopicFields, permissions, requests, responseCodes } from "../broker/protocol/codes.ts";
+import type { RemotingCommand } from "../broker/protocol/remoting.ts";
+import { Backoff } from "../io/backoff.ts";
+import { asFault } from "../io/faults.ts";
+import { pause } from "../io/pause.ts";
+import { QueueFault, refusalOf, remarkOf } from "./fault.ts";
+import type { QueueContext } from "./topic-leaders.ts";
+
+export interface NewTopic {
+  readonly name: string;
+  /** In each broker group. */
+  readonly queues: number;
+  /** Needed if the name servers know several. */
+  readonly cluster?: string | undefined;
+}
+
+const responseTimeout: Micros = 3 * second;
+const lookUpTimeout: Micros = second;
+const retryDelays = { min: 20 * millisecond, max: 500 * millisecond };
+/** How long a topic that only some groups have may be in creation by another client. */
+const creationTimeMax: Micros = 2 * second;
+
+/**
+ * Creates a topic in every broker group of a cluster, unless any of them has it. It never extends or changes a topic,
+ * because that would move keys.
+ */
+export class TopicCreation {
+  /** Whether a request to create the topic has been sent. */
+  hasBegun = false;
+  /** Why the last attempt has failed. */
+  problem: string | undefined;
+  private readonly context: QueueContext;
+  private readonly topic: NewTopic;
+
+  constructor(context: QueueContext, topic: NewTopic) {
+    this.context = context;
+    this.topic = topic;
+  }
+
+  /**
+   * Retries until the name servers list the topic, or until `isOver`.
+   * @returns whether this call has created it. @throws QueueFault
+   */
+  *run(isOver: () => boolean): Task<boolean> {
+    const { clock } = this.context;
+    const backoff = new Backoff(retryDelays, () => this.context.random());
+    const patientUntil = clock.monotonic() + creationTimeMax;
+    while (!isOver()) {
+      try {
+        if (yield* this.attempt(clock.monotonic() < patientUntil, isOver)) break;
+      } catch (error) {
+        const fault = asFault(error);
+        if (fault instanceof QueueFault && fault.retry === "never") throw fault;
+        this.problem = fault.message;
+      }
+      if (!isOver()) yield* pause(clock, backoff.next());
+    }
+    return this.hasBegun;
+  }
+
+  /** @returns whether the creation is complete. */
+  private *attempt(isPatient: boolean, isOver: () => boolean): Task<boolean> {
+    const { name: topic, queues } = this.topic;
+    const groups = yield* this.groups();
+    const missing: RegisteredGroup[] = [];
+    // A name server may not know of the topic yet.
+    for (const group of groups) {
+      const { code } = yield* this.ask(group, { code: requests.getTopicConfig, fields: { topic } });
+      if (code === responseCodes.noTopic) missing.push(group);
+    }
+    const isNew = this.hasBegun || missing.length === groups.length;
+    if (!isNew && missing.length > 0 && isPatient) return false;
+    const count = String(queues);
+    const perm = String(permissions.read | permissions.write);
+    const fields = { ...fixedTopicFields, topic, readQueueNums: count, writeQueueNums: count, perm };
+    for (const group of isNew ? missing : []) {
+      if (isOver()) return false;
+      this.hasBegun = true;
+      yield* this.ask(group, { code: requests.createTopic, fields });
+    }
+    const routes = yield* wait<readonly TopicRoute[]>((done) =>
+      this.context.routes.refresh(topic, undefined, done),
+    );
+    this.problem = "the name servers have not learned of the topic";
+    const hosts = isNew ? groups : groups.filter((group) => !missing.includes(group));
+    return hosts.every(({ name }) => routes.some((route) => route.name === name));
+  }
+
+  /** Merges the responses of all name servers, because one that has just restarted may not know every group. */
+  private *groups(): Task<readonly RegisteredGroup[]> {
+    const { cluster } = this.topic;
+    const byName = new Map<string, RegisteredGroup>();
+    let why = "no broker is registered at the name servers";
+    for (const server of this.context.routes.nameServers) {
+      try {
+        const { body } = yield* this.send(server, { code: requests.getClusterInfo, timeout: lookUpTimeout });
+        for (const group of groupsIn(body))
+          if (byName.get(group.name)?.leader === undefined) byName.set(group.name, group);
+      } catch (error) {
+        why = asFault(error).message;
+      }
+    }
+    const clusters = [...new Set([...byName.values()].map((group) => group.cluster))];
+    if (clusters.length === 0) throw new QueueFault("unavailable", why);
+    if (cluster === undefined ? clusters.length > 1 : !clusters.includes(cluster))
+      throw new QueueFault("bad-arguments", `set the option cluster to one of: ${clusters.join(", ")}`);
+    return [...byName.values()].filter((group) => group.cluster === (cluster ?? group.cluster));
+  }
+
+  /** @returns a success, or that the topic does not exist. */
+  private *ask(
+    { name, leader }: RegisteredGroup,
+    request: Omit<RemotingRequest, "timeout">,
+  ): Task<RemotingCommand> {
+    if (leader === undefined) throw new QueueFault("unavailable", `the broker group ${name} has no leader`);
+    const response = yield* this.send(leader, { ...request, timeout: responseTimeout });
+    if (response.code === responseCodes.success || response.code === responseCodes.noTopic) return response;
+    throw refusalOf(response) ?? new QueueFault("unavailable", remarkOf(response));
+  }
+
+  private send(address: string, request: RemotingRequest): Task<RemotingCommand> {
+    return wait((done) => void this.context.links.send(address, request, done));
+  }
+}

@@ -1,0 +1,312 @@
+import { LinkedQueue, type Queued } from "../base/linked-queue.ts";
+import type { Done } from "../base/task.ts";
+import { kibibyte, type Micros, millisecond } from "../base/units.ts";
+import { isWritable, routeOfMessageGroup, type TopicRoute } from "../broker/client/topic-route.ts";
+import { requests, responseCodes } from "../broker/protocol/codes.ts";
+import type { RemotingCommand } from "../broker/protocol/remoting.ts";
+import type { Timer } from "../io/clock.ts";
+import { DelayWindow } from "../io/delay-window.ts";
+import { closedFault, noTopicText, QueueFault, refusalOf, remarkOf } from "./fault.ts";
+import { type EncodedJob, encodeBatch } from "./job-format.ts";
+import { type Attempt, type LeaderRequest, type QueueContext, TopicLeaders } from "./topic-leaders.ts";
+
+/** A batch goes to one queue, so a larger one would spread the jobs unevenly. */
+const batchJobsMax = 128;
+const batchBytesMax = 256 * kibibyte;
+/** What a message costs beside its data and properties. */
+const messageOverheadBytes = 128;
+
+export const sizeOf = ({ data, properties }: EncodedJob): number =>
+  data.length + properties.length + messageOverheadBytes;
+
+/** Ends a send with this error or, if the job may have been stored, with `outcome-unknown`. */
+export type WithdrawSend = (fault: QueueFault) => void;
+
+interface PendingSend extends EncodedJob {
+  readonly lane: Lane;
+  readonly queuedAt: Micros;
+  readonly deadline: Micros;
+  readonly timer: Timer;
+  /** Undefined once the send has ended. */
+  done: Done<void> | undefined;
+  /** Undefined while it is in flight. */
+  position: Queued<PendingSend> | undefined;
+  /** An earlier attempt had an unknown outcome. */
+  mayBeStored: boolean;
+  /** A broker has refused it once: in a batch, or on a route that may be out of date. It is now sent alone. */
+  wasRefused: boolean;
+}
+
+/** The jobs of one key, or those without a key, in call order. */
+interface Lane {
+  readonly key: string | undefined;
+  readonly waiting: LinkedQueue<PendingSend>;
+  /** A lane with a key has at most one request in flight, so that a retry cannot reorder its jobs. */
+  isSending: boolean;
+}
+
+/** The state of the sends to one broker group. */
+interface Destination {
+  readonly window: DelayWindow;
+  /** Lanes with a key that have no request in flight. Some may have become empty. */
+  ready: LinkedQueue<Lane>;
+  /** Whether the jobs without a key have the next turn. */
+  prefersUnkeyed: boolean;
+}
+
+const newLane = (key: string | undefined): Lane => ({ key, waiting: new LinkedQueue(), isSending: false });
+
+/** Sends jobs to one topic: in batches, in order for each key, and only as fast as the brokers store them. */
+export class TopicSender {
+  private readonly context: QueueContext;
+  private readonly topic: string;
+  private readonly leaders: TopicLeaders;
+  private readonly unkeyed = newLane(undefined);
+  /** Each is sending, or in exactly one `ready` queue, or in `unrouted`. */
+  private readonly lanes = new Map<string, Lane>();
+  /** Lanes whose broker group is unknown. */
+  private unrouted = new LinkedQueue<Lane>();
+  private readonly destinations = new Map<string, Destination>();
+  /** The names and permissions of the routes by which the lanes were assigned. Empty before the topic was found. */
+  private assignment = "";
+  private readonly pending = new Set<PendingSend>();
+  private pendingBytes = 0;
+  /** Rotates the broker groups for the jobs without a key. */
+  private turn: number;
+  private isFlushScheduled = false;
+
+  constructor(context: QueueContext, topic: string) {
+    this.context = context;
+    this.topic = topic;
+    this.leaders = new TopicLeaders(context, topic, () => this.routesChanged());
+    this.turn = context.random();
+  }
+
+  get isIdle(): boolean {
+    return this.pending.size === 0 && this.lanes.size === 0;
+  }
+
+  /** Whether a new job could be stored in time. Any burst is accepted until a job has been refused. */
+  admits(timeout: Micros): boolean {
+    const now = this.context.clock.monotonic();
+    const share = this.pendingBytes / this.destinations.size;
+    for (const { window } of this.destinations.values()) if (window.admits(share, timeout, now)) return true;
+    return this.destinations.size === 0;
+  }
+
+  send(job: EncodedJob, key: string | undefined, timeout: Micros, done: Done<void>): WithdrawSend {
+    const { clock } = this.context;
+    const queuedAt = clock.monotonic();
+    const lane = key === undefined ? this.unkeyed : this.laneOf(key);
+    const send: PendingSend = {
+      data: job.data,
+      properties: job.properties,
+      lane,
+      queuedAt,
+      deadline: queuedAt + timeout,
+      timer: clock.at(queuedAt + timeout, () => this.end(send, this.timeoutFault(timeout))),
+      done,
+      position: undefined,
+      mayBeStored: false,
+      wasRefused: false,
+    };
+    send.position = lane.waiting.push(send);
+    this.pending.add(send);
+    this.pendingBytes += sizeOf(send);
+    this.scheduleFlush();
+    return (fault) => this.end(send, fault);
+  }
+
+  private timeoutFault(timeout: Micros): QueueFault {
+    const { problem = "the brokers are storing earlier jobs" } = this.leaders;
+    const text = `the send to ${this.topic} timed out after ${Math.round(timeout / millisecond)} ms: ${problem}`;
+    return new QueueFault("timeout", text);
+  }
+
+  private end(send: PendingSend, fault: QueueFault | undefined): void {
+    const { done, position } = send;
+    if (done === undefined) return;
+    send.done = undefined;
+    send.timer.cancel();
+    this.pending.delete(send);
+    this.pendingBytes -= sizeOf(send);
+    if (position !== undefined) send.lane.waiting.remove(position);
+    if (this.pending.size === 0) this.forgetIdleLanes();
+    if (fault === undefined || (position !== undefined && !send.mayBeStored)) return done(fault, undefined);
+    const text = `${fault.message}; the job may or may not have been stored`;
+    done(new QueueFault("outcome-unknown", text, fault), undefined);
+  }
+
+  private laneOf(key: string): Lane {
+    const known = this.lanes.get(key);
+    if (known !== undefined) return known;
+    const lane = newLane(key);
+    this.lanes.set(key, lane);
+    this.enqueue(lane);
+    return lane;
+  }
+
+  private enqueue(lane: Lane): void {
+    const route = routeOfMessageGroup(this.leaders.routes ?? [], lane.key as string);
+    (route === undefined ? this.unrouted : this.destinationOf(route).ready).push(lane);
+  }
+
+  private destinationOf({ name }: TopicRoute): Destination {
+    const known = this.destinations.get(name);
+    if (known !== undefined) return known;
+    const created = { window: new DelayWindow(), ready: new LinkedQueue<Lane>(), prefersUnkeyed: false };
+    this.destinations.set(name, created);
+    return created;
+  }
+
+  /** Assigns the lanes that have jobs to their broker groups again, and deletes the others. */
+  private forgetIdleLanes(): void {
+    this.unrouted = new LinkedQueue();
+    for (const destination of this.destinations.values()) destination.ready = new LinkedQueue();
+    for (const [key, lane] of this.lanes) {
+      if (lane.isSending) continue;
+      if (lane.waiting.size === 0) this.lanes.delete(key);
+      else this.enqueue(lane);
+    }
+  }
+
+  private routesChanged(): void {
+    const { routes } = this.leaders;
+    // A topic that has existed may only be missing because a name server has restarted.
+    if (routes?.length === 0 && this.assignment === "")
+      for (const send of [...this.pending])
+        this.end(send, new QueueFault("no-such-topic", noTopicText(this.topic)));
+    const assignment = routes?.map(({ name, perm }) => `${name} ${perm};`).join("") || this.assignment;
+    if (assignment !== this.assignment || (routes?.some(isWritable) === true && this.unrouted.size > 0))
+      this.forgetIdleLanes();
+    this.assignment = assignment;
+    this.flush();
+  }
+
+  /** The sends of one turn share batches. */
+  private scheduleFlush(): void {
+    if (this.isFlushScheduled) return;
+    this.isFlushScheduled = true;
+    this.context.clock.soon(() => {
+      this.isFlushScheduled = false;
+      this.flush();
+    });
+  }
+
+  private flush(): void {
+    if (this.pending.size === 0) return;
+    const { leaders } = this;
+    let routes = leaders.usable().filter(isWritable);
+    if (leaders.routes?.length && !leaders.routes.some(isWritable)) {
+      leaders.problem = `topic ${this.topic} does not accept messages in any broker group`;
+      leaders.lookUpLater();
+    }
+    while (routes.length > 0) {
+      const route = routes[this.turn % routes.length] as TopicRoute;
+      if (this.sendNext(route)) this.turn += 1;
+      else routes = routes.filter((other) => other !== route);
+    }
+  }
+
+  /** @returns false if the group has no room, or no job is waiting for it. */
+  private sendNext(route: TopicRoute): boolean {
+    const destination = this.destinationOf(route);
+    const { window, ready } = destination;
+    if (!window.hasRoom) return false;
+    const takesUnkeyed = this.unkeyed.waiting.size > 0 && (destination.prefersUnkeyed || ready.size === 0);
+    destination.prefersUnkeyed = !takesUnkeyed;
+    const lane = takesUnkeyed ? this.unkeyed : ready.shift();
+    if (lane === undefined) return false;
+    lane.isSending = true;
+    const batch = this.takeBatch(lane, window);
+    if (batch.length === 0) {
+      this.release(lane);
+      return true;
+    }
+    const { clock } = this.context;
+    const bytes = batch.reduce((sum, send) => sum + sizeOf(send), 0);
+    const ticket = window.sent(bytes, clock.monotonic());
+    this.leaders.attempt(route, this.requestOf(batch), (attempt) => {
+      if (attempt.response?.code === responseCodes.success) window.completed(ticket, clock.monotonic());
+      else window.abandoned(ticket);
+      this.settle(route, batch, attempt);
+      this.release(lane);
+      this.scheduleFlush();
+    });
+    return true;
+  }
+
+  private takeBatch({ waiting }: Lane, window: DelayWindow): readonly PendingSend[] {
+    const now = this.context.clock.monotonic();
+    const batch: PendingSend[] = [];
+    let bytesLeft = Math.min(batchBytesMax, window.windowBytes - window.inFlightBytes);
+    for (let send = waiting.first; send !== undefined && batch.length < batchJobsMax; send = waiting.first) {
+      if (batch.length > 0 && (send.wasRefused || sizeOf(send) > bytesLeft)) break;
+      if (!window.canFinish(send.queuedAt, send.deadline, now)) {
+        this.end(send, overloadedFault(this.topic));
+        continue;
+      }
+      waiting.shift();
+      send.position = undefined;
+      batch.push(send);
+      bytesLeft -= sizeOf(send);
+      if (send.wasRefused) break;
+    }
+    return batch;
+  }
+
+  private release(lane: Lane): void {
+    lane.isSending = false;
+    if (lane.key === undefined) return;
+    if (lane.waiting.size === 0) this.lanes.delete(lane.key);
+    else this.enqueue(lane);
+  }
+
+  /** The broker picks the queue, for a batch by its first message. */
+  private requestOf(batch: readonly PendingSend[]): LeaderRequest {
+    const bornAt = String(Math.floor(this.context.clock.wall() / millisecond));
+    const fields = { a: "quorumlog", b: this.topic, e: "-1", f: "0", g: bornAt, h: "0" };
+    const [{ data, properties }] = batch as [PendingSend];
+    return batch.length === 1
+      ? { code: requests.sendMessageV2, fields: { ...fields, i: properties }, body: data }
+      : { code: requests.sendBatch, fields: { ...fields, m: "true" }, body: encodeBatch(batch) };
+  }
+
+  private settle(route: TopicRoute, batch: readonly PendingSend[], attempt: Attempt): void {
+    const { response } = attempt;
+    if (response?.code === responseCodes.success) {
+      for (const send of batch) this.end(send, undefined);
+      return;
+    }
+    const refusal = response && refusalOf(response);
+    const mayBeStored = response === undefined ? attempt.mayHaveApplied : refusal === undefined;
+    for (const send of [...batch].reverse()) {
+      if (send.done !== undefined) send.position = send.lane.waiting.unshift(send);
+      send.mayBeStored ||= mayBeStored;
+    }
+    if (response !== undefined) this.refused(route, batch, response);
+  }
+
+  private refused(route: TopicRoute, batch: readonly PendingSend[], response: RemotingCommand): void {
+    const refusal = refusalOf(response);
+    const isInvalid = refusal?.code === "bad-arguments";
+    // A denial may mean that the group has just lost its write permission, and that another one takes the job.
+    const isFinal = (send: PendingSend): boolean => send.wasRefused || (isInvalid && batch.length === 1);
+    if (!isInvalid && (refusal === undefined || !batch.every(isFinal)))
+      this.leaders.pause(route.name, remarkOf(response));
+    if (refusal === undefined) return;
+    for (const send of batch)
+      if (isFinal(send)) this.end(send, refusal);
+      else send.wasRefused = true;
+  }
+
+  close(): void {
+    for (const send of [...this.pending]) this.end(send, closedFault());
+    this.leaders.close();
+  }
+}
+
+export function overloadedFault(topic: string): QueueFault {
+  const text = `the brokers of ${topic} cannot store the job before its timeout; send fewer jobs at once, or use sendAll`;
+  return new QueueFault("pending-full", text);
+}
