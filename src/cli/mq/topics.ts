@@ -1,4 +1,9 @@
-import { fixedTopicFields, requests, responseCodes } from "../../core/broker/protocol/codes.ts";
+import {
+  fixedTopicFields,
+  forceAttribute,
+  requests,
+  responseCodes,
+} from "../../core/broker/protocol/codes.ts";
 import { messagesBetween } from "../../core/broker/protocol/offset-gaps.ts";
 import {
   backlogOf,
@@ -30,7 +35,7 @@ async function updateTopic(admin: Admin, options: Options): Promise<void> {
     readQueueNums: options.get("r") ?? "8",
     writeQueueNums: options.get("w") ?? "8",
     perm: options.get("p") ?? "6",
-    attributes: options.get("a") ?? "",
+    attributes: [options.get("a"), options.get("f") === "true" && forceAttribute].filter(Boolean).join(","),
     order: options.get("o") ?? "false",
   };
   for (const address of await admin.targets(options)) {
@@ -194,6 +199,7 @@ export const topicCommands: AdminCommands = {
         "+name=value,-name",
         "attributes to set or remove, such as +message.type=FIFO",
       ),
+      option("f", "force", "true|false", "change the queues even if that strands or reorders messages"),
       option("o", "order", "true|false", "marks the topic as ordered"),
       option("r", "readQueueNums", "number", "the number of read queues; 8 by default"),
       option("w", "writeQueueNums", "number", "the number of write queues; 8 by default"),

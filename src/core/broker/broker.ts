@@ -10,7 +10,7 @@ import type { BrokerAcl } from "./access/acl.ts";
 import { AdminRequests } from "./admin/admin-requests.ts";
 import { MessageQueries } from "./admin/message-queries.ts";
 import { Statistics } from "./admin/statistics.ts";
-import { topicUpdatesIn, updatedTopic } from "./admin/topic-updates.ts";
+import { topicUpdatesIn, updateTopics } from "./admin/topic-updates.ts";
 import { ClientRegistry } from "./consume/clients.ts";
 import { Groups } from "./consume/consumer-groups.ts";
 import { type ConsumerSettings, defaultConsumerSettings } from "./consume/consumer-settings.ts";
@@ -19,7 +19,7 @@ import { checkFilter } from "./consume/filter.ts";
 import { Pops, receiptOf } from "./consume/pops.ts";
 import { Pulls } from "./consume/pulls.ts";
 import { QueueLocks } from "./consume/queue-locks.ts";
-import { type BrokerContext, needsUpgrade, notLeader, tooManyTopics } from "./context.ts";
+import { type BrokerContext, notLeader } from "./context.ts";
 import { DiskGuard } from "./disk-guard.ts";
 import { Forwarder } from "./forward/forwarder.ts";
 import { forwardedCodes } from "./forward/frames.ts";
@@ -421,9 +421,9 @@ export class Broker {
       case requests.queryMessage:
         return this.queries.handle(request, reply);
       case requests.createTopic:
-        return this.updateTopics([fields], reply);
+        return updateTopics(this.context, [fields], reply);
       case requests.createTopics:
-        return this.updateTopics(topicUpdatesIn(request.body), reply);
+        return updateTopics(this.context, topicUpdatesIn(request.body), reply);
       case requests.deleteTopicInBroker:
         return this.deleteTopic(fields["topic"] ?? "", reply);
       default:
@@ -449,15 +449,6 @@ export class Broker {
       );
       if (refusal !== undefined) reply(refusal);
     });
-  }
-
-  private updateTopics(updates: readonly Fields[], reply: Reply): void {
-    const { state } = this.options;
-    const topics = updates.map((fields) => updatedTopic(state.topics.get(fields["topic"] ?? ""), fields));
-    if (state.format === 1 && topics.some(({ order, attributes }) => (order ?? attributes) !== undefined))
-      return reply(needsUpgrade);
-    if (!topics.every(({ name }) => state.admitsTopic(name))) return reply(tooManyTopics);
-    this.context.log.append(topics.map(topicEntry), (refusal) => reply(refusal ?? {}));
   }
 
   private deleteTopic(topic: string, reply: Reply): void {

@@ -1,5 +1,8 @@
+import { type BrokerContext, needsUpgrade, tooManyTopics } from "../context.ts";
 import { queuesMax } from "../limits.ts";
+import { forceAttribute, responseCodes } from "../protocol/codes.ts";
 import type { Fields } from "../protocol/remoting.ts";
+import { outcomeUnknown, type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
 import { name, topicName } from "../protocol/request-rules.ts";
 import {
   boolean,
@@ -11,7 +14,9 @@ import {
   record,
   validEntries,
 } from "../protocol/shapes.ts";
-import type { Topic } from "../state/entries.ts";
+import type { BrokerState } from "../state/broker-state.ts";
+import { isRefusal, refusals, type Topic, topicEntry } from "../state/entries.ts";
+import { isResize, type ResizeHazard, resizeHazardOf } from "../state/resize-hazards.ts";
 
 /** RocketMQ's topic attributes, without the values that ask for behaviour that we do not have. */
 const allowed: ReadonlyMap<string, readonly string[]> = new Map([
@@ -21,10 +26,13 @@ const allowed: ReadonlyMap<string, readonly string[]> = new Map([
   ["reserve.time", ["-1"]],
 ]);
 
-/** @param changes such as `+message.type=FIFO,-queue.type`. */
-function attributesAfter(current: Fields, changes: string): ReadonlyMap<string, string> {
+/** @returns changes such as `+message.type=FIFO` and `-queue.type`. */
+const changesIn = ({ attributes = "" }: Fields): readonly string[] =>
+  attributes.split(",").filter((change) => change !== "");
+
+function attributesAfter(current: Fields, changes: readonly string[]): ReadonlyMap<string, string> {
   const attributes = new Map(Object.entries(current));
-  for (const change of changes.split(",").filter((part) => part !== "")) {
+  for (const change of changes.filter((one) => one !== forceAttribute)) {
     const [, sign, key = "", value = ""] = /^([+-])([^=]*)=?(.*)$/.exec(change) ?? [];
     const values = allowed.get(key);
     if (values === undefined)
@@ -39,9 +47,9 @@ function attributesAfter(current: Fields, changes: string): ReadonlyMap<string, 
 }
 
 /** The topic that an `updateTopic` request describes. @throws InvalidRequest */
-export function updatedTopic(current: Topic | undefined, fields: Fields): Topic {
+function updatedTopic(current: Topic | undefined, fields: Fields): Topic {
   const { topic: name = "", readQueueNums = "8", writeQueueNums = "8", perm = "6", order } = fields;
-  const attributes = attributesAfter(current?.attributes ?? {}, fields["attributes"] ?? "");
+  const attributes = attributesAfter(current?.attributes ?? {}, changesIn(fields));
   return {
     name,
     readQueues: Number(readQueueNums),
@@ -50,6 +58,59 @@ export function updatedTopic(current: Topic | undefined, fields: Fields): Topic 
     ...((order === undefined ? current?.order : order === "true") && { order: true }),
     ...(attributes.size > 0 && { attributes: Object.fromEntries(attributes) }),
   };
+}
+
+const howToForce = `To change it anyway, add the attribute ${forceAttribute} (mqadmin updateTopic -a ${forceAttribute})`;
+
+function describeHazard({ name, readQueues }: Topic, { kind, queue, group }: ResizeHazard): string {
+  const unsettled =
+    group === undefined ? "that no consumer group has read" : `that the group ${group} has not finished`;
+  return kind === "strands"
+    ? `cannot remove queue ${queue} of topic ${name}: it has messages ${unsettled}, and they would become unreachable. ` +
+        `Reduce only the write queues to ${readQueues}, wait until the groups have no lag, and then reduce the read queues`
+    : `cannot change the number of queues of topic ${name}: queue ${queue} may have ordered messages ${unsettled}, and later ones could overtake them. ` +
+        "Stop the producers, wait until the groups have no lag, and repeat the change";
+}
+
+/** @returns why a change that is not forced is unsafe now. */
+function refusalOf(state: BrokerState, topic: Topic): RemotingResponse | undefined {
+  const current = state.topics.get(topic.name);
+  // Before format 4, nothing would reject a message that is in flight to its former queue.
+  if (state.format < 4 && current !== undefined && isResize(current, topic))
+    return refuse(
+      responseCodes.notServing,
+      `the queues of topic ${topic.name} can be changed safely once every broker of the group runs this version. ${howToForce}`,
+    );
+  const hazard = resizeHazardOf(state, topic);
+  return hazard && refuse(responseCodes.illegalOperation, `${describeHazard(topic, hazard)}. ${howToForce}`);
+}
+
+/** Creates or changes topics. @param updates the fields of one `updateTopic` request each. @throws InvalidRequest */
+export function updateTopics({ state, log }: BrokerContext, updates: readonly Fields[], reply: Reply): void {
+  const topics = updates.map((fields) => updatedTopic(state.topics.get(fields["topic"] ?? ""), fields));
+  const isForced = updates.map((fields) => changesIn(fields).includes(forceAttribute));
+  if (state.format === 1 && topics.some(({ order, attributes }) => (order ?? attributes) !== undefined))
+    return reply(needsUpgrade);
+  if (!topics.every(({ name }) => state.admitsTopic(name))) return reply(tooManyTopics);
+  for (const [at, topic] of topics.entries()) {
+    const refusal = isForced[at] ? undefined : refusalOf(state, topic);
+    if (refusal !== undefined) return reply(refusal);
+  }
+  // Earlier releases would store the mark as a part of the topic.
+  const entries = topics.map((topic, at) =>
+    topicEntry(isForced[at] && state.format >= 4 ? { ...topic, isForced: true } : topic),
+  );
+  log.append(entries, (refusal, applied) => {
+    if (refusal !== undefined) return reply(refusal);
+    const rejected = topics.find((_, at) => isRefusal(applied[at]?.outcome, refusals.stale));
+    if (rejected !== undefined) {
+      const others = topics.length > 1 ? "; other topics of the request may have been changed" : "";
+      const remark = `topic ${rejected.name} was not changed, because it has just received messages that the change could strand or reorder${others}. Repeat the request`;
+      return reply(refuse(responseCodes.illegalOperation, remark));
+    }
+    const isKnown = applied.every(({ outcome }) => outcome !== undefined);
+    reply(isKnown ? {} : outcomeUnknown("the result of the change is no longer known"));
+  });
 }
 
 const listedTopicsMax = 1_024;

@@ -120,7 +120,7 @@ export class DelayedDelivery {
     now: number,
     sweep?: Sweep,
   ): Uint8Array | number {
-    const { log, warn } = this.context;
+    const { log, state, warn } = this.context;
     if (bytes === undefined) return now + unreadableWaitMs;
     const stored = decodeMessage(bytes);
     // Only a legacy master's message carries its destination in its properties. A producer must not choose
@@ -131,7 +131,8 @@ export class DelayedDelivery {
       released: commitLogOffset,
       ...(sweep && { sweep }),
     };
-    const entry = messageEntry({ ...message, storedAt: now }, note);
+    const queue = state.placement.queueOfWaiting(message, { id: commitLogOffset, order: note.order });
+    const entry = messageEntry({ ...message, queue, storedAt: now }, note);
     if (entry.length <= entryBodyBytesMax) return entry;
     warn(
       `Cannot release the delayed message ${messageId(stored.storeHost, commitLogOffset)} of topic ${message.topic}: it has ` +

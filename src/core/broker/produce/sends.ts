@@ -40,13 +40,16 @@ import type { Applied } from "../raft-log.ts";
 import type { Receipt } from "../state/deliveries.ts";
 import {
   defaultQueueCount,
+  isRefusal,
   type MessageNote,
   messageEntry,
   messageOf,
   noteFor,
   queueOffsetOf,
+  refusals,
 } from "../state/entries.ts";
 import { isGroupTopic } from "../state/origins.ts";
+import { type QueueCounts, queueOfGroup, queuesInUse, readableQueue } from "../state/placement.ts";
 import { halfOf, isHalf } from "../transactions/half-messages.ts";
 import { delayOfLevel, delayOfRetry, dueOf } from "./delay.ts";
 import { RoundRobin } from "./round-robin.ts";
@@ -82,6 +85,10 @@ const propertiesShape = text(propertiesBytesMax);
 const notWritable = refuse(
   responseCodes.forbidden,
   "brokerPermission does not let this broker accept messages",
+);
+const misplaced = refuse(
+  responseCodes.notServing,
+  "the message was not stored, because the topic's number of queues has just changed; send it again",
 );
 const tooManyDelayed = refuse(responseCodes.notServing, "the limit of delayed messages has been reached");
 
@@ -165,9 +172,13 @@ export class Sends {
       request.code === requests.sendBatch || fields.batch === "true"
         ? partsOf(request.body)
         : [{ flag: Number(fields.flag), properties: fields.properties, body: request.body }];
-    const given = this.queueFor(fields, queues, parts[0]?.properties ?? "");
+    const counts = this.context.state.topics.get(fields.topic) ?? { readQueues: queues, writeQueues: queues };
+    const given = specifiedQueue(fields, counts);
     if (typeof given === "object") return reply(given);
-    const queue = given ?? this.roundRobin.peek(topic, queues);
+    // Messages of the same message group go to the same queue.
+    const order = given === undefined ? orderOf(parts[0]?.properties ?? "") : 0;
+    const queue =
+      given ?? (order === 0 ? this.roundRobin.peek(topic, queuesInUse(counts)) : queueOfGroup(counts, order));
     const now = this.now;
     const message = {
       topic,
@@ -192,6 +203,8 @@ export class Sends {
       message.body = part.body;
       const known = propertiesOf(message.properties);
       uniqueId ??= known.get(propertyNames.uniqueId) ?? "";
+      const hashes = noteFor(known);
+      if (hashes.order === order && !isDeadLetter) Object.assign(hashes, { hashed: true });
       if (isHalf(known, Number(fields.sysFlag), message.reconsumed)) {
         const isPlain =
           parts.length === 1 &&
@@ -200,14 +213,14 @@ export class Sends {
         const note = halfOf(this.context, known, { now, isPlain });
         if (!("half" in note)) return note;
         const half = { ...message, sysFlag: message.sysFlag | sysFlags.prepared };
-        return void bodies.push(messageEntry(half, { ...noteFor(known), queues, ...note }));
+        return void bodies.push(messageEntry(half, { ...hashes, queues, ...note }));
       }
       const refusal = this.refusalOf(known);
       if (refusal !== undefined) return refusal;
       const due = isDeadLetter ? undefined : dueOf(known, now, this.levelsMs, this.context.delayMsMax);
       if (due !== undefined && !(due > 0))
         throw new InvalidRequest(`a message is delayed for at most ${this.context.delayMsMax} ms`);
-      const note = Object.assign(noteFor(known), due === undefined ? { queues } : { queues, due });
+      const note = Object.assign(hashes, due === undefined ? { queues } : { queues, due });
       return void bodies.push(messageEntry(message, note));
     };
     const creates = !this.context.state.topics.has(topic) && !this.creating.has(topic);
@@ -215,7 +228,7 @@ export class Sends {
     const accept = (): readonly Uint8Array[] => {
       checkEntrySizes(bodies);
       this.acceptedCount += parts.length;
-      if (given === undefined) this.roundRobin.advance(topic);
+      if (given === undefined && order === 0) this.roundRobin.advance(topic);
       if (creates) this.creating.set(topic, queues);
       return bodies;
     };
@@ -242,24 +255,6 @@ export class Sends {
       refresh: this.restamp,
     };
     this.pacer.store(topic, message.queue, { count: parts.length, origin, encode, accept, stored }, reply);
-  }
-
-  /** The queue that the producer specifies, or else that of the message group. Undefined if any queue will do. */
-  private queueFor(
-    { topic, queueId }: SendFields,
-    queues: number,
-    properties: string,
-  ): number | RemotingResponse | undefined {
-    const requested = queueId === "" ? -1 : Number(queueId);
-    const existing = Math.max(queues, this.context.state.topics.get(topic)?.readQueues ?? 0);
-    if (requested >= 0 && requested < existing) return requested;
-    // Retries are unordered, and a consumer that has no route for its retry topic yet specifies an arbitrary
-    // queue.
-    if (requested < 0 || topic.startsWith("%RETRY%")) return queueOfGroup(queues, properties);
-    return refuse(
-      responseCodes.noTopic,
-      `topic ${topic} has no queue ${requested}; its queues are 0 to ${existing - 1}`,
-    );
   }
 
   /** Refuses delayed messages once their limit is reached. */
@@ -292,6 +287,9 @@ export class Sends {
   }
 
   private sent(queue: number, transactionId: string, applied: readonly Applied[]): RemotingResponse {
+    const rejected = applied.filter(({ outcome }) => isRefusal(outcome, refusals.misplaced)).length;
+    if (rejected > 0)
+      return rejected === applied.length ? misplaced : outcomeUnknown("the batch is partly stored");
     const offset = queueOffsetOf(applied[0]?.outcome);
     if (typeof offset !== "number") return outcomeUnknown("its queue offset is no longer known");
     return {
@@ -409,10 +407,24 @@ export class Sends {
   }
 }
 
-/** Messages of the same message group go to the same queue. */
-function queueOfGroup(queues: number, properties: string): number | undefined {
-  const group = hashOf(propertiesOf(properties).get(propertyNames.messageGroup));
-  return group === 0 ? undefined : group % queues;
+const orderOf = (properties: string): number =>
+  hashOf(propertiesOf(properties).get(propertyNames.messageGroup));
+
+/** @returns undefined if the producer leaves the choice to the broker. */
+function specifiedQueue(
+  { topic, queueId }: SendFields,
+  counts: QueueCounts,
+): number | RemotingResponse | undefined {
+  const requested = queueId === "" ? -1 : Number(queueId);
+  const existing = Math.max(counts.writeQueues, counts.readQueues);
+  if (requested >= 0 && requested < existing) return readableQueue(counts, requested);
+  // Retries are unordered, and a consumer that has no route for its retry topic yet specifies an arbitrary
+  // queue.
+  if (requested < 0 || topic.startsWith("%RETRY%")) return undefined;
+  return refuse(
+    responseCodes.noTopic,
+    `topic ${topic} has no queue ${requested}; its queues are 0 to ${existing - 1}`,
+  );
 }
 
 /** The destination topic of a message. One that has been retried too often goes to the dead-letter queue. */

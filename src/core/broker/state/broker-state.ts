@@ -27,14 +27,17 @@ import {
   type Postponement,
   refusals,
   type Topic,
+  type TopicUpdate,
   type Trim,
   toJson,
   topicWithDefaults,
 } from "./entries.ts";
 import { MemoryQueues } from "./format-1/memory-queues.ts";
 import { type GroupDeletion, GroupState, type GroupUpdate, type OffsetReset } from "./group-state.ts";
+import { movesGroups, Placement } from "./placement.ts";
 import { type Queue, Queues, queueKey } from "./queues.ts";
 import { Readers } from "./readers.ts";
+import { resizeHazardOf } from "./resize-hazards.ts";
 import { StateTables, type Table } from "./state-tables.ts";
 import { TopicDeletions } from "./topic-deletions.ts";
 import { TransactionTable } from "./transaction-table.ts";
@@ -50,6 +53,9 @@ interface SnapshotHead {
 }
 const formatOneStart = toJson({ version: 1 }).subarray(0, -1);
 
+/** The consumer offsets that one change of a topic creates. */
+const addedOffsetsMax = 65_536;
+
 const offsetKey = (group: string, topic: string, queue: number): string => `${group}@${topic}@${queue}`;
 
 /**
@@ -63,6 +69,7 @@ export class BrokerState implements Application {
   readonly tables: StateTables = new StateTables();
   readonly topics: Table<Topic> = this.tables.define("topics");
   readonly queues: Queues = new Queues(this.tables);
+  readonly placement: Placement = new Placement(this.tables, this.topics);
   private readonly offsets = this.tables.define<number>("offsets");
   readonly readers: Readers = new Readers();
   readonly deliveries: Deliveries;
@@ -204,7 +211,7 @@ export class BrokerState implements Application {
     const content = body.subarray(1);
     switch (body[0]) {
       case kinds.topic:
-        return void this.setTopic(fromJson<Topic>(content));
+        return this.updateTopic(fromJson<TopicUpdate>(content));
       case kinds.deleteTopic:
         return void this.deleteTopic(fromJson<string>(content));
       case kinds.offsets:
@@ -375,11 +382,35 @@ export class BrokerState implements Application {
     this.topicsChanged();
   }
 
+  private updateTopic({ isForced, ...topic }: TopicUpdate): Uint8Array | undefined {
+    const former = this.topics.get(topic.name);
+    if (this.format >= 4 && former !== undefined) {
+      if (isForced !== true && resizeHazardOf(this, topic) !== undefined) return refusals.stale;
+      if (movesGroups(former, topic)) this.placement.moved(topic.name, this.position);
+      this.startAddedQueues(topic, Math.floor(former.readQueues));
+    }
+    return void this.setTopic(topic);
+  }
+
+  /** Without an offset, a remoting consumer may start at the end of an added queue, after its first messages. */
+  private startAddedQueues({ name: topic, readQueues }: Topic, from: number): void {
+    const groups = this.readers.groupsOf(topic);
+    if (readQueues <= from || groups.size * (readQueues - from) > addedOffsetsMax) return;
+    for (const group of groups.keys()) {
+      if (this.deliveries.of(group, topic) !== undefined) continue;
+      for (let queue = from; queue < readQueues; queue++)
+        if (this.consumed(group, topic, queue) === undefined)
+          this.offsets.set(offsetKey(group, topic, queue), this.queue(topic, queue).first);
+      this.readers.add(group, topic, readQueues);
+    }
+  }
+
   private deleteTopic(name: string): void {
     if (this.format >= 3 && this.topics.has(name)) this.deletions.record(name, this.position);
     if (this.topics.delete(name)) this.topicNameBytes -= name.length;
     this.queues.forgetTopic(name);
     this.clientOffsets.forgetTopic(name);
+    this.placement.forgetTopic(name);
     this.formatOne?.forgetTopic(name);
     for (const group of this.readers.groupsOf(name).keys())
       this.forgetReader(group, name, this.format >= 3 ? 0 : undefined);
@@ -405,6 +436,7 @@ export class BrokerState implements Application {
     const { queues, tag = 0, order = 0, due, released, sweep, settles, half } = note;
     const commitLogOffset = this.position;
     if (note.carries !== undefined) return this.carry(note.carries, message);
+    if (this.format >= 4 && this.placement.isOutdated({ topic, queue }, note)) return refusals.misplaced;
     const original = released ?? note.commits;
     const isOrphan = original !== undefined && this.deletions.isOrphan(original, message);
     if (released !== undefined && !this.takeOffSchedule(released, sweep)) return refusals.stale;
@@ -426,6 +458,7 @@ export class BrokerState implements Application {
     }
     const extended = this.queues.append(topic, queue, { commitLogOffset, storedAt }, this.format >= 3);
     this.clientOffsets.appended(extended);
+    if (this.format >= 4) this.placement.appended(extended, order);
     const { topicId, end, newest } = extended;
     const entry = { commitLogOffset, storedAt: newest.storedAt, tag, order };
     this.formatOne?.add(topic, queue, entry);

@@ -42,6 +42,8 @@ export interface MessageNote {
   readonly queues?: number;
   readonly tag?: number;
   readonly order?: number;
+  /** Its queue follows from `order`. */
+  readonly hashed?: true;
   /**
    * When the message is due, in milliseconds since the Unix epoch. A second entry then adds it to its queue.
    */
@@ -139,7 +141,9 @@ export const noteOf = (body: Uint8Array): MessageNote => noteAt(body, 3, message
 export const messageOf = (body: Uint8Array): Uint8Array | undefined =>
   body[0] === kinds.message ? body.subarray(messageStart(body)) : undefined;
 
-export const topicEntry = (topic: Topic): Uint8Array => entry(kinds.topic, toJson(topic));
+/** From format 4, a change that has a `ResizeHazard` is rejected as stale, unless it is forced. */
+export type TopicUpdate = Topic & { readonly isForced?: true };
+export const topicEntry = (topic: TopicUpdate): Uint8Array => entry(kinds.topic, toJson(topic));
 export const deleteTopicEntry = (topic: string): Uint8Array => entry(kinds.deleteTopic, toJson(topic));
 export const offsetsEntry = (offsets: readonly ConsumerOffset[]): Uint8Array =>
   entry(kinds.offsets, toJson(offsets));
@@ -197,10 +201,14 @@ export const abortEntry = (abort: Abort): Uint8Array => entry(kinds.abort, toJso
 export const checksEntry = (checks: Checks): Uint8Array => entry(kinds.checks, toJson(checks));
 
 /** The outcomes of a message entry other than an offset. */
-export const refusals: { readonly noTopic: Uint8Array; readonly stale: Uint8Array } = {
+export const refusals: { readonly [name in "noTopic" | "stale" | "misplaced"]: Uint8Array } = {
   noTopic: new Uint8Array([1]),
   stale: new Uint8Array([2]),
+  /** The topic's queues have changed since the leader chose one. The entry has no effect. */
+  misplaced: new Uint8Array([3]),
 };
+export const isRefusal = (outcome: Uint8Array | undefined, refusal: Uint8Array): boolean =>
+  outcome?.length === 1 && outcome[0] === refusal[0];
 /** @returns the message's queue offset as clients see it, or why it was rejected. */
 export const queueOffsetOf = (outcome: Uint8Array | undefined): number | "no-topic" | "stale" =>
   outcome?.length === 8 ? getU64(outcome, 0) : outcome?.[0] === 1 ? "no-topic" : "stale";

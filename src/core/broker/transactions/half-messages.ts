@@ -6,6 +6,7 @@ import { name } from "../protocol/request-rules.ts";
 import { decimal, InvalidRequest } from "../protocol/shapes.ts";
 import { messageEntry, noteFor } from "../state/entries.ts";
 import { discardTopic } from "../state/origins.ts";
+import type { Placement } from "../state/placement.ts";
 import type { Half } from "../state/transaction-table.ts";
 
 type Properties = ReadonlyMap<string, string>;
@@ -51,18 +52,22 @@ export function decidingEntry(
   half: StoredMessage,
   isCommit: boolean,
   stored: Pick<StoredMessage, "storedAt" | "storeHost">,
+  placement: Placement,
 ): Uint8Array {
   const { commitLogOffset, topic, queue } = half;
   const properties = new Map(propertiesOf(half.properties));
   properties.delete(propertyNames.transaction);
   if (!isCommit) properties.set(propertyNames.realTopic, topic).set(propertyNames.realQueue, String(queue));
+  const hashes = noteFor(properties);
   const message = encodeMessage({
     ...half,
     ...stored,
-    ...(!isCommit && { topic: discardTopic, queue: 0 }),
+    ...(isCommit
+      ? { queue: placement.queueOfWaiting(half, { id: commitLogOffset, order: hashes.order }) }
+      : { topic: discardTopic, queue: 0 }),
     sysFlag: (half.sysFlag & ~sysFlags.transaction) | (isCommit ? sysFlags.committed : 0),
     properties: joinProperties(properties),
   });
   const decision = isCommit ? { commits: commitLogOffset } : { discards: commitLogOffset, queues: 1 };
-  return messageEntry(message, { ...noteFor(properties), ...decision });
+  return messageEntry(message, { ...hashes, ...decision });
 }

@@ -6,7 +6,7 @@ import { responseCodes, sysFlags } from "../protocol/codes.ts";
 import { decodeMessage } from "../protocol/message.ts";
 import type { Fields } from "../protocol/remoting.ts";
 import { type RemotingResponse, type Reply, refuse } from "../protocol/remoting-server.ts";
-import { abortEntry } from "../state/entries.ts";
+import { abortEntry, isRefusal, refusals } from "../state/entries.ts";
 import type { Decided, Decision, Pending } from "../state/transaction-table.ts";
 import { decidingEntry } from "./half-messages.ts";
 
@@ -97,7 +97,7 @@ export class Transactions {
   }
 
   private copyNext(): void {
-    const { log, clock, address, releaseBytesMax } = this.context;
+    const { log, state, clock, address, releaseBytesMax } = this.context;
     if (this.isCopying || this.copies.size === 0) return;
     const batch: (readonly [number, Copy])[] = [];
     for (const copy of this.copies) if (batch.push(copy) === countMax) break;
@@ -109,11 +109,18 @@ export class Transactions {
       // A transaction whose half message is unreadable stays pending.
       const entries = read.flatMap(([commitLogOffset, { isCommit }], at) => {
         const half = messages[at];
-        return half ? [decidingEntry({ ...decodeMessage(half), commitLogOffset }, isCommit, stored)] : [];
+        return half
+          ? [decidingEntry({ ...decodeMessage(half), commitLogOffset }, isCommit, stored, state.placement)]
+          : [];
       });
-      log.append(entries, (refusal) => {
-        for (const [offset] of read) this.copies.delete(offset);
-        for (const [, { waiting }] of read) for (const done of waiting) done(refusal);
+      log.append(entries, (refusal, applied) => {
+        // If its topic's queues have changed meanwhile, a message is copied again.
+        const misplaced = read
+          .filter((_, at) => messages[at] !== undefined)
+          .filter((_, at) => isRefusal(applied[at]?.outcome, refusals.misplaced));
+        const ended = read.filter((copy) => !misplaced.includes(copy));
+        for (const [offset] of ended) this.copies.delete(offset);
+        for (const [, { waiting }] of ended) for (const done of waiting) done(refusal);
         this.isCopying = false;
         clock.soon(() => this.copyNext());
       });

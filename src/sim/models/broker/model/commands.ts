@@ -5,6 +5,7 @@ import type {
   MessageNote,
   Postponement,
   Topic,
+  TopicUpdate,
   Trim,
 } from "../../../../core/broker/state/entries.ts";
 import type { GroupDeletion, GroupUpdate, OffsetReset } from "../../../../core/broker/state/group-state.ts";
@@ -16,7 +17,7 @@ import { hash, type Message, readMessage } from "./messages.ts";
 export type Command =
   | { readonly kind: "barrier" }
   | { readonly kind: "message"; readonly note: MessageNote; readonly message: Message }
-  | { readonly kind: "topic"; readonly topic: Topic }
+  | { readonly kind: "topic"; readonly topic: TopicUpdate }
   | { readonly kind: "offsets"; readonly offsets: readonly ConsumerOffset[] }
   | { readonly kind: "groups"; readonly update: GroupUpdate }
   | { readonly kind: "deleteGroup"; readonly group: GroupDeletion }

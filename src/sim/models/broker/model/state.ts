@@ -6,12 +6,14 @@ import type {
   ConsumerOffset,
   MessageNote,
   Topic,
+  TopicUpdate,
   Trim,
 } from "../../../../core/broker/state/entries.ts";
 import type { GroupDeletion, OffsetReset } from "../../../../core/broker/state/group-state.ts";
 import { type Command, plainTopic } from "./commands.ts";
 import { GroupTable } from "./groups.ts";
 import { hash, type Message } from "./messages.ts";
+import { isMisplaced, isRemapped, isUnsafe } from "./placement.ts";
 import { TransactionsModel } from "./transactions.ts";
 
 export interface Queued {
@@ -21,6 +23,8 @@ export interface Queued {
   readonly time: number;
   readonly tag: number;
   readonly order: number;
+  /** The format in which it was enqueued. */
+  readonly format: number;
 }
 
 export interface Queue {
@@ -41,7 +45,7 @@ export interface Subscription {
 }
 
 /** A queue offset, a rejection, a take's deliveries, or whether a receipt was valid. */
-export type Outcome = number | "no-topic" | "stale" | readonly Delivery[] | boolean | undefined;
+export type Outcome = number | "no-topic" | "stale" | "misplaced" | readonly Delivery[] | boolean | undefined;
 
 export const receiptRange = 1e12;
 
@@ -101,6 +105,8 @@ export class StateModel {
   lastCopy = -1;
   /** In format 3: the commit log offsets at which each topic was deleted. */
   private readonly deletedAt = new Map<string, readonly number[]>();
+  /** In format 4: the last change that gave the message groups of each topic other queues. */
+  readonly remappedAt: Map<string, number> = new Map();
   private scheduledCount = 0;
   readonly transactions: TransactionsModel = new TransactionsModel();
   expired = 0;
@@ -181,13 +187,15 @@ export class StateModel {
   apply(commitLogOffset: number, command: Command): Outcome {
     switch (command.kind) {
       case "message":
+        if (command.note.carries === undefined && isMisplaced(this, command.message, command.note))
+          return "misplaced";
         return this.store({ ...command.message, commitLogOffset }, command.note);
       case "take":
         return this.take(command.take);
       case "receipt":
         return this.settle(command.receipt, command.receipt.until);
       case "topic":
-        return void this.topics.set(command.topic.name, command.topic);
+        return this.updateTopic(command.topic, commitLogOffset);
       case "offsets":
         return void this.commit(command.offsets);
       case "groups":
@@ -265,7 +273,25 @@ export class StateModel {
       for (const [key, { group }] of table) if (group === name) table.delete(key);
   }
 
+  private updateTopic({ isForced, ...topic }: TopicUpdate, at: number): Outcome {
+    const { name } = topic;
+    const former = this.format < 4 ? undefined : this.topics.get(name);
+    if (former !== undefined && !isForced && isUnsafe(this, topic)) return "stale";
+    if (former !== undefined && isRemapped(former, topic)) this.remappedAt.set(name, at);
+    this.topics.set(name, topic);
+    // Groups that pull start at the beginning of an added queue.
+    for (const { id: queue, first: offset } of this.readQueues(name).slice(former?.readQueues ?? Infinity))
+      for (const { group, topic: read } of [...this.offsets.values()])
+        if (
+          read === name &&
+          (this.subscription(group, name) ?? this.committed(group, name, queue)) === undefined
+        )
+          this.offsets.set(`${group}/${name}/${queue}`, { group, topic: name, queue, offset });
+    return undefined;
+  }
+
   private deleteTopic(name: string, at: number): void {
+    this.remappedAt.delete(name);
     if (this.topics.delete(name) && this.format >= 3)
       this.deletedAt.set(name, [...(this.deletedAt.get(name) ?? []), at]);
     this.deletions.set(name, this.generation(name) + 1);
@@ -385,6 +411,7 @@ export class StateModel {
       time: message.storedAt + (this.format >= 3 && setBackMs > 1_000 ? 0 : setBackMs),
       tag: hash(message.properties["TAGS"]),
       order: hash(message.properties["__SHARDINGKEY"]),
+      format: this.format,
     });
     return queueOffset;
   }

@@ -14,8 +14,9 @@ import { aboutGroup, groupName } from "../describe.ts";
 import { type Command, plainTopic, topicExtras } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import { type Fields, type Frame, parse } from "../model/frames.ts";
+import { isRemapped, isUnsafe } from "../model/placement.ts";
 import { query } from "../model/queries.ts";
-import { type Expected, forbidden, notServing, success } from "../model/responses.ts";
+import { type Expected, forbidden, notServing, outcomeUnknown, success } from "../model/responses.ts";
 import { expectDenial, withinOrigins } from "./access.ts";
 import { ClientModel } from "./clients.ts";
 import { ConsumerModel } from "./consumers.ts";
@@ -420,20 +421,35 @@ export class BrokerMonitor implements ServerModel {
 
   private expectTopics(updates: readonly Fields[]): Expectation {
     const state = this.context.state();
+    const isForced = updates.map(({ attributes }) => attributes === "+force=true");
     const topics = updates.map(
-      ({ topic = "", readQueueNums = "8", writeQueueNums = "8", perm = "6", ...rest }) => ({
+      ({ topic = "", readQueueNums = "8", writeQueueNums = "8", perm = "6", ...rest }, at) => ({
         name: topic,
         readQueues: Number(readQueueNums),
         writeQueues: Number(writeQueueNums),
         permission: Number(perm),
-        ...topicExtras(state.topics.get(topic), rest),
+        ...topicExtras(state.topics.get(topic), isForced[at] ? { ...rest, attributes: "" } : rest),
       }),
     );
     if (state.format === 1 && topics.some((topic) => "order" in topic || "attributes" in topic))
       return notServing;
-    return topics.every(({ name }) => state.admitsTopic(name))
-      ? afterWrite(this.write(...topics.map((topic) => ({ kind: "topic", topic }) as const)))
-      : forbidden;
+    if (!topics.every(({ name }) => state.admitsTopic(name))) return forbidden;
+    for (const topic of topics.filter((_, at) => !isForced[at])) {
+      const former = state.topics.get(topic.name) ?? topic;
+      if (state.format < 4 && (topic.readQueues < former.readQueues || isRemapped(former, topic)))
+        return notServing;
+      if (isUnsafe(state, topic)) return { code: 604 };
+    }
+    const commands = topics.map(
+      (topic, at): Command => ({
+        kind: "topic",
+        topic: isForced[at] && state.format >= 4 ? { ...topic, isForced: true } : topic,
+      }),
+    );
+    return afterWrite(this.write(...commands), (stored) => {
+      if (stored.some(({ outcome, isReported }) => isReported && outcome === "stale")) return { code: 604 };
+      return stored.every(({ isReported }) => isReported) ? success : outcomeUnknown;
+    });
   }
 
   /** Delivery rates are not modelled: a monitor cannot see the responses that a closed connection drops. */

@@ -147,8 +147,11 @@ function viewOfState(state: BrokerState): View {
 function readOutcome({ kind }: Command, bytes: Uint8Array): Outcome {
   if (kind === "take") return parse(bytes);
   if (kind === "receipt") return bytes[0] === 1;
+  if (kind === "topic" && bytes.length > 0) return "stale";
   if (kind !== "message") return undefined;
-  return bytes.length === 8 ? getU64(bytes, 0) : bytes[0] === 1 ? "no-topic" : "stale";
+  return bytes.length === 8
+    ? getU64(bytes, 0)
+    : ([undefined, "no-topic", "stale", "misplaced"] as const)[bytes[0] ?? 0];
 }
 
 /** Runs the model beside one broker's state machine, and compares the two. */

@@ -104,7 +104,9 @@ export class SendModel {
     const order = hash(parts[0]?.properties["__SHARDINGKEY"]);
     // A message group stays in one queue. Other sends go to their topic's write queues in turn.
     const [isSpecified, turn] = [exists && requested >= 0, this.turns.get(topic) ?? this.spread];
-    const queue = isDead ? 0 : isSpecified ? requested : (order || turn) % queues;
+    const readable = known?.readQueues ?? queues;
+    const chosen = isSpecified ? requested : order === 0 ? turn % Math.min(queues, readable) : order % queues;
+    const queue = isDead ? 0 : chosen % readable;
     const dues: (number | undefined)[] = [];
     let half: Half | undefined;
     for (const { properties } of parts) {
@@ -132,9 +134,11 @@ export class SendModel {
     };
     const commands = parts.map((part, at) => {
       const due = dues[at];
+      const hashed =
+        !isSpecified && !isDead && order !== 0 && hash(part.properties["__SHARDINGKEY"]) === order;
       return messageCommand(
         { ...shared, ...part, queue },
-        { queues, ...(due && { due }), ...(half && { half }) },
+        { ...(hashed && { hashed }), queues, ...(due && { due }), ...(half && { half }) },
       );
     });
     if (
@@ -176,7 +180,9 @@ export class SendModel {
   }
 
   private response(queue: number, parts: readonly Part[], stored: readonly Stored[]): Expected {
-    if (stored[0]?.isReported !== true) return outcomeUnknown;
+    const misplaced = stored.filter(({ outcome, isReported }) => isReported && outcome === "misplaced");
+    if (misplaced.length === stored.length) return notServing;
+    if (misplaced.length > 0 || stored[0]?.isReported !== true) return outcomeUnknown;
     const fields = {
       msgId: stored
         .map(({ commitLogOffset }) => messageIdOf(this.context.address, commitLogOffset))

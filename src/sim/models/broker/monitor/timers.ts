@@ -6,6 +6,7 @@ import { aboutGroup } from "../describe.ts";
 import { type Command, messageCommand } from "../model/commands.ts";
 import { difference } from "../model/difference.ts";
 import { countThatFits, type Message } from "../model/messages.ts";
+import { placed } from "../model/placement.ts";
 import type { MonitorContext } from "./context.ts";
 
 /** The broker's longest intervals between checks for due messages, for expired ones, and for an unreadable one. */
@@ -78,7 +79,8 @@ export class TimerModel {
     if (sweep !== undefined && sweep.upTo > seen)
       return `the release of message ${released} covers the log up to ${sweep.upTo}, but was chosen at or before ${seen}`;
     const note = { released, ...(sweep && { sweep }) };
-    const expected = messageCommand({ ...destinationOf(original, history.base), storedAt }, note);
+    const message = placed(this.context.state(), destinationOf(original, history.base), released);
+    const expected = messageCommand({ ...message, storedAt }, note);
     return difference("release", command, expected) ?? this.checkOrder(released, sweep);
   }
 

@@ -7,6 +7,7 @@ import { delayMsOf } from "../model/delays.ts";
 import { difference } from "../model/difference.ts";
 import type { Fields } from "../model/frames.ts";
 import { forRemoting, type Properties, readMessages } from "../model/messages.ts";
+import { placed } from "../model/placement.ts";
 import { type Expected, forbidden, mismatch, mismatchAll, notServing, success } from "../model/responses.ts";
 import { decidedCopy, grpcGroup, type Transaction } from "../model/transactions.ts";
 import { afterConfirmation, afterWrite, type MonitorContext } from "./context.ts";
@@ -297,7 +298,12 @@ export class TransactionMonitor {
     if (isCommit && !this.commits.has(offset)) return `no producer has asked to commit ${offset}`;
     if (!isCommit && (one.checks < context.messaging.transactionChecksMax || this.isEarly(offset, one)))
       return `${offset} is discarded before its producer could answer the last check`;
-    const copy = { ...decidedCopy(half, isCommit), storedAt: context.nowMs(), storeHost: context.address };
+    const original = isCommit ? placed(context.state(), half, offset) : half;
+    const copy = {
+      ...decidedCopy(original, isCommit),
+      storedAt: context.nowMs(),
+      storeHost: context.address,
+    };
     const note = isCommit ? { commits: offset } : { discards: offset, queues: 1 };
     return difference("the copy", command, messageCommand(copy, note));
   }

@@ -45,14 +45,19 @@ export class Administrator {
     }
     const count = () => dice.pick([1, 2, 3, 4, undefined]);
     const fields = dice.oneIn(4)
-      ? { topic: mainTopic, readQueueNums: dice.pick([3, 4, 4, 5]), writeQueueNums: dice.pick([3, 4, 4]) }
+      ? {
+          topic: mainTopic,
+          readQueueNums: dice.pick([3, 4, 4, 5]),
+          writeQueueNums: dice.pick([3, 4, 4]),
+          attributes: dice.pick(["+force=true", "+force=true", undefined]),
+        }
       : {
           topic,
           readQueueNums: count(),
           writeQueueNums: count(),
           perm: dice.pick([6, 6, 7, 4, 2, 0, undefined]),
           order: dice.pick(["true", "false", undefined, undefined]),
-          attributes: dice.pick(["+message.type=FIFO", "-message.type", "", undefined]),
+          attributes: dice.pick(["+message.type=FIFO", "-message.type", "+force=true", "", undefined]),
         };
     return { code: requests.createTopic, fields };
   }

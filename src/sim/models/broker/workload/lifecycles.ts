@@ -8,6 +8,7 @@ import { quietTopic } from "./names.ts";
 
 /** A topic that the account "trusted" may not read, and a group that it may join. */
 const [topic, group] = ["order", "pull-a"];
+const resizedTopic = "resized";
 
 /** Sequences that random requests seldom form. The monitors check the responses. */
 export class Lifecycles {
@@ -24,15 +25,19 @@ export class Lifecycles {
     const { client } = this;
     client.repeat(2_500, () => this.outliveTopic());
     client.repeat(1_500, () => this.outliveRetention());
+    client.repeat(1_500, () => this.outliveQueues());
     if (client.clients.setup.hasAcl) client.repeat(1_500, () => this.readDeadLetter());
   }
 
   /** @returns the message's commit log offset and key; undefined unless it is acknowledged. */
   private *send(to: string, properties: Properties = {}): Task<{ offset: number; key: string } | undefined> {
     const key = `lifecycle-${this.count++}`;
+    const { dice } = this.client;
+    const e = to === resizedTopic ? dice.pick([-1, -1, 1, 2]) : 0;
+    const order = e < 0 && dice.oneIn(2) ? { __SHARDINGKEY: `group-${dice.below(8)}` } : {};
     const { code, fields } = yield* this.client.send({
       code: requests.sendMessageV2,
-      fields: { b: to, c: "TBW102", d: 1, e: 0, i: propertiesText({ UNIQ_KEY: key, ...properties }) },
+      fields: { b: to, c: "TBW102", d: 1, e, i: propertiesText({ UNIQ_KEY: key, ...order, ...properties }) },
       body: utf8(key),
     });
     return code === 0 ? { offset: Number.parseInt(fields["msgId"]?.slice(16) ?? "", 16), key } : undefined;
@@ -77,6 +82,41 @@ export class Lifecycles {
     };
     yield* client.send({ code: requests.popMessage, fields });
     yield* client.pause(client.dice.below(4_000) * millisecond);
+  }
+
+  private *outliveQueues(): Task<void> {
+    const { client } = this;
+    yield* client.send({ code: requests.deleteTopicInBroker, fields: { topic: resizedTopic } });
+    yield* this.resize(4, 4);
+    yield* this.waitThrough(resizedTopic, client.spanMs(client.dice.pick([100, 600])), this.raceResizes());
+  }
+
+  private *resize(readQueueNums: number, writeQueueNums: number): Task<void> {
+    const fields = { topic: resizedTopic, readQueueNums, writeQueueNums };
+    yield* this.client.send({ code: requests.createTopic, fields });
+  }
+
+  /** Changes the queues at the same time as sends, and consumes a part of the messages in between. */
+  private *raceResizes(): Task<void> {
+    const { client } = this;
+    const { dice } = client;
+    const consumer = { consumerGroup: "pop-a", topic: resizedTopic };
+    for (let round = 0; round < 3; round++) {
+      if (dice.oneIn(2)) client.fork(this.sendToResized());
+      client.fork(this.resize(1 + dice.below(4), 1 + dice.below(4)));
+      yield* this.sendToResized();
+      const { fields } = yield* client.send({
+        code: requests.popMessage,
+        fields: { ...consumer, maxMsgNums: 4, invisibleTime: client.spanMs(1_000) },
+      });
+      for (const extraInfo of fields["receipts"]?.split(" ") ?? [])
+        if (!dice.oneIn(4))
+          yield* client.send({ code: requests.ackMessage, fields: { ...consumer, extraInfo } });
+    }
+  }
+
+  private *sendToResized(): Task<void> {
+    yield* this.send(resizedTopic);
   }
 
   private outliveTopic(): Task<void> {

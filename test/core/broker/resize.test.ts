@@ -1,0 +1,160 @@
+import { expect } from "chai";
+import fc from "fast-check";
+import { second } from "#core/base/units";
+import { requests, responseCodes } from "#core/broker/protocol/codes";
+import { decodeMessages } from "#core/broker/protocol/message";
+import { toJson } from "#core/broker/state/entries";
+import { InProcessBroker, textOf } from "./support/own-broker.ts";
+import { bodiesIn, commit, half, idIn } from "./support/shorthands.ts";
+
+const { illegalOperation: refused, notServing } = responseCodes;
+const anyQueue = { e: "-1" };
+const force = { attributes: "+force=true" };
+
+describe("a change of a topic's queues", () => {
+  let broker: InProcessBroker;
+  const counts = (read: number, write: number) => ({
+    topic: "t",
+    readQueueNums: `${read}`,
+    writeQueueNums: `${write}`,
+  });
+  const resize = (read: number, write = read, more = {}) =>
+    broker.ask(requests.createTopic, { ...counts(read, write), ...more });
+  const keyed = (key: string, text = key, properties = {}) =>
+    broker.send("t", text, { __SHARDINGKEY: key, ...properties }, anyQueue);
+  const pop = (consumerGroup = "g", maxMsgNums = "32") =>
+    broker.ask(requests.popMessage, { consumerGroup, topic: "t", invisibleTime: "60000", maxMsgNums });
+  const settle = ({ fields }, consumerGroup = "g"): void => {
+    for (const extraInfo of fields.receipts?.split(" ") ?? [])
+      broker.ask(requests.ackMessage, { consumerGroup, topic: "t", extraInfo });
+  };
+  const drain = (group = "g"): string[] => {
+    const popped = pop(group);
+    settle(popped, group);
+    return popped.code === 0 ? [...bodiesIn(popped), ...drain(group)] : [];
+  };
+  beforeEach(() => {
+    broker = new InProcessBroker();
+    resize(4);
+  });
+
+  it("is refused until every group has settled the messages of the removed queues", () => {
+    broker.send("t", "last queue", {}, { e: "3" });
+    expect(resize(4, 2).code).to.equal(0);
+    expect(resize(2)).to.include({ code: refused });
+    expect(resize(2).remark).to.match(/queue 3 .* no consumer group .* \+force=true/);
+    const [own, other] = [pop(), pop("other")];
+    settle(own);
+    expect(resize(2).remark).to.include("the group other");
+    const topicConfigList = [{ topicName: "t", readQueueNums: 2, writeQueueNums: 2, perm: 6 }];
+    expect(broker.ask(requests.createTopics, {}, toJson({ topicConfigList })).code).to.equal(refused);
+    settle(other, "other");
+    expect(resize(2).code).to.equal(0);
+  });
+
+  it("keeps the messages of queues that were removed by force, and does not store the option", () => {
+    broker.send("t", "kept", {}, { e: "3" });
+    expect(resize(2, 2, force).code).to.equal(0);
+    expect(broker.state.topics.get("t")).to.have.keys("name", "readQueues", "writeQueues", "permission");
+    expect(drain()).to.deep.equal([]);
+    resize(4);
+    expect(drain()).to.deep.equal(["kept"]);
+  });
+
+  it("moves delayed and half messages to the remaining queues, and to that of their message group", () => {
+    const keys = [..."abcdefgh"];
+    for (const key of keys) keyed(key, key, { TIMER_DELAY_MS: "5000" });
+    broker.send("t", "delayed", { TIMER_DELAY_MS: "5000" }, { e: "3" });
+    const transaction = idIn(broker.send("t", "half", half, { e: "3" }));
+    expect(resize(3).code).to.equal(0);
+    broker.restart();
+    expect(commit(broker, transaction)).to.equal(0);
+    broker.clock.pass(6 * second);
+    for (const key of keys)
+      expect(broker.pull("t", 0, { queueId: keyed(key, "later").fields.queueId }).map(textOf)).to.include(
+        key,
+      );
+    expect(drain()).to.include.members([...keys, "delayed", "half"]);
+  });
+
+  it("stores no message in a write queue that is not read", () => {
+    resize(2, 4);
+    for (const key of "abcd") keyed(key);
+    for (const e of ["2", "3", "-1", "-1", "-1", "-1"]) broker.send("t", e, {}, { e });
+    expect(drain()).to.have.length(10);
+  });
+
+  it("waits for ordered messages, but not for others, unless the topic is marked as ordered", () => {
+    keyed("k");
+    const inFlight = pop();
+    expect(resize(8).remark).to.match(/ordered messages that the group g has not finished/);
+    expect(resize(8, 4).code, "more read queues move no message group").to.equal(0);
+    settle(inFlight);
+    broker.send("t", "unordered");
+    expect(resize(8, 8, { order: "true" }).code).to.equal(0);
+    expect(resize(16).code).to.equal(refused);
+  });
+
+  it("lets only one of a change and a concurrent send take effect", () => {
+    const race = (...posts: [number, object][]): number[] => {
+      const ids = posts.map(([code, fields]) => broker.peer.post(code, fields));
+      broker.clock.settle();
+      return ids.map((id) => broker.peer.answers.get(id).code);
+    };
+    const send = (fields: object): [number, object] => [requests.sendMessageV2, { b: "t", ...fields }];
+    expect(race([requests.createTopic, counts(3, 3)], send({ e: "3" }))).to.deep.equal([0, notServing]);
+    const ordered = send({ e: "-1", i: "__SHARDINGKEY\u0001a" });
+    expect(race([requests.createTopic, counts(64, 64)], ordered)).to.deep.equal([0, notServing]);
+    expect(race(ordered, [requests.createTopic, counts(128, 128)])).to.deep.equal([0, refused]);
+    expect(broker.state.topics.get("t")?.writeQueues).to.equal(64);
+    expect(drain()).to.have.length(1);
+  });
+
+  it("starts a remoting group at the beginning of an added queue", () => {
+    const queue = { consumerGroup: "g", topic: "t" };
+    broker.ask(requests.updateConsumerOffset, { ...queue, queueId: "0", commitOffset: "0" });
+    resize(8);
+    expect(broker.ask(requests.queryConsumerOffset, { ...queue, queueId: "7" }).fields.offset).to.equal("0");
+  });
+
+  it("needs force before format 4, and then waits for every older message", () => {
+    broker = new InProcessBroker(undefined, undefined, false);
+    resize(4);
+    broker.send("t", "may be ordered");
+    expect(resize(8).code).to.equal(notServing);
+    expect(resize(8, 8, force).code).to.equal(0);
+    broker.mayUpgrade = true;
+    broker.clock.pass(second);
+    broker.send("t", "unordered");
+    expect(resize(16).code).to.equal(refused);
+    settle(pop("g", "1"));
+    expect(resize(16).code).to.equal(0);
+  });
+
+  it("delivers every message, and each message group in order, whichever changes are accepted", () => {
+    const count = fc.integer({ min: 1, max: 5 });
+    const step = fc.oneof(fc.constantFrom("a", "b", "c", "", "pop", "pop"), fc.tuple(count, count));
+    const run = (steps: (string | [number, number])[]): void => {
+      broker = new InProcessBroker();
+      resize(3);
+      const [sent, received]: string[][] = [[], []];
+      for (const [at, one] of steps.entries())
+        if (typeof one !== "string") resize(...one);
+        else if (one !== "pop") {
+          expect(keyed(one, `${one}:${at}`).code).to.equal(0);
+          sent.push(`${one}:${at}`);
+        } else {
+          const popped = pop("g", "1");
+          received.push(...decodeMessages(popped.body).map(textOf));
+          settle(popped);
+        }
+      received.push(...drain());
+      expect(received).to.have.members(sent);
+      for (const key of "abc")
+        expect(received.filter(([first]) => first === key)).to.deep.equal(
+          sent.filter(([first]) => first === key),
+        );
+    };
+    fc.assert(fc.property(fc.array(step, { minLength: 10, maxLength: 25 }), run), { numRuns: 25 });
+  });
+});
